@@ -12,6 +12,10 @@ export class Session {
     this.offsets = [];
     this.heard = now();
     this.started = false;
+    // What to add to the times of the node in use, in seconds.
+    this.shift = 0;
+    // Whether parts come from another node now, which begins with some that are here.
+    this.overlaps = false;
   }
 
   async open(video, Source, type) {
@@ -41,13 +45,41 @@ export class Session {
     return range ? range[1] - time : 0;
   }
 
+  /// Whether a part is needed. All nodes cut the stream into the same fragments, and each names the source's clock: that shows which of
+  /// another node's fragments are here, and exactly how its times relate to the buffer's. So the decoder notices nothing.
+  needs({ timescale, reference, bytes }) {
+    if (timescale) {
+      // After a head the decoder would wait for a keyframe.
+      const isKnown = this.head === bytes.join();
+      this.head = bytes.join();
+      return !isKnown;
+    }
+    const last = this.references.at(-1);
+    if (!this.overlaps || !last) return true;
+    if (!reference) return false;
+    const same = this.references.filter(({ unixMs }) => unixMs === reference.unixMs);
+    if (same.length || !this.aligned) {
+      const media = same[0]?.media ?? last.media + (reference.unixMs - last.unixMs) / 1000;
+      this.shift = media - reference.mediaTime / this.timescale;
+      this.aligned = same.length > 0;
+    }
+    this.overlaps = reference.unixMs < last.unixMs || same.some(({ length }) => length === bytes.length);
+    return !this.overlaps;
+  }
+
+  /// The next parts come from another node.
+  changeNode() {
+    this.overlaps = true;
+    this.aligned = false;
+  }
+
   /// Notes the times in a part.
-  note({ timescale, reference }) {
+  note({ timescale, reference, bytes }) {
     this.heard = now();
     if (timescale) this.timescale = timescale;
     if (!reference) return;
-    const media = reference.mediaTime / this.timescale;
-    this.references.push({ media, unixMs: reference.unixMs });
+    const media = reference.mediaTime / this.timescale + this.shift;
+    this.references.push({ media, unixMs: reference.unixMs, length: bytes.length });
     if (this.references.length > 100) this.references.shift();
     this.offsets.push({ at: this.heard, offset: this.heard - media });
     while (this.heard - this.offsets[0].at > EDGE_WINDOW_S) this.offsets.shift();
@@ -71,6 +103,7 @@ export class Session {
 
   async append(bytes, currentTime) {
     await this.idle();
+    if (this.buffer.timestampOffset !== this.shift) this.buffer.timestampOffset = this.shift;
     try {
       this.buffer.appendBuffer(bytes);
     } catch (error) {

@@ -14,8 +14,10 @@
 // 4. Each stall lengthens the delay a little, up to `DELAY_MAX_S`; quiet minutes shorten it again.
 // 5. When the stream breaks off, or its format changes, it starts again.
 // 6. It requests one part at a time, for half a second at most: browsers allow six connections to a host for all their tabs.
+// 7. With a ticket that names several nodes, it goes on at the next one when its own fails, is full or falls behind.
 
 import { Boxes, Session, now } from "./player-buffer.js";
+import { Nodes } from "./player-nodes.js";
 
 // The longest delay after stalls.
 const DELAY_MAX_S = 6;
@@ -47,6 +49,10 @@ const AHEAD_S = 0.2;
 const ABOUT_MS = 2000;
 // After this time without an answer the connection is lost.
 const ANSWER_MS = 10_000;
+// The same if there is another node.
+const HASTY_MS = 1200;
+// After this time without data it asks whether another node has more.
+const BEHIND_S = 0.5;
 const REMEDY = "Open /live.ts in VLC or mpv, or ask the publisher to use `hamlet publish --transcode`";
 const RETRY_MS = [250, 500, 1000, 2000, 4000];
 
@@ -69,6 +75,7 @@ const RETRY_MS = [250, 500, 1000, 2000, 4000];
 /// | `frames`, `dropped_frames` | pictures decoded, and how many of them were not shown |
 /// | `errors` | errors of the decoder |
 /// | `first_picture_ms` | from mounting to the first picture |
+/// | `nodes` | the web addresses of the nodes that have the stream, the one in use first |
 export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onState = () => {} }) {
   const player = new Player(video, url, delayMs / 1000, adaptive, onState);
   player.run();
@@ -81,7 +88,8 @@ export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onSta
 
 class Player {
   constructor(video, url, delay, adaptive, onState) {
-    Object.assign(this, { video, url, adaptive, onState });
+    Object.assign(this, { video, adaptive, onState });
+    this.nodes = new Nodes(url);
     this.delay = { base: delay, now: delay, changed: now() };
     this.counts = { stalls: 0, stalled_s: 0, jumps: 0, errors: 0 };
     this.status = { state: "connecting", message: "", muted: false };
@@ -152,11 +160,29 @@ class Player {
     if (!video.canPlayType("application/vnd.apple.mpegurl")) {
       return this.say("unsupported", "This browser cannot play live streams. Open /live.ts in VLC or mpv.");
     }
-    const playlist = new URL(this.url, document.baseURI);
-    playlist.pathname = playlist.pathname.replace(/live\.mp4$/, "hls/live.m3u8");
+    this.native = true;
+    this.progress = { at: 0, since: now() };
+    const playlist = this.nodes.address("hls/live.m3u8");
     playlist.searchParams.set("player", this.number);
     video.src = playlist;
     this.begin();
+  }
+
+  /// Says how the browser's own player does. If it fails or stands still, it begins anew at the next node.
+  async followNatively() {
+    const { video } = this;
+    if (!video.error && (video.currentTime !== this.progress.at || (video.paused && video.readyState > 0))) {
+      this.progress = { at: video.currentTime, since: now() };
+      return video.paused ? this.say("paused", "Paused.") : this.say("playing");
+    }
+    if ((now() - this.progress.since) * 1000 < (video.error ? ABOUT_MS : ANSWER_MS)) return;
+    this.nodes.turn();
+    this.playNatively();
+    // That player does not tell why a node refuses.
+    await this.ask("", this.closing.signal, ANSWER_MS).then(
+      () => this.closed || this.sayWaiting(),
+      (error) => this.closed || this.say(error.state, error.message),
+    );
   }
 
   /// Plays one part after the other until the format changes.
@@ -166,21 +192,38 @@ class Player {
     const boxes = new Boxes();
     let session = null;
     let place = "";
+    let failures = [];
+    const turn = () => {
+      this.nodes.turn();
+      session?.changeNode();
+      place = "";
+    };
     try {
       for (;;) {
-        const part = await this.ask(place, abort);
+        // If no node is quick, the viewer's own line is slow.
+        const patience = this.nodes.count > 1 && !this.slowLine ? HASTY_MS : ANSWER_MS;
+        const part = await this.ask(place, abort.signal, patience).catch((error) => error);
         abort.signal.throwIfAborted();
+        if (part instanceof Error) {
+          if (part.ends) throw part;
+          turn();
+          if (failures.push(part) < this.nodes.count) continue;
+          this.slowLine = failures.some(({ late }) => late);
+          throw failures.find(({ state }) => state !== "connecting") ?? part;
+        }
+        failures = [];
         this.trouble = null;
         if (!part) {
           if (!session) this.sayWaiting(this.about.says);
+          if (await this.isBehind(session)) turn();
           continue;
         }
         place = part.place;
-        if (!session) {
-          session = await this.begins(Source, part.codecs, abort);
-        }
-        boxes.push(part.bytes);
+        session ??= await this.begins(Source, part.codecs, abort);
+        if (session.codecs !== part.codecs) throw Object.assign(lost(), { ends: true });
+        for (const chunk of part.chunks) boxes.push(chunk);
         for (let box; (box = boxes.next()); ) {
+          if (!session.needs(box)) continue;
           session.note(box);
           await session.append(box.bytes, () => this.video.currentTime);
           this.prune(session);
@@ -195,24 +238,40 @@ class Player {
     }
   }
 
-  /// The part that begins at this place; null if it has not come yet.
-  async ask(place, abort) {
-    const timer = setTimeout(() => abort.abort(lost()), ANSWER_MS);
+  /// Whether the next node has what the one in use lacks. If the source is silent, none has.
+  async isBehind(session) {
+    const waited = session ? session.silence() > BEHIND_S : now() - this.mounted > SILENT_S;
+    const newest = Math.max(session?.references.at(-1)?.unixMs ?? 0, session ? 0 : this.about.newest_unix_ms);
+    return waited && (await this.nodes.standby()) > newest + BEHIND_S * 1000;
+  }
+
+  /// The part that begins at this place; null if it has not come yet. The node may be silent for `patienceMs` at a time.
+  async ask(place, signal, patienceMs) {
+    const request = new AbortController();
+    const end = () => request.abort();
+    let timer;
+    const heard = () => {
+      clearTimeout(timer);
+      timer = setTimeout(end, patienceMs);
+    };
+    signal.addEventListener("abort", end);
+    heard();
     try {
-      return await this.fetchPart(place, abort.signal);
+      return await this.fetchPart(place, request.signal, heard);
+    } catch (error) {
+      throw error.state ? error : Object.assign(lost(), { late: request.signal.aborted });
     } finally {
       clearTimeout(timer);
+      signal.removeEventListener("abort", end);
     }
   }
 
-  async fetchPart(place, signal) {
-    const address = new URL(this.url, document.baseURI);
+  async fetchPart(place, signal, heard) {
+    const address = this.nodes.address();
     address.searchParams.set("delay_ms", Math.round(this.delay.now * 1000));
     address.searchParams.set("after", place);
     address.searchParams.set("player", this.number);
-    const response = await fetch(address, { cache: "no-store", signal }).catch(() => {
-      throw lost();
-    });
+    const response = await fetch(address, { cache: "no-store", signal });
     if (response.status === 204) return null;
     if (!response.ok) {
       const { error } = await response.json().catch(() => ({}));
@@ -220,10 +279,12 @@ class Player {
       const why = failure(states[response.status] ?? "failed", error ?? `The node answered ${response.status}.`);
       throw Object.assign(why, { ends: response.status === 410 || response.status === 415 });
     }
+    const chunks = [];
+    for (let reader = response.body.getReader(), read; !(read = await reader.read()).done; heard()) chunks.push(read.value);
     return {
       codecs: response.headers.get("x-hamlet-codecs"),
       place: response.headers.get("x-hamlet-place"),
-      bytes: new Uint8Array(await response.arrayBuffer()),
+      chunks,
     };
   }
 
@@ -241,16 +302,9 @@ class Player {
 
   /// Asks for the format and state of the stream.
   async look() {
-    const address = new URL(this.url, document.baseURI);
-    // Under another name its place is unknown.
-    if (!address.pathname.endsWith("live.mp4")) return;
-    address.pathname = address.pathname.replace(/live\.mp4$/, "live.json");
-    try {
-      const response = await fetch(address, { cache: "no-store", signal: AbortSignal.timeout(ABOUT_MS) });
-      if (response.ok) this.about = await response.json();
-    } catch {
-      // The next part fails too, and its error is shown.
-    }
+    // If that fails the next part fails too, and its error is shown.
+    this.about = (await this.nodes.about()) ?? this.about;
+    await this.nodes.standby();
   }
 
   start(session) {
@@ -349,7 +403,7 @@ class Player {
 
   onError() {
     // Closing causes an error too.
-    if (this.closed || !this.video.error) return;
+    if (this.closed || this.native || !this.video.error) return;
     this.counts.errors++;
     const why = `This browser cannot decode the stream (${this.video.error.message || "unknown reason"}). ${REMEDY}`;
     this.undecodable = true;
@@ -364,6 +418,7 @@ class Player {
   }
 
   tick() {
+    if (this.native) return this.followNatively();
     const { session, video } = this;
     if (session?.started) {
       this.watchProgress();
@@ -469,6 +524,7 @@ class Player {
       frames: quality?.totalVideoFrames ?? null,
       dropped_frames: quality?.droppedVideoFrames ?? null,
       errors: counts.errors,
+      nodes: this.nodes.sites,
       first_picture_ms: this.firstPicture === null ? null : ms(this.firstPicture - this.mounted),
     };
   }

@@ -2,12 +2,20 @@
 // not send; the page shows it with each request.
 
 import { mountPlayer } from '../player.js';
+import { way } from './way.js';
 
 const byId = id => document.getElementById(id);
 const [video, stage, says] = ['video', 'stage', 'says'].map(byId);
 const VOLUME = 'hamlet-volume';
 /** How long the controls stay without a sign of the viewer. */
 const IDLE_MS = 3000;
+/** How far behind the newest picture it plays. */
+const DELAY_MS = 1300;
+/** What to say where the player's own words are for those who run a node. */
+const SENTENCES = {
+  silent: 'The stream is over, or has paused; it goes on here if it returns.',
+  unsupported: 'This browser cannot play the format of this stream; try another browser, or tell whoever gave you the link.',
+};
 
 const ticket = location.hash.slice(1);
 // A corrected address in the same tab is another link.
@@ -86,7 +94,7 @@ function showSound() {
 function show(state) {
   const plays = state.state === 'playing' || state.state === 'paused';
   if (Date.now() > noticeUntil) {
-    const text = plays ? '' : state.message || state.note || 'Waiting for the stream.';
+    const text = plays ? '' : SENTENCES[state.state] || state.message || state.note || 'Waiting for the stream.';
     const sentence = text && text[0].toUpperCase() + text.slice(1) + (/[.…]$/.test(text) ? '' : '.');
     if (says.textContent !== sentence) says.textContent = sentence;
   }
@@ -94,6 +102,10 @@ function show(state) {
   byId('delay').textContent = delay === null ? '' : `${delay.toFixed(1)} s behind live`;
   byId('play').textContent = video.paused ? 'Play' : 'Pause';
   showSound();
+  const map = byId('way');
+  if (map.dataset.nodes === state.nodes.join()) return;
+  map.dataset.nodes = state.nodes.join();
+  map.replaceChildren(way(state.nodes));
 }
 
 let idle;
@@ -136,7 +148,8 @@ video.volume = remembered() || 1;
 if (ticket) {
   const url = new URL('../live.mp4', import.meta.url);
   url.searchParams.set('ticket', ticket);
-  mountPlayer(video, { url: url.href, onState: show });
+  // Scripts can ask it for its figures.
+  window.player = mountPlayer(video, { url: url.href, delayMs: DELAY_MS, onState: show });
 } else {
   says.textContent = 'This address is incomplete: open the whole link that you were given.';
   byId('controls').hidden = true;

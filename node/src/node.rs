@@ -1,7 +1,7 @@
 //! Runs the peer of a data folder.
 
 use crate::{
-    config::Settings,
+    config::{Origin, Settings},
     control::{self, Access, Server},
     data::{Folder, Invitation, Lock, Reservation},
     driver::{self, DriverConfig, PeerHandle},
@@ -9,12 +9,12 @@ use crate::{
     ingest::publish::Publisher,
     learning::Learning,
     service::Service,
-    tickets::Tickets,
-    transport::swarm::explain,
+    tickets::{self, Room, Tickets},
+    transport::swarm::{explain, ip_towards},
     uri::StreamUri,
 };
 use hamlet_overlay::{
-    base::identity::PeerId,
+    base::identity::{Ed25519Signer, PeerId},
     cluster::Agreed,
     io::Event,
     network::{
@@ -96,6 +96,7 @@ impl Node {
     /// # Errors
     /// If anything in the folder is wrong, the folder or a port is in use, or the peer does not start.
     pub async fn start(folder: &Folder, settings: &Settings) -> Result<Node, Failure> {
+        let certificate = settings.certificate()?;
         let lock = folder.lock()?;
         // A node that was killed leaves this file behind, which would mislead commands.
         let _ = fs::remove_file(folder.control());
@@ -138,10 +139,18 @@ impl Node {
         });
         let mut registry = Registry::default();
         config.metrics = Some(Arc::new(libp2p::metrics::Metrics::new(&mut registry)));
-        let tickets = Tickets::open(folder.taken_back(), network.id(), key.secret())?;
+        let tickets = Arc::new(Tickets::open(tickets::Setup {
+            path: folder.taken_back(),
+            network: network.id(),
+            publishers: network.genesis().publishers.clone(),
+            signer: Ed25519Signer::from_secret(&key.secret()),
+            site: site(settings, &listener),
+            room: room(settings, &network),
+        })?);
         let handle = driver::start(config).await?;
         log_events(&handle, network.genesis().admission == Admission::Closed);
 
+        tokio::spawn(tickets.clone().talk(handle.clone()));
         let learning = Learning::start(handle.clone(), network.clone(), folder.path()).await?;
         let publisher = Arc::new(Publisher::new(&network, handle.clone(), numbers));
         let service = Service::new(network, handle, registry, Some(publisher.clone()));
@@ -156,10 +165,11 @@ impl Node {
         // Before the server opens: a command that reaches it needs the token.
         let access = Access::new(listener.local_addr().map_err(failed)?, token.clone());
         access.write(folder)?;
-        let server = Server::open(listener, Some(token), |base, token| {
-            control::routes(service.clone(), base, token)
-        })
-        .map_err(failed)?;
+        let routes = |base, token| control::routes(service.clone(), base, token);
+        let server = match certificate {
+            Some(files) => Server::open_secured(listener, files, Some(token), routes)?,
+            None => Server::open(listener, Some(token), routes).map_err(failed)?,
+        };
         Ok(Node {
             service,
             publisher,
@@ -213,6 +223,38 @@ impl Node {
         self.server.stop().await;
         self.access.remove(folder);
         info!("the node has stopped");
+    }
+}
+
+/// The address at which browsers reach the node, as far as it can be known.
+fn site(settings: &Settings, listener: &TcpListener) -> Option<Origin> {
+    let mut at = listener.local_addr().ok()?;
+    let name = settings.visitors.hosts.first().map(ToString::to_string);
+    let site = match (&settings.site, name, &settings.tls_cert) {
+        (Some(site), ..) => site.to_string(),
+        (_, Some(name), Some(_)) if !name.contains(':') => format!("https://{name}:{}", at.port()),
+        (_, Some(name), _) => format!("https://{name}"),
+        // Browsers need the name in the certificate.
+        (_, None, Some(_)) => return None,
+        (_, None, None) => {
+            if at.ip().is_unspecified() {
+                // That with which this machine would write to others; nothing is sent.
+                at.set_ip(ip_towards(([192, 0, 2, 1], 9).into()).ok()?);
+            }
+            format!("http://{at}")
+        }
+    };
+    site.parse().ok()
+}
+
+/// What viewers by link may take: other peers are owed about one and a half times the streams.
+fn room(settings: &Settings, network: &Network) -> Room {
+    let rates = network.genesis().publishers.iter();
+    let owed = rates.map(|source| (source.max_bits_per_s / 2).saturating_mul(3));
+    let limit = settings.upload_limit.map(|limit| limit.bits_per_s);
+    Room {
+        viewers: settings.viewers,
+        bits_per_s: limit.map(|limit| owed.fold(limit, u64::saturating_sub)),
     }
 }
 

@@ -69,9 +69,9 @@ impl Service {
     }
 
     /// Adds the tickets with which others watch.
-    pub fn with_tickets(self, tickets: Tickets) -> Service {
+    pub fn with_tickets(self, tickets: Arc<Tickets>) -> Service {
         Service {
-            tickets: Some(Arc::new(tickets)),
+            tickets: Some(tickets),
             ..self
         }
     }

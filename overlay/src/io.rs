@@ -5,7 +5,7 @@ pub use crate::message::{Class, Refusal};
 use crate::{
     base::{digest::Equivocation, identity::PeerId, time::Time, wire::Frame},
     cluster::{Agreed, Step, card::Card, order::Order},
-    message::Version,
+    message::{Channel, Version},
     network::{
         evidence::{Evidence, Kind},
         view::{SegmentNumber, StreamNumber},
@@ -44,6 +44,8 @@ pub enum Input {
     /// Send this to a connected peer that understands learning, after everything else. The peer itself does not look
     /// into it.
     Learning(PeerId, Bytes),
+    /// Send this to those of these peers that are connected and have channels.
+    Channel(Channel, Vec<PeerId>, Bytes),
     /// This peer can be reached at these addresses from now on, the best first: 1 to
     /// [`MAX_ADDRESSES`](crate::network::card::MAX_ADDRESSES).
     Addresses {
@@ -111,6 +113,8 @@ pub enum Output {
     Addresses(PeerId, Vec<String>),
     /// A connected peer sent this about learning.
     Learning(PeerId, Bytes),
+    /// A connected peer sent this over a channel.
+    Channel(Channel, PeerId, Bytes),
     /// News for people and tests.
     Event(Event),
 }

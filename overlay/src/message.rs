@@ -29,8 +29,10 @@ pub const FIRST_VERSION: Version = 1;
 pub const LEARNING: Version = 3;
 /// The first version with records of addresses.
 pub const ADDRESSES: Version = 4;
+/// The first version with [channels](Channel).
+pub const CHANNELS: Version = 5;
 /// The newest version of the messages.
-pub const VERSION: Version = 4;
+pub const VERSION: Version = 5;
 
 /// The longest body of a message about learning: a model of 65,536 parameters, and a little around it.
 pub const MAX_LEARNING_BYTES: usize = (1 << 18) + 256;
@@ -135,6 +137,27 @@ pub enum Message {
     /// Where some peers can be reached now. The frame's body is a list of
     /// [`AddressRecord`](crate::network::address_record::AddressRecord)s.
     Addresses,
+    /// Something between services that run beside the peers. It is the frame's body, and its meaning is theirs.
+    Channel(Channel),
+}
+
+/// A service that uses the links of its peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Channel {
+    /// Seats for viewers, and tickets that are taken back.
+    Tickets,
+    /// The records of topics.
+    Topics,
+}
+
+impl Channel {
+    /// The class of its frames.
+    pub fn class(self) -> Class {
+        match self {
+            Channel::Tickets => Class::Notice,
+            Channel::Topics => Class::Records,
+        }
+    }
 }
 
 /// The proof that a shard belongs to the signed root.
@@ -228,13 +251,15 @@ pub enum Class {
     Pull,
     /// Requested shards of past segments.
     Backlog,
-    /// Models, which wait for everything else.
+    /// Models, which wait for streams.
     Learning,
+    /// Records of topics, which wait for everything else.
+    Records,
 }
 
 impl Class {
     /// All classes, the most urgent first.
-    pub const ALL: [Class; 7] = [
+    pub const ALL: [Class; 8] = [
         Class::Control,
         Class::Notice,
         Class::Digest,
@@ -242,6 +267,7 @@ impl Class {
         Class::Pull,
         Class::Backlog,
         Class::Learning,
+        Class::Records,
     ];
 }
 
@@ -297,6 +323,7 @@ impl Message {
             Message::Lineage => 2,
             Message::Learning => LEARNING,
             Message::Addresses => ADDRESSES,
+            Message::Channel(_) => CHANNELS,
             _ => FIRST_VERSION,
         }
     }
@@ -322,6 +349,7 @@ impl Message {
             | Message::Lineage
             | Message::Learning
             | Message::Addresses
+            | Message::Channel(_)
             | Message::Evidence(_)
             | Message::Location { .. }
             | Message::Proofs(_)
@@ -355,6 +383,7 @@ impl Message {
             | Message::EpochProof
             | Message::Lineage
             | Message::Addresses
+            | Message::Channel(_)
             | Message::Batch => !body.is_empty(),
             Message::Learning => (1..=MAX_LEARNING_BYTES).contains(&body.len()),
             Message::ProvenShard {

@@ -76,6 +76,7 @@ fn kind(frame: &Frame, of_commands: &mut dyn FnMut(Kind, u64)) -> Kind {
         Message::Offer { .. } => "offer",
         Message::Lineage => "lineage",
         Message::Learning => "learning",
+        Message::Channel(_) => "channel",
         Message::Addresses => "addresses",
         Message::Evidence(_) | Message::Proofs(_) | Message::Prove(_) => "evidence",
         Message::Location { .. } => "tenure",

@@ -119,6 +119,7 @@ pub fn peer(bytes: &[u8]) {
                 | Output::Release(_)
                 | Output::Agreement(_)
                 | Output::Learning(..)
+                | Output::Channel(..)
                 | Output::Addresses(..)
                 | Output::Event(_) => {}
             }

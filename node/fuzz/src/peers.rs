@@ -284,6 +284,7 @@ pub fn message(bytes: &[u8]) {
         | Message::Prove(_)
         | Message::Lineage
         | Message::Learning
+        | Message::Channel(_)
         | Message::Addresses
         | Message::Offer { .. } => {}
     }

@@ -23,6 +23,7 @@ mod publish;
 mod shell;
 mod signals;
 mod status;
+mod time;
 mod transfer;
 mod watch;
 

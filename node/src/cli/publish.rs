@@ -1,10 +1,10 @@
 //! `hamlet publish`
 
-use super::{folder::FolderArguments, logs, output, signals};
+use super::{folder::FolderArguments, link, logs, output, signals};
 use clap::Args;
 use futures::StreamExt;
 use hamlet_node::{
-    config::{LogSettings, Rate},
+    config::{LogSettings, Overrides, Rate, Settings},
     control::client::Client,
     data::{Folder, FolderError, SecretKey},
     failure::{Failure, Kind},
@@ -12,6 +12,7 @@ use hamlet_node::{
         Format, Input, SharedInput, ffmpeg::job::Encoding, lead::lead, publish::Published, source,
     },
     node::Node,
+    uri::StreamUri,
 };
 use std::{
     convert::Infallible,
@@ -60,6 +61,9 @@ pub(super) struct Arguments {
     /// Convert pictures and sound so that browsers can play them, within the peer's highest rate
     #[arg(long, conflicts_with_all = ["clip", "format"])]
     transcode: bool,
+    /// Print a link with which others watch in a browser, as `hamlet link` does
+    #[arg(long)]
+    share: bool,
     /// Seconds to wait for the node to return if it stops
     #[arg(long, value_name = "SECONDS", default_value_t = 120)]
     wait: u64,
@@ -84,10 +88,15 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     logs::begin(log, &file);
     let folder = arguments.folder.folder();
     let (input, format) = arguments.open(&folder).await?;
-    let settings = arguments.folder.own_node_settings(file);
+    let settings = match arguments.share {
+        // Browsers have to find it.
+        true => Settings::resolve(&Overrides::default(), file),
+        false => arguments.folder.own_node_settings(file),
+    };
     let published = match Node::start(&folder, &settings).await {
         Ok(node) => {
             node.log_start();
+            arguments.share(&folder).await?;
             let links = async || {
                 let report = node.service().handle().status().await.ok()?.report;
                 Some((report.links_connected, report.links_wanted))
@@ -105,6 +114,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             published?
         }
         Err(failure) if failure == FolderError::InUse(folder.path().to_owned()).into() => {
+            arguments.share(&folder).await?;
             tokio::select! {
                 published = arguments.publish_through(&folder, input, format) => Some(published?),
                 interrupted = signals::interrupted() => {
@@ -125,6 +135,18 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
 }
 
 impl Arguments {
+    /// Prints a link to the stream, if that is wanted.
+    async fn share(&self, folder: &Folder) -> Result<(), Failure> {
+        if !self.share {
+            return Ok(());
+        }
+        let stream = StreamUri {
+            network: folder.network()?.id(),
+            stream: SecretKey::read(&folder.key())?.id(),
+        };
+        link::share(&Client::of_starting(folder).await?, stream).await
+    }
+
     async fn open(&self, folder: &Folder) -> Result<(Input, Format), Failure> {
         let Some(path) = &self.input else {
             return Ok((source::clip(), Format::Ts));

@@ -1,6 +1,6 @@
 //! The configuration file.
 
-use super::{Allowance, Rate, Visitors, parse_address, parse_contact, parse_listener};
+use super::{Allowance, Origin, Rate, Visitors, parse_address, parse_contact, parse_listener};
 use crate::{
     data::{Contact, Invitation},
     text::{mistake::Mistake, read_text},
@@ -59,6 +59,14 @@ pub struct ConfigFile {
     pub relay: Option<Allowance>,
     /// Whether the router is asked to forward the ports.
     pub upnp: Option<bool>,
+    /// How many may watch here by links.
+    pub viewers: Option<u16>,
+    /// The web address at which others reach the node.
+    pub site: Option<Origin>,
+    /// The certificate for HTTPS.
+    pub tls_cert: Option<PathBuf>,
+    /// Its key.
+    pub tls_key: Option<PathBuf>,
     /// How much is logged.
     pub log_level: Option<String>,
     /// The format of log lines.
@@ -100,6 +108,10 @@ struct Table {
     upload_limit: Option<Rate>,
     relay: Option<Allowance>,
     upnp: Option<Switch>,
+    viewers: Option<u16>,
+    site: Option<Spanned<String>>,
+    tls_cert: Option<PathBuf>,
+    tls_key: Option<PathBuf>,
     log: Option<LogTable>,
 }
 
@@ -202,6 +214,10 @@ impl ConfigFile {
             watch_only: table.watch_only.map(|Switch(on)| on),
             upload_limit: table.upload_limit,
             relay: table.relay,
+            viewers: table.viewers,
+            site: all(table.site.map(|site| vec![site]), str::parse, at)?.pop(),
+            tls_cert: table.tls_cert,
+            tls_key: table.tls_key,
             upnp: table.upnp.map(|Switch(on)| on),
             log_level: log_level.transpose()?,
             log_format: log.format,

@@ -10,5 +10,7 @@ pub use crate::text::{mistake, printable, read_text};
 pub use address::{check_address, parse_address, parse_contact, parse_listener};
 pub use file::{ConfigError, ConfigFile, EXAMPLE, LogFormat};
 pub use rate::{Allowance, Rate};
-pub use settings::{DEFAULT_HTTP, DEFAULT_LOG, LogSettings, Overrides, Settings, parse_protocol};
+pub use settings::{
+    CertificateFiles, DEFAULT_HTTP, DEFAULT_LOG, LogSettings, Overrides, Settings, parse_protocol,
+};
 pub use visitors::{HostName, Origin, Visitors};

@@ -7,11 +7,15 @@ use super::{
 use crate::{
     data::{Contact, Invitation},
     driver::RELAY_BITS_PER_S,
+    failure::{Failure, Kind},
     transport::TransportKind,
     uri::StreamUri,
 };
 use clap::{Args, builder::FalseyValueParser};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::{
+    net::{Ipv4Addr, SocketAddr, SocketAddrV4},
+    path::PathBuf,
+};
 
 /// The default address of a node's page, players and commands.
 pub const DEFAULT_HTTP: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 8420));
@@ -92,9 +96,30 @@ pub struct Overrides {
     /// Most that is forwarded between peers whose routers keep them apart, for example 5Mbit, or off [default: 2Mbit]
     #[arg(long, env = "HAMLET_RELAY", value_name = "RATE")]
     pub relay: Option<Allowance>,
+    /// How many may watch here by links, within the upload limit. Sources that this node is linked with put these seats into their links
+    #[arg(long, env = "HAMLET_VIEWERS", value_name = "NUMBER")]
+    pub viewers: Option<u16>,
+    /// Web address at which browsers reach this node, for example https://tv.example.org [default: the first of --allow-host, or --http]
+    #[arg(long, env = "HAMLET_SITE", value_name = "SITE")]
+    pub site: Option<Origin>,
+    /// Certificate with which the page and links are served by HTTPS, as a PEM file; read again when it changes
+    #[arg(long, env = "HAMLET_TLS_CERT", value_name = "FILE")]
+    pub tls_cert: Option<PathBuf>,
+    /// Private key of that certificate
+    #[arg(long, env = "HAMLET_TLS_KEY", value_name = "FILE")]
+    pub tls_key: Option<PathBuf>,
     /// Do not ask the router to forward the ports on which the peer listens
     #[arg(long, env = "HAMLET_NO_UPNP", value_parser = FalseyValueParser::new())]
     pub no_upnp: bool,
+}
+
+/// The files of a certificate, as those who issue certificates write them (PEM).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CertificateFiles {
+    /// The certificate, and those that vouch for it.
+    pub certificate: PathBuf,
+    /// Its private key.
+    pub key: PathBuf,
 }
 
 /// The settings of a node.
@@ -126,9 +151,35 @@ pub struct Settings {
     pub relay: Allowance,
     /// Whether the router is asked to forward the ports.
     pub upnp: bool,
+    /// How many may watch here by links.
+    pub viewers: Option<u16>,
+    /// The web address at which others reach the node.
+    pub site: Option<Origin>,
+    /// The certificate for HTTPS.
+    pub tls_cert: Option<PathBuf>,
+    /// Its key.
+    pub tls_key: Option<PathBuf>,
 }
 
 impl Settings {
+    /// The files for HTTPS, if it is wanted.
+    ///
+    /// # Errors
+    /// If one of the two is missing.
+    pub fn certificate(&self) -> Result<Option<CertificateFiles>, Failure> {
+        match (&self.tls_cert, &self.tls_key) {
+            (None, None) => Ok(None),
+            (Some(certificate), Some(key)) => Ok(Some(CertificateFiles {
+                certificate: certificate.clone(),
+                key: key.clone(),
+            })),
+            _ => {
+                let text = "tls_cert and tls_key belong together: name both files";
+                Err(Failure::new(Kind::Configuration, text))
+            }
+        }
+    }
+
     /// Combines overrides, file and defaults, in this order.
     pub fn resolve(overrides: &Overrides, file: ConfigFile) -> Settings {
         fn given<T: Clone>(list: &[T]) -> Option<Vec<T>> {
@@ -150,6 +201,10 @@ impl Settings {
             play: given(&overrides.play).unwrap_or(file.play),
             watch_only: overrides.watch_only || file.watch_only.unwrap_or_default(),
             upload_limit: overrides.upload_limit.or(file.upload_limit),
+            viewers: overrides.viewers.or(file.viewers),
+            site: overrides.site.clone().or(file.site),
+            tls_cert: overrides.tls_cert.clone().or(file.tls_cert),
+            tls_key: overrides.tls_key.clone().or(file.tls_key),
             upnp: !overrides.no_upnp && file.upnp.unwrap_or(true),
             relay: (overrides.relay.or(file.relay)).unwrap_or(Allowance {
                 rate: Some(Rate {

@@ -48,11 +48,19 @@ impl FromStr for HostName {
     }
 }
 
+/// The longest name of a host, with scheme and port.
+const SITE_BYTES_MAX: usize = 270;
+
 /// A web site as browsers name it: scheme, host, and port if it is not the usual one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin(String);
 
 impl Origin {
+    /// Whether it speaks HTTPS.
+    pub fn is_secure(&self) -> bool {
+        self.0.starts_with("https:")
+    }
+
     /// Whether a browser's `Origin` names this site.
     pub fn is(&self, origin: &str) -> bool {
         self.0.eq_ignore_ascii_case(origin)
@@ -75,7 +83,7 @@ impl FromStr for Origin {
             let site = format!("{}://{}{port}", uri.scheme_str()?, uri.host()?);
             let alone = matches!(uri.path_and_query()?.as_str(), "" | "/")
                 && !uri.authority()?.as_str().contains('@');
-            alone.then_some(Origin(site))
+            (alone && site.len() <= SITE_BYTES_MAX).then_some(Origin(site))
         };
         origin().ok_or_else(|| {
             format!(

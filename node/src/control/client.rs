@@ -5,7 +5,7 @@ use super::{
     cluster::{ClusterStatus, Left, Wanted},
     evidence::Proof,
     learning::About,
-    links::{TakeBack, Wish, Written},
+    links::{TakeBack, TakenBack, Wish, Written},
     log::LogEntry,
     peers::Around,
     status::Status,
@@ -138,7 +138,7 @@ impl Client {
     ///
     /// # Errors
     /// If the node cannot be reached, or did not give it out.
-    pub async fn take_back(&self, wish: &TakeBack) -> Result<TakeBack, Failure> {
+    pub async fn take_back(&self, wish: &TakeBack) -> Result<TakenBack, Failure> {
         self.post("/api/v1/links/take-back", json(wish)).await
     }
 

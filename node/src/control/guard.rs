@@ -6,7 +6,8 @@
 //!
 //! On any other address everybody can reach the node, and it does not know its own names. There every request needs the token, except for
 //! the page's own files. Players cannot send headers, so a `GET` may have the token in its address: `?token=…`. With a ticket there,
-//! `?ticket=…`, a request gets as far as the stream, where the ticket is [checked](super::media), and nowhere else.
+//! `?ticket=…`, a request gets as far as the stream, where the ticket is [checked](super::media), and nowhere else. It may come from any
+//! page, as may one for the page of a link: people click links elsewhere, and go on watching at other nodes.
 
 use super::{
     access::{Token, unauthorized},
@@ -54,6 +55,10 @@ pub struct TokenInAddress(pub String);
 pub(super) async fn guard(State(guard): State<Guard>, request: Request, next: Next) -> Response {
     let visitors = guard.token.as_ref().map(|token| token.visitors.clone());
     let visitors = visitors.unwrap_or_default();
+    let path = request.uri().path();
+    if path == "/w" || has_ticket(request.uri()) && media::takes_tickets(request.method(), path) {
+        return guard.admit_viewer(&visitors, request, next).await;
+    }
     let from = match sender(request.headers(), guard.address, &visitors) {
         Ok(from) => from,
         Err(error) => return refused(error),
@@ -75,6 +80,21 @@ pub(super) async fn guard(State(guard): State<Guard>, request: Request, next: Ne
 }
 
 impl Guard {
+    /// Lets in a request for the page of a link, or with a ticket, wherever it comes from.
+    async fn admit_viewer(&self, visitors: &Visitors, request: Request, next: Next) -> Response {
+        let site = request.headers().get(header::ORIGIN);
+        let site = site.and_then(|site| site.to_str().ok()?.parse().ok());
+        let is_page = request.uri().path() == "/w";
+        let mut response = self.admit(visitors, request, next).await;
+        let headers = response.headers_mut();
+        if is_page && let Ok(policy) = page::watch_policy(&visitors.origins).parse() {
+            headers.insert(header::CONTENT_SECURITY_POLICY, policy);
+        } else if let Some(site) = site {
+            share_with(site, headers);
+        }
+        response
+    }
+
     /// Lets a request in if it has the token where it needs one, and its body is not too long.
     async fn admit(&self, visitors: &Visitors, mut request: Request, next: Next) -> Response {
         take_token(&mut request);

@@ -4,13 +4,17 @@ use super::api::{ApiState, Body, Refused, bad_request, read, require_token};
 use crate::{
     data::Ticket,
     failure::{Failure, Kind},
-    tickets::Tickets,
+    tickets::{Tickets, Wanted},
     uri::{self, StreamUri},
 };
 use axum::{Json, extract::State, http::HeaderMap};
 use hamlet_overlay::base::identity::PeerId;
 use serde::{Deserialize, Serialize};
 use std::{sync::Arc, time::Duration};
+use tokio::time::{Instant, sleep};
+
+/// How long other nodes may take to confirm that a link is taken back.
+const CONFIRMING: Duration = Duration::from_secs(3);
 
 /// A wish for a link.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -18,19 +22,41 @@ pub struct Wish {
     /// The key of the stream's source; not needed if there is only one stream.
     #[serde(default)]
     pub stream: Option<String>,
-    /// How many may watch at once.
-    pub viewers: u16,
+    /// How many may watch at once; as many as there are seats, if it is missing.
+    pub viewers: Option<u16>,
     /// How long it lasts.
     pub seconds: u64,
+    /// The node's web address, if it is not the usual one.
+    pub site: Option<String>,
+    /// The keys of the other nodes that may show the stream; all that offer seats, if it is missing.
+    pub with: Option<Vec<String>>,
 }
 
-/// A ticket, which stands behind the `#` of a link to `/w`.
+/// A link that was given out.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Written {
-    /// The ticket.
-    pub ticket: String,
+    /// The link.
+    pub link: String,
     /// When it ends, in seconds since 1970.
     pub until_unix_s: u32,
+    /// The nodes that show its stream.
+    pub nodes: Vec<Seats>,
+}
+
+/// A node of a link.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Seats {
+    /// Its web address.
+    pub site: String,
+    /// How many may watch there.
+    pub seats: u16,
+}
+
+/// A link that was taken back.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct TakenBack {
+    /// The web addresses of its nodes that have not confirmed that.
+    pub unconfirmed: Vec<String>,
 }
 
 /// A link to be taken back, or its ticket.
@@ -59,11 +85,30 @@ pub(super) async fn write(
         stream,
     });
     let stream = uri::choose(uri, network)?;
-    let lasts = Duration::from_secs(wish.seconds);
-    let ticket = tickets(&state)?.write(stream, wish.viewers, lasts)?;
+    let with = wish.with.map(|keys| {
+        keys.iter()
+            .map(|key| key.parse::<PeerId>())
+            .collect::<Result<_, _>>()
+    });
+    let site = wish.site.map(|site| site.parse()).transpose();
+    let ticket = tickets(&state)?.write(Wanted {
+        stream,
+        viewers: wish.viewers,
+        lasts: Duration::from_secs(wish.seconds),
+        site: site.map_err(bad_request)?,
+        with: with.transpose().map_err(bad_request)?,
+    })?;
+    // The first viewer need not wait for it.
+    state.service.playback().browser(stream).await?;
+    let hosts = &ticket.terms.hosts;
+    let nodes = hosts.iter().map(|host| Seats {
+        site: host.site.clone(),
+        seats: host.seats,
+    });
     Ok(Json(Written {
-        ticket: ticket.to_string(),
-        until_unix_s: ticket.until_unix_s,
+        link: format!("{}/w#{ticket}", hosts[0].site),
+        until_unix_s: ticket.terms.until_unix_s,
+        nodes: nodes.collect(),
     }))
 }
 
@@ -71,10 +116,15 @@ pub(super) async fn take_back(
     State(state): State<ApiState>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<TakeBack>, Refused> {
+) -> Result<Json<TakenBack>, Refused> {
     require_token(&state, &headers, "taking a link back")?;
     let wish: TakeBack = read(body)?;
     let ticket: Ticket = wish.link.parse().map_err(bad_request)?;
-    tickets(&state)?.take_back(&ticket)?;
-    Ok(Json(wish))
+    let (tickets, begun) = (tickets(&state)?, Instant::now());
+    tickets.take_back(&ticket)?;
+    while !tickets.unconfirmed(&ticket).is_empty() && begun.elapsed() < CONFIRMING {
+        sleep(CONFIRMING / 100).await;
+    }
+    let unconfirmed = tickets.unconfirmed(&ticket);
+    Ok(Json(TakenBack { unconfirmed }))
 }

@@ -6,14 +6,15 @@ use super::{
     segments,
 };
 use crate::{
+    data::Ticket,
     driver::Stopped,
     failure::{Failure, Kind},
     playback::{
-        browser::{NoPart, Place},
+        browser::{About, NoPart, Place},
         ts_body,
     },
     service::Service,
-    tickets::Refusal,
+    tickets::{Refusal, Viewer},
     uri::{self, StreamUri},
 };
 use axum::{
@@ -26,13 +27,16 @@ use axum::{
 };
 use futures::stream;
 use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::time::timeout;
 
 /// The script that plays a stream in a page, and what it imports.
 const PLAYER: &str = include_str!("../../assets/player.js");
 const PLAYER_BUFFER: &str = include_str!("../../assets/player-buffer.js");
+const PLAYER_NODES: &str = include_str!("../../assets/player-nodes.js");
+/// The script that defines `<hamlet-player>`.
+const PLAYER_ELEMENT: &str = include_str!("../../assets/player-element.js");
 /// How long a request waits for a stream that has not begun; then the client has to ask again.
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -47,6 +51,8 @@ pub fn router(service: Arc<Service>) -> Router {
         .route("/segments", get(by_segments))
         .route("/player.js", get(|| script(PLAYER)))
         .route("/player-buffer.js", get(|| script(PLAYER_BUFFER)))
+        .route("/player-nodes.js", get(|| script(PLAYER_NODES)))
+        .route("/player-element.js", get(|| script(PLAYER_ELEMENT)))
         .with_state(service)
 }
 
@@ -59,6 +65,23 @@ struct Chosen {
     part: Option<Option<Place>>,
     /// The number of a player that asks for parts.
     player: Option<u64>,
+    admitted: Option<Admitted>,
+}
+
+/// Somebody with a ticket.
+struct Admitted {
+    ticket: Ticket,
+    seat: Option<Viewer>,
+}
+
+impl Chosen {
+    /// Counts what is sent to a viewer by link.
+    fn charge(&self, service: &Service, bytes: usize) {
+        let seat = self.admitted.as_ref().and_then(|admitted| admitted.seat);
+        if let Some((tickets, viewer)) = service.tickets().zip(seat) {
+            tickets.charge(viewer, bytes);
+        }
+    }
 }
 
 /// Whether a ticket may be shown there.
@@ -83,14 +106,14 @@ struct Choice {
 }
 
 impl Choice {
-    /// The stream of the ticket, if there is one. A viewer needs a seat, unless it only asks about the stream.
-    fn admit(&self, service: &Service, parts: &Parts) -> Result<Option<StreamNumber>, Refused> {
+    /// Checks the ticket, if there is one. A viewer needs a seat, unless it only asks about the stream.
+    fn admit(&self, service: &Service, parts: &Parts) -> Result<Option<Admitted>, Refused> {
         let Some(ticket) = &self.ticket else {
             return Ok(None);
         };
         let path = parts.uri.path();
         let refused = |why: Refusal| match why {
-            Refusal::Full(_) => Failure::new(Kind::Unreachable, why).into(),
+            Refusal::Full | Refusal::Shared => Failure::new(Kind::Unreachable, why).into(),
             _ => with_status(StatusCode::FORBIDDEN, Kind::Refused, why),
         };
         let tickets = service
@@ -98,15 +121,16 @@ impl Choice {
             .filter(|_| takes_tickets(&parts.method, path));
         let tickets = tickets.ok_or_else(|| refused(Refusal::Foreign))?;
         let ticket = tickets.check(ticket).map_err(refused)?;
+        let mut seat = None;
         if path != "/live.json" {
             // An answer without an end would keep no seat.
             let ends = self.after.is_some() || path.starts_with("/hls/");
             let viewer = self.player.filter(|_| ends);
             let viewer =
                 viewer.ok_or_else(|| bad_request("with a link, name `player` and `after`"))?;
-            tickets.seat(&ticket, viewer).map_err(refused)?;
+            seat = Some(tickets.seat(&ticket, viewer).map_err(refused)?);
         }
-        Ok(Some(ticket.stream))
+        Ok(Some(Admitted { ticket, seat }))
     }
 }
 
@@ -131,8 +155,8 @@ impl FromRequestParts<Arc<Service>> for Chosen {
             false => after.parse().map(Some),
         };
         let part = choice.after.map(place).transpose().map_err(bad_request)?;
-        let stream = match admitted {
-            Some(stream) => stream,
+        let stream = match &admitted {
+            Some(admitted) => admitted.ticket.terms.stream,
             None => uri::choose(uri, network)?,
         };
         Ok(Chosen {
@@ -140,6 +164,7 @@ impl FromRequestParts<Arc<Service>> for Chosen {
             behind: Duration::from_millis(choice.delay_ms.into()),
             part,
             player: choice.player,
+            admitted,
         })
     }
 }
@@ -176,6 +201,7 @@ async fn mp4(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Resp
             NoPart::Anew => with_status(StatusCode::GONE, Kind::Refused, error),
             NoPart::Unsupported(error) => unsupported(error),
         })?;
+        chosen.charge(&service, part.bytes.len());
         let place = [(PLACE, part.place.to_string())];
         return Ok((headers(part.codecs), place, part.bytes).into_response());
     }
@@ -198,11 +224,32 @@ fn headers(codecs: String) -> [(HeaderName, String); 3] {
     ]
 }
 
+/// The description of a stream, and what a page needs to go on at another node.
+#[derive(Serialize)]
+struct Description {
+    #[serde(flatten)]
+    about: About,
+    /// When its source cut the newest segment that is here.
+    newest_unix_ms: Option<u64>,
+    /// The web addresses of the other nodes in the ticket.
+    other_nodes: Vec<String>,
+}
+
 async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Response, Refused> {
     let browser = service.playback().browser(chosen.stream).await?;
     let publishers = &service.network().genesis().publishers;
     let publisher = &publishers[usize::from(chosen.stream)];
-    Ok(([NO_STORE], Json(browser.about(publisher.max_bits_per_s))).into_response())
+    let hosts = chosen
+        .admitted
+        .into_iter()
+        .flat_map(|it| it.ticket.terms.hosts);
+    let others = hosts.filter(|host| !host.is(service.handle().id()));
+    let description = Description {
+        about: browser.about(publisher.max_bits_per_s),
+        newest_unix_ms: browser.newest_unix_ms(),
+        other_nodes: others.map(|host| host.site).collect(),
+    };
+    Ok(([NO_STORE], Json(description)).into_response())
 }
 
 async fn playlist(
@@ -239,6 +286,7 @@ async fn media(
                 "this part of the stream is no longer available; ask for /hls/live.m3u8 again";
             Failure::new(Kind::Refused, error)
         })?;
+    chosen.charge(&service, bytes.iter().map(|bytes| bytes.len()).sum());
     let body = Body::from_stream(stream::iter(bytes.into_iter().map(Ok::<_, Infallible>)));
     Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
 }

@@ -56,17 +56,24 @@ pub mod peers;
 mod publish;
 pub mod segments;
 pub mod status;
+mod tls;
 pub mod trace;
 
 pub use access::{Access, Token, unauthorized};
 
-use crate::{service::Service, uri::StreamUri};
+use crate::{
+    config::CertificateFiles,
+    failure::{Failure, Kind},
+    service::Service,
+    uri::StreamUri,
+};
 use api::ApiState;
 use axum::{
     Router,
     extract::DefaultBodyLimit,
     middleware,
     routing::{get, post},
+    serve::Listener,
 };
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::{net::TcpListener, sync::oneshot, task::JoinHandle};
@@ -131,7 +138,36 @@ impl Server {
         token: Option<Token>,
         routes: impl FnOnce(String, Option<Token>) -> Router,
     ) -> io::Result<Server> {
-        let address = listener.local_addr()?;
+        Ok(Server::begin(
+            listener.local_addr()?,
+            listener,
+            token,
+            routes,
+        ))
+    }
+
+    /// The same, with HTTPS for everybody who is not on this machine.
+    ///
+    /// # Errors
+    /// If the certificate cannot be read, or the listener has no address.
+    pub fn open_secured(
+        listener: TcpListener,
+        files: CertificateFiles,
+        token: Option<Token>,
+        routes: impl FnOnce(String, Option<Token>) -> Router,
+    ) -> Result<Server, Failure> {
+        let address = listener.local_addr();
+        let address = address.map_err(|error| Failure::new(Kind::Failed, error))?;
+        let listener = tls::Secured::new(listener, files)?;
+        Ok(Server::begin(address, listener, token, routes))
+    }
+
+    fn begin(
+        address: SocketAddr,
+        listener: impl Listener<Addr = SocketAddr>,
+        token: Option<Token>,
+        routes: impl FnOnce(String, Option<Token>) -> Router,
+    ) -> Server {
         let guard = guard::Guard {
             address,
             token: token.clone(),
@@ -148,11 +184,11 @@ impl Server {
                 tracing::warn!("cannot serve the page, players and commands any more: {error}");
             }
         });
-        Ok(Server {
+        Server {
             address,
             stop: Some(stop),
             task,
-        })
+        }
     }
 
     /// Its address.

@@ -1,5 +1,6 @@
 //! The pages, that of the node and that of a link: HTML, style and scripts, which the program contains.
 
+use crate::config::Origin;
 use axum::{Router, http::header, response::IntoResponse, routing::get};
 
 /// A file of the page.
@@ -22,7 +23,7 @@ macro_rules! asset {
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 
-const ASSETS: [Asset; 16] = [
+const ASSETS: [Asset; 17] = [
     asset!("/page/page.css", "text/css; charset=utf-8", "page.css"),
     asset!("/page/chart.js", JAVASCRIPT, "chart.js"),
     asset!("/page/demo.js", JAVASCRIPT, "demo.js"),
@@ -39,11 +40,21 @@ const ASSETS: [Asset; 16] = [
     asset!("/page/text.js", JAVASCRIPT, "text.js"),
     asset!("/page/watch.css", "text/css; charset=utf-8", "watch.css"),
     asset!("/page/watch.js", JAVASCRIPT, "watch.js"),
+    asset!("/page/way.js", JAVASCRIPT, "way.js"),
 ];
 
 /// Lets the page load its own files and nothing else.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
      media-src 'self' blob:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+/// The same for the page of a link, which goes on at other nodes, and may stand in pages of these sites.
+pub(super) fn watch_policy(sites: &[Origin]) -> String {
+    let sites: String = sites.iter().map(|site| format!(" {site}")).collect();
+    format!(
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; media-src http: https: blob:; \
+         connect-src http: https:; base-uri 'none'; form-action 'none'; frame-ancestors 'self'{sites}"
+    )
+}
 
 /// The routes of the page's files, which are the same for every node.
 pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
@@ -57,8 +68,10 @@ pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
 
 /// Whether this is the path of a file of the page or of the player.
 pub fn is_file(path: &str) -> bool {
-    matches!(path, "/" | "/w" | "/player.js" | "/player-buffer.js")
-        || ASSETS.iter().any(|asset| asset.path == path)
+    matches!(
+        path,
+        "/" | "/w" | "/player.js" | "/player-buffer.js" | "/player-nodes.js" | "/player-element.js"
+    ) || ASSETS.iter().any(|asset| asset.path == path)
 }
 
 fn reply(kind: &'static str, text: &'static str) -> impl IntoResponse {

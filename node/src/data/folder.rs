@@ -141,7 +141,7 @@ impl Folder {
 
     /// Which links to watch were taken back.
     pub fn taken_back(&self) -> PathBuf {
-        self.0.join("taken-back.json")
+        self.0.join("taken-back")
     }
 
     /// Reads the file that the running node wrote to [`Folder::control`].

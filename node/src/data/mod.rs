@@ -30,4 +30,4 @@ pub use invitation::Invitation;
 pub use key::{KeyError, SecretKey};
 pub use private::{PrivateFileError, read_private, sync_folder, write_private};
 pub use reservation::{Reservation, Store, StoreError};
-pub use ticket::{NoTicket, Ticket};
+pub use ticket::{Host, NoTicket, Terms, Ticket};

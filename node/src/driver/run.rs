@@ -24,7 +24,7 @@ use hamlet_overlay::{
     },
     context::report::Report,
     io::{self, Class, Cut, Event, Input, Output, Refusal, Segment},
-    message::LEARNING,
+    message::{CHANNELS, Channel, LEARNING},
     network::{
         card::{MAX_ADDRESS_BYTES, MAX_ADDRESSES},
         cycle::Place,
@@ -151,6 +151,9 @@ pub(super) enum Request {
     Agreement(oneshot::Sender<AgreementStatus>),
     Learn(mpsc::Sender<(PeerId, Bytes)>),
     Teach(PeerId, Bytes),
+    Listen(Channel, mpsc::Sender<(PeerId, Bytes)>),
+    Send(Channel, Vec<PeerId>, Bytes),
+    Listeners(oneshot::Sender<Vec<PeerId>>),
     Leave,
     Misbehave(Option<Fault>),
     Shutdown(oneshot::Sender<()>),
@@ -244,6 +247,32 @@ impl PeerHandle {
         asked.map_err(|_| Stopped)
     }
 
+    /// Whatever linked peers send over a channel from now on. A reader that falls behind misses some.
+    pub async fn listen(
+        &self,
+        channel: Channel,
+    ) -> Result<mpsc::Receiver<(PeerId, Bytes)>, Stopped> {
+        let (sender, receiver) = mpsc::channel(MAIL);
+        let asked = self.requests.send(Request::Listen(channel, sender)).await;
+        asked.map(|()| receiver).map_err(|_| Stopped)
+    }
+
+    /// Sends something over a channel, to those of these peers that are linked.
+    pub async fn send(
+        &self,
+        channel: Channel,
+        to: Vec<PeerId>,
+        body: Bytes,
+    ) -> Result<(), Stopped> {
+        let asked = self.requests.send(Request::Send(channel, to, body)).await;
+        asked.map_err(|_| Stopped)
+    }
+
+    /// The linked peers that have channels.
+    pub async fn listeners(&self) -> Result<Vec<PeerId>, Stopped> {
+        self.ask(Request::Listeners).await
+    }
+
     /// Has the peer leave the network: it asks its cluster to remove it, and for no other place. An
     /// [event](hamlet_overlay::cluster::Agreed::PutOut) says when that is so.
     pub async fn leave(&self) -> Result<(), Stopped> {
@@ -284,6 +313,8 @@ const SEGMENTS: usize = 256;
 const EVENTS: usize = 4096;
 /// Messages about learning that may wait.
 const LESSONS: usize = 64;
+/// Messages of a channel that may wait.
+const MAIL: usize = 128;
 /// How often the peers around are remembered.
 const LOOK_AROUND: Duration = Duration::from_secs(5);
 /// Frames handled before what they caused is sent and requests get their turn.
@@ -318,6 +349,7 @@ pub(super) fn spawn<T: Transport>(origin: Origin, made: Made, transport: T) -> P
         routes: BTreeMap::new(),
         readers: BTreeMap::new(),
         learning: None,
+        channels: BTreeMap::new(),
         alarm: Box::pin(sleep_until(clock.instant(Time::NEVER).into())),
         armed: false,
         published: None,
@@ -355,6 +387,7 @@ struct Driver<T> {
     readers: BTreeMap<StreamNumber, broadcast::Sender<Arc<Segment>>>,
     /// Takes what others say about learning.
     learning: Option<mpsc::Sender<(PeerId, Bytes)>>,
+    channels: BTreeMap<Channel, mpsc::Sender<(PeerId, Bytes)>>,
     alarm: Pin<Box<Sleep>>,
     armed: bool,
     /// The result for the segment that is being published.
@@ -469,6 +502,11 @@ impl<T: Transport> Driver<T> {
             }
             Request::Learn(sender) => self.learning = Some(sender),
             Request::Teach(to, body) => self.input(Input::Learning(to, body)),
+            Request::Listen(channel, sender) => drop(self.channels.insert(channel, sender)),
+            Request::Send(channel, to, body) => self.input(Input::Channel(channel, to, body)),
+            Request::Listeners(answer) => {
+                let _ = answer.send(self.made.peer.understanding(CHANNELS));
+            }
             Request::Leave => self.input(Input::Leave),
             Request::Misbehave(fault) => self.fault = fault,
             Request::Shutdown(_) | Request::Kill => {}
@@ -736,6 +774,12 @@ impl<T: Transport> Driver<T> {
                     if let Some(learning) = &self.learning {
                         // A model that is lost is followed by the next one.
                         let _ = learning.try_send((from, body));
+                    }
+                }
+                Output::Channel(channel, from, body) => {
+                    if let Some(listener) = self.channels.get(&channel) {
+                        // Services repeat what is lost.
+                        let _ = listener.try_send((from, body));
                     }
                 }
                 Output::Event(event) => self.report(now, event),

@@ -76,7 +76,9 @@ impl ShardTrace {
         let asked = match parcel.class {
             Class::Live => false,
             Class::Pull | Class::Backlog => true,
-            Class::Control | Class::Notice | Class::Digest | Class::Learning => return,
+            Class::Control | Class::Notice | Class::Digest | Class::Learning | Class::Records => {
+                return;
+            }
         };
         if self.0.receiver_count() == 0 || !parcel.segment.is_multiple_of(EVERY) {
             return;

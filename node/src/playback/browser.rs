@@ -57,6 +57,7 @@ struct Known {
 
 #[derive(Clone, Copy, Debug)]
 struct Newest {
+    cut_unix_ms: u64,
     at: Instant,
     delay_ms: Option<u64>,
 }
@@ -187,6 +188,11 @@ impl Browser {
             browser.known.clone(),
         ));
         browser
+    }
+
+    /// When its source cut the newest segment, in milliseconds since 1970.
+    pub fn newest_unix_ms(&self) -> Option<u64> {
+        self.known.borrow().newest.map(|newest| newest.cut_unix_ms)
     }
 
     /// Describes the stream, whose certificate allows this rate, for a page.
@@ -393,6 +399,7 @@ async fn remux(
             lacks_starts: remuxer.lacks_starts(),
             broken_bits_per_s,
             newest: Some(Newest {
+                cut_unix_ms: segment.cut_unix_ms,
                 at: played.came,
                 delay_ms: since(segment.cut_unix_ms).map(|delay| delay.as_millis() as u64),
             }),

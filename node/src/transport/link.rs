@@ -447,7 +447,7 @@ mod tests {
         );
         assert_eq!(
             take_all(&mut queue, Lane::Repair, now),
-            [Class::Pull, Class::Backlog, Class::Learning].map(|class| (class, 7))
+            [Class::Pull, Class::Backlog, Class::Learning, Class::Records].map(|class| (class, 7))
         );
     }
 

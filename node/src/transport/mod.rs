@@ -73,7 +73,7 @@ impl Lane {
     pub fn of(class: Class) -> Lane {
         match class {
             Class::Control | Class::Notice | Class::Digest | Class::Live => Lane::Live,
-            Class::Pull | Class::Backlog | Class::Learning => Lane::Repair,
+            Class::Pull | Class::Backlog | Class::Learning | Class::Records => Lane::Repair,
         }
     }
 

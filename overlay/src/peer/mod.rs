@@ -223,6 +223,11 @@ impl Peer {
                     SegmentNumber::MAX,
                 );
             }
+            Input::Channel(channel, to, body) => {
+                let to = to.into_iter().filter_map(|peer| context.links.find(peer));
+                let (to, message): (Vec<LinkId>, _) = (to.collect(), Message::Channel(channel));
+                context.send(&to, &message, body, channel.class(), SegmentNumber::MAX);
+            }
             Input::Addresses { unix_ms, addresses } => self.move_to(unix_ms, addresses),
             Input::Evidence { evidence, age } => self.remember(*evidence, age),
             Input::Leave => join.leave(context.now),

@@ -51,6 +51,10 @@ impl Peer {
                 context.output(Output::Learning(from, body));
                 Ok(())
             }
+            Message::Channel(channel) => {
+                context.output(Output::Channel(channel, from, body));
+                Ok(())
+            }
             Message::Addresses => self.on_addresses(from, &body),
             message => self.receive_of_clusters(from, message, &body),
         };

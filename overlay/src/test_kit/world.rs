@@ -282,6 +282,7 @@ impl<C: Course> World<C> {
                 Output::WakeAt(_)
                 | Output::Deliver(_)
                 | Output::Learning(..)
+                | Output::Channel(..)
                 | Output::Addresses(..)
                 | Output::Event(_) => {}
             }

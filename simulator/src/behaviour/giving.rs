@@ -19,7 +19,7 @@ use std::collections::VecDeque;
 pub(super) fn gives(class: Class) -> bool {
     match class {
         Class::Digest | Class::Live | Class::Pull | Class::Backlog => true,
-        Class::Control | Class::Notice | Class::Learning => false,
+        Class::Control | Class::Notice | Class::Learning | Class::Records => false,
     }
 }
 

@@ -277,6 +277,8 @@ impl Region {
             }
             // Where membership is fixed there is none.
             Output::Agreement(step) => self.carry_out(truth, peer, step),
+            // No services run beside simulated peers.
+            Output::Channel(..) => {}
             Output::Learning(from, body) => self.hear_of_learning(peer, from, &body),
             // Peers find each other by their keys.
             Output::Card(_) | Output::Addresses(..) => {}

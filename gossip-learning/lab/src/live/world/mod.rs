@@ -347,6 +347,7 @@ impl Learning {
                 | Output::Agreement(_)
                 | Output::Card(_)
                 | Output::Learning(..)
+                | Output::Channel(..)
                 | Output::Addresses(..)
                 | Output::Event(_) => {}
             }

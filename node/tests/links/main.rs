@@ -2,9 +2,12 @@
 
 // It belongs to the program, not to the library.
 #[allow(dead_code)]
-#[path = "../src/bench/browser.rs"]
+#[path = "../../src/bench/browser.rs"]
 mod browser;
+mod several;
+#[path = "../tools/mod.rs"]
 mod tools;
+#[path = "../town/mod.rs"]
 mod town;
 
 use browser::Browser;
@@ -98,12 +101,27 @@ fn a_link_opens_its_stream_and_nothing_else_until_it_ends() {
         let path = format!("{path}?ticket={ticket}");
         assert_eq!(ask(&at, "POST", &path).0, 403, "{path}");
     }
+    // People click links on other sites, and pages go on at other nodes.
+    let elsewhere = [
+        ("Origin", "https://other.example"),
+        ("Sec-Fetch-Site", "cross-site"),
+    ];
+    for (path, code) in [
+        ("/w?", 200),
+        ("/?", 403),
+        ("/live.json?", 403),
+        ("/live.json?ticket=", 200),
+        ("/metrics?ticket=", 403),
+    ] {
+        let answer = town.request(0, "GET", &format!("{path}{ticket}"), &elsewhere);
+        assert_eq!(answer.unwrap().0, code, "{path}");
+    }
     // An endless answer would keep no seat.
     assert_eq!(get(&format!("/live.mp4?player=1&ticket={ticket}")).0, 400);
     // Two seats are taken by whoever asks first.
     assert!(matches!(part(2, &ticket).0, 200 | 204));
     let (code, full) = part(3, &ticket);
-    assert!(code == 503 && full.contains("all 2 seats"), "{full}");
+    assert!(code == 503 && full.contains("all seats"), "{full}");
     let short = link(&town, &at, &["--for", "1s"]).1;
     let (_, ended) = wait("its end", || Some(part(9, &short)).filter(|it| it.0 == 403));
     assert!(ended.contains("this link has ended"), "{ended}");

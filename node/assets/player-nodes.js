@@ -1,0 +1,71 @@
+// The nodes at which a player can get its stream: the one that it was given, and the others in its ticket.
+
+// How long a node may take to say how the stream is.
+const ABOUT_MS = 1500;
+
+export class Nodes {
+  constructor(url) {
+    // The first one is in use, the second one stands by.
+    this.addresses = [new URL(url, document.baseURI)];
+  }
+
+  get count() {
+    return this.addresses.length;
+  }
+
+  get sites() {
+    return this.addresses.map((address) => address.origin);
+  }
+
+  /// The address of the stream at a node, or of another file beside it.
+  address(file, place = 0) {
+    const address = new URL(this.addresses[place]);
+    if (file) address.pathname = address.pathname.replace(/live\.mp4$/, file);
+    return address;
+  }
+
+  /// Goes on to the next node.
+  turn() {
+    this.addresses.push(this.addresses.shift());
+  }
+
+  /// The format and state of the stream at the node in use; null if it does not say. The first answer names the others.
+  async about() {
+    const about = await this.ask(0);
+    if (this.count === 1) this.learn(about?.other_nodes ?? []);
+    return about;
+  }
+
+  /// When the source cut the newest segment that the next node has. Asking has it receive the stream, so that it is ready.
+  async standby() {
+    if (this.count === 1) return 0;
+    const asked = this.addresses[1];
+    const about = await this.ask(1);
+    const isUseless = !about || about.state === "silent";
+    if (isUseless && this.addresses[1] === asked) this.addresses.push(...this.addresses.splice(1, 1));
+    return about?.newest_unix_ms ?? 0;
+  }
+
+  /// Each viewer has them in another order, so that those of one node spread over the others.
+  learn(sites) {
+    const { pathname, search } = this.addresses[0];
+    for (const site of sites.filter((site) => location.protocol !== "https:" || site.startsWith("https:"))) {
+      try {
+        this.addresses.splice(1 + Math.floor(Math.random() * this.count), 0, new URL(pathname + search, site));
+      } catch {
+        // This browser takes it for no address.
+      }
+    }
+  }
+
+  async ask(place) {
+    // Under another name its place is unknown.
+    if (!this.addresses[place].pathname.endsWith("live.mp4")) return null;
+    try {
+      const response = await fetch(this.address("live.json", place), { cache: "no-store", signal: AbortSignal.timeout(ABOUT_MS) });
+      return response.ok ? await response.json() : null;
+    } catch {
+      return null;
+    }
+  }
+}

@@ -1,0 +1,389 @@
+//! The tickets of a node: it writes them, counts who watches by them, and takes them back.
+//!
+//! A stream's source may name other nodes in its tickets, if these offer seats. Any other node signs for its own seats only.
+
+mod notices;
+mod seats;
+mod talk;
+
+pub use seats::{Room, Viewer};
+
+use crate::{
+    config::Origin,
+    data::{Host, NoTicket, Terms, Ticket},
+    failure::{Failure, Kind},
+};
+use hamlet_overlay::{
+    base::{
+        hash::Hash,
+        identity::{Ed25519Signer, PeerId, Signer},
+    },
+    network::{genesis::Publisher, view::StreamNumber},
+};
+use notices::Notice;
+use seats::Seats;
+use std::{
+    cmp::Reverse,
+    collections::BTreeMap,
+    fmt,
+    path::PathBuf,
+    sync::{Mutex, PoisonError},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+};
+use tokio::sync::Notify;
+
+/// The longest time that a ticket may last.
+const LONGEST: Duration = Duration::from_secs(366 * 86_400);
+/// The seats of a link at its own node, if nobody names a number.
+const USUAL_SEATS: u16 = 20;
+/// The most notices that are kept of one node that writes tickets.
+const NOTICES_MAX: usize = 256;
+
+/// What a node's tickets rest on.
+pub struct Setup {
+    /// The file that keeps which were taken back.
+    pub path: PathBuf,
+    /// The network.
+    pub network: Hash,
+    /// Its sources.
+    pub publishers: Vec<Publisher>,
+    /// The peer's key.
+    pub signer: Ed25519Signer,
+    /// The node's web address, if it is known.
+    pub site: Option<Origin>,
+    /// What viewers may take. With a number of viewers the node offers its seats to sources.
+    pub room: Room,
+}
+
+/// The tickets of a node.
+pub struct Tickets {
+    setup: Setup,
+    state: Mutex<State>,
+    taken_back: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    /// Of tickets that have not ended yet.
+    notices: BTreeMap<(StreamNumber, u64), Notice>,
+    seats: Seats,
+    /// Of linked nodes.
+    offers: BTreeMap<PeerId, Offer>,
+}
+
+/// Seats at a node.
+#[derive(Clone)]
+struct Offer {
+    site: Origin,
+    seats: u16,
+}
+
+/// What a new ticket is to allow.
+pub struct Wanted {
+    /// The stream that it shows.
+    pub stream: StreamNumber,
+    /// How many may watch at once, at all nodes together; as many as there are seats, if `None`.
+    pub viewers: Option<u16>,
+    /// How long it lasts.
+    pub lasts: Duration,
+    /// This node's web address, if it is not the usual one.
+    pub site: Option<Origin>,
+    /// The other nodes that may stand in it; all that offer seats, if `None`.
+    pub with: Option<Vec<PeerId>>,
+}
+
+/// Why somebody may not watch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// It is no ticket.
+    #[error(transparent)]
+    Unreadable(#[from] NoTicket),
+    /// It does not hold at this node.
+    #[error("this link is for another node: ask whoever gave it to you for a new one")]
+    Foreign,
+    /// Its time is over.
+    #[error("this link has ended: ask whoever gave it to you for a new one")]
+    Ended,
+    /// Its node has taken it back.
+    #[error("this link was taken back by whoever gave it out")]
+    TakenBack,
+    /// As many watch as may.
+    #[error("all seats of this link are taken; the picture comes when one is free")]
+    Full,
+    /// A viewer takes more than the stream.
+    #[error("this seat takes more than one viewer needs; the picture goes on in a moment")]
+    Shared,
+}
+
+impl Tickets {
+    /// The tickets of a node.
+    ///
+    /// # Errors
+    /// If its file is there and cannot be read.
+    pub fn open(setup: Setup) -> Result<Tickets, Failure> {
+        let notices = notices::read(&setup.path)?.into_iter();
+        let notices = notices
+            .map(|notice| (notice.ticket.name(), notice))
+            .collect();
+        Ok(Tickets {
+            setup,
+            state: Mutex::new(State {
+                notices,
+                ..State::default()
+            }),
+            taken_back: Notify::new(),
+        })
+    }
+
+    /// A new ticket.
+    ///
+    /// # Errors
+    /// If it would last too long, or there are fewer seats than are wanted.
+    pub fn write(&self, wanted: Wanted) -> Result<Ticket, Failure> {
+        if wanted.lasts > LONGEST || wanted.lasts.is_zero() || wanted.viewers == Some(0) {
+            let text = "a link is for at least one viewer, and lasts a second to a year";
+            return Err(Failure::new(Kind::Input, text));
+        }
+        let mut hosts = self.hosts(&wanted)?;
+        let seats: u32 = hosts.iter().map(|host| u32::from(host.seats)).sum();
+        if seats < wanted.viewers.unwrap_or(1).into() {
+            let text = format!(
+                "there are only {seats} seats; ask for fewer, or raise viewers and upload_limit in hamlet.toml"
+            );
+            return Err(Failure::new(Kind::Refused, text));
+        }
+        // Take what is not wanted from those that have most.
+        for _ in wanted.viewers.map_or(seats, u32::from)..seats {
+            if let Some(host) = hosts.iter_mut().max_by_key(|host| host.seats) {
+                host.seats -= 1;
+            }
+        }
+        hosts.retain(|host| host.seats > 0 || host.is(self.me()));
+        let terms = Terms {
+            id: getrandom::u64().map_err(|error| Failure::new(Kind::Failed, error))?,
+            stream: wanted.stream,
+            until_unix_s: unix_s().saturating_add(wanted.lasts.as_secs() as u32),
+            hosts,
+        };
+        Ok(Ticket::sign(self.setup.network, &self.setup.signer, terms))
+    }
+
+    /// This node and those that may stand beside it in a ticket, with all their seats.
+    fn hosts(&self, wanted: &Wanted) -> Result<Vec<Host>, Failure> {
+        let site = wanted.site.as_ref().or(self.setup.site.as_ref()).ok_or_else(|| {
+            let text = "the node's web address is unknown: set site in hamlet.toml, or name it with --at";
+            Failure::new(Kind::Configuration, text)
+        })?;
+        let source = self.source(wanted.stream);
+        let source =
+            source.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;
+        let viewers = self
+            .setup
+            .room
+            .viewers
+            .or(wanted.viewers)
+            .or(Some(USUAL_SEATS));
+        let room = Room {
+            viewers,
+            ..self.setup.room
+        };
+        let own = Host::new(
+            self.me(),
+            room.seats(source.max_bits_per_s),
+            site.to_string(),
+        );
+        let mut offers = self.state().offers.clone();
+        // A page from HTTPS cannot use others.
+        offers.retain(|_, offer| {
+            source.stream == self.me() && (offer.site.is_secure() || !site.is_secure())
+        });
+        if let Some(with) = &wanted.with {
+            if let Some(node) = with.iter().find(|node| !offers.contains_key(node)) {
+                let text = format!(
+                    "{node} offers no seats here: this node has to be the stream's source, and that one has to be linked with it, set viewers, and speak HTTPS if this one does"
+                );
+                return Err(Failure::new(Kind::Refused, text));
+            }
+            offers.retain(|node, _| with.contains(node));
+        }
+        let others = offers
+            .into_iter()
+            .map(|(node, offer)| Host::new(node, offer.seats, offer.site.to_string()));
+        let mut hosts: Vec<Host> = [own].into_iter().chain(others).collect();
+        hosts[1..].sort_by_key(|host| Reverse(host.seats));
+        hosts.truncate(Ticket::HOSTS_MAX);
+        Ok(hosts)
+    }
+
+    /// What this node offers to a peer, if that is a source.
+    fn offer_to(&self, peer: PeerId) -> Option<Offer> {
+        let Setup {
+            publishers,
+            site,
+            room,
+            ..
+        } = &self.setup;
+        let source = publishers.iter().find(|source| source.stream == peer)?;
+        Some(Offer {
+            site: site.clone()?,
+            seats: room.viewers.map(|_| room.seats(source.max_bits_per_s))?,
+        })
+    }
+
+    /// Takes a ticket back for good, and tells the other nodes in it.
+    ///
+    /// # Errors
+    /// If it is none of this node's, or that cannot be stored.
+    pub fn take_back(&self, ticket: &Ticket) -> Result<(), Failure> {
+        if !ticket.is_of(self.setup.network, self.me()) {
+            let text = "another node gave this link out: take it back there";
+            return Err(Failure::new(Kind::Refused, text));
+        }
+        let mut notice = self
+            .notice(ticket)
+            .unwrap_or_else(|| Notice::new(ticket.clone()));
+        notice.sign(self.setup.network, &self.setup.signer);
+        self.keep(notice, self.me())?;
+        self.taken_back.notify_one();
+        Ok(())
+    }
+
+    /// The web addresses of the nodes that may still take a ticket that was taken back.
+    pub fn unconfirmed(&self, ticket: &Ticket) -> Vec<String> {
+        let notice = self
+            .notice(ticket)
+            .filter(|_| ticket.terms.until_unix_s > unix_s());
+        notice.map_or_else(Vec::new, |notice| notice.unconfirmed())
+    }
+
+    /// Takes a source's notice, if it holds. Returns all that is known of it, and whether any of that is new.
+    fn hear(&self, told: &Notice) -> Option<(Notice, bool)> {
+        let (network, ticket) = (self.setup.network, &told.ticket);
+        let source = self.source(ticket.terms.stream)?.stream;
+        let before = self.notice(ticket);
+        let mut notice = before
+            .clone()
+            .unwrap_or_else(|| Notice::new(ticket.clone()));
+        let holds = told.is_signed_by(source)
+            && ticket.terms.until_unix_s > unix_s()
+            && (before.is_some() || ticket.is_of(network, source))
+            && notice.merge(network, told);
+        if !holds {
+            return None;
+        }
+        notice.sign(network, &self.setup.signer);
+        let is_news = before.as_ref() != Some(&notice);
+        if is_news && let Err(error) = self.keep(notice.clone(), source) {
+            tracing::warn!("cannot confirm that a link is taken back: {error}");
+            return None;
+        }
+        Some((notice, is_news))
+    }
+
+    fn notice(&self, ticket: &Ticket) -> Option<Notice> {
+        self.state().notices.get(&ticket.name()).cloned()
+    }
+
+    /// The notices that some node has not confirmed.
+    fn open_notices(&self) -> Vec<Notice> {
+        let (state, now) = (self.state(), unix_s());
+        let is_open = |notice: &&Notice| {
+            notice.ticket.terms.until_unix_s > now && !notice.unconfirmed().is_empty()
+        };
+        state.notices.values().filter(is_open).cloned().collect()
+    }
+
+    /// Keeps the notice of a ticket's writer: on the disk first, if it concerns this node.
+    fn keep(&self, notice: Notice, writer: PeerId) -> Result<(), Failure> {
+        let (mut state, now, name) = (self.state(), unix_s(), notice.ticket.name());
+        state
+            .notices
+            .retain(|_, kept| kept.ticket.terms.until_unix_s > now);
+        let others = || {
+            state
+                .notices
+                .values()
+                .filter(|kept| kept.ticket.name() != name)
+        };
+        let is_writers = |kept: &&Notice| {
+            kept.ticket
+                .terms
+                .hosts
+                .first()
+                .is_some_and(|host| host.is(writer))
+        };
+        if others().filter(is_writers).count() >= NOTICES_MAX {
+            let text = format!(
+                "{NOTICES_MAX} links are taken back and have not ended yet; wait until one ends"
+            );
+            return Err(Failure::new(Kind::Refused, text));
+        }
+        if notice.is_signed_by(self.me()) {
+            let own = others().filter(|kept| kept.is_signed_by(self.me()));
+            notices::write(&self.setup.path, own.chain([&notice]))?;
+        }
+        state.notices.insert(name, notice);
+        Ok(())
+    }
+
+    /// The ticket in a text, if it holds here and now.
+    pub fn check(&self, text: &str) -> Result<Ticket, Refusal> {
+        let (network, ticket) = (self.setup.network, text.parse::<Ticket>()?);
+        let source = self.source(ticket.terms.stream).ok_or(Refusal::Foreign)?;
+        let is_offered = self.setup.room.viewers.is_some() && ticket.host(self.me()).is_some();
+        if !(ticket.is_of(network, self.me()) || is_offered && ticket.is_of(network, source.stream))
+        {
+            return Err(Refusal::Foreign);
+        }
+        if ticket.terms.until_unix_s <= unix_s() {
+            return Err(Refusal::Ended);
+        }
+        match self.state().notices.contains_key(&ticket.name()) {
+            true => Err(Refusal::TakenBack),
+            false => Ok(ticket),
+        }
+    }
+
+    /// Gives a player a seat, or lets it keep the one that it has.
+    pub fn seat(&self, ticket: &Ticket, player: u64) -> Result<Viewer, Refusal> {
+        let host = ticket.host(self.me()).ok_or(Refusal::Foreign)?;
+        let source = self.source(ticket.terms.stream).ok_or(Refusal::Foreign)?;
+        let (viewer, rate) = ((ticket.name(), player), source.max_bits_per_s);
+        let seats = &mut self.state().seats;
+        seats.take(viewer, host.seats, rate, self.setup.room, Instant::now())?;
+        Ok(viewer)
+    }
+
+    /// Counts what a viewer was sent.
+    pub fn charge(&self, viewer: Viewer, bytes: usize) {
+        self.state().seats.charge(viewer, bytes, Instant::now());
+    }
+
+    fn me(&self) -> PeerId {
+        self.setup.signer.id()
+    }
+
+    fn source(&self, stream: StreamNumber) -> Option<&Publisher> {
+        self.setup.publishers.get(usize::from(stream))
+    }
+
+    fn state(&self) -> std::sync::MutexGuard<'_, State> {
+        // Nothing that holds the lock can leave it half changed.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for Tickets {
+    /// Leaves the secret out.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tickets").finish_non_exhaustive()
+    }
+}
+
+fn unix_s() -> u32 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    since.map_or(0, |since| since.as_secs() as u32)
+}
+
+#[cfg(test)]
+mod tests;

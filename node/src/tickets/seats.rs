@@ -1,0 +1,146 @@
+//! Who watches at this node, and how much each may take.
+
+use super::Refusal;
+use hamlet_overlay::network::view::StreamNumber;
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+/// How long a seat is kept for a viewer of whom nothing is heard.
+const KEPT: Duration = Duration::from_secs(10);
+/// How much of the stream a viewer may take at once, as players do when they begin.
+const BURST: Duration = Duration::from_secs(20);
+
+/// A ticket's name, and the number that a viewer has chosen.
+pub type Viewer = ((StreamNumber, u64), u64);
+
+/// What all viewers of a node may take together.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Room {
+    /// How many they may be.
+    pub viewers: Option<u16>,
+    /// The upload that is left for them.
+    pub bits_per_s: Option<u64>,
+}
+
+impl Room {
+    /// How many can watch a stream of this rate.
+    pub fn seats(self, stream_bits_per_s: u64) -> u16 {
+        let carried = self.bits_per_s.unwrap_or(u64::MAX) / stream_bits_per_s.max(1);
+        carried.min(self.viewers.unwrap_or(u16::MAX).into()) as u16
+    }
+}
+
+/// The seats that are taken.
+#[derive(Default)]
+pub struct Seats(BTreeMap<Viewer, Seat>);
+
+struct Seat {
+    heard: Instant,
+    /// The highest rate of its stream.
+    bits_per_s: u64,
+    /// When what it has taken would be over at that rate. Several viewers under one number run ahead of the clock.
+    busy_until: Instant,
+}
+
+impl Seats {
+    /// Gives a viewer one of its ticket's `seats`, or lets it keep the one that it has.
+    pub fn take(
+        &mut self,
+        viewer: Viewer,
+        seats: u16,
+        bits_per_s: u64,
+        room: Room,
+        now: Instant,
+    ) -> Result<(), Refusal> {
+        if let Some(seat) = self.0.get_mut(&viewer) {
+            seat.heard = now;
+            return match seat.busy_until > now + BURST {
+                true => Err(Refusal::Shared),
+                false => Ok(()),
+            };
+        }
+        let all = self.count(now);
+        let of_ticket = self.0.range((viewer.0, 0)..=(viewer.0, u64::MAX)).count();
+        let upload = self.0.values().map(|seat| seat.bits_per_s);
+        let upload = upload.fold(bits_per_s, u64::saturating_add);
+        if of_ticket >= seats.into()
+            || room.viewers.is_some_and(|most| all >= most.into())
+            || room.bits_per_s.is_some_and(|most| upload > most)
+        {
+            return Err(Refusal::Full);
+        }
+        self.0.insert(
+            viewer,
+            Seat {
+                heard: now,
+                bits_per_s,
+                busy_until: now,
+            },
+        );
+        Ok(())
+    }
+
+    /// Counts what a viewer was sent.
+    pub fn charge(&mut self, viewer: Viewer, bytes: usize, now: Instant) {
+        if let Some(seat) = self.0.get_mut(&viewer) {
+            // Streams may exceed their rate by a tenth.
+            let seconds = bytes as f64 * 8.0 / (1.1 * seat.bits_per_s.max(1) as f64);
+            seat.busy_until = seat.busy_until.max(now) + Duration::from_secs_f64(seconds);
+        }
+    }
+
+    /// How many are taken.
+    pub fn count(&mut self, now: Instant) -> usize {
+        self.0
+            .retain(|_, seat| now < (seat.heard + KEPT).max(seat.busy_until));
+        self.0.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ticket_node_and_upload_each_bound_the_viewers() {
+        let now = Instant::now();
+        for (viewers, bits_per_s, expected) in [
+            (None, None, 6),
+            (Some(4), None, 4),
+            (Some(4), Some(2_500), 2),
+        ] {
+            let (mut seats, room) = (
+                Seats::default(),
+                Room {
+                    viewers,
+                    bits_per_s,
+                },
+            );
+            let mut take = |number: u64, now| {
+                seats
+                    .take(((0, number % 2), number), 3, 1_000, room, now)
+                    .is_ok()
+            };
+            assert_eq!(
+                (0..20).filter(|number| take(*number, now)).count(),
+                expected
+            );
+            assert!(take(0, now) && !take(99, now) && take(99, now + KEPT));
+        }
+    }
+
+    #[test]
+    fn one_seat_does_not_serve_two() {
+        for (viewers, served) in [(1, true), (2, false)] {
+            let (mut seats, begun, viewer) = (Seats::default(), Instant::now(), ((0, 0), 0));
+            let always = (0..600).all(|second| {
+                let now = begun + Duration::from_secs(second);
+                seats.charge(viewer, viewers * 1_000, now);
+                seats.take(viewer, 1, 8_000, Room::default(), now).is_ok()
+            });
+            assert_eq!(always, served);
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! What nodes tell each other about tickets: seats go to the sources that they are linked with, notices to everybody.
+
+use super::{Offer, Tickets, notices::Notice};
+use crate::driver::{PeerHandle, Stopped};
+use hamlet_consensus::wire;
+use hamlet_overlay::{base::identity::PeerId, message::Channel};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use tokio::time::{MissedTickBehavior, interval};
+
+/// How often to look for new links, and after how many looks seats and open notices are told again.
+const LOOK: Duration = Duration::from_secs(1);
+const OFFER_EVERY: u64 = 5;
+const NOTICES_EVERY: u64 = 60;
+
+#[derive(Serialize, Deserialize)]
+enum Message {
+    Offer { site: String, seats: u16 },
+    Notice(Notice),
+}
+
+impl Tickets {
+    /// Talks with linked nodes until the peer stops.
+    pub async fn talk(self: Arc<Self>, handle: PeerHandle) -> Result<(), Stopped> {
+        let mut mail = handle.listen(Channel::Tickets).await?;
+        let send = |to: Vec<PeerId>, message: Message| {
+            handle.send(Channel::Tickets, to, wire::encode(&message).into())
+        };
+        let mut looks = interval(LOOK);
+        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let (mut linked, mut looked) = (Vec::new(), 0u64);
+        // Those who sent nonsense are not heard until the next look.
+        let mut muted = BTreeSet::new();
+        loop {
+            tokio::select! {
+                _ = looks.tick() => {
+                    let before = std::mem::replace(&mut linked, handle.listeners().await?);
+                    looked += 1;
+                    muted.clear();
+                    self.state().offers.retain(|node, _| linked.contains(node));
+                    let due = |every| {
+                        let is_due = |node: &PeerId| looked.is_multiple_of(every) || !before.contains(node);
+                        linked.iter().copied().filter(is_due).collect::<Vec<_>>()
+                    };
+                    for source in due(OFFER_EVERY) {
+                        if let Some(Offer { site, seats }) = self.offer_to(source) {
+                            let site = site.to_string();
+                            send(vec![source], Message::Offer { site, seats }).await?;
+                        }
+                    }
+                    let to = due(NOTICES_EVERY);
+                    for notice in self.open_notices().into_iter().filter(|_| !to.is_empty()) {
+                        send(to.clone(), Message::Notice(notice)).await?;
+                    }
+                }
+                () = self.taken_back.notified() => {
+                    for notice in self.open_notices() {
+                        send(linked.clone(), Message::Notice(notice)).await?;
+                    }
+                }
+                mail = mail.recv() => {
+                    let (from, body) = mail.ok_or(Stopped)?;
+                    if muted.contains(&from) {
+                        continue;
+                    }
+                    match self.answer(from, &body, &linked) {
+                        Ok(Some((to, notice))) => send(to, Message::Notice(notice)).await?,
+                        Ok(None) => {}
+                        Err(wire::Malformed) => drop(muted.insert(from)),
+                    }
+                }
+            }
+        }
+    }
+
+    /// Takes a message. News goes on to everybody, and a sender who knows less is told the rest.
+    fn answer(
+        &self,
+        from: PeerId,
+        body: &[u8],
+        linked: &[PeerId],
+    ) -> Result<Option<(Vec<PeerId>, Notice)>, wire::Malformed> {
+        match wire::decode(body)? {
+            Message::Offer { site, seats } => {
+                let site = site.parse().map_err(|_| wire::Malformed)?;
+                self.state().offers.insert(from, Offer { site, seats });
+                Ok(None)
+            }
+            Message::Notice(told) => {
+                let (known, is_news) = self.hear(&told).ok_or(wire::Malformed)?;
+                let mut to: Vec<PeerId> = linked
+                    .iter()
+                    .copied()
+                    .filter(|node| is_news && *node != from)
+                    .collect();
+                to.extend((known.unconfirmed().len() < told.unconfirmed().len()).then_some(from));
+                Ok(Some((to, known)))
+            }
+        }
+    }
+}

@@ -1,0 +1,116 @@
+use super::*;
+use tempfile::TempDir;
+
+/// The tickets of a node; that of number 0 is the source.
+fn node(folder: &TempDir, number: u8, viewers: Option<u16>) -> Tickets {
+    let signer = |number| Ed25519Signer::from_secret(&[number; 32]);
+    let setup = Setup {
+        path: folder.path().join(number.to_string()),
+        network: Hash([1; 32]),
+        publishers: vec![Publisher {
+            stream: signer(0).id(),
+            max_bits_per_s: 1_000,
+        }],
+        signer: signer(number),
+        site: format!("http://{number}.example").parse().ok(),
+        room: Room {
+            viewers,
+            bits_per_s: None,
+        },
+    };
+    Tickets::open(setup).unwrap()
+}
+
+/// Three nodes, each of which has heard of the others' seats.
+fn nodes(folder: &TempDir) -> [Tickets; 3] {
+    let nodes = [(0, 5), (1, 9), (2, 2)].map(|(number, seats)| node(folder, number, Some(seats)));
+    for node in &nodes {
+        let others = nodes.iter().filter(|other| other.me() != node.me());
+        let offers = others.map(|other| (other.me(), other.offer_to(nodes[0].me()).unwrap()));
+        node.state().offers.extend(offers);
+    }
+    nodes
+}
+
+fn wanted(viewers: Option<u16>) -> Wanted {
+    Wanted {
+        stream: 0,
+        viewers,
+        lasts: Duration::from_secs(3600),
+        site: None,
+        with: None,
+    }
+}
+
+#[test]
+fn only_the_source_gives_out_the_seats_of_others() {
+    let folder = TempDir::new().unwrap();
+    let [source, one, two] = nodes(&folder);
+    let seats = |node: &Tickets, wanted| {
+        let hosts = node.write(wanted).ok()?.terms.hosts;
+        Some(hosts.iter().map(|host| host.seats).collect::<Vec<_>>())
+    };
+    assert_eq!(seats(&source, wanted(None)), Some(vec![5, 9, 2]));
+    assert_eq!(seats(&source, wanted(Some(10))), Some(vec![4, 4, 2]));
+    assert_eq!(seats(&source, wanted(Some(17))), None);
+    assert_eq!(seats(&one, wanted(None)), Some(vec![9]));
+    let (site, with) = ("https://0.example".parse().ok(), Some(vec![two.me()]));
+    assert_eq!(
+        seats(
+            &source,
+            Wanted {
+                site,
+                ..wanted(None)
+            }
+        ),
+        Some(vec![5])
+    );
+    assert_eq!(
+        seats(
+            &source,
+            Wanted {
+                with,
+                ..wanted(None)
+            }
+        ),
+        Some(vec![5, 2])
+    );
+
+    let ticket = source.write(wanted(None)).unwrap();
+    assert_eq!(two.check(&ticket.to_string()), Ok(ticket.clone()));
+    for other in [node(&folder, 2, None), node(&folder, 3, Some(9))] {
+        assert_eq!(other.check(&ticket.to_string()), Err(Refusal::Foreign));
+    }
+    let mut terms = ticket.terms;
+    terms.hosts.swap(0, 1);
+    let forged = Ticket::sign(one.setup.network, &one.setup.signer, terms);
+    assert_eq!(two.check(&forged.to_string()), Err(Refusal::Foreign));
+}
+
+#[test]
+fn only_its_writer_takes_a_ticket_back_and_it_stays_so() {
+    let folder = TempDir::new().unwrap();
+    let [source, one, two] = nodes(&folder);
+    let ticket = source.write(wanted(None)).unwrap();
+    let mut forged = Notice::new(ticket.clone());
+    forged.sign(two.setup.network, &two.setup.signer);
+    assert!(two.take_back(&ticket).is_err() && one.hear(&forged).is_none());
+    assert!(one.check(&ticket.to_string()).is_ok());
+
+    source.take_back(&ticket).unwrap();
+    let (confirmed, _) = one.hear(&source.open_notices()[0]).unwrap();
+    assert!(source.hear(&confirmed).unwrap().1 && !source.hear(&confirmed).unwrap().1);
+    // More than fit the files of keys and tokens.
+    for _ in 0..100 {
+        source
+            .take_back(&source.write(wanted(None)).unwrap())
+            .unwrap();
+    }
+    for restarted in [0, 1].map(|number| node(&folder, number, Some(5))) {
+        assert_eq!(
+            restarted.check(&ticket.to_string()),
+            Err(Refusal::TakenBack)
+        );
+        assert_eq!(restarted.unconfirmed(&ticket), ["http://2.example"]);
+    }
+}
