@@ -28,8 +28,9 @@ fn node(town: &Town) -> (town::Process, town::Process, String) {
     let mut command = town.on(0, &["node"]);
     command.args(["--http", &format!("0.0.0.0:{}", town.http_port)]);
     let node = town.start("node", command);
-    let publish = town.start("publish", town.on(0, &["publish", "--clip"]));
+    // Without a node in the folder, the command would run one.
     wait("the node", || town.ask(0, &["status"]));
+    let publish = town.start("publish", town.on(0, &["publish", "--clip"]));
     (node, publish, format!("127.0.0.1:{}", town.http_port))
 }
 

@@ -215,6 +215,13 @@ async fn figures_of_a_browser() {
     for _ in 0..8 {
         let tab = browser.open(own, PROBE).await.unwrap();
         until(&mut browser, &tab, "seen.first").await;
+        // Browsers pause what is neither seen nor heard.
+        until(
+            &mut browser,
+            &tab,
+            "!(video.muted = false) && seen.frames > 15",
+        )
+        .await;
         tabs.push(tab);
     }
     for tab in &tabs {
