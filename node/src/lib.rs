@@ -16,6 +16,7 @@ pub mod service;
 pub mod tally;
 pub mod text;
 pub mod tickets;
+pub mod topics;
 pub mod transport;
 pub mod ts;
 pub mod uri;

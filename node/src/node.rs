@@ -10,6 +10,7 @@ use crate::{
     learning::Learning,
     service::Service,
     tickets::{self, Room, Tickets},
+    topics::Topics,
     transport::swarm::{explain, ip_towards},
     uri::StreamUri,
 };
@@ -152,10 +153,12 @@ impl Node {
 
         tokio::spawn(tickets.clone().talk(handle.clone()));
         let learning = Learning::start(handle.clone(), network.clone(), folder.path()).await?;
+        let signer = Ed25519Signer::from_secret(&key.secret());
+        let topics = Topics::start(&handle, &network, folder.topics(network.id()), signer).await?;
         let publisher = Arc::new(Publisher::new(&network, handle.clone(), numbers));
         let service = Service::new(network, handle, registry, Some(publisher.clone()));
         let service = service.with_store(trouble).with_learning(learning);
-        let service = Arc::new(service.with_tickets(tickets));
+        let service = Arc::new(service.with_tickets(tickets).with_topics(topics));
         for uri in &settings.play {
             let stream = uri.find(service.network())?;
             service.playback().receive(stream).await?;

@@ -8,6 +8,7 @@ use crate::{
     playback::{Playback, UNWATCHED},
     tally::Tally,
     tickets::Tickets,
+    topics::Topics,
 };
 use hamlet_overlay::network::{genesis::Network, view::Epoch};
 use prometheus_client::registry::Registry;
@@ -25,6 +26,7 @@ pub struct Service {
     publisher: Option<Arc<Publisher>>,
     learning: Option<Arc<Learning>>,
     tickets: Option<Arc<Tickets>>,
+    topics: Topics,
     /// Why the numbers of its segments cannot be stored, if they cannot.
     store: Option<watch::Receiver<Option<String>>>,
     ended: Notify,
@@ -47,6 +49,7 @@ impl Service {
             publisher,
             learning: None,
             tickets: None,
+            topics: Topics::without("a demonstration has no topics"),
             store: None,
             ended: Notify::new(),
         }
@@ -74,6 +77,16 @@ impl Service {
             tickets: Some(tickets),
             ..self
         }
+    }
+
+    /// Adds the topics of the peer's cluster.
+    pub fn with_topics(self, topics: Topics) -> Service {
+        Service { topics, ..self }
+    }
+
+    /// The topics of the peer's cluster.
+    pub fn topics(&self) -> &Topics {
+        &self.topics
     }
 
     /// The tickets with which others watch; a demonstration's peers have none.
@@ -152,5 +165,6 @@ impl Service {
             learning.keep().await;
         }
         self.handle.shutdown().await;
+        self.topics.stopped().await;
     }
 }

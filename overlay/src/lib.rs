@@ -11,6 +11,7 @@
 //! | [`io`] | what a peer and its driver say to each other |
 //! | [`cluster`] | the log of the own cluster: what members may order, what they decide, epochs |
 //! | [`message`] | what peers say to each other |
+//! | [`topic`] | what a cluster agrees on about its topics: pure rules |
 //! | [`network`] | genesis, admission, cycles, walks, evidence: pure rules |
 //! | [`base`] | hashes, keys, the wire, sets, time, random draws, the erasure code, digests |
 
@@ -25,6 +26,7 @@ pub mod peer;
 pub mod stream;
 #[cfg(feature = "test-kit")]
 pub mod test_kit;
+pub mod topic;
 
 // The paths of before there were layers.
 #[doc(hidden)]

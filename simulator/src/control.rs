@@ -150,6 +150,7 @@ fn of_command(command: &Command) -> (Kind, Kind) {
         | Saying::Leave
         | Saying::Lost { .. }
         | Saying::Weak
+        | Saying::Topics(_)
         | Saying::Executes(_) => ("command_other", "block_other"),
     }
 }

@@ -7,7 +7,7 @@ use super::{
 use crate::{
     epoch::{Epoch, EpochConfig, EpochStart},
     hash::Hash,
-    identity::PeerId,
+    identity::{PeerId, Verifier},
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -202,6 +202,17 @@ impl Chain {
         Some((end, next))
     }
 
+    /// The ends and leaps that lead from the oldest epoch to the newest.
+    pub fn way(&self) -> Vec<Way> {
+        let toward = self.newest().config().cluster;
+        let pairs = self.links.iter().zip(self.links.iter().skip(1));
+        let step = |(link, next): (&Link, &Link)| match link.leaps {
+            true => Some(Way::Leap(Leap::to(&next.epoch, next.end.clone()?, toward))),
+            false => link.end.clone().map(Way::End),
+        };
+        pairs.map_while(step).collect()
+    }
+
     /// The definitions of the epochs, oldest first.
     pub fn configs(&self) -> impl Iterator<Item = &EpochConfig> {
         self.links.iter().map(|link| link.epoch.config())
@@ -232,6 +243,19 @@ pub enum Way {
     Begin(Known),
     /// The next epoch after that.
     Known(Known),
+}
+
+impl Way {
+    /// The epoch of the same cluster to which this step leads from a trusted one, if its signatures prove that.
+    pub fn verify(&self, trusted: &Epoch, verifier: &dyn Verifier) -> Option<Arc<Epoch>> {
+        match self {
+            Way::End(end) => end.verify(trusted, verifier)?.into_iter().next(),
+            Way::Leap(leap) => leap
+                .epoch(trusted)
+                .filter(|epoch| leap.end.verify(epoch, verifier).is_some()),
+            Way::Begin(_) | Way::Known(_) => None,
+        }
+    }
 }
 
 /// How many forgotten epochs may still be stored.

@@ -7,8 +7,9 @@ use clap::{Args, Subcommand, ValueEnum};
 use explore::explore;
 use hamlet_consensus::mutant::Mutants;
 use hamlet_runner::schedules::Schedules;
-use hamlet_simulator::torture::{self, cycles, members, reconfiguration, twins::Scenarios};
+use hamlet_simulator::torture::{self, cycles, members, reconfiguration, topics, twins::Scenarios};
 use serde::Serialize;
+use std::process::ExitCode;
 
 /// Looks for a schedule that breaks a promise.
 ///
@@ -58,6 +59,17 @@ enum Part {
     ///   hamlet-lab check members --seeds 0..999
     #[command(verbatim_doc_comment, mut_arg("seeds", |seeds| seeds.default_value("0..199")))]
     Members(Schedules),
+    /// Checks topics on a cluster of whole peers.
+    ///
+    /// There are 4 to 7 founders. Members are killed, stall, lose disks, are cut off and replaced, and lie about records, while writers
+    /// retry through any of them. The promises: what was acknowledged is there, once, at its offset, at every honest member; no reader ever
+    /// sees anything else there; all forget alike; receipts verify. "Commands" are acknowledged records here.
+    ///
+    /// Examples:
+    ///   hamlet-lab check topics --seeds 0..9999
+    ///   hamlet-lab check topics --mutants
+    #[command(verbatim_doc_comment, mut_arg("seeds", |seeds| seeds.default_value("0..199")))]
+    Topics(Topics),
     /// Checks the cycles that link the clusters.
     ///
     /// Up to 40 clusters on 1 to 4 cycles split and leave at the same time, 1,000 changes in each schedule, and hear of each other's changes
@@ -93,6 +105,15 @@ struct Agreement {
     /// Break each rule in turn, and show the first schedule that notices
     #[cfg(feature = "mutants")]
     #[arg(long)]
+    mutants: bool,
+}
+
+#[derive(Args)]
+struct Topics {
+    #[command(flatten)]
+    schedules: Schedules,
+    /// Break each rule in turn, and show the first schedule that notices
+    #[arg(long, conflicts_with = "json")]
     mutants: bool,
 }
 
@@ -153,6 +174,7 @@ pub fn run(arguments: Arguments) -> Outcome {
             explore(&schedules, run).tell(&schedules, "members")
         }
         Part::Cycles(schedules) => explore(&schedules, cycles::run).tell(&schedules, "cycles"),
+        Part::Topics(topics) => topics.run(),
         Part::Twins(twins) => twins.run(),
     }
 }
@@ -176,6 +198,34 @@ impl Agreement {
         }
         let tally = explore(schedules, |seed| run(&draw(seed), Mutants::default()));
         tally.tell(schedules, &format!("{part} {}", self.model.option()))
+    }
+}
+
+impl Topics {
+    fn run(self) -> Outcome {
+        let (schedules, run) = (&self.schedules, |seed| {
+            topics::run(&topics::Plan::draw(seed))
+        });
+        if let Some(seed) = schedules.seeds.only() {
+            println!("{:#?}", topics::Plan::draw(seed));
+        }
+        if !self.mutants {
+            return explore(schedules, run).tell(schedules, "topics");
+        }
+        let mut code = ExitCode::SUCCESS;
+        for mutant in topics::Mutant::ALL {
+            match explore(schedules, |seed| mutant.during(|| run(seed)))
+                .violations
+                .first()
+            {
+                Some(broken) => println!("{mutant:?}: seed {}: {}", broken.seed, broken.detail),
+                None => {
+                    println!("{mutant:?}: not noticed");
+                    code = ExitCode::FAILURE;
+                }
+            }
+        }
+        Ok(code)
     }
 }
 

@@ -4,12 +4,12 @@ use super::{logs, output};
 use clap::Args;
 use hamlet_node::{
     config::{ConfigFile, LogSettings, Overrides, Settings},
-    control::client::Client,
+    control::client::{Client, Patient},
     data::Folder,
     failure::Failure,
 };
 use serde::Serialize;
-use std::{env, path::PathBuf};
+use std::{env, path::PathBuf, time::Duration};
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct FolderArguments {
@@ -52,6 +52,15 @@ impl NodeArguments {
 }
 
 impl FolderArguments {
+    /// Begins to log, and makes a client for topics that asks again for so long.
+    pub(super) fn topics(&self, log: &LogSettings, patience: Duration) -> Result<Patient, Failure> {
+        logs::begin(log, &self.config()?);
+        Ok(Patient {
+            folder: self.folder(),
+            patience,
+        })
+    }
+
     pub(super) fn folder(&self) -> Folder {
         Folder::at(self.folder.clone().unwrap_or_else(default_folder))
     }

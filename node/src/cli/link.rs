@@ -1,9 +1,9 @@
 //! `hamlet link`
 
-use super::{folder::NodeArguments, output, time::parse_time};
+use super::{folder::NodeArguments, output};
 use clap::Args;
 use hamlet_node::{
-    config::{LogSettings, Origin},
+    config::{LogSettings, Origin, parse_time},
     control::{
         client::Client,
         links::{TakeBack, TakenBack, Wish, Written},

@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use hamlet_consensus::beacon;
 use hamlet_node::{
     config::{ConfigFile, LogSettings, parse_address},
+    control::client::Patient,
     control::{
         cluster::Wanted,
         log::{LogEntry, What},
@@ -26,7 +27,7 @@ use serde::Serialize;
 use std::{
     fs,
     path::{Path, PathBuf},
-    time::{SystemTime, UNIX_EPOCH},
+    time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 /// Add peers to a cluster, or remove them, by votes of its operators
@@ -100,6 +101,9 @@ pub(super) struct Add {
 pub(super) struct Remove {
     /// The member's key, as `hamlet cluster show` prints it
     peer: PeerId,
+    /// Do not wait until enough other members hold the records of all topics: those that only this member holds are lost
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     node: NodeArguments,
 }
@@ -115,10 +119,53 @@ pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Fail
             return print_card(&folder.folder(), addresses);
         }
         Command::Add(Add { card, node }) => (node, Wanted::Add(card.clone())),
-        Command::Remove(Remove { peer, node }) => (node, Wanted::Remove(peer.to_string())),
+        Command::Remove(Remove { peer, force, node }) => {
+            if hand_over(&node.folder.topics(log, Duration::ZERO)?, *peer, *force).await? {
+                return output::print("voted to let it go without a handover\n");
+            }
+            (node, Wanted::Remove(peer.to_string()))
+        }
     };
     let entry = node.connect(log).await?.want(&vote).await?;
     node.write(&entry, || result(&entry))
+}
+
+/// Says what topics mean for a member that is to go, and votes to release it if that is wanted. Returns whether that was
+/// the only vote left.
+async fn hand_over(node: &Patient, peer: PeerId, force: bool) -> Result<bool, Failure> {
+    let Some(overview) = node
+        .topics()
+        .await
+        .ok()
+        .filter(|overview| !overview.topics.is_empty())
+    else {
+        return Ok(false);
+    };
+    if !force {
+        tracing::info!(
+            "it stays until a quorum of the others holds all records: see `hamlet topic list`"
+        );
+        return Ok(false);
+    }
+    let (own, others): (Vec<_>, Vec<_>) = overview
+        .members
+        .iter()
+        .partition(|member| member.peer == peer.to_string());
+    let level = others
+        .iter()
+        .filter(|member| member.behind_batches == 0)
+        .count();
+    let lacking = others
+        .iter()
+        .map(|member| member.behind_batches)
+        .min()
+        .unwrap_or(0);
+    tracing::warn!(
+        "{level} of the other {} members say that they hold all records; up to {lacking} batches may be lost, and more if one of them fails or lies",
+        others.len()
+    );
+    node.release(peer).await?;
+    Ok(own.iter().any(|member| member.parting))
 }
 
 /// How the vote stands.

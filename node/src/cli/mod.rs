@@ -23,7 +23,7 @@ mod publish;
 mod shell;
 mod signals;
 mod status;
-mod time;
+mod topic;
 mod transfer;
 mod watch;
 
@@ -82,6 +82,8 @@ enum Command {
     Invite(invite::Arguments),
     #[command(subcommand)]
     Learn(learn::Command),
+    #[command(subcommand)]
+    Topic(topic::Command),
     Leave(leave::Arguments),
     Keygen(keygen::Arguments),
     #[command(subcommand)]
@@ -123,6 +125,7 @@ impl Command {
             Command::Member(arguments) => member::run(log, arguments).await,
             Command::Invite(arguments) => invite::run(arguments),
             Command::Learn(arguments) => learn::run(log, arguments).await,
+            Command::Topic(arguments) => topic::run(log, arguments).await,
             Command::Leave(arguments) => leave::run(log, arguments).await,
             Command::Keygen(arguments) => keygen::run(arguments),
             Command::Folder(arguments) => transfer::run(arguments),

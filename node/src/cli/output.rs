@@ -7,7 +7,7 @@ use hamlet_node::{
 use serde::Serialize;
 use std::{
     fs,
-    io::{self, ErrorKind, Write},
+    io::{self, ErrorKind, IsTerminal, Write},
     ops::ControlFlow,
     path::Path,
 };
@@ -19,10 +19,20 @@ pub(super) fn print(text: &str) -> Result<(), Failure> {
 
 /// Writes a part of a result for people to standard output. Breaks if nobody reads it any more.
 pub(super) fn print_more(text: &str) -> Result<ControlFlow<()>, Failure> {
+    write_more(shown(text).as_bytes())
+}
+
+/// The same for data, which only a terminal does not get byte for byte.
+pub(super) fn data(bytes: &[u8]) -> Result<ControlFlow<()>, Failure> {
+    match io::stdout().is_terminal() {
+        true => print_more(&String::from_utf8_lossy(bytes).replace('\t', "  ")),
+        false => write_more(bytes),
+    }
+}
+
+fn write_more(bytes: &[u8]) -> Result<ControlFlow<()>, Failure> {
     let mut stdout = io::stdout().lock();
-    let result = stdout
-        .write_all(shown(text).as_bytes())
-        .and_then(|()| stdout.flush());
+    let result = stdout.write_all(bytes).and_then(|()| stdout.flush());
     match result {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(ControlFlow::Break(())),
         result => written(Path::new("-"), result).map(ControlFlow::Continue),

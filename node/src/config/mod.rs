@@ -4,6 +4,7 @@ mod address;
 mod file;
 pub mod rate;
 mod settings;
+mod time;
 mod visitors;
 
 pub use crate::text::{mistake, printable, read_text};
@@ -13,4 +14,5 @@ pub use rate::{Allowance, Rate};
 pub use settings::{
     CertificateFiles, DEFAULT_HTTP, DEFAULT_LOG, LogSettings, Overrides, Settings, parse_protocol,
 };
+pub use time::parse_time;
 pub use visitors::{HostName, Origin, Visitors};

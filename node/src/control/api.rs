@@ -10,6 +10,7 @@ use super::{
 use crate::{
     failure::{Failure, Kind},
     service::Service,
+    topics::TopicError,
 };
 use axum::{
     Json,
@@ -18,6 +19,7 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use hamlet_overlay::topic::Refusal;
 use serde::de::DeserializeOwned;
 use std::{fmt, sync::Arc};
 
@@ -59,6 +61,25 @@ impl Refused {
 impl<E: Into<Failure>> From<E> for Refused {
     fn from(error: E) -> Refused {
         Refused::with(error.into().into_response())
+    }
+}
+
+impl From<TopicError> for Refused {
+    fn from(error: TopicError) -> Refused {
+        let (status, kind) = match error {
+            TopicError::Failed(failure) => return failure.into(),
+            TopicError::TooLarge(_) => (StatusCode::PAYLOAD_TOO_LARGE, Kind::Input),
+            TopicError::Refused(why) => match why {
+                Refusal::Name | Refusal::Policy | Refusal::Epoch => {
+                    (StatusCode::BAD_REQUEST, Kind::Input)
+                }
+                Refusal::Unknown => (StatusCode::NOT_FOUND, Kind::Refused),
+                Refusal::Forbidden | Refusal::Fenced(_) => (StatusCode::FORBIDDEN, Kind::Refused),
+                Refusal::Busy => (StatusCode::TOO_MANY_REQUESTS, Kind::Unreachable),
+                _ => (StatusCode::CONFLICT, Kind::Refused),
+            },
+        };
+        with_status(status, kind, error)
     }
 }
 

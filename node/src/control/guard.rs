@@ -29,6 +29,7 @@ use axum::{
 };
 use futures::StreamExt;
 use hamlet_overlay::cluster::order::MAX_NOTE_BYTES;
+use hamlet_topics::keeper::MAX_WRITE_BYTES;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use std::{future::ready, net::SocketAddr, time::Duration};
 use tokio::time::timeout;
@@ -153,6 +154,13 @@ fn share_with(site: Origin, headers: &mut HeaderMap) {
 
 /// The longest body; what is published has no limit.
 fn body_bytes_max(path: &str) -> Option<usize> {
+    if path.starts_with("/v1/stream/") {
+        return Some(MAX_WRITE_BYTES);
+    }
+    if path.starts_with("/api/v1/topics") {
+        // In JSON records are longer.
+        return Some(4 * MAX_WRITE_BYTES);
+    }
     if let Some("new" | "carry" | "steps") = path.strip_prefix("/api/v1/learning/") {
         return Some(MODELS_BYTES_MAX);
     }

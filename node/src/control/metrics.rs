@@ -4,6 +4,7 @@ use super::status::{Halted, Status, StreamState, StreamStatus, standstill::membe
 use crate::{
     driver::{AgreementStatus, Stopped},
     service::Service,
+    topics::json::Overview,
     transport::counters::TransportReport,
 };
 use hamlet_live_learning::participant::{PartnerStatus, Progress};
@@ -27,6 +28,7 @@ struct Facts {
     agreement: AgreementStatus,
     members_up: usize,
     learning: Vec<Progress>,
+    topics: Overview,
 }
 
 /// All metrics of a node with this URL.
@@ -36,6 +38,11 @@ struct Facts {
 pub async fn text(service: &Service, base: &str) -> Result<String, Stopped> {
     let agreement = service.handle().agreement().await?;
     let facts = Facts {
+        topics: service
+            .topics()
+            .view()
+            .map(|view| Overview::of(&view))
+            .unwrap_or_default(),
         transport: service.handle().status().await?.transport,
         status: Status::of(service, base).await?,
         members_up: members_up(&agreement, service.handle().id()),
@@ -61,6 +68,7 @@ impl Collector for Facts {
         self.encode_transport(sheet)?;
         self.encode_agreement(sheet)?;
         self.encode_learning(sheet)?;
+        self.encode_topics(sheet)?;
         self.encode_streams(sheet)
     }
 }
@@ -123,6 +131,41 @@ fn name(kind: &impl Serialize) -> String {
 }
 
 impl Facts {
+    fn encode_topics(&self, sheet: &mut Sheet) -> fmt::Result {
+        let topics = || self.topics.topics.iter();
+        let of = |topic: &str, name, value: &str| {
+            vec![("topic", topic.to_owned()), (name, value.to_owned())]
+        };
+        let offsets = topics().flat_map(|topic| {
+            let all = [
+                ("first", topic.first),
+                ("certified", topic.certified),
+                ("held", topic.held),
+                ("end", topic.end),
+            ];
+            all.map(|(mark, offset)| (of(&topic.name, "mark", mark), offset as f64))
+        });
+        let help = "Offsets of a topic: first retained, signed by a quorum, held here, and its end";
+        sheet.gauges("topic_offset", help, None, offsets)?;
+        let sizes = topics().map(|topic| (vec![("topic", topic.name.clone())], topic.bytes as f64));
+        sheet.gauges(
+            "topic_bytes",
+            "Records that are held, before compression",
+            None,
+            sizes,
+        )?;
+        let lags = topics().flat_map(|topic| {
+            let cursors = topic.cursors.iter().flatten();
+            cursors.map(|(name, cursor)| {
+                (
+                    of(&topic.name, "cursor", name),
+                    topic.end.saturating_sub(cursor.offset) as f64,
+                )
+            })
+        });
+        sheet.gauges("topic_lag_records", "Records after a cursor", None, lags)
+    }
+
     fn encode_learning(&self, sheet: &mut Sheet) -> fmt::Result {
         let tasks = || self.learning.iter();
         let of = |task: &Progress, name, value: &str| {

@@ -30,6 +30,7 @@
 //! | `POST /api/v1/cluster/notes` | writes the request's body into that log | yes |
 //! | `POST /api/v1/leave` | leaves the network and stops the node | yes |
 //! | `POST /api/v1/cluster/members` | votes for `{"add": CARD}` or `{"remove": KEY}` | yes |
+//! | `/api/v1/topics…`, `/v1/stream/NAME` | topics: in JSON, and by the Durable Streams protocol (`docs/topics.md`) | to write |
 //! | `GET /metrics` | metrics for Prometheus ([`metrics`]) | – |
 //! | `GET /healthz` | whether the peer runs, and what is stuck | – |
 //! | `GET /readyz` | whether a player can start | – |
@@ -42,6 +43,7 @@ mod access;
 mod api;
 pub mod client;
 pub mod cluster;
+mod durable;
 pub mod events;
 pub mod evidence;
 pub mod guard;
@@ -57,6 +59,7 @@ mod publish;
 pub mod segments;
 pub mod status;
 mod tls;
+mod topics;
 pub mod trace;
 
 pub use access::{Access, Token, unauthorized};
@@ -73,7 +76,7 @@ use axum::{
     extract::DefaultBodyLimit,
     middleware,
     routing::{get, post},
-    serve::Listener,
+    serve::{Listener, ListenerExt},
 };
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::{net::TcpListener, sync::oneshot, task::JoinHandle};
@@ -120,6 +123,8 @@ pub fn routes(service: Arc<Service>, base: String, token: Option<Token>) -> Rout
         .route("/healthz", get(api::health))
         .route("/readyz", get(api::readiness))
         .route("/publish", post(publish::publish))
+        .merge(topics::routes())
+        .merge(durable::routes())
         .with_state(state.clone())
         .merge(media::router(state.service.clone()))
         .fallback(api::not_found)
@@ -140,7 +145,8 @@ impl Server {
     ) -> io::Result<Server> {
         Ok(Server::begin(
             listener.local_addr()?,
-            listener,
+            // Without it, the end of an answer may wait for an acknowledgement.
+            listener.tap_io(|socket| drop(socket.set_nodelay(true))),
             token,
             routes,
         ))

@@ -162,6 +162,7 @@ async fn greet(
     from: SocketAddr,
     acceptor: TlsAcceptor,
 ) -> io::Result<Option<Box<dyn Connection>>> {
+    socket.set_nodelay(true)?;
     let mut first = [0];
     socket.peek(&mut first).await?;
     if first == [HANDSHAKE] {

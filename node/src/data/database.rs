@@ -22,6 +22,8 @@ use std::{
 
 /// The free space, in bytes, that a disk needs before a database on which it failed is used again.
 const ROOM: usize = 1 << 20;
+/// The most memory for pages of one database, in bytes.
+const CACHE: usize = 128 << 20;
 
 /// Why a database cannot be used.
 #[derive(Debug)]
@@ -72,7 +74,7 @@ pub(crate) fn open(path: &Path) -> Result<Database, Unusable> {
         make(path)?;
     }
     // Some damage trips assertions inside the database, so a panic there is a finding too.
-    match panic::catch_unwind(|| Database::open(path)) {
+    match panic::catch_unwind(|| Database::builder().set_cache_size(CACHE).open(path)) {
         Ok(opened) => opened.map_err(|error| redb::Error::from(error).into()),
         Err(_) => Err(Unusable::Damaged(
             "its pages contradict each other".to_owned(),

@@ -134,6 +134,11 @@ impl Folder {
         self.0.join(format!("agreement-{name}.redb"))
     }
 
+    /// The records of a network's topics.
+    pub fn topics(&self, network: Hash) -> PathBuf {
+        self.0.join(format!("topics-{}.redb", hex(&network.0[..4])))
+    }
+
     /// The token for requests over the network.
     pub fn token(&self) -> PathBuf {
         self.0.join("token")

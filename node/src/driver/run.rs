@@ -14,6 +14,7 @@ use crate::{
     },
 };
 use bytes::Bytes;
+use hamlet_consensus::reconfiguration::Way;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
     cluster::{
@@ -31,6 +32,7 @@ use hamlet_overlay::{
         evidence::Evidence,
         view::{self, SegmentNumber, StreamNumber},
     },
+    topic::{self, Ledger},
 };
 use serde::Serialize;
 use std::{
@@ -40,7 +42,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 use tokio::{
-    sync::{broadcast, mpsc, oneshot},
+    sync::{broadcast, mpsc, oneshot, watch},
     time::{Sleep, interval, sleep_until},
 };
 
@@ -151,6 +153,8 @@ pub(super) enum Request {
     Agreement(oneshot::Sender<AgreementStatus>),
     Learn(mpsc::Sender<(PeerId, Bytes)>),
     Teach(PeerId, Bytes),
+    Topics(oneshot::Sender<watch::Receiver<Option<topic::Standing>>>),
+    Way(oneshot::Sender<Vec<Way>>),
     Listen(Channel, mpsc::Sender<(PeerId, Bytes)>),
     Send(Channel, Vec<PeerId>, Bytes),
     Listeners(oneshot::Sender<Vec<PeerId>>),
@@ -273,6 +277,16 @@ impl PeerHandle {
         self.ask(Request::Listeners).await
     }
 
+    /// What the peer knows of its cluster's topics, from now on.
+    pub async fn topics(&self) -> Result<watch::Receiver<Option<topic::Standing>>, Stopped> {
+        self.ask(Request::Topics).await
+    }
+
+    /// The steps that lead from the founding of the peer's cluster to its newest epoch.
+    pub async fn way(&self) -> Result<Vec<Way>, Stopped> {
+        self.ask(Request::Way).await
+    }
+
     /// Has the peer leave the network: it asks its cluster to remove it, and for no other place. An
     /// [event](hamlet_overlay::cluster::Agreed::PutOut) says when that is so.
     pub async fn leave(&self) -> Result<(), Stopped> {
@@ -315,6 +329,8 @@ const EVENTS: usize = 4096;
 const LESSONS: usize = 64;
 /// Messages of a channel that may wait.
 const MAIL: usize = 128;
+/// How often topics are told who is heard, while their ledger stays the same.
+const TELL_TOPICS: Duration = Duration::from_millis(200);
 /// How often the peers around are remembered.
 const LOOK_AROUND: Duration = Duration::from_secs(5);
 /// Frames handled before what they caused is sent and requests get their turn.
@@ -349,6 +365,8 @@ pub(super) fn spawn<T: Transport>(origin: Origin, made: Made, transport: T) -> P
         routes: BTreeMap::new(),
         readers: BTreeMap::new(),
         learning: None,
+        topics: watch::Sender::new(None),
+        told_topics: (None, Time::ZERO),
         channels: BTreeMap::new(),
         alarm: Box::pin(sleep_until(clock.instant(Time::NEVER).into())),
         armed: false,
@@ -387,6 +405,9 @@ struct Driver<T> {
     readers: BTreeMap<StreamNumber, broadcast::Sender<Arc<Segment>>>,
     /// Takes what others say about learning.
     learning: Option<mpsc::Sender<(PeerId, Bytes)>>,
+    topics: watch::Sender<Option<topic::Standing>>,
+    /// The ledger that was told there last, and when.
+    told_topics: (Option<Arc<Ledger>>, Time),
     channels: BTreeMap<Channel, mpsc::Sender<(PeerId, Bytes)>>,
     alarm: Pin<Box<Sleep>>,
     armed: bool,
@@ -431,6 +452,7 @@ impl<T: Transport> Driver<T> {
                     None => break End::Farewell(None),
                 },
             }
+            self.tell_topics();
             self.transport.flush();
         };
         match end {
@@ -507,6 +529,8 @@ impl<T: Transport> Driver<T> {
             Request::Listeners(answer) => {
                 let _ = answer.send(self.made.peer.understanding(CHANNELS));
             }
+            Request::Topics(answer) => drop(answer.send(self.topics.subscribe())),
+            Request::Way(answer) => drop(answer.send(self.made.peer.way())),
             Request::Leave => self.input(Input::Leave),
             Request::Misbehave(fault) => self.fault = fault,
             Request::Shutdown(_) | Request::Kill => {}
@@ -659,6 +683,21 @@ impl<T: Transport> Driver<T> {
         let since = SystemTime::now().duration_since(UNIX_EPOCH);
         let unix_ms = since.map_or(0, |since| since.as_millis() as u64);
         self.input(Input::Addresses { unix_ms, addresses });
+    }
+
+    /// Tells the keeper of topics, if there is one, what the peer knows now.
+    fn tell_topics(&mut self) {
+        let ledger = self.made.peer.state().and_then(|state| state.ledger());
+        let ((told, at), now) = (&self.told_topics, self.clock.now());
+        let is_same = ledger.map(Arc::as_ptr) == told.as_ref().map(Arc::as_ptr);
+        if self.topics.is_closed() || is_same && now.since(*at) < TELL_TOPICS {
+            return;
+        }
+        self.told_topics = (ledger.cloned(), now);
+        match self.made.worker {
+            Some(_) => self.hand_over(Job::Tell(self.topics.clone(), self.made.peer.topics())),
+            None => drop(self.topics.send_replace(None)),
+        }
     }
 
     /// Remembers the peers around.

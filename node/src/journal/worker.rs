@@ -10,6 +10,7 @@ use hamlet_overlay::{
     base::{identity::PeerId, wire::Frame},
     cluster::Step,
     io::Class,
+    topic::Standing,
 };
 use std::{
     io,
@@ -17,7 +18,10 @@ use std::{
     thread,
     time::{SystemTime, UNIX_EPOCH},
 };
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::{
+    mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
+    watch,
+};
 
 /// The most steps that may wait. A healthy disk never has that many to write; one that does is too slow for useful votes.
 const WAITING: usize = 4096;
@@ -29,6 +33,8 @@ pub(crate) enum Job {
     Step(Step),
     /// To remember the peers that were met.
     Meet(Met),
+    /// To tell what the peer knows of topics, which may rest on votes that were not on disk before.
+    Tell(watch::Sender<Option<Standing>>, Option<Standing>),
 }
 
 /// A result for the driver.
@@ -116,6 +122,10 @@ fn run(
             }
             Job::Step(step) => {
                 write(&mut journal, step)?;
+                continue;
+            }
+            Job::Tell(to, standing) => {
+                to.send_replace(standing);
                 continue;
             }
             Job::Meet(met) => {

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 pub use hamlet_consensus::hash::{Hash, hex, unhex};
 
 /// For each domain the key derived from its string. Deriving it every time would double the cost of small hashes.
-static KEYS: LazyLock<[[u8; 32]; 19]> =
+static KEYS: LazyLock<[[u8; 32]; 24]> =
     LazyLock::new(|| Domain::ALL.map(|domain| blake3::derive_key(domain.context(), &[])));
 
 /// The purpose of a hash. The strings are part of the protocol: changing one changes the network.
@@ -49,10 +49,20 @@ pub enum Domain {
     Task,
     /// The partners of a learning peer.
     Partner,
+    /// A batch of records, and its parts.
+    TopicBatch,
+    /// The key under which a batch is stored.
+    TopicPlace,
+    /// A leaf of a topic's hash tree.
+    TopicLeaf,
+    /// An inner node of a topic's hash tree.
+    TopicNode,
+    /// What a member or a producer wrote last, and the id of a producer.
+    TopicWrite,
 }
 
 impl Domain {
-    const ALL: [Domain; 19] = [
+    const ALL: [Domain; 24] = [
         Domain::Network,
         Domain::Founding,
         Domain::Cluster,
@@ -72,6 +82,11 @@ impl Domain {
         Domain::Keepers,
         Domain::Task,
         Domain::Partner,
+        Domain::TopicBatch,
+        Domain::TopicPlace,
+        Domain::TopicLeaf,
+        Domain::TopicNode,
+        Domain::TopicWrite,
     ];
 
     /// The context string that keys the hash.
@@ -96,6 +111,11 @@ impl Domain {
             Domain::Keepers => "hamlet v1 keepers",
             Domain::Task => "hamlet v1 task",
             Domain::Partner => "hamlet v1 partner",
+            Domain::TopicBatch => "hamlet v1 topic batch",
+            Domain::TopicPlace => "hamlet v1 topic place",
+            Domain::TopicLeaf => "hamlet v1 topic leaf",
+            Domain::TopicNode => "hamlet v1 topic node",
+            Domain::TopicWrite => "hamlet v1 topic write",
         }
     }
 

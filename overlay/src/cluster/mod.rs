@@ -84,6 +84,18 @@ fn pace(parameters: &Parameters) -> Duration {
     parameters.epoch() / 4
 }
 
+/// The intake of commands in a cluster with topics. Each member has one write under way, and blocks follow each other
+/// after a quarter of a pace at the earliest: so writes never use up what agreement needs.
+fn intake_with_topics(parameters: &Parameters, usual: Allowance) -> Allowance {
+    let write = consensus::command::MAX_COMMAND_BYTES as u32;
+    let blocks_per_s = 16_000u32.div_ceil(parameters.epoch_ms.max(1));
+    let writes = blocks_per_s.saturating_mul(write * u32::from(parameters.n));
+    Allowance {
+        at_once: usual.at_once.saturating_add(write),
+        per_second: usual.per_second.saturating_add(writes),
+    }
+}
+
 /// The most bytes that a peer that is behind is sent at once: several times a cluster's state.
 const MAX_AID: u32 = 8 << 20;
 
@@ -211,6 +223,10 @@ impl Agreement {
         let signs = signer.clone();
         let settings = Settings {
             pace: pace(network.parameters()),
+            intake: match state.ledger() {
+                Some(_) => intake_with_topics(network.parameters(), start.settings.intake),
+                None => start.settings.intake,
+            },
             aid: Allowance {
                 at_once: MAX_AID,
                 ..start.settings.aid

@@ -13,6 +13,7 @@ use crate::{
         admission::Credential, evidence::Evidence, lineage::Rules, location::LocationClaim,
         walk::Batch,
     },
+    topic::TopicOrder,
 };
 use hamlet_consensus::{
     beacon::{Contribution, Registration},
@@ -115,6 +116,8 @@ pub enum Saying {
     Weak,
     /// The newest rules that the member's program can execute, newer than the epoch's. Void under rules 0.
     Executes(Rules),
+    /// Something about topics. Void under rules 0.
+    Topics(Box<TopicOrder>),
 }
 
 /// A number that is chosen at random once.
@@ -156,8 +159,7 @@ impl Order {
     /// Decodes an order in a network founded under these rules.
     pub fn decode(bytes: &[u8], rules: Rules) -> Option<Order> {
         let order = hamlet_consensus::wire::decode(bytes).ok()?;
-        let is_new =
-            matches!(&order, Order::Said(said) if matches!(said.saying, Saying::Executes(_)));
+        let is_new = matches!(&order, Order::Said(said) if matches!(said.saying, Saying::Executes(_) | Saying::Topics(_)));
         (rules > 0 || !is_new).then_some(order)
     }
 

@@ -2,15 +2,48 @@
 
 use super::{Agreement, AgreementStatus, Part, state::ClusterState};
 use crate::{
-    base::{identity::PeerId, time::Time},
+    base::{
+        identity::PeerId,
+        time::{Duration, Time},
+    },
     network::lineage::Lineage,
+    topic::Standing,
 };
-use hamlet_consensus::reconfiguration::{self, Tag};
+use hamlet_consensus::reconfiguration::{self, Tag, Way};
+
+/// A fellow counts as up for three of its beats.
+const HEARD: Duration = Duration::from_secs(3);
 
 impl Agreement {
     /// The replicated state, while this peer is a member.
     pub fn state(&self) -> Option<&ClusterState> {
         self.epochs.replica().map(|replica| replica.application())
+    }
+
+    /// What this member knows of its cluster's topics, if that can have any.
+    pub fn topics(&self) -> Option<Standing> {
+        let replica = self.epochs.replica()?;
+        let state = replica.application();
+        let (ledger, keepers) = (state.ledger()?.clone(), state.keepers());
+        let is_heard = |place| {
+            replica
+                .last_heard(place)
+                .is_some_and(|at| self.now.since(at) < HEARD)
+        };
+        let heard = (0..)
+            .zip(&keepers.members)
+            .filter(|(place, peer)| **peer != self.me && is_heard(*place));
+        let heard = heard.map(|(_, peer)| *peer).collect();
+        Some(Standing {
+            ledger,
+            keepers,
+            heard,
+        })
+    }
+
+    /// The steps that lead from the founding to the newest epoch.
+    pub fn way(&self) -> Vec<Way> {
+        self.epochs.chain().way()
     }
 
     /// The cluster's lineage.

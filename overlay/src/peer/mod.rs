@@ -26,9 +26,10 @@ use crate::{
         view::{Change, SegmentNumber, View},
     },
     stream::Streams,
+    topic::Standing,
 };
 use addresses::Addresses;
-use hamlet_consensus::replica::StartError;
+use hamlet_consensus::{reconfiguration::Way, replica::StartError};
 use locations::Locations;
 use std::sync::Arc;
 
@@ -157,6 +158,20 @@ impl Peer {
     /// Its cluster's replicated state, if it takes part.
     pub fn state(&self) -> Option<&ClusterState> {
         self.join.home.as_deref().and_then(Agreement::state)
+    }
+
+    /// What it knows of its cluster's topics, if it is a member of one that can have any. Act on it only once the steps of
+    /// agreement so far are carried out: it may rest on this peer's own vote.
+    pub fn topics(&self) -> Option<Standing> {
+        self.join.home.as_deref()?.topics()
+    }
+
+    /// The steps that lead from its cluster's founding to the newest epoch, for outsiders.
+    pub fn way(&self) -> Vec<Way> {
+        self.join
+            .home
+            .as_deref()
+            .map_or_else(Vec::new, Agreement::way)
     }
 
     /// Adds a change to the view, which governs from the segments that it names.

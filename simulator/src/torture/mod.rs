@@ -17,6 +17,7 @@ pub mod reconfiguration;
 mod tactic;
 #[cfg(test)]
 mod tests;
+pub mod topics;
 pub mod twins;
 mod world;
 

@@ -23,7 +23,7 @@ use crate::{
         view::{Cluster, First},
     },
 };
-use hamlet_consensus::epoch::{EpochConfig, EpochStart};
+use hamlet_consensus::epoch::{Epoch, EpochConfig, EpochStart};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
@@ -47,6 +47,7 @@ impl ClusterState {
         });
         let neighbours = network.neighbours(number).into_iter();
         ClusterState {
+            ledger: Arc::default(),
             upgrade: Upgrade::founding(network.numbers().rules),
             shared: Shared {
                 cluster: cluster.id,
@@ -98,6 +99,13 @@ impl ClusterState {
 pub(crate) fn number_of(numbers: Numbers, config: &EpochConfig) -> Option<u64> {
     let number = Context::of(config, numbers)?.cluster;
     (name_of(numbers.network, number) == config.cluster).then_some(number)
+}
+
+/// The first epoch of a founding cluster: outsiders trust it because of the genesis.
+pub fn founding_epoch(network: &Network, cluster: u64) -> Option<Epoch> {
+    let cluster = network.clusters().get(usize::try_from(cluster).ok()?)?;
+    let config = founding_config(network.numbers(), network.parameters(), cluster);
+    config.found(network.id(), EpochStart::default()).ok()
 }
 
 /// A cluster's first epoch in the engine: its founders in the order of their keys, and its beacon.

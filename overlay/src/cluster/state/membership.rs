@@ -349,6 +349,7 @@ impl ClusterState {
         self.begin_terms(height, before);
         self.carry_late_motions();
         self.begin_beacon_round();
+        self.renew_keepers();
         self.end_leases(height);
         self.deal_to_weak();
         self.forget_silence();
@@ -405,7 +406,7 @@ impl ClusterState {
             return Err(Void::Busy);
         }
         self.may_carry(&Motion::Remove(peer))?;
-        self.shared.leaving.insert(peer);
+        self.let_go(peer);
         let why = Reason::Said;
         Ok(self.enter(height, Act::Leaves { peer, why }))
     }

@@ -12,6 +12,7 @@
 //! | [`uplinks`] | members with weak uplinks |
 //! | [`neighbour`] | epochs of neighbouring clusters |
 //! | [`splitting`], [`dissolving`], [`settling`] | how clusters change the cycles |
+//! | [`topics`] | ordered logs, and their handover |
 //! | [`versions`] | upgrades to newer rules |
 
 mod bars;
@@ -29,12 +30,14 @@ mod settling;
 mod silence;
 mod splitting;
 mod statement_numbers;
+mod topics;
 mod uplinks;
 mod versions;
 mod walks;
 
 pub use bars::{Bar, MAX_BARS};
 pub(super) use founding::founding_config;
+pub use founding::founding_epoch;
 pub(crate) use founding::number_of;
 pub(crate) use giving::gives_too_little;
 pub use membership::Context;
@@ -60,6 +63,7 @@ use crate::{
         position::Position,
         view::First,
     },
+    topic::Ledger,
 };
 use bars::Bars;
 use beacon::BeaconRound;
@@ -95,6 +99,8 @@ pub struct ClusterState {
     shared: Shared,
     /// From rules 1 on, another part of it.
     upgrade: Upgrade,
+    /// A third part, once members have said something about topics.
+    ledger: Arc<Ledger>,
 }
 
 /// Values that never change.
@@ -315,8 +321,10 @@ impl ClusterState {
                     return Err(Void::Already);
                 }
                 self.shared.lost.insert(by, nonce);
+                self.forget_holdings(by);
                 Ok(self.enter(height, Act::Lost { by }))
             }
+            Saying::Topics(order) => self.take_topic_order(by, &order),
             Saying::Weak => self.relieve(by),
             Saying::Executes(rules) => self.take_executable(by, rules),
         }
@@ -338,15 +346,19 @@ impl Application for ClusterState {
     fn snapshot(&self) -> Vec<u8> {
         match self.constants.numbers.rules {
             0 => wire::encode(&self.shared),
-            _ => wire::encode(&(&self.shared, &self.upgrade)),
+            _ if *self.ledger == Ledger::default() => wire::encode(&(&self.shared, &self.upgrade)),
+            _ => wire::encode(&(&self.shared, &self.upgrade, &self.ledger)),
         }
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), BadSnapshot> {
         if self.constants.numbers.rules == 0 {
             self.shared = decode_vouched(snapshot).map_err(|_| BadSnapshot)?;
+        } else if let Ok(all) = decode_vouched(snapshot) {
+            (self.shared, self.upgrade, self.ledger) = all;
         } else {
             (self.shared, self.upgrade) = decode_vouched(snapshot).map_err(|_| BadSnapshot)?;
+            self.ledger = Arc::default();
         }
         Ok(())
     }

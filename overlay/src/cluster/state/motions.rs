@@ -83,9 +83,7 @@ impl ClusterState {
             Motion::Add(card) => {
                 self.shared.joining.insert(card.peer, *card);
             }
-            Motion::Remove(peer) => {
-                self.shared.leaving.insert(peer);
-            }
+            Motion::Remove(peer) => self.let_go(peer),
         }
     }
 
@@ -126,7 +124,8 @@ impl ClusterState {
             }
             Motion::Remove(peer) => match () {
                 () if !is_member || leaving.contains(peer) => Err(Void::Already),
-                () if next <= 1 => Err(Void::Last),
+                () if self.ledger.is_parting(*peer) => Err(Void::Already),
+                () if next <= 1 || self.has_one_keeper() => Err(Void::Last),
                 () => Ok(()),
             },
         }

@@ -35,6 +35,7 @@ enum SayingFront {
     Lost,
     Weak,
     Executes(Rules),
+    Topics,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -81,6 +82,7 @@ impl ClusterState {
             || match saying {
                 SayingFront::EndEpoch => self.has_said_epoch_end(by),
                 SayingFront::Beacon(contribution) => !due(contribution),
+                SayingFront::Topics => self.ledger().is_none(),
                 SayingFront::Weak => self.is_weak(by),
                 SayingFront::Executes(rules) => {
                     self.constants.numbers.rules == 0 || rules <= self.executable_by(by)
@@ -135,6 +137,7 @@ mod tests {
             wire::encode,
         },
         cluster::order::{Motion, Said},
+        topic::TopicOrder,
     };
     use hamlet_consensus::beacon::{Contribution, Round, SecretKey};
 
@@ -178,6 +181,10 @@ mod tests {
             (Saying::Given(vec![1]), SayingFront::Given),
             (Saying::Lost { nonce: [3; 16] }, SayingFront::Lost),
             (Saying::Weak, SayingFront::Weak),
+            (
+                Saying::Topics(Box::new(TopicOrder::Release(signer.id()))),
+                SayingFront::Topics,
+            ),
             (Saying::Executes(2), SayingFront::Executes(2)),
         ];
         for (saying, expected) in sayings {

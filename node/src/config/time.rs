@@ -2,17 +2,26 @@
 
 use std::time::Duration;
 
-pub(super) fn parse_time(text: &str) -> Result<Duration, &'static str> {
-    const UNITS: [(&str, u64); 5] = [("min", 60), ("s", 1), ("m", 60), ("h", 3600), ("d", 86_400)];
+/// Reads a length of time.
+///
+/// # Errors
+/// If it is none.
+pub fn parse_time(text: &str) -> Result<Duration, &'static str> {
+    const UNITS: [(&str, u64); 6] = [
+        ("min", 60_000),
+        ("ms", 1),
+        ("s", 1_000),
+        ("m", 60_000),
+        ("h", 3_600_000),
+        ("d", 86_400_000),
+    ];
     let text = text.trim();
     let unit = UNITS
         .iter()
         .find_map(|(name, unit)| Some((text.strip_suffix(name)?, unit)));
-    let seconds =
-        unit.and_then(|(number, unit)| number.trim().parse::<u64>().ok()?.checked_mul(*unit));
-    seconds
-        .map(Duration::from_secs)
-        .ok_or("write a whole number with s, m, h or d, for example 3h")
+    let ms = unit.and_then(|(number, unit)| number.trim().parse::<u64>().ok()?.checked_mul(*unit));
+    ms.map(Duration::from_millis)
+        .ok_or("write a whole number with ms, s, m, h or d, for example 3h")
 }
 
 #[cfg(test)]

@@ -1,5 +1,9 @@
 //! The client with which commands reach a running node.
 
+mod topics;
+
+pub use topics::Patient;
+
 use super::{
     access::Access,
     cluster::{ClusterStatus, Left, Wanted},
@@ -38,7 +42,7 @@ use std::{
 use tokio::{net::TcpStream, time::Instant};
 
 /// The longest answer in JSON, in bytes.
-const ANSWER_BYTES_MAX: usize = 4 << 20;
+const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// How long a node may take to start.
 const STARTING: Duration = Duration::from_secs(5);
 /// How often to try meanwhile.
@@ -279,6 +283,8 @@ impl Client {
     ) -> Result<Response<Incoming>, Failure> {
         let stream = TcpStream::connect(self.access.address).await;
         let stream = stream.map_err(|_| not_running(&self.folder))?;
+        // Without it, the end of a request may wait for an acknowledgement.
+        let _ = stream.set_nodelay(true);
         let gone = |error: hyper::Error| {
             let text = format!("lost the node at {}: {error}", self.access.address);
             Failure::new(Kind::Unreachable, text)

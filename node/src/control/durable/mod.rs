@@ -1,0 +1,29 @@
+//! Topics by the Durable Streams protocol (<https://github.com/durable-streams/durable-streams>), under `/v1/stream/NAME`.
+
+mod content;
+mod headers;
+mod read;
+mod write;
+
+use super::api::ApiState;
+use axum::{Router, middleware::map_response, response::Response, routing::put};
+
+pub(super) fn routes() -> Router<ApiState> {
+    let methods = put(write::create)
+        .post(write::append)
+        .delete(write::delete)
+        .head(read::head)
+        .get(read::get);
+    // Another member chose content and type: a browser must not run them as this node's page.
+    let inert = async |response: Response| {
+        let headers = [
+            ("x-content-type-options", "nosniff"),
+            ("content-security-policy", "sandbox; default-src 'none'"),
+            ("cross-origin-resource-policy", "same-origin"),
+        ];
+        (headers, response)
+    };
+    Router::new()
+        .route("/v1/stream/{*name}", methods)
+        .layer(map_response(inert))
+}

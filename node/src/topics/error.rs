@@ -1,0 +1,49 @@
+//! Why something cannot be done with a topic.
+
+use crate::{
+    driver::Stopped,
+    failure::{Failure, Kind},
+};
+use hamlet_overlay::topic::Refusal;
+use hamlet_topics::{keeper::WriteError, store::StoreError};
+
+/// Why something cannot be done with a topic. Each door says it in its own way.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum TopicError {
+    /// The rules of topics refuse it.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// It is too large.
+    #[error("{0}")]
+    TooLarge(WriteError),
+    /// The node or its cluster cannot do it now.
+    #[error(transparent)]
+    Failed(#[from] Failure),
+}
+
+impl From<WriteError> for TopicError {
+    fn from(error: WriteError) -> TopicError {
+        match error {
+            WriteError::Refused(why) => why.into(),
+            WriteError::Record(_) | WriteError::TooLarge => TopicError::TooLarge(error),
+            WriteError::NoQuorum | WriteError::Undecided => {
+                Failure::new(Kind::Unreachable, error).into()
+            }
+        }
+    }
+}
+
+impl From<Stopped> for TopicError {
+    fn from(error: Stopped) -> TopicError {
+        Failure::new(Kind::Unreachable, error).into()
+    }
+}
+
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Failure {
+        match error {
+            StoreError::Disk(_) => Failure::new(Kind::Disk, error),
+            StoreError::Damaged | StoreError::Format(_) => Failure::new(Kind::Configuration, error),
+        }
+    }
+}

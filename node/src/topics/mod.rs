@@ -1,0 +1,238 @@
+//! The topics of a node's cluster: what all doors to them share.
+//!
+//! | module | what is in it |
+//! | --- | --- |
+//! | `disk`, `thread` | the file, and the thread that drives [`hamlet_topics::keeper`] on it |
+//! | `view` | what readers see |
+//! | [`json`], [`receipt`] | topics, records, changes and receipts as programs send and get them |
+//! | [`framing`] | records in files and pipes |
+
+mod disk;
+mod error;
+pub mod framing;
+pub mod json;
+pub mod receipt;
+mod thread;
+mod view;
+
+pub use disk::Disk;
+pub use error::TopicError;
+pub use view::{View, unix_ms};
+
+use crate::{
+    driver::{PeerHandle, Stopped},
+    failure::{Failure, Kind},
+};
+use hamlet_overlay::{
+    base::identity::Ed25519Signer,
+    message::Channel,
+    network::{admission::Admission, genesis::Network},
+    topic::{Change, Offsets, Refusal},
+};
+use hamlet_topics::{
+    batch::Record,
+    keeper::{MAX_WRITE_BYTES, Packed, TICK},
+    shelf::Shelf,
+};
+use std::{collections::BTreeMap, fmt, path::PathBuf, sync::Arc, time::Duration};
+use thread::{Request, Thread};
+use tokio::{
+    sync::{Semaphore, mpsc, oneshot, watch},
+    time::{Instant, timeout},
+};
+
+/// The bytes of changes that may wait for their answers; small ones count as so many.
+const ROOM_BYTES: usize = 4 * MAX_WRITE_BYTES;
+const LEAST_BYTES: usize = 16 << 10;
+/// How long a change waits for room, a reader of a table for the records before, and a receipt for signatures.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The topics of a node's cluster.
+#[derive(Clone)]
+pub struct Topics {
+    requests: mpsc::Sender<Request>,
+    view: watch::Receiver<Result<Arc<View>, Failure>>,
+    room: Arc<Semaphore>,
+}
+
+impl Topics {
+    /// Keeps the topics of a peer's cluster in this file, if its network can have any.
+    ///
+    /// # Errors
+    /// If the peer has stopped, or the system gives no thread.
+    pub async fn start(
+        handle: &PeerHandle,
+        network: &Network,
+        path: PathBuf,
+        signer: Ed25519Signer,
+    ) -> Result<Topics, Failure> {
+        if network.genesis().admission != Admission::Closed {
+            return Ok(Topics::without(
+                "topics need a closed network, whose operators choose the members: of clusters drawn at random from 30 % liars, a third could bend a log. Create one with `hamlet network new`",
+            ));
+        }
+        if network.genesis().rules == 0 {
+            return Ok(Topics::without(
+                "topics need rules 1, and this network has rules 0; see `hamlet network recover --rules 1`",
+            ));
+        }
+        let (sender, requests) = mpsc::channel(ROOM_BYTES / LEAST_BYTES);
+        let (view, mut seen) = watch::channel(Err(Failure::new(
+            Kind::Unreachable,
+            "the node is still checking its records; try again in a moment",
+        )));
+        let thread = Thread {
+            path,
+            signer: Arc::new(signer),
+            handle: handle.clone(),
+            standing: handle.topics().await?,
+            mail: handle.listen(Channel::Topics).await?,
+            requests,
+            view,
+            waiters: BTreeMap::new(),
+        };
+        let runtime = tokio::runtime::Handle::current();
+        let spawned = std::thread::Builder::new()
+            .name("topics".into())
+            .spawn(move || thread.run(&runtime));
+        spawned.map_err(|error| Failure::new(Kind::Failed, error))?;
+        // After a crash a large file takes longer, and streams do not wait for that.
+        let _ = timeout(5 * TICK, seen.changed()).await;
+        Ok(Topics {
+            requests: sender,
+            view: seen,
+            room: Arc::new(Semaphore::new(ROOM_BYTES)),
+        })
+    }
+
+    /// Topics that refuse everything, for this reason.
+    pub fn without(why: &str) -> Topics {
+        Topics {
+            requests: mpsc::channel(1).0,
+            view: watch::channel(Err(Failure::new(Kind::Refused, why))).1,
+            room: Arc::new(Semaphore::new(0)),
+        }
+    }
+
+    /// Waits until the file is closed, once the peer has stopped.
+    pub async fn stopped(&self) {
+        let _ = timeout(PATIENCE, self.requests.closed()).await;
+    }
+
+    /// The topics now.
+    pub fn view(&self) -> Result<Arc<View>, Failure> {
+        self.view.borrow().clone()
+    }
+
+    /// The topics once something is so, or after a time.
+    pub async fn wait(
+        &self,
+        longest: Duration,
+        is_so: impl Fn(&View) -> bool,
+    ) -> Result<Arc<View>, Failure> {
+        let mut view = self.view.clone();
+        drop(
+            timeout(
+                longest,
+                view.wait_for(|view| view.as_deref().map_or(true, &is_so)),
+            )
+            .await,
+        );
+        self.view()
+    }
+
+    /// The same for one topic; it ends too if that is gone.
+    pub async fn wait_for(
+        &self,
+        name: &str,
+        longest: Duration,
+        is_so: impl Fn(&Shelf) -> bool,
+    ) -> Result<Arc<View>, Failure> {
+        self.wait(longest, |view| view.shelf(name).map_or(true, &is_so))
+            .await
+    }
+
+    /// The topics once this member holds all of a table that it knows of now.
+    pub async fn table(&self, name: &str) -> Result<Arc<View>, TopicError> {
+        let view = self.view()?;
+        if !view.shelf(name)?.policy.table {
+            return Err(Failure::new(
+                Kind::Input,
+                format!("{name} is no table; create one with --table"),
+            )
+            .into());
+        }
+        let end = view.end(view.shelf(name)?);
+        let is_level = |shelf: &Shelf| shelf.offsets.next >= end && shelf.is_whole();
+        let view = self.wait_for(name, PATIENCE, is_level).await?;
+        match is_level(view.shelf(name)?) {
+            true => Ok(view),
+            false => Err(Failure::new(
+                Kind::Unreachable,
+                "this member is still fetching the table; ask again, or ask another",
+            )
+            .into()),
+        }
+    }
+
+    /// The topics once a quorum has signed a root over this offset of one.
+    pub async fn certified(&self, name: &str, offset: u64) -> Result<Arc<View>, TopicError> {
+        let covers = |shelf: &Shelf| {
+            shelf
+                .certified
+                .as_ref()
+                .is_some_and(|it| it.checkpoint.next > offset)
+        };
+        let (begun, mut view) = (Instant::now(), self.view()?);
+        while !covers(view.shelf(name)?) {
+            if begun.elapsed() > PATIENCE {
+                let text = format!(
+                    "no quorum has signed for offset {offset}: too few members may be up (see `hamlet cluster show`)"
+                );
+                return Err(Failure::new(Kind::Unreachable, text).into());
+            }
+            self.requests
+                .send(Request::Certify(view.shelf(name)?.id))
+                .await
+                .map_err(|_| Stopped)?;
+            view = self.wait_for(name, TICK, covers).await?;
+        }
+        Ok(view)
+    }
+
+    /// Makes a change. Once it returns the offsets of its appends, a quorum has them on disk.
+    pub async fn write(&self, change: Change<Record>) -> Result<Vec<Offsets>, TopicError> {
+        self.submit(change).await?.await
+    }
+
+    /// Puts a change in line, behind all before. What it returns gives the answer.
+    pub async fn submit(
+        &self,
+        change: Change<Record>,
+    ) -> Result<impl Future<Output = Result<Vec<Offsets>, TopicError>> + use<>, TopicError> {
+        self.view()?;
+        let packed = tokio::task::spawn_blocking(|| Packed::new(change))
+            .await
+            .map_err(|_| Stopped)??;
+        let room = self
+            .room
+            .clone()
+            .acquire_many_owned(packed.bytes().max(LEAST_BYTES) as u32);
+        let room = timeout(PATIENCE, room)
+            .await
+            .map_err(|_| Refusal::Busy)?
+            .map_err(|_| Stopped)?;
+        let (answer, answered) = oneshot::channel();
+        self.requests
+            .send(Request::Change(packed, (answer, room)))
+            .await
+            .map_err(|_| Stopped)?;
+        Ok(async { answered.await.map_err(|_| Stopped)? })
+    }
+}
+
+impl fmt::Debug for Topics {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Topics").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,118 @@
+//! Topics in the log of a closed network, from rules 1 on.
+//!
+//! - **handover**: a member is to leave a cluster with topics → it stays until a quorum of the next members has said that
+//!   it holds all that is retained, or `f + 1` operators release it.
+
+use super::ClusterState;
+use crate::{
+    base::identity::PeerId,
+    cluster::entry::{Answer, Void},
+    network::admission::Admission,
+    topic::{Keepers, Ledger, Mutant, TopicOrder},
+};
+use std::sync::Arc;
+
+impl ClusterState {
+    /// The state of its topics, if it can have any.
+    pub fn ledger(&self) -> Option<&Arc<Ledger>> {
+        let is_closed = self.constants.admitted.policy == Admission::Closed;
+        (is_closed && self.constants.numbers.rules > 0).then_some(&self.ledger)
+    }
+
+    /// The members that keep them.
+    pub fn keepers(&self) -> Keepers {
+        let shared = &self.shared;
+        let stays =
+            |member: &PeerId| !shared.leaving.contains(member) && !self.ledger.is_parting(*member);
+        Keepers {
+            network: self.constants.network,
+            cluster: shared.cluster,
+            epoch: shared.epoch,
+            model: self.constants.parameters.fault_model.kind(),
+            members: shared.members.clone(),
+            staying: shared.members.iter().copied().filter(stays).collect(),
+        }
+    }
+
+    pub(super) fn take_topic_order(
+        &mut self,
+        by: PeerId,
+        order: &TopicOrder,
+    ) -> Result<Answer, Void> {
+        self.ledger().ok_or(Void::Nonsense)?;
+        let keepers = self.keepers();
+        let ledger = Arc::make_mut(&mut self.ledger);
+        match order {
+            TopicOrder::Write(write) => {
+                if !ledger.write(&keepers, &*self.constants.verifier, by, write) {
+                    return Err(Void::Unproved);
+                }
+            }
+            TopicOrder::Report(report) => ledger.report(&keepers, by, *report),
+            TopicOrder::Release(member) if keepers.members.contains(member) => {
+                ledger
+                    .accounts
+                    .entry(*member)
+                    .or_default()
+                    .released_by
+                    .insert(by);
+            }
+            TopicOrder::Release(_) => return Err(Void::Already),
+        }
+        self.hand_over();
+        Ok(Answer::Noted)
+    }
+
+    /// Lets a member leave: with the next epoch, or after the handover.
+    pub(super) fn let_go(&mut self, member: PeerId) {
+        if self.ledger.topics.is_empty() || Mutant::LeaveEarly.is_on() {
+            self.shared.leaving.insert(member);
+        } else {
+            let ledger = Arc::make_mut(&mut self.ledger);
+            ledger.accounts.entry(member).or_default().parts_at = Some(ledger.sequence);
+            self.hand_over();
+        }
+    }
+
+    /// Whether nobody would be left to hand the records over to.
+    pub(super) fn has_one_keeper(&self) -> bool {
+        !self.ledger.topics.is_empty() && self.keepers().staying.len() <= 1
+    }
+
+    fn hand_over(&mut self) {
+        let keepers = self.keepers();
+        let next = keepers.staying.len() + self.shared.joining.len();
+        let held = self
+            .ledger
+            .held_by(&keepers.staying, keepers.model.quorum(next));
+        for (member, account) in &self.ledger.accounts {
+            let is_free =
+                self.ledger.topics.is_empty() || account.released_by.len() >= keepers.honest();
+            if account.parts_at.is_some_and(|at| at <= held || is_free)
+                && !self.is_fixed()
+                && self.next_size() > 1
+            {
+                self.shared.leaving.insert(*member);
+            }
+        }
+    }
+
+    /// A member lost its disk, and holds nothing.
+    pub(super) fn forget_holdings(&mut self, member: PeerId) {
+        if let Some(account) = Arc::make_mut(&mut self.ledger).accounts.get_mut(&member) {
+            account.report.holds = 0;
+        }
+    }
+
+    /// An epoch has begun.
+    pub(super) fn renew_keepers(&mut self) {
+        let members = &self.shared.members;
+        Arc::make_mut(&mut self.ledger)
+            .accounts
+            .retain(|member, account| {
+                account.released_by.retain(|voter| members.contains(voter));
+                members.contains(member)
+            });
+        self.hand_over();
+    }
+}

@@ -1,0 +1,26 @@
+//! What a cluster agrees on about its topics: pure rules. The log orders names of batches, never their bytes; the crate
+//! `hamlet-topics` stores and moves those.
+//!
+//! | module | content |
+//! | --- | --- |
+//! | [`tree`] | the hash tree over a topic's batches |
+//! | `change` | what writers ask for, and what they are told |
+//! | `order` | what members order, and who has to sign for it |
+//! | `state` | one topic: offsets, producers, cursors, retention |
+//! | `ledger` | all topics, and what each member holds of them |
+
+mod change;
+mod ledger;
+mod mutant;
+mod order;
+mod state;
+pub mod tree;
+
+pub use change::{
+    Action, Append, BatchName, Change, Conditions, Cursor, Earlier, Life, Move, Offsets, Outcome,
+    Policy, Producer, Refusal, Source, is_name,
+};
+pub use ledger::{Account, Ledger, MAX_RECENT, Standing};
+pub use mutant::Mutant;
+pub use order::{Attestation, Keepers, MAX_CHANGES_BYTES, Manifest, Report, TopicOrder, Write};
+pub use state::{Leaf, Topic};

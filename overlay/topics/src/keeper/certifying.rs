@@ -1,0 +1,125 @@
+//! Gathering the signatures of a quorum under each topic's root: every few seconds, and at once for a receipt.
+
+use super::context::Context;
+use crate::{
+    message::{Message, Tree},
+    proof::{Certified, Checkpoint},
+    store::Stored,
+};
+use hamlet_overlay::base::{
+    identity::{PeerId, Signature},
+    time::{Duration, Time},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+const EVERY: Duration = Duration::from_secs(3);
+/// After how long those who have not signed are asked again: they may have been a moment behind.
+const AGAIN: Duration = Duration::from_millis(300);
+
+#[derive(Default)]
+pub(super) struct Certifying {
+    /// The topics whose newest root is wanted now.
+    pub wanted: BTreeSet<u64>,
+    /// When all are next.
+    all_at: Time,
+    /// By topic, the signatures so far, and when to ask for more.
+    rounds: BTreeMap<u64, (Certified, Time)>,
+}
+
+fn checkpoint(cx: &Context, tree: Tree) -> Stored<Option<Checkpoint>> {
+    let shelf = cx.shelves.get(&tree.topic);
+    shelf.map_or(Ok(None), |shelf| {
+        shelf.checkpoint(cx.store, &cx.standing.keepers, tree.size)
+    })
+}
+
+pub(super) fn on_sign(cx: &mut Context, from: PeerId, tree: Tree) -> Stored {
+    if let Some(checkpoint) = checkpoint(cx, tree)? {
+        let signature = checkpoint.sign(cx.standing.keepers.network, cx.signer);
+        cx.send([from], &Message::Signed(tree, signature));
+    }
+    Ok(())
+}
+
+impl Certifying {
+    pub fn on_signed(&mut self, cx: &Context, from: PeerId, tree: Tree, signature: Signature) {
+        let keepers = &cx.standing.keepers;
+        if let Some((
+            Certified {
+                checkpoint,
+                signatures,
+            },
+            _,
+        )) = self.rounds.get_mut(&tree.topic)
+            && (checkpoint.size, checkpoint.epoch) == (tree.size, keepers.epoch)
+            && checkpoint.is_signed(keepers.network, cx.verifier, from, &signature)
+        {
+            signatures.insert(from, signature);
+        }
+    }
+
+    pub fn act(&mut self, cx: &mut Context) -> Stored {
+        let keepers = &cx.standing.keepers;
+        if cx.now >= self.all_at {
+            self.all_at = cx.now + EVERY;
+            self.rounds.clear();
+            self.wanted.extend(cx.shelves.keys());
+        }
+        self.rounds
+            .retain(|_, (round, _)| round.checkpoint.epoch == keepers.epoch);
+        for topic in std::mem::take(&mut self.wanted) {
+            self.begin(cx, topic)?;
+        }
+        let quorum = keepers.model.quorum(keepers.members.len());
+        for (topic, (round, _)) in self
+            .rounds
+            .extract_if(.., |_, (round, _)| round.signatures.len() >= quorum)
+        {
+            if let Some(shelf) = cx.shelves.get_mut(&topic) {
+                shelf.certified = Some(round);
+                shelf.save(cx.store)?;
+            }
+        }
+        for (&topic, (round, ask_at)) in &mut self.rounds {
+            if cx.now >= *ask_at && cx.standing.has_quorum() {
+                *ask_at = cx.now + AGAIN;
+                cx.send(
+                    cx.others(&round.signatures),
+                    &Message::Sign(Tree {
+                        topic,
+                        size: round.checkpoint.size,
+                    }),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn begin(&mut self, cx: &Context, topic: u64) -> Stored {
+        let Some(shelf) = cx.shelves.get(&topic) else {
+            return Ok(());
+        };
+        let (keepers, size) = (&cx.standing.keepers, shelf.size());
+        let last = shelf
+            .certified
+            .as_ref()
+            .map(|last| (last.checkpoint.size, last.checkpoint.epoch));
+        if last != Some((size, keepers.epoch))
+            && !self.rounds.contains_key(&topic)
+            && let Some(checkpoint) = checkpoint(cx, Tree { topic, size })?
+        {
+            let signatures = [(cx.me, checkpoint.sign(keepers.network, cx.signer))].into();
+            self.rounds.insert(
+                topic,
+                (
+                    Certified {
+                        checkpoint,
+                        signatures,
+                    },
+                    cx.now,
+                ),
+            );
+        }
+        Ok(())
+    }
+}

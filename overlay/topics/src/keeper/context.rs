@@ -1,0 +1,83 @@
+//! What the parts of a keeper share during one step, and what comes out of it.
+
+use crate::{batch::MAX_RECORD_BYTES, message::Message, shelf::Shelf, store::Store};
+use bytes::Bytes;
+use hamlet_overlay::{
+    base::{
+        identity::{PeerId, Signer, Verifier},
+        time::Time,
+        wire::encode,
+    },
+    topic::{Offsets, Refusal, Report, Standing, TopicOrder},
+};
+use std::collections::BTreeMap;
+
+/// The most bytes of records in a change, and in a write.
+pub const MAX_WRITE_BYTES: usize = 8 << 20;
+
+/// Something for the driver to do, once the store is on the disk.
+#[derive(Clone, Debug)]
+pub enum Output {
+    /// Send this over the channel of topics.
+    Send(Vec<PeerId>, Bytes),
+    /// Have the peer say this to its cluster.
+    Say(TopicOrder),
+    /// The answer to the change of this number: the offsets of its appends.
+    Done(u64, Result<Vec<Offsets>, WriteError>),
+}
+
+/// Why a change is not acknowledged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum WriteError {
+    /// The cluster refused it.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// A record has so many bytes.
+    #[error(
+        "a record has {0} bytes, and may have {MAX_RECORD_BYTES} with key and headers; split it"
+    )]
+    Record(usize),
+    /// It does not fit a write.
+    #[error("one change holds at most 8 MiB of records, in a few dozen appends; split it")]
+    TooLarge,
+    /// It was not ordered, and will not be.
+    #[error(
+        "nothing was written: this peer is no member, or too few members are up (see `hamlet cluster show`)"
+    )]
+    NoQuorum,
+    /// It may still count.
+    #[error(
+        "the cluster has not decided, and may still do so: too few members may be up (see `hamlet cluster show`)"
+    )]
+    Undecided,
+}
+
+pub(super) struct Context<'a> {
+    pub now: Time,
+    pub me: PeerId,
+    /// What this member can say of itself now.
+    pub report: Report,
+    pub signer: &'a dyn Signer,
+    pub verifier: &'a dyn Verifier,
+    pub standing: &'a Standing,
+    pub store: &'a mut dyn Store,
+    pub shelves: &'a mut BTreeMap<u64, Shelf>,
+    pub outputs: &'a mut Vec<Output>,
+}
+
+impl Context<'_> {
+    pub fn send(&mut self, to: impl IntoIterator<Item = PeerId>, message: &Message) {
+        let to: Vec<PeerId> = to.into_iter().filter(|peer| *peer != self.me).collect();
+        if !to.is_empty() {
+            self.outputs.push(Output::Send(to, encode(message).into()));
+        }
+    }
+
+    /// The members that have not signed.
+    pub fn others<T>(&self, signed: &BTreeMap<PeerId, T>) -> Vec<PeerId> {
+        let members = self.standing.keepers.members.iter().copied();
+        members
+            .filter(|member| !signed.contains_key(member))
+            .collect()
+    }
+}

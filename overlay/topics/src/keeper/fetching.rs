@@ -1,0 +1,164 @@
+//! Fetching what the ledger names and this member lacks, from one fellow at a time, and trusting none.
+//!
+//! Recent leaves stand in the ledger, so only their batches are fetched. Settled ones come in excerpts that have to lead
+//! to the ledger's root.
+
+use super::{context::Context, staging::Staging};
+use crate::{
+    batch::Batch,
+    message::{Message, Tree, WINDOW},
+    proof::Excerpt,
+    store::Stored,
+};
+use hamlet_overlay::{
+    base::{
+        hash::Hash,
+        identity::PeerId,
+        time::{Duration, Time},
+    },
+    topic::{Leaf, Mutant},
+};
+use std::collections::{BTreeMap, VecDeque};
+
+/// After this time the next fellow is asked. Late answers to the last few questions still count.
+const PATIENCE: Duration = Duration::from_secs(1);
+const REMEMBERED: usize = 8;
+/// How many hollow batches of a table may wait for those that replace them. Beyond that their values come first.
+const MAX_LACKING: usize = 65_536;
+
+/// Whom to ask: the same fellow while it answers in time.
+#[derive(Default)]
+struct Turn {
+    fellow: usize,
+    asked: Option<Time>,
+}
+
+impl Turn {
+    fn is_due(&self, now: Time) -> bool {
+        self.asked.is_none_or(|asked| now >= asked + PATIENCE)
+    }
+
+    fn next(&mut self, cx: &Context) -> Option<PeerId> {
+        self.fellow += usize::from(self.asked.replace(cx.now).is_some());
+        let heard = &cx.standing.heard;
+        Some(heard[self.fellow.checked_rem(heard.len())?])
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Fetching {
+    excerpts: Turn,
+    /// The trees that were asked for with their roots, the newest first.
+    trees: VecDeque<(Tree, Hash)>,
+    batches: Turn,
+    /// The batches that were asked for, with their topics and leaves.
+    wanted: BTreeMap<Hash, (u64, Leaf)>,
+}
+
+impl Fetching {
+    pub fn act(&mut self, cx: &mut Context, staging: &Staging) -> Stored {
+        let (mut behind, mut missing) = (None, Vec::new());
+        for topic in cx.standing.ledger.topics.values() {
+            let Some(shelf) = cx.shelves.get(&topic.id) else {
+                continue;
+            };
+            if shelf.size() < topic.settled.size() && shelf.lacking.len() < MAX_LACKING {
+                behind = behind.or(Some((topic, shelf.size())));
+                continue;
+            }
+            let recent = topic
+                .recent
+                .iter()
+                .filter(|leaf| leaf.index >= shelf.size() && !staging.has(&leaf.place));
+            missing.extend(recent.take(WINDOW).map(|leaf| (topic.id, *leaf)));
+            for index in shelf.lacking.iter().rev().take(WINDOW) {
+                missing.push((topic.id, shelf.leaf(cx.store, *index)?));
+            }
+        }
+        if let Some((topic, from)) = behind.filter(|_| self.excerpts.is_due(cx.now)) {
+            let tree = Tree {
+                topic: topic.id,
+                size: topic.settled.size(),
+            };
+            self.trees.push_front((tree, topic.settled.root()));
+            self.trees.truncate(REMEMBERED);
+            cx.send(self.excerpts.next(cx), &Message::Fetch(tree, from));
+        }
+        self.wanted.retain(|_, wanted| missing.contains(wanted));
+        if self.wanted.is_empty() {
+            self.batches.asked = None;
+        }
+        if !missing.is_empty() && self.batches.is_due(cx.now) {
+            self.wanted = missing
+                .into_iter()
+                .take(WINDOW)
+                .map(|wanted| (wanted.1.place, wanted))
+                .collect();
+            cx.send(
+                self.batches.next(cx),
+                &Message::Want(self.wanted.keys().copied().collect()),
+            );
+        }
+        Ok(())
+    }
+
+    pub fn on_batch(
+        &mut self,
+        cx: &mut Context,
+        staging: &mut Staging,
+        place: Hash,
+        batch: &Batch,
+    ) -> Stored {
+        let Some((topic, leaf)) = self.wanted.get(&place) else {
+            return Ok(());
+        };
+        match cx
+            .shelves
+            .get_mut(topic)
+            .filter(|shelf| batch.is(&leaf.batch, shelf.policy.table))
+        {
+            Some(shelf) if leaf.index < shelf.size() => shelf.fill(cx.store, leaf, batch),
+            Some(_) => staging.put(cx.store, None, place, batch),
+            None => Ok(()),
+        }
+    }
+
+    pub fn on_excerpt(
+        &mut self,
+        cx: &mut Context,
+        staging: &mut Staging,
+        tree: Tree,
+        excerpt: &Excerpt,
+    ) -> Stored {
+        let ledger = &cx.standing.ledger;
+        let topic = ledger.topics.values().find(|topic| topic.id == tree.topic);
+        let asked = self.trees.iter().find(|(asked, _)| *asked == tree);
+        let (Some(topic), Some(shelf), Some((_, root))) =
+            (topic, cx.shelves.get_mut(&tree.topic), asked)
+        else {
+            return Ok(());
+        };
+        let Some(before) = excerpt.verify(tree.size, *root, topic.policy.table) else {
+            return Ok(());
+        };
+        let had = shelf.size();
+        if let (leaf, None) = &excerpt.entries[0]
+            && leaf.index >= had
+            && (topic.has_expired(leaf, ledger.unix_ms) || Mutant::TrustExpiry.is_on())
+        {
+            shelf.leap(cx.store, before, leaf)?;
+        }
+        for (leaf, batch) in &excerpt.entries {
+            if let Some(batch) = batch.as_ref().filter(|_| leaf.index == shelf.size()) {
+                staging.put(cx.store, None, leaf.place, batch)?;
+                staging.claim(cx.store, leaf.place)?;
+                shelf.push(cx.store, leaf)?;
+            }
+        }
+        // A fellow that gives little at a time loses its turn.
+        if shelf.size() > had && (shelf.size() == tree.size || excerpt.is_full()) {
+            self.excerpts.asked = None;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,84 @@
+//! Bringing the store in line with the ledger, and telling the cluster how far that is.
+//!
+//! It looks at the ledger as it is, never at what happened to it: so leaps and restarts need no care of their own.
+
+use super::{
+    context::{Context, Output},
+    staging::Staging,
+};
+use crate::{shelf::Shelf, store::Stored};
+use hamlet_overlay::{
+    base::time::{Duration, Time},
+    topic::{Report, TopicOrder},
+};
+use std::collections::BTreeSet;
+
+/// How long to wait for a write that brings this member's report along.
+const REPORT_AFTER: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(super) struct Following {
+    /// The report in the ledger, and since when it is outdated.
+    outdated: Option<(Report, Time)>,
+}
+
+impl Following {
+    pub fn act(&mut self, cx: &mut Context, staging: &mut Staging) -> Stored {
+        let ledger = &cx.standing.ledger;
+        let ids: BTreeSet<u64> = ledger.topics.values().map(|topic| topic.id).collect();
+        for (_, deleted) in cx.shelves.extract_if(.., |id, _| !ids.contains(id)) {
+            deleted.remove(cx.store)?;
+        }
+        let (reported, unix_ms) = (ledger.report_of(cx.me), cx.report.unix_ms);
+        let (mut holds, mut is_time) = (ledger.sequence, false);
+        for (name, topic) in &ledger.topics {
+            let is_new = !cx.shelves.contains_key(&topic.id);
+            let shelf = cx
+                .shelves
+                .entry(topic.id)
+                .or_insert_with(|| Shelf::new(name, topic));
+            let next = |shelf: &Shelf| {
+                topic
+                    .recent
+                    .get(shelf.size().checked_sub(topic.settled.size())? as usize)
+            };
+            while let Some(leaf) = next(shelf).filter(|leaf| staging.has(&leaf.place)) {
+                staging.claim(cx.store, leaf.place)?;
+                shelf.push(cx.store, leaf)?;
+            }
+            let closes = topic.closed && !shelf.closed && shelf.size() == topic.size();
+            if is_new || closes {
+                shelf.closed = closes;
+                shelf.save(cx.store)?;
+            }
+            shelf.expire(cx.store, topic, ledger.unix_ms)?;
+            holds = match shelf.is_whole() && shelf.size() >= topic.settled.size() {
+                true => next(shelf).map_or(holds, |leaf| holds.min(leaf.sequence)),
+                false => 0,
+            };
+            // The cluster's clock moves only when members tell theirs.
+            let oldest = shelf.oldest(cx.store)?;
+            let forgets = |at| {
+                oldest.is_some_and(|leaf| topic.has_expired(&leaf, at))
+                    || topic.ends_unix_ms().is_some_and(|end| end <= at)
+            };
+            is_time |= forgets(unix_ms) && !forgets(reported.unix_ms);
+        }
+        cx.report.holds = cx.report.holds.max(holds);
+        let is_outdated = is_time || reported.holds != cx.report.holds;
+        self.report(cx, is_outdated.then_some(reported));
+        Ok(())
+    }
+
+    fn report(&mut self, cx: &mut Context, outdated: Option<Report>) {
+        match self.outdated {
+            Some((known, since)) if Some(known) == outdated => {
+                if cx.now >= since + REPORT_AFTER && cx.standing.has_quorum() {
+                    cx.outputs.push(Output::Say(TopicOrder::Report(cx.report)));
+                    self.outdated = Some((known, cx.now + REPORT_AFTER));
+                }
+            }
+            _ => self.outdated = outdated.map(|report| (report, cx.now)),
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! One member's part in its cluster's topics.
+//!
+//! A driver calls [`Keeper::step`] whenever something has happened, and every [`TICK`]. Then it puts the store on the disk,
+//! and only then carries out the outputs.
+
+mod certifying;
+mod context;
+mod fetching;
+mod following;
+mod staging;
+mod writing;
+
+pub use context::{MAX_WRITE_BYTES, Output, WriteError};
+pub use writing::Packed;
+
+use crate::{
+    message::{Message, WINDOW},
+    shelf::Shelf,
+    store::{Key, Store, Stored, check_format},
+};
+use bytes::Bytes;
+use certifying::Certifying;
+use context::Context;
+use fetching::Fetching;
+use following::Following;
+use hamlet_consensus::wire::decode;
+use hamlet_overlay::{
+    base::{
+        identity::{PeerId, Signer, Verifier},
+        time::{Duration, Time},
+    },
+    topic::{Report, Standing},
+};
+use staging::Staging;
+use std::{collections::BTreeMap, sync::Arc};
+use writing::Writing;
+
+/// How often a keeper wants a step if nothing happens.
+pub const TICK: Duration = Duration::from_millis(100);
+/// How long changes wait for a quorum: nobody is heard for a moment when a peer starts, or an epoch does.
+const GRACE: Duration = Duration::from_millis(1500);
+/// The bytes that one fellow may send and be sent in a second; a message counts as so many besides.
+const BUDGET_BYTES: usize = 128 << 20;
+const MESSAGE_BYTES: usize = 16 << 10;
+
+/// Something that has happened.
+#[derive(Clone, Debug)]
+pub enum Input {
+    /// What the peer [knows](hamlet_overlay::peer::Peer::topics) now.
+    Standing(Option<Standing>),
+    /// A peer sent this over the channel of topics.
+    Message(PeerId, Bytes),
+    /// A change to make, and a number for its answer. The driver bounds how many wait.
+    Change(u64, Packed),
+    /// Somebody waits for the newest root of the topic with this id to be certified.
+    Certify(u64),
+}
+
+/// One member's part in its cluster's topics.
+pub struct Keeper {
+    signer: Arc<dyn Signer>,
+    verifier: Arc<dyn Verifier>,
+    standing: Option<Standing>,
+    /// The newest sequence number that was followed. After a restart the peer goes through older ledgers again.
+    sequence: u64,
+    holds: u64,
+    /// When a quorum was last up.
+    quorum_at: Time,
+    shelves: BTreeMap<u64, Shelf>,
+    parts: Parts,
+}
+
+struct Parts {
+    staging: Staging,
+    writing: Writing,
+    following: Following,
+    fetching: Fetching,
+    certifying: Certifying,
+    /// What each fellow has used of its budget, and when that is renewed.
+    spent: BTreeMap<PeerId, usize>,
+    renewed_at: Time,
+}
+
+impl Keeper {
+    /// The keeper of a store, which may be empty.
+    pub fn open(
+        now: Time,
+        store: &mut dyn Store,
+        signer: Arc<dyn Signer>,
+        verifier: Arc<dyn Verifier>,
+    ) -> Stored<Keeper> {
+        let format = check_format(store)?;
+        Key::Format.put(store, &format)?;
+        Ok(Keeper {
+            signer,
+            verifier,
+            standing: None,
+            sequence: Key::Sequence.get(store)?.unwrap_or(0),
+            holds: 0,
+            quorum_at: now,
+            shelves: Shelf::all(store)?
+                .into_iter()
+                .map(|shelf| (shelf.id, shelf))
+                .collect(),
+            parts: Parts {
+                staging: Staging::open(store)?,
+                writing: Writing::default(),
+                following: Following::default(),
+                fetching: Fetching::default(),
+                certifying: Certifying::default(),
+                spent: BTreeMap::new(),
+                renewed_at: now,
+            },
+        })
+    }
+
+    /// What it holds of each topic.
+    pub fn shelves(&self) -> impl Iterator<Item = &Shelf> {
+        self.shelves.values()
+    }
+
+    /// What it follows, while it is a member.
+    pub fn standing(&self) -> Option<&Standing> {
+        self.standing.as_ref()
+    }
+
+    /// Takes what has happened, and does what is due. `unix_ms` is the wall clock. After an error, open it anew.
+    pub fn step(
+        &mut self,
+        now: Time,
+        unix_ms: u64,
+        store: &mut dyn Store,
+        inputs: Vec<Input>,
+    ) -> Stored<Vec<Output>> {
+        let (mut mail, mut outputs, parts) = (Vec::new(), Vec::new(), &mut self.parts);
+        for input in inputs {
+            match input {
+                Input::Standing(new) => {
+                    self.standing = new.filter(|new| new.ledger.sequence >= self.sequence)
+                }
+                Input::Message(from, body) => mail.push((from, body)),
+                Input::Change(number, packed) => parts.writing.push(number, packed, now),
+                Input::Certify(topic) => drop(parts.certifying.wanted.insert(topic)),
+            }
+        }
+        if let Some(standing) = &self.standing {
+            if standing.ledger.sequence > self.sequence {
+                self.sequence = standing.ledger.sequence;
+                Key::Sequence.put(store, &self.sequence)?;
+            }
+            if standing.has_quorum() {
+                self.quorum_at = now;
+            }
+            let mut cx = Context {
+                now,
+                me: self.signer.id(),
+                report: Report {
+                    holds: self.holds,
+                    unix_ms,
+                },
+                signer: &*self.signer,
+                verifier: &*self.verifier,
+                standing,
+                store,
+                shelves: &mut self.shelves,
+                outputs: &mut outputs,
+            };
+            parts.read(&mut cx, mail)?;
+            parts.act(&mut cx)?;
+            self.holds = cx.report.holds;
+        }
+        if now > self.quorum_at + GRACE {
+            parts.writing.give_up(&mut outputs);
+        }
+        Ok(outputs)
+    }
+}
+
+impl Parts {
+    fn act(&mut self, cx: &mut Context) -> Stored {
+        self.following.act(cx, &mut self.staging)?;
+        self.staging.sweep(cx)?;
+        self.staging.act(cx);
+        self.writing.act(cx, &mut self.staging)?;
+        self.fetching.act(cx, &self.staging)?;
+        self.certifying.act(cx)
+    }
+
+    /// Takes the messages of fellows, each within its budget.
+    fn read(&mut self, cx: &mut Context, mail: Vec<(PeerId, Bytes)>) -> Stored {
+        if cx.now >= self.renewed_at {
+            self.renewed_at = cx.now + Duration::from_secs(1);
+            self.spent.clear();
+        }
+        for (from, body) in mail {
+            if !cx.standing.keepers.members.contains(&from)
+                || self.spent.get(&from) > Some(&BUDGET_BYTES)
+            {
+                continue;
+            }
+            let before = cx.outputs.len();
+            if let Ok(message) = decode(&body) {
+                self.receive(cx, from, message)?;
+            }
+            let answers = cx.outputs[before..].iter().map(|output| match output {
+                Output::Send(_, body) => body.len(),
+                Output::Say(_) | Output::Done(..) => 0,
+            });
+            *self.spent.entry(from).or_default() +=
+                MESSAGE_BYTES + body.len() + answers.sum::<usize>();
+        }
+        Ok(())
+    }
+
+    fn receive(&mut self, cx: &mut Context, from: PeerId, message: Message) -> Stored {
+        match message {
+            Message::Offer(manifest, batches) => {
+                self.staging.on_offer(cx, from, manifest, &batches)?
+            }
+            Message::Stored(number, attestation) => {
+                self.writing.on_stored(cx, from, number, attestation)
+            }
+            Message::Want(places) => {
+                for place in places.into_iter().take(WINDOW) {
+                    if let Some(batch) = Key::Batch(place).get(cx.store)? {
+                        cx.send([from], &Message::Batch(place, batch));
+                    }
+                }
+            }
+            Message::Batch(place, batch) => {
+                self.staging.on_batch(cx, from, place, &batch)?;
+                self.fetching
+                    .on_batch(cx, &mut self.staging, place, &batch)?;
+            }
+            Message::Fetch(tree, first) => {
+                if let Some(shelf) = cx.shelves.get(&tree.topic)
+                    && let Some(excerpt) = shelf.excerpt(cx.store, first..tree.size, tree.size)?
+                {
+                    cx.send([from], &Message::Excerpt(tree, excerpt));
+                }
+            }
+            Message::Excerpt(tree, excerpt) => {
+                self.fetching
+                    .on_excerpt(cx, &mut self.staging, tree, &excerpt)?
+            }
+            Message::Sign(tree) => certifying::on_sign(cx, from, tree)?,
+            Message::Signed(tree, signature) => {
+                self.certifying.on_signed(cx, from, tree, signature)
+            }
+        }
+        Ok(())
+    }
+}

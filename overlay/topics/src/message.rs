@@ -1,0 +1,41 @@
+//! What keepers say to each other. Any message may be lost: whoever needs an answer asks again.
+
+use crate::{batch::Batch, proof::Excerpt};
+use hamlet_overlay::{
+    base::{hash::Hash, identity::Signature},
+    topic::{Attestation, Manifest},
+};
+use serde::{Deserialize, Serialize};
+
+/// The most batches that are asked for at once: their answers fit a link's queue.
+pub(crate) const WINDOW: usize = 12;
+
+/// A message between members of a cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Message {
+    /// Asks to store the batches of a write. They come along if they are small.
+    Offer(Manifest, Vec<Batch>),
+    /// The batches of the receiver's write with this number are stored.
+    Stored(u64, Attestation),
+    /// Asks for the batches at these places.
+    Want(Vec<Hash>),
+    /// The batch at a place.
+    Batch(Hash, Batch),
+    /// Asks for the leaves of a tree from an index on.
+    Fetch(Tree, u64),
+    /// The first of them.
+    Excerpt(Tree, Excerpt),
+    /// Asks to sign the checkpoint of a tree.
+    Sign(Tree),
+    /// The signature.
+    Signed(Tree, Signature),
+}
+
+/// A topic's tree at one size.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tree {
+    /// The topic's id.
+    pub topic: u64,
+    /// The number of leaves.
+    pub size: u64,
+}

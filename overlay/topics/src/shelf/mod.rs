@@ -1,0 +1,148 @@
+//! One topic in a store: its leaves in a row, and their batches.
+
+mod read;
+mod table;
+
+pub use read::Page;
+
+use crate::{
+    proof::Certified,
+    store::{Key, Read, Store, Stored, check_format},
+};
+use hamlet_overlay::{
+    base::hash::Hash,
+    topic::{Leaf, Offsets, Policy, Topic, tree::Edge},
+};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// How many leaves expire in one step at most, so that others get their turn.
+const EXPIRE_AT_ONCE: usize = 512;
+
+/// What a member holds of a topic. Readers need nothing else, so they go on when the cluster decides nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shelf {
+    /// The topic's id.
+    pub id: u64,
+    /// Its name.
+    pub name: String,
+    /// Its policy.
+    pub policy: Policy,
+    /// The records that are here.
+    pub offsets: Offsets,
+    /// Their size before compression.
+    pub bytes: u64,
+    /// Whether nothing follows them.
+    pub closed: bool,
+    /// The newest root that a quorum signed.
+    pub certified: Option<Certified>,
+    /// The tree before the first leaf that is here. The last one that expired stays, without its batch: it shows
+    /// newcomers that they need nothing before it.
+    base: Edge,
+    /// The index of the first leaf that has not expired.
+    retained: u64,
+    edge: Edge,
+    /// Leaves of a table that came without their values, although nothing here replaces all of them.
+    pub(crate) lacking: BTreeSet<u64>,
+}
+
+/// A leaf, and the roots of the subtrees that end with it.
+type Row = (Leaf, Vec<Hash>);
+
+impl Shelf {
+    /// All in a store.
+    pub fn all(store: &dyn Read) -> Stored<Vec<Shelf>> {
+        check_format(store)?;
+        Key::Shelf(0).all(store)
+    }
+
+    pub(crate) fn new(name: &str, topic: &Topic) -> Shelf {
+        let first = topic
+            .policy
+            .continues
+            .map_or(0, |earlier| earlier.copied.first);
+        Shelf {
+            id: topic.id,
+            name: name.to_owned(),
+            policy: topic.policy.clone(),
+            offsets: Offsets { first, next: first },
+            ..Shelf::default()
+        }
+    }
+
+    /// The number of leaves, expired ones included.
+    pub(crate) fn size(&self) -> u64 {
+        self.edge.size()
+    }
+
+    pub(crate) fn save(&self, store: &mut dyn Store) -> Stored {
+        Key::Shelf(self.id).put(store, self)
+    }
+
+    pub(crate) fn leaf(&self, store: &dyn Read, index: u64) -> Stored<Leaf> {
+        Ok(Key::Leaf(self.id, index).need::<Row>(store)?.0)
+    }
+
+    /// The leaf that expires next.
+    pub(crate) fn oldest(&self, store: &dyn Read) -> Stored<Option<Leaf>> {
+        let forgets = self.policy.keep_ms.or(self.policy.keep_bytes).is_some();
+        (forgets && self.retained < self.size())
+            .then(|| self.leaf(store, self.retained))
+            .transpose()
+    }
+
+    /// Adds the next leaf, whose batch is in the store.
+    pub(crate) fn push(&mut self, store: &mut dyn Store, leaf: &Leaf) -> Stored {
+        Key::Leaf(self.id, self.size()).put(store, &(leaf, self.edge.push(leaf.hash())))?;
+        self.offsets.next = leaf.next();
+        self.bytes += u64::from(leaf.batch.bytes);
+        if self.policy.table {
+            self.index(store, leaf)?;
+        }
+        self.save(store)
+    }
+
+    /// Drops batches that need not be kept any more.
+    pub(crate) fn expire(&mut self, store: &mut dyn Store, topic: &Topic, unix_ms: u64) -> Stored {
+        for _ in 0..EXPIRE_AT_ONCE {
+            let Some(leaf) = self
+                .oldest(store)?
+                .filter(|leaf| topic.has_expired(leaf, unix_ms))
+            else {
+                break;
+            };
+            for index in self.base.size()..leaf.index {
+                self.base.push(self.leaf(store, index)?.hash());
+                Key::Leaf(self.id, index).delete(store)?;
+            }
+            Key::Batch(leaf.place).delete(store)?;
+            self.retained += 1;
+            self.offsets.first = leaf.next();
+            self.bytes -= u64::from(leaf.batch.bytes);
+            self.save(store)?;
+        }
+        Ok(())
+    }
+
+    /// Goes on after a leaf that has expired, given the tree before it.
+    pub(crate) fn leap(&mut self, store: &mut dyn Store, before: Edge, expired: &Leaf) -> Stored {
+        self.remove(store)?;
+        (self.base, self.edge) = (before.clone(), before);
+        self.push(store, expired)?;
+        (self.retained, self.offsets.first, self.bytes) = (self.size(), expired.next(), 0);
+        self.save(store)
+    }
+
+    /// Takes everything of it out of the store.
+    pub(crate) fn remove(&self, store: &mut dyn Store) -> Stored {
+        for index in self.base.size()..self.size() {
+            let leaf = self.leaf(store, index)?;
+            if self.policy.table {
+                self.unindex(store, &leaf)?;
+            }
+            Key::Batch(leaf.place).delete(store)?;
+            Key::Leaf(self.id, index).delete(store)?;
+        }
+        Key::Shelf(self.id).delete(store)
+    }
+}

@@ -1,0 +1,297 @@
+//! One cluster of whole peers with their keepers, driven as a node drives them.
+
+use super::liar;
+use crate::torture::oracle::Violation;
+use hamlet_consensus::{beacon::SecretKey, test_kit::Dice};
+use hamlet_overlay::{
+    base::{
+        identity::{PeerId, SimulatedAuthority},
+        time::{Duration, Time},
+        wire::Frame,
+    },
+    cluster::{card::Card, order::Saying},
+    io::{Class, Input, Output},
+    message::Channel,
+    network::genesis::{Genesis, Parameters},
+    peer::Peer,
+    test_kit::{BORN_UNIX_MS, Course, World, genesis, id},
+    topic::{Offsets, Standing},
+};
+use hamlet_topics::{
+    keeper::{self, Keeper, WriteError},
+    shelf::Shelf,
+    store::Memory,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+    fmt::Display,
+    sync::Arc,
+};
+
+/// The time between two steps of the keepers.
+const STEP: Duration = Duration::from_millis(50);
+
+pub type Answer = Result<Vec<Offsets>, WriteError>;
+
+/// What passes between the peers.
+pub struct Links {
+    dice: Dice,
+    pub loss_permille: u64,
+    /// Until when nothing reaches or leaves a peer, and until when no records reach it.
+    pub cut: BTreeMap<PeerId, Time>,
+    pub starved: BTreeMap<PeerId, Time>,
+    /// What waits for each keeper.
+    pub inputs: BTreeMap<PeerId, Vec<keeper::Input>>,
+    pub frames: u64,
+}
+
+impl Course for Links {
+    type Event = Infallible;
+
+    fn happen(_: &mut World<Links>, event: Infallible) {
+        match event {}
+    }
+
+    fn carry(
+        &mut self,
+        now: Time,
+        (from, to): (PeerId, PeerId),
+        class: Option<Class>,
+        _: &Frame,
+    ) -> Option<Duration> {
+        self.frames += 1;
+        let starved = self
+            .starved
+            .get(&to)
+            .filter(|_| class == Some(Class::Records));
+        let is_cut = self.cut.get(&from).max(self.cut.get(&to)).max(starved) > Some(&now);
+        (!is_cut && !self.dice.chance(self.loss_permille))
+            .then(|| Duration::from_millis(self.dice.within(1, 40)))
+    }
+
+    fn wanted(&mut self, _: Time, peer: &Peer, output: &Output) {
+        if let Output::Channel(Channel::Topics, from, body) = output {
+            self.inputs
+                .entry(peer.id())
+                .or_default()
+                .push(keeper::Input::Message(*from, body.clone()));
+        }
+    }
+}
+
+/// A peer's machine.
+#[derive(Default)]
+pub struct Machine {
+    pub store: Memory,
+    /// Its keeper. While the machine is down, that only tells what is in the store.
+    pub keeper: Option<Keeper>,
+    /// Until when it is down, and until when its keeper stands still.
+    pub down: Time,
+    pub stalled: Time,
+}
+
+impl Machine {
+    pub fn shelf(&self, name: &str) -> Option<&Shelf> {
+        self.keeper
+            .as_ref()?
+            .shelves()
+            .find(|shelf| shelf.name == name)
+    }
+
+    /// Whether it takes part, and holds all that is agreed.
+    pub fn is_level(&self, standing: Option<&Standing>) -> bool {
+        let mut topics = standing.iter().flat_map(|standing| &standing.ledger.topics);
+        self.keeper
+            .as_ref()
+            .is_some_and(|keeper| keeper.standing().is_some())
+            && topics.all(|(name, topic)| {
+                self.shelf(name)
+                    .is_some_and(|shelf| shelf.offsets.next == topic.next && shelf.is_whole())
+            })
+    }
+}
+
+pub struct Cluster {
+    pub world: World<Links>,
+    pub authority: Arc<SimulatedAuthority>,
+    pub machines: BTreeMap<PeerId, Machine>,
+    pub liars: BTreeSet<PeerId>,
+    /// The newest that any peer has known.
+    pub standing: Option<Standing>,
+    height: u64,
+    pub crashes: u64,
+    dice: Dice,
+}
+
+pub fn broken(error: impl Display) -> Violation {
+    Violation::Recovery(error.to_string())
+}
+
+impl Cluster {
+    pub fn new(seed: u64, members: u8, liars: u64) -> Cluster {
+        let parameters = Parameters {
+            g_min: members,
+            g_max: members,
+            n: 16,
+            k: 8,
+            epoch_ms: 400,
+            ..Parameters::for_peers(4)
+        };
+        let founders = (0..members.into()).map(id);
+        let network = Genesis {
+            rules: 1,
+            ..genesis(founders.clone(), parameters)
+        }
+        .found();
+        let authority = Arc::new(SimulatedAuthority::new([7; 32]));
+        let links = Links {
+            dice: Dice::new(seed, 1),
+            loss_permille: 0,
+            cut: BTreeMap::new(),
+            starved: BTreeMap::new(),
+            inputs: BTreeMap::new(),
+            frames: 0,
+        };
+        let mut dice = Dice::new(seed, 2);
+        Cluster {
+            world: World::new(
+                network.expect("the parameters fit"),
+                authority.clone(),
+                links,
+            ),
+            authority,
+            machines: founders.map(|peer| (peer, Machine::default())).collect(),
+            liars: dice
+                .some_of(members, liars)
+                .into_iter()
+                .map(|number| id(number.into()))
+                .collect(),
+            standing: None,
+            height: 0,
+            crashes: 0,
+            dice,
+        }
+    }
+
+    /// The members that do not lie.
+    pub fn honest(&self) -> Vec<PeerId> {
+        let members = self
+            .standing
+            .iter()
+            .flat_map(|standing| &standing.keepers.members);
+        members
+            .copied()
+            .filter(|member| !self.liars.contains(member))
+            .collect()
+    }
+
+    /// Sets up the machine of a peer that is no founder.
+    pub fn newcomer(&mut self) -> Card {
+        let (peer, network) = (id(self.machines.len()), self.world.network.id());
+        self.machines.insert(peer, Machine::default());
+        self.world.waits_at.insert(peer, 0);
+        Card::sign(
+            network,
+            &self.authority.signer(peer),
+            &SecretKey::derive(&peer.0, network),
+            vec!["somewhere".into()],
+            1,
+        )
+    }
+
+    pub fn start(&mut self, id: PeerId) -> Result<(), Violation> {
+        let (now, signer) = (self.world.now, || self.authority.signer(id));
+        let beacon = SecretKey::derive(&id.0, self.world.network.id());
+        let setup = self
+            .world
+            .setup(id, Box::new(signer()), 0)
+            .ok_or_else(|| broken("no cluster"))?;
+        let mut peer = Peer::new(now, setup);
+        peer.agree(&self.world.disks.entry(id).or_default().start(beacon, None))
+            .map_err(broken)?;
+        let machine = self.machines.entry(id).or_default();
+        machine.keeper = Some(
+            Keeper::open(
+                now,
+                &mut machine.store,
+                Arc::new(signer()),
+                self.authority.clone(),
+            )
+            .map_err(broken)?,
+        );
+        self.world.course.inputs.remove(&id);
+        self.world.start(id, peer, Input::Wake);
+        Ok(())
+    }
+
+    pub fn kill(&mut self, id: PeerId, until: Time) {
+        self.crashes += 1;
+        self.world.kill(id);
+        self.world.disks.entry(id).or_default().tear(&mut self.dice);
+        self.machines.entry(id).or_default().down = until;
+    }
+
+    pub fn say(&mut self, id: PeerId, saying: Saying) {
+        let peer = self
+            .world
+            .peers
+            .get_mut(&id)
+            .filter(|peer| peer.state().is_some());
+        if let Some(order) = peer.and_then(|peer| peer.say(saying)) {
+            self.world.input(id, Input::Propose(order));
+        }
+    }
+
+    /// Lets a moment pass, and every keeper take a step. Returns their answers.
+    pub fn step(&mut self) -> Result<Vec<(u64, Answer)>, Violation> {
+        let (now, mut answers) = (self.world.now + STEP, Vec::new());
+        self.world.pass_until(now, |_| false);
+        for id in self.world.peers.keys().copied().collect::<Vec<_>>() {
+            let peer = &self.world.peers[&id];
+            let (standing, height) = (
+                peer.topics(),
+                peer.standing().map_or(0, |status| status.height),
+            );
+            let rank = |standing: &Option<Standing>, height| {
+                standing
+                    .as_ref()
+                    .map(|it| (it.keepers.epoch, height, it.ledger.sequence))
+            };
+            if rank(&standing, height) > rank(&self.standing, self.height) {
+                (self.standing, self.height) = (standing.clone(), height);
+            }
+            let Some(Machine {
+                store,
+                keeper: Some(keeper),
+                ..
+            }) = self.machines.get_mut(&id).filter(|it| it.stalled <= now)
+            else {
+                continue;
+            };
+            let mut inputs = self.world.course.inputs.remove(&id).unwrap_or_default();
+            inputs.push(keeper::Input::Standing(standing));
+            let mut outputs = keeper
+                .step(now, BORN_UNIX_MS + now.as_micros() / 1000, store, inputs)
+                .map_err(broken)?;
+            if let Some(standing) = keeper.standing().filter(|_| self.liars.contains(&id)) {
+                outputs = liar::twist(
+                    &mut self.dice,
+                    &self.authority.signer(id),
+                    standing,
+                    outputs,
+                );
+            }
+            for output in outputs {
+                match output {
+                    keeper::Output::Send(to, body) => self
+                        .world
+                        .input(id, Input::Channel(Channel::Topics, to, body)),
+                    keeper::Output::Say(order) => self.say(id, Saying::Topics(Box::new(order))),
+                    keeper::Output::Done(number, answer) => answers.push((number, answer)),
+                }
+            }
+        }
+        Ok(answers)
+    }
+}

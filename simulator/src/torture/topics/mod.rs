@@ -1,0 +1,87 @@
+//! Torture of topics: whole peers with their keepers, while writers retry through any member.
+//!
+//! Members are killed, stall, lose disks, are cut off and replaced; as many lie about records as may be faulty. What honest
+//! members hold is checked after every step. Then all gets well, and everybody has to hold everything.
+
+mod cluster;
+mod liar;
+mod oracle;
+mod trouble;
+mod writers;
+
+pub use hamlet_overlay::topic::Mutant;
+pub use trouble::Plan;
+
+use super::{Outcome, Violation};
+use cluster::Cluster;
+use hamlet_overlay::base::time::{Duration, Time};
+use oracle::Oracle;
+use trouble::Trouble;
+use writers::Writers;
+
+/// How long things go wrong, and how long they may take to get well.
+const STORM: Duration = Duration::from_secs(15);
+const CALM: Duration = Duration::from_secs(180);
+
+/// Runs a schedule.
+pub fn run(plan: &Plan) -> Outcome {
+    let (mut cluster, mut oracle) = (
+        Cluster::new(plan.seed, plan.members, plan.liars),
+        Oracle::default(),
+    );
+    let violation = live(plan, &mut cluster, &mut oracle).err();
+    Outcome {
+        violation,
+        commands: oracle.acknowledged,
+        events: cluster.world.events,
+        messages: cluster.world.course.frames,
+        votes: 0,
+        crashes: cluster.crashes,
+        micros: cluster.world.now.as_micros(),
+    }
+}
+
+fn live(plan: &Plan, cluster: &mut Cluster, oracle: &mut Oracle) -> Result<(), Violation> {
+    let (mut trouble, mut writers) = (Trouble::new(plan), Writers::new(plan.seed));
+    loop {
+        let age = cluster.world.now.since(Time::ZERO);
+        trouble.act(cluster, age < STORM)?;
+        writers.act(cluster, age < STORM);
+        for (number, answer) in cluster.step()? {
+            writers.answered(number, answer, oracle)?;
+        }
+        oracle.look(cluster)?;
+        if age > STORM {
+            match writers.unfinished().or_else(|| oracle.unfinished(cluster)) {
+                None => return oracle.finish(cluster),
+                Some(what) if age > STORM + CALM => return Err(Violation::Stuck(what)),
+                Some(_) => {}
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_was_acknowledged_stays_where_it_is() {
+        for seed in 0..60 {
+            let outcome = run(&Plan::draw(seed));
+            assert_eq!(
+                outcome.violation, None,
+                "hamlet-lab check topics --seeds {seed}"
+            );
+            assert!(outcome.commands > 0, "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn every_broken_rule_is_noticed() {
+        for mutant in Mutant::ALL {
+            let notices = |seed| mutant.during(|| run(&Plan::draw(seed))).violation.is_some();
+            assert!((0..200).any(notices), "{mutant:?}");
+        }
+    }
+}

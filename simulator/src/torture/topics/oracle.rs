@@ -1,0 +1,199 @@
+//! Knows all that was acknowledged and all that was ever read, and holds it against the members' stores.
+
+use super::{
+    cluster::{Cluster, Machine, broken},
+    liar::FORGED,
+};
+use crate::torture::oracle::Violation;
+use bytes::Bytes;
+use hamlet_overlay::base::identity::PeerId;
+use hamlet_topics::{batch::Record, proof::Receipt, shelf::Shelf};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Keeps records for an hour, which no schedule lasts.
+pub const LOG: &str = "log";
+/// Keeps so many bytes.
+pub const SHORT: &str = "short";
+pub const SHORT_BYTES: u64 = 300;
+pub const TABLE: &str = "table";
+/// The output of rival pipes: each record's key is the value of the one before.
+pub const CHAIN: &str = "chain";
+const TOPICS: [&str; 4] = [LOG, SHORT, TABLE, CHAIN];
+
+#[derive(Default)]
+pub struct Oracle {
+    /// The record at each offset of each topic, and all their values.
+    records: BTreeMap<&'static str, BTreeMap<u64, Record>>,
+    values: BTreeSet<Option<Bytes>>,
+    /// How far each member's topics were read.
+    read: BTreeMap<(PeerId, &'static str), u64>,
+    pub acknowledged: u64,
+}
+
+fn require(is_so: bool, otherwise: impl FnOnce() -> String) -> Result<(), Violation> {
+    is_so
+        .then_some(())
+        .ok_or_else(|| Violation::Integrity(otherwise()))
+}
+
+impl Oracle {
+    /// Somebody was told that this record lies at this offset.
+    pub fn note(
+        &mut self,
+        topic: &'static str,
+        offset: u64,
+        record: Record,
+    ) -> Result<(), Violation> {
+        let (records, value) = (self.records.entry(topic).or_default(), record.value.clone());
+        let follows = offset
+            .checked_sub(1)
+            .and_then(|before| records.get(&before))
+            .is_none_or(|before| before.value == record.key);
+        require(topic != CHAIN || follows, || {
+            format!("{value:?} was made from state that never counted")
+        })?;
+        match records.insert(offset, record) {
+            Some(known) if known.value == value => Ok(()),
+            Some(known) => Err(Violation::Agreement(format!(
+                "offset {offset} of {topic} is {:?} and {value:?}",
+                known.value
+            ))),
+            None => require(
+                value != Some(FORGED.into()) && self.values.insert(value.clone()),
+                || format!("{value:?} is doubled or made up"),
+            ),
+        }
+    }
+
+    /// Reads what is new at every honest member, and sees that one of them holds what is settled.
+    pub fn look(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        let honest = cluster.honest();
+        for name in TOPICS {
+            let mut held = 0;
+            for id in &honest {
+                let machine = &cluster.machines[id];
+                let from = self.read.remove(&(*id, name)).unwrap_or(0);
+                let Some(shelf) = machine.shelf(name) else {
+                    continue;
+                };
+                require(name == SHORT || shelf.offsets.first == 0, || {
+                    format!("{id:?} has dropped records of {name}")
+                })?;
+                held = held.max(shelf.offsets.next);
+                let mut next = from;
+                if from < shelf.offsets.next {
+                    let page = shelf
+                        .read(&machine.store, from, usize::MAX, usize::MAX)
+                        .map_err(broken)?;
+                    page.records
+                        .into_iter()
+                        .try_for_each(|(offset, record)| self.note(name, offset, record))?;
+                    next = page.next;
+                }
+                self.read.insert((*id, name), next);
+            }
+            let topic = cluster
+                .standing
+                .as_ref()
+                .and_then(|standing| standing.ledger.topics.get(name));
+            let settled = topic.map_or(0, |topic| {
+                topic.recent.front().map_or(topic.next, |leaf| leaf.first)
+            });
+            require(held >= settled, || {
+                format!("no honest member holds offset {held} of {name}")
+            })?;
+        }
+        Ok(())
+    }
+
+    /// What has not come to rest yet.
+    pub fn unfinished(&self, cluster: &Cluster) -> Option<String> {
+        let (standing, honest) = (cluster.standing.as_ref()?, cluster.honest());
+        if standing.ledger.recent() > 0 || standing.keepers.staying != standing.keepers.members {
+            return Some("leaves do not settle, or members do not leave".to_owned());
+        }
+        let first = |id| {
+            cluster.machines[id]
+                .shelf(SHORT)
+                .map(|shelf| shelf.offsets.first)
+        };
+        let is_certified = |shelf: &Shelf| {
+            shelf
+                .certified
+                .as_ref()
+                .is_some_and(|it| it.checkpoint.next == shelf.offsets.next)
+        };
+        let is_done = |machine: &Machine| {
+            machine.is_level(Some(standing)) && machine.shelf(LOG).is_some_and(is_certified)
+        };
+        let behind = honest.iter().find(|id| {
+            !cluster.world.peers.contains_key(id)
+                || !is_done(&cluster.machines[id])
+                || first(id) != first(&honest[0])
+        });
+        behind.map(|id| format!("{id:?} does not get level"))
+    }
+
+    /// Reads everything once more at every honest member.
+    pub fn finish(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        self.read.clear();
+        self.look(cluster)?;
+        for id in cluster.honest() {
+            let machine = &cluster.machines[&id];
+            for (&name, records) in &self.records {
+                let (shelf, store) = (
+                    machine
+                        .shelf(name)
+                        .ok_or_else(|| broken("a topic is gone"))?,
+                    &machine.store,
+                );
+                let kept = records.range(shelf.offsets.first..);
+                let (found, expected): (_, Vec<u64>) = match name {
+                    TABLE => {
+                        let newest: BTreeMap<_, _> = kept
+                            .map(|(offset, record)| (&record.key, *offset))
+                            .collect();
+                        (
+                            shelf.range(store, &[], None, usize::MAX).map_err(broken)?,
+                            newest.into_values().collect(),
+                        )
+                    }
+                    LOG => {
+                        let parts = shelf
+                            .prove(store, shelf.offsets)
+                            .map_err(broken)?
+                            .into_iter()
+                            .collect();
+                        let proven = Receipt {
+                            way: cluster.world.peers[&id].way(),
+                            parts,
+                        }
+                        .verify(&cluster.world.network, &*cluster.authority);
+                        (
+                            proven
+                                .map_err(|why| Violation::Certificate(why.to_string()))?
+                                .records,
+                            (0..records.len() as u64).collect(),
+                        )
+                    }
+                    _ => (
+                        shelf
+                            .read(store, 0, usize::MAX, usize::MAX)
+                            .map_err(broken)?
+                            .records,
+                        kept.map(|(offset, _)| *offset).collect(),
+                    ),
+                };
+                require(found.iter().map(|(offset, _)| *offset).eq(expected), || {
+                    format!("{id:?} has lost records of {name}")
+                })?;
+                let is_bounded = (shelf.offsets.first == 0 || shelf.bytes >= SHORT_BYTES)
+                    && shelf.bytes < 2 * SHORT_BYTES;
+                require(name != SHORT || is_bounded, || {
+                    format!("{id:?} keeps {} bytes", shelf.bytes)
+                })?;
+            }
+        }
+        Ok(())
+    }
+}
