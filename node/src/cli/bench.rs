@@ -1,7 +1,7 @@
 //! `hamlet bench`
 
-use super::{logs, output};
-use crate::bench::{churn, playback};
+use super::{logs, output, signals};
+use crate::bench::{churn, playback, topics};
 use clap::Subcommand;
 use hamlet_node::{
     config::{ConfigFile, LogSettings},
@@ -13,7 +13,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Measure what viewers see
+/// Measure what viewers and writers see
 #[derive(Subcommand, Debug)]
 pub(super) enum Command {
     /// Measure how soon, how late and how steadily Chromium shows a stream
@@ -39,6 +39,16 @@ pub(super) enum Command {
         #[arg(long, value_name = "FILE")]
         json: Option<PathBuf>,
     },
+    /// Measure how fast topics are, and what they keep under faults
+    ///
+    /// Runs nodes as processes on this machine, with a pace of 100 ms. Exits with 0 only if Hamlet lost, doubled and moved nothing.
+    Topics {
+        #[command(flatten)]
+        options: topics::Options,
+        /// Write the result as JSON to this file; - is standard output
+        #[arg(long, value_name = "FILE")]
+        json: Option<PathBuf>,
+    },
 }
 
 pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Failure> {
@@ -48,6 +58,14 @@ pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Fail
             let figures = playback::measure(options).await?;
             write(&figures, json.as_deref())
         }
+        Command::Topics { options, json } => tokio::select! {
+            figures = topics::measure(options) => {
+                let figures = figures?;
+                write(&figures, json.as_deref())?;
+                figures.verdict()
+            }
+            _ = signals::interrupted() => Ok(()),
+        },
         Command::Churn { options, json } => {
             let figures = churn::measure(options).await?;
             write(&figures, json.as_deref())?;
