@@ -129,13 +129,13 @@ pub fn broken(error: impl Display) -> Violation {
 }
 
 impl Cluster {
-    pub fn new(seed: u64, members: u8, liars: u64) -> Cluster {
+    pub fn new(seed: u64, members: u8, liars: u64, epoch_ms: u32) -> Cluster {
         let parameters = Parameters {
             g_min: members,
             g_max: members,
             n: 16,
             k: 8,
-            epoch_ms: 400,
+            epoch_ms,
             ..Parameters::for_peers(4)
         };
         let founders = (0..members.into()).map(id);

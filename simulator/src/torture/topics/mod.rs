@@ -22,11 +22,12 @@ use writers::Writers;
 /// How long things go wrong, and how long they may take to get well.
 const STORM: Duration = Duration::from_secs(15);
 const CALM: Duration = Duration::from_secs(180);
+const EPOCH_MS: u32 = 400;
 
 /// Runs a schedule.
 pub fn run(plan: &Plan) -> Outcome {
     let (mut cluster, mut oracle) = (
-        Cluster::new(plan.seed, plan.members, plan.liars),
+        Cluster::new(plan.seed, plan.members, plan.liars, EPOCH_MS),
         Oracle::default(),
     );
     let violation = live(plan, &mut cluster, &mut oracle).err();
@@ -64,6 +65,15 @@ fn live(plan: &Plan, cluster: &mut Cluster, oracle: &mut Oracle) -> Result<(), V
 #[cfg(test)]
 mod tests {
     use super::*;
+    use hamlet_overlay::{
+        cluster::order::Saying,
+        test_kit::id,
+        topic::{Action, Append},
+    };
+    use hamlet_topics::{
+        batch::Record,
+        keeper::{Input, Packed},
+    };
 
     #[test]
     fn what_was_acknowledged_stays_where_it_is() {
@@ -74,6 +84,51 @@ mod tests {
                 "hamlet-lab check topics --seeds {seed}"
             );
             assert!(outcome.commands > 0, "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn waiting_records_do_not_hold_up_agreement() {
+        for members in [4, 8, 16] {
+            let mut cluster = Cluster::new(0, members, 0, 4_000);
+            (0..members.into()).for_each(|number| cluster.start(id(number)).unwrap());
+            let mut changes = vec![Action::Create("a".into(), Box::default())];
+            let items = vec![Record::of(vec![7; 256])];
+            changes.resize(
+                901,
+                Action::Append(Append {
+                    topic: "a".into(),
+                    items,
+                    conditions: Default::default(),
+                    closes: false,
+                }),
+            );
+            let inputs = (0..)
+                .zip(changes)
+                .map(|(number, action)| Input::Change(number, Packed::new(vec![action]).unwrap()));
+            cluster.world.course.inputs.insert(id(0), inputs.collect());
+            let mut answers = Vec::new();
+            while answers.len() <= 900 {
+                let entries = |cluster: &Cluster| {
+                    cluster.world.peers[&id(0)].state().unwrap().entries().len()
+                };
+                let (said, before) = (cluster.world.now, entries(&cluster));
+                cluster.say(
+                    id(0),
+                    Saying::Note {
+                        text: "a".into(),
+                        written_unix_ms: 0,
+                    },
+                );
+                while entries(&cluster) == before {
+                    answers.extend(cluster.step().unwrap());
+                    assert!(
+                        cluster.world.now.since(said).as_millis() <= 1_100,
+                        "{members} members"
+                    );
+                }
+            }
+            assert!(answers.iter().all(|(_, answer)| answer.is_ok()));
         }
     }
 

@@ -1,0 +1,7 @@
+//! Topics on real nodes. Clients of other makers are tried by `clients/check`.
+
+mod commands;
+mod faults;
+mod keepers;
+#[path = "../town/mod.rs"]
+mod town;
