@@ -4,6 +4,7 @@ import { Refused, follow, get, keepToken, token } from './feed.js';
 import { History } from './chart.js';
 import { Demo } from './demo.js';
 import { followLearning } from './learning.js';
+import { followTopics } from './topics.js';
 import { NetworkMap } from './map.js';
 import { News } from './news.js';
 import { PeerPanel, sample } from './peer.js';
@@ -69,6 +70,7 @@ async function begin() {
   } else {
     look(network.me);
     followLearning(byId('learning'), () => page.network);
+    followTopics(byId('topics'));
   }
 }
 

@@ -8,6 +8,7 @@ mod errors;
 pub mod failure;
 pub mod ingest;
 pub mod journal;
+mod kafka;
 pub mod learning;
 pub mod node;
 pub mod peer_numbers;

@@ -3,6 +3,7 @@
 mod bench;
 mod cli;
 mod demo;
+mod flow;
 
 use clap::Parser;
 use cli::Cli;

@@ -7,6 +7,7 @@ use crate::{
     driver::{self, DriverConfig, PeerHandle},
     failure::{Failure, Kind},
     ingest::publish::Publisher,
+    kafka,
     learning::Learning,
     service::Service,
     tickets::{self, Room, Tickets},
@@ -26,7 +27,7 @@ use hamlet_overlay::{
 };
 use prometheus_client::registry::Registry;
 use std::{fs, io, net::SocketAddr, sync::Arc};
-use tokio::{net::TcpListener, sync::broadcast::error::RecvError};
+use tokio::{net::TcpListener, sync::broadcast::error::RecvError, task::JoinSet};
 use tracing::{debug, error, info, warn};
 
 /// The peer's credential for the network. Does the proof of work now, if the network wants one.
@@ -88,6 +89,7 @@ pub struct Node {
     publisher: Arc<Publisher>,
     server: Server,
     access: Access,
+    _kafka: Option<JoinSet<()>>,
     _lock: Lock,
 }
 
@@ -163,6 +165,10 @@ impl Node {
             let stream = uri.find(service.network())?;
             service.playback().receive(stream).await?;
         }
+        let kafka = match settings.kafka {
+            Some(address) => Some(kafka::serve(address, &service).await?),
+            None => None,
+        };
         let token = control::Token::of(folder, settings)?;
         let failed = |error| Failure::new(Kind::Failed, error);
         // Before the server opens: a command that reaches it needs the token.
@@ -178,6 +184,7 @@ impl Node {
             publisher,
             server,
             access,
+            _kafka: kafka,
             _lock: lock,
         })
     }

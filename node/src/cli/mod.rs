@@ -6,6 +6,7 @@ mod config;
 mod demo;
 mod doctor;
 mod evidence;
+mod flow;
 mod folder;
 mod invite;
 mod join;
@@ -84,6 +85,8 @@ enum Command {
     Learn(learn::Command),
     #[command(subcommand)]
     Topic(topic::Command),
+    #[command(subcommand)]
+    Flow(flow::Command),
     Leave(leave::Arguments),
     Keygen(keygen::Arguments),
     #[command(subcommand)]
@@ -126,6 +129,7 @@ impl Command {
             Command::Invite(arguments) => invite::run(arguments),
             Command::Learn(arguments) => learn::run(log, arguments).await,
             Command::Topic(arguments) => topic::run(log, arguments).await,
+            Command::Flow(arguments) => flow::run(log, arguments).await,
             Command::Leave(arguments) => leave::run(log, arguments).await,
             Command::Keygen(arguments) => keygen::run(arguments),
             Command::Folder(arguments) => transfer::run(arguments),

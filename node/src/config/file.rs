@@ -63,6 +63,8 @@ pub struct ConfigFile {
     pub viewers: Option<u16>,
     /// The web address at which others reach the node.
     pub site: Option<Origin>,
+    /// The address for Kafka's clients.
+    pub kafka: Option<SocketAddr>,
     /// The certificate for HTTPS.
     pub tls_cert: Option<PathBuf>,
     /// Its key.
@@ -108,6 +110,7 @@ struct Table {
     upload_limit: Option<Rate>,
     relay: Option<Allowance>,
     upnp: Option<Switch>,
+    kafka: Option<SocketAddr>,
     viewers: Option<u16>,
     site: Option<Spanned<String>>,
     tls_cert: Option<PathBuf>,
@@ -214,6 +217,7 @@ impl ConfigFile {
             watch_only: table.watch_only.map(|Switch(on)| on),
             upload_limit: table.upload_limit,
             relay: table.relay,
+            kafka: table.kafka,
             viewers: table.viewers,
             site: all(table.site.map(|site| vec![site]), str::parse, at)?.pop(),
             tls_cert: table.tls_cert,

@@ -102,6 +102,9 @@ pub struct Overrides {
     /// Web address at which browsers reach this node, for example https://tv.example.org [default: the first of --allow-host, or --http]
     #[arg(long, env = "HAMLET_SITE", value_name = "SITE")]
     pub site: Option<Origin>,
+    /// Loopback address at which Kafka's clients read and write topics, for example 127.0.0.1:9092. They need no token
+    #[arg(long, env = "HAMLET_KAFKA", value_name = "ADDRESS", value_parser = parse_http)]
+    pub kafka: Option<SocketAddr>,
     /// Certificate with which the page and links are served by HTTPS, as a PEM file; read again when it changes
     #[arg(long, env = "HAMLET_TLS_CERT", value_name = "FILE")]
     pub tls_cert: Option<PathBuf>,
@@ -155,6 +158,8 @@ pub struct Settings {
     pub viewers: Option<u16>,
     /// The web address at which others reach the node.
     pub site: Option<Origin>,
+    /// The address for Kafka's clients.
+    pub kafka: Option<SocketAddr>,
     /// The certificate for HTTPS.
     pub tls_cert: Option<PathBuf>,
     /// Its key.
@@ -201,6 +206,7 @@ impl Settings {
             play: given(&overrides.play).unwrap_or(file.play),
             watch_only: overrides.watch_only || file.watch_only.unwrap_or_default(),
             upload_limit: overrides.upload_limit.or(file.upload_limit),
+            kafka: overrides.kafka.or(file.kafka),
             viewers: overrides.viewers.or(file.viewers),
             site: overrides.site.clone().or(file.site),
             tls_cert: overrides.tls_cert.clone().or(file.tls_cert),

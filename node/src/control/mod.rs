@@ -55,6 +55,7 @@ pub mod media;
 pub mod metrics;
 pub mod page;
 pub mod peers;
+pub mod pipes;
 mod publish;
 pub mod segments;
 pub mod status;
@@ -125,6 +126,7 @@ pub fn routes(service: Arc<Service>, base: String, token: Option<Token>) -> Rout
         .route("/publish", post(publish::publish))
         .merge(topics::routes())
         .merge(durable::routes())
+        .merge(pipes::routes())
         .with_state(state.clone())
         .merge(media::router(state.service.clone()))
         .fallback(api::not_found)

@@ -23,7 +23,7 @@ macro_rules! asset {
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 
-const ASSETS: [Asset; 17] = [
+const ASSETS: [Asset; 18] = [
     asset!("/page/page.css", "text/css; charset=utf-8", "page.css"),
     asset!("/page/chart.js", JAVASCRIPT, "chart.js"),
     asset!("/page/demo.js", JAVASCRIPT, "demo.js"),
@@ -38,6 +38,7 @@ const ASSETS: [Asset; 17] = [
     asset!("/page/replay.js", JAVASCRIPT, "replay.js"),
     asset!("/page/svg.js", JAVASCRIPT, "svg.js"),
     asset!("/page/text.js", JAVASCRIPT, "text.js"),
+    asset!("/page/topics.js", JAVASCRIPT, "topics.js"),
     asset!("/page/watch.css", "text/css; charset=utf-8", "watch.css"),
     asset!("/page/watch.js", JAVASCRIPT, "watch.js"),
     asset!("/page/way.js", JAVASCRIPT, "way.js"),

@@ -50,6 +50,7 @@ impl Keepers {
         command
             .env("HAMLET_FOLDER", self.town.peer(peer))
             .env("PATH", "/usr/bin:/bin")
+            .env("TMPDIR", self.town.path(""))
             .current_dir(self.town.path(""));
         command
     }

@@ -3,5 +3,6 @@
 mod commands;
 mod faults;
 mod keepers;
+mod pipes;
 #[path = "../town/mod.rs"]
 mod town;

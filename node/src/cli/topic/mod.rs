@@ -21,6 +21,7 @@ pub(super) enum Command {
     Produce(produce::Arguments),
     Consume(consume::Arguments),
     Get(get::Arguments),
+    Pipe(super::flow::OnePipe),
     /// List the topics of this node's cluster
     List(super::folder::NodeArguments),
     /// Show a topic's settings, offsets and cursors
@@ -42,6 +43,7 @@ pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Fail
         Command::Produce(arguments) => produce::run(log, arguments).await,
         Command::Consume(arguments) => consume::run(log, arguments).await,
         Command::Get(arguments) => get::run(log, arguments).await,
+        Command::Pipe(pipe) => pipe.run(log).await,
         Command::List(node) => show::list(log, node).await,
         Command::Show(named) => show::show(log, named).await,
         Command::Delete(named) => show::delete(log, named).await,

@@ -2,7 +2,7 @@
 
 use super::{Client, json, not_running, whole};
 use crate::{
-    control::access::Access,
+    control::{access::Access, pipes::Report},
     data::Folder,
     failure::{Failure, Kind},
     topics::{
@@ -154,6 +154,16 @@ impl Patient {
     /// The records from which one was made, if a cursor moved with it.
     pub async fn origin(&self, name: &str, offset: u64) -> Result<Option<Origin>, Failure> {
         self.get(name, &format!("/origin?offset={offset}")).await
+    }
+
+    /// The pipes that run beside the node.
+    pub async fn pipes(&self) -> Result<Vec<Report>, Failure> {
+        self.ask(Method::GET, "/api/v1/pipes", Bytes::new()).await
+    }
+
+    /// Tells the node how a pipe does.
+    pub async fn report(&self, report: &Report) -> Result<(), Failure> {
+        self.ask(Method::POST, "/api/v1/pipes", json(report)).await
     }
 
     async fn get<T: DeserializeOwned>(&self, name: &str, rest: &str) -> Result<T, Failure> {
