@@ -166,7 +166,7 @@ impl Node {
             service.playback().receive(stream).await?;
         }
         let kafka = match settings.kafka {
-            Some(address) => Some(kafka::serve(address, &service).await?),
+            Some(address) => Some(kafka::serve(address, &settings.kafka_brokers, &service).await?),
             None => None,
         };
         let token = control::Token::of(folder, settings)?;

@@ -65,6 +65,8 @@ pub struct ConfigFile {
     pub site: Option<Origin>,
     /// The address for Kafka's clients.
     pub kafka: Option<SocketAddr>,
+    /// Those of nodes that stand in for this one.
+    pub kafka_brokers: Vec<SocketAddr>,
     /// The certificate for HTTPS.
     pub tls_cert: Option<PathBuf>,
     /// Its key.
@@ -111,6 +113,8 @@ struct Table {
     relay: Option<Allowance>,
     upnp: Option<Switch>,
     kafka: Option<SocketAddr>,
+    #[serde(default)]
+    kafka_brokers: Vec<SocketAddr>,
     viewers: Option<u16>,
     site: Option<Spanned<String>>,
     tls_cert: Option<PathBuf>,
@@ -218,6 +222,7 @@ impl ConfigFile {
             upload_limit: table.upload_limit,
             relay: table.relay,
             kafka: table.kafka,
+            kafka_brokers: table.kafka_brokers,
             viewers: table.viewers,
             site: all(table.site.map(|site| vec![site]), str::parse, at)?.pop(),
             tls_cert: table.tls_cert,

@@ -105,6 +105,9 @@ pub struct Overrides {
     /// Loopback address at which Kafka's clients read and write topics, for example 127.0.0.1:9092. They need no token
     #[arg(long, env = "HAMLET_KAFKA", value_name = "ADDRESS", value_parser = parse_http)]
     pub kafka: Option<SocketAddr>,
+    /// Such addresses of all nodes that stand in for each other, the same at each; clients use the lowest that answers
+    #[arg(long, env = "HAMLET_KAFKA_BROKERS", value_name = "ADDRESSES", value_parser = parse_http, value_delimiter = ',')]
+    pub kafka_brokers: Vec<SocketAddr>,
     /// Certificate with which the page and links are served by HTTPS, as a PEM file; read again when it changes
     #[arg(long, env = "HAMLET_TLS_CERT", value_name = "FILE")]
     pub tls_cert: Option<PathBuf>,
@@ -160,6 +163,8 @@ pub struct Settings {
     pub site: Option<Origin>,
     /// The address for Kafka's clients.
     pub kafka: Option<SocketAddr>,
+    /// Those of nodes that stand in for this one.
+    pub kafka_brokers: Vec<SocketAddr>,
     /// The certificate for HTTPS.
     pub tls_cert: Option<PathBuf>,
     /// Its key.
@@ -207,6 +212,7 @@ impl Settings {
             watch_only: overrides.watch_only || file.watch_only.unwrap_or_default(),
             upload_limit: overrides.upload_limit.or(file.upload_limit),
             kafka: overrides.kafka.or(file.kafka),
+            kafka_brokers: given(&overrides.kafka_brokers).unwrap_or(file.kafka_brokers),
             viewers: overrides.viewers.or(file.viewers),
             site: overrides.site.clone().or(file.site),
             tls_cert: overrides.tls_cert.clone().or(file.tls_cert),

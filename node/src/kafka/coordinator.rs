@@ -1,6 +1,7 @@
 //! Requests of consumer groups. A group lives in this node's memory; its offsets are cursors in the log.
 
 use super::{
+    brokers::Brokers,
     group::{Group, Member},
     wire::{ByTopic, Code, Reader, Writer, only},
 };
@@ -27,13 +28,15 @@ type Turn = Arc<tokio::sync::Mutex<Instant>>;
 
 pub struct Coordinator {
     topics: Topics,
+    brokers: Arc<Brokers>,
     groups: Mutex<BTreeMap<String, (Group, Turn)>>,
 }
 
 impl Coordinator {
-    pub fn new(topics: Topics) -> Coordinator {
+    pub fn new(topics: Topics, brokers: Arc<Brokers>) -> Coordinator {
         Coordinator {
             topics,
+            brokers,
             groups: Mutex::default(),
         }
     }
@@ -47,6 +50,10 @@ impl Coordinator {
             self.groups.lock().unwrap_or_else(PoisonError::into_inner),
             Instant::now(),
         );
+        if !self.brokers.leads() {
+            groups.clear();
+            return Err(Code::NotCoordinator);
+        }
         groups.retain(|_, (group, turn)| {
             group.pass(now);
             !group.is_empty()

@@ -1,29 +1,32 @@
-//! Where things are: this node is the only broker, leads every topic and coordinates every group.
+//! Where things are: one broker leads every topic and coordinates every group.
 
-use super::wire::{Code, Reader, Writer};
+use super::{
+    brokers::Brokers,
+    wire::{Code, Reader, Writer},
+};
 use crate::topics::{TopicError, Topics};
 use hamlet_overlay::{
     base::{hash::Hash, identity::PeerId},
     topic::{Action, Policy, Refusal},
 };
-use std::net::SocketAddr;
+use std::sync::Arc;
 
-const BROKER: i32 = 0;
 /// Says nothing on what a client may do.
 const UNTOLD: i32 = i32::MIN;
 
 pub struct Broker {
     pub topics: Topics,
-    pub address: SocketAddr,
+    pub brokers: Arc<Brokers>,
     pub network: Hash,
     pub me: PeerId,
 }
 
 impl Broker {
-    fn introduce(&self, to: &mut Writer) {
-        to.i32(BROKER)
-            .text(&self.address.ip().to_string())
-            .i32(self.address.port().into());
+    fn introduce<'a>(&self, id: usize, to: &'a mut Writer) -> &'a mut Writer {
+        let address = self.brokers.all[id];
+        to.i32(id as i32)
+            .text(&address.ip().to_string())
+            .i32(address.port().into())
     }
 
     pub async fn metadata(&self, mut from: Reader) -> Option<Writer> {
@@ -33,14 +36,17 @@ impl Broker {
             names = self.topics.view().ok()?.shelves.keys().cloned().collect();
         }
         let mut to = from.answer(3);
-        self.introduce(to.count(1));
-        // No rack; the cluster's id, and its controller.
-        to.since(1)
-            .no_text()
-            .since(2)
+        let leader = self.brokers.leader() as i32;
+        to.count(self.brokers.all.len());
+        for id in 0..self.brokers.all.len() {
+            // No rack.
+            self.introduce(id, &mut to).since(1).no_text();
+        }
+        // The cluster's id, and its controller.
+        to.since(2)
             .text(&self.network.to_string())
             .since(1)
-            .i32(BROKER)
+            .i32(leader)
             .count(names.len());
         for name in names {
             let found = self
@@ -53,12 +59,12 @@ impl Broker {
                 .raw(&[0])
                 .count(found.iter().len());
             if found.is_ok() {
-                to.code(&found).i32(0).i32(BROKER).since(7).i32(-1);
+                to.code(&found).i32(0).i32(leader).since(7).i32(-1);
                 // Replicas: all, those in sync, those that are offline.
                 to.count(1)
-                    .i32(BROKER)
+                    .i32(leader)
                     .count(1)
-                    .i32(BROKER)
+                    .i32(leader)
                     .since(5)
                     .count(0);
             }
@@ -96,7 +102,7 @@ impl Broker {
             to.code::<()>(&Err(Code::TransactionsForbidden))
                 .text("Hamlet has no transactions");
         }
-        self.introduce(&mut to);
+        self.introduce(self.brokers.leader(), &mut to);
         Some(to)
     }
 }

@@ -1,6 +1,7 @@
 //! Topics by the Kafka protocol (<https://kafka.apache.org/protocol>): the 13 requests that producers, consumers and
 //! groups need, in the versions before its flexible encoding.
 
+mod brokers;
 mod coordinator;
 mod fetch;
 mod group;
@@ -14,6 +15,7 @@ use crate::{
     service::Service,
     transport::swarm::explain,
 };
+use brokers::Brokers;
 use coordinator::Coordinator;
 use futures::{FutureExt, future::BoxFuture};
 use hamlet_topics::keeper::MAX_WRITE_BYTES;
@@ -75,7 +77,11 @@ struct Gateway {
 }
 
 /// Serves Kafka's clients at an address, until what it returns is dropped.
-pub async fn serve(address: SocketAddr, service: &Service) -> Result<JoinSet<()>, Failure> {
+pub async fn serve(
+    address: SocketAddr,
+    others: &[SocketAddr],
+    service: &Service,
+) -> Result<JoinSet<()>, Failure> {
     if !address.ip().is_loopback() {
         let text = "Kafka's clients bring no token, so kafka takes a loopback address only, such as 127.0.0.1:9092; from elsewhere come by ssh -L";
         return Err(Failure::new(Kind::Configuration, text));
@@ -100,16 +106,20 @@ pub async fn serve(address: SocketAddr, service: &Service) -> Result<JoinSet<()>
     let listener = TcpListener::bind(address).await.map_err(taken)?;
     let address = listener.local_addr().map_err(taken)?;
     tracing::info!(%address, "Kafka's clients can connect");
+    let brokers = Arc::new(Brokers::new(address, others));
     let gateway = Gateway {
-        coordinator: Coordinator::new(topics.clone()),
+        coordinator: Coordinator::new(topics.clone(), brokers.clone()),
         broker: Broker {
             topics,
-            address,
+            brokers: brokers.clone(),
             network: service.network().id(),
             me: service.handle().id(),
         },
     };
-    Ok(JoinSet::from_iter([Arc::new(gateway).accept(listener)]))
+    Ok(JoinSet::from_iter([
+        Arc::new(gateway).accept(listener).boxed(),
+        brokers.watch().boxed(),
+    ]))
 }
 
 impl Gateway {

@@ -18,6 +18,7 @@ pub enum Code {
     TimedOut = 7,
     TooLarge = 10,
     CoordinatorLoading = 14,
+    NotCoordinator = 16,
     InvalidTopic = 17,
     IllegalGeneration = 22,
     InconsistentProtocol = 23,
