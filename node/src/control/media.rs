@@ -76,11 +76,14 @@ struct Admitted {
 
 impl Chosen {
     /// Counts what is sent to a viewer by link.
-    fn charge(&self, service: &Service, bytes: usize) {
+    fn charge(&self, service: &Service, bytes: usize) -> Result<(), Failure> {
         let seat = self.admitted.as_ref().and_then(|admitted| admitted.seat);
         if let Some((tickets, viewer)) = service.tickets().zip(seat) {
-            tickets.charge(viewer, bytes);
+            tickets
+                .charge(viewer, bytes)
+                .map_err(|why| Failure::new(Kind::Unreachable, why))?;
         }
+        Ok(())
     }
 }
 
@@ -113,7 +116,7 @@ impl Choice {
         };
         let path = parts.uri.path();
         let refused = |why: Refusal| match why {
-            Refusal::Full | Refusal::Shared => Failure::new(Kind::Unreachable, why).into(),
+            Refusal::Full => Failure::new(Kind::Unreachable, why).into(),
             _ => with_status(StatusCode::FORBIDDEN, Kind::Refused, why),
         };
         let tickets = service
@@ -201,7 +204,7 @@ async fn mp4(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Resp
             NoPart::Anew => with_status(StatusCode::GONE, Kind::Refused, error),
             NoPart::Unsupported(error) => unsupported(error),
         })?;
-        chosen.charge(&service, part.bytes.len());
+        chosen.charge(&service, part.bytes.len())?;
         let place = [(PLACE, part.place.to_string())];
         return Ok((headers(part.codecs), place, part.bytes).into_response());
     }
@@ -286,7 +289,7 @@ async fn media(
                 "this part of the stream is no longer available; ask for /hls/live.m3u8 again";
             Failure::new(Kind::Refused, error)
         })?;
-    chosen.charge(&service, bytes.iter().map(|bytes| bytes.len()).sum());
+    chosen.charge(&service, bytes.iter().map(|bytes| bytes.len()).sum())?;
     let body = Body::from_stream(stream::iter(bytes.into_iter().map(Ok::<_, Infallible>)));
     Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
 }

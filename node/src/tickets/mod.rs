@@ -354,9 +354,9 @@ impl Tickets {
         Ok(viewer)
     }
 
-    /// Counts what a viewer was sent.
-    pub fn charge(&self, viewer: Viewer, bytes: usize) {
-        self.state().seats.charge(viewer, bytes, Instant::now());
+    /// Counts what a viewer is about to be sent, unless it has had too much.
+    pub fn charge(&self, viewer: Viewer, bytes: usize) -> Result<(), Refusal> {
+        self.state().seats.charge(viewer, bytes, Instant::now())
     }
 
     fn me(&self) -> PeerId {

@@ -56,10 +56,7 @@ impl Seats {
     ) -> Result<(), Refusal> {
         if let Some(seat) = self.0.get_mut(&viewer) {
             seat.heard = now;
-            return match seat.busy_until > now + BURST {
-                true => Err(Refusal::Shared),
-                false => Ok(()),
-            };
+            return Ok(());
         }
         let all = self.count(now);
         let of_ticket = self.0.range((viewer.0, 0)..=(viewer.0, u64::MAX)).count();
@@ -82,17 +79,21 @@ impl Seats {
         Ok(())
     }
 
-    /// Counts what a viewer was sent.
-    pub fn charge(&mut self, viewer: Viewer, bytes: usize, now: Instant) {
-        if let Some(seat) = self.0.get_mut(&viewer) {
-            // Streams may exceed their rate by a tenth.
-            let seconds = bytes as f64 * 8.0 / (1.1 * seat.bits_per_s.max(1) as f64);
-            seat.busy_until = seat.busy_until.max(now) + Duration::from_secs_f64(seconds);
-        }
+    /// Counts what a viewer is about to be sent, unless it has had too much: its requests may have waited side by side.
+    pub fn charge(&mut self, viewer: Viewer, bytes: usize, now: Instant) -> Result<(), Refusal> {
+        let seat = self
+            .0
+            .get_mut(&viewer)
+            .filter(|seat| seat.busy_until <= now + BURST);
+        let seat = seat.ok_or(Refusal::Shared)?;
+        // Streams may exceed their rate by a tenth.
+        let seconds = bytes as f64 * 8.0 / (1.1 * seat.bits_per_s.max(1) as f64);
+        seat.busy_until = seat.busy_until.max(now) + Duration::from_secs_f64(seconds);
+        Ok(())
     }
 
     /// How many are taken.
-    pub fn count(&mut self, now: Instant) -> usize {
+    fn count(&mut self, now: Instant) -> usize {
         self.0
             .retain(|_, seat| now < (seat.heard + KEPT).max(seat.busy_until));
         self.0.len()
@@ -137,8 +138,8 @@ mod tests {
             let (mut seats, begun, viewer) = (Seats::default(), Instant::now(), ((0, 0), 0));
             let always = (0..600).all(|second| {
                 let now = begun + Duration::from_secs(second);
-                seats.charge(viewer, viewers * 1_000, now);
-                seats.take(viewer, 1, 8_000, Room::default(), now).is_ok()
+                seats.take(viewer, 1, 8_000, Room::default(), now).unwrap();
+                (0..viewers).all(|_| seats.charge(viewer, 1_000, now).is_ok())
             });
             assert_eq!(always, served);
         }
