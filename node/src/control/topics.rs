@@ -105,11 +105,6 @@ async fn change(
 ) -> Answer<json::Done> {
     require_token(&state, &headers, "writing to a topic")?;
     let (topics, change) = (state.service.topics(), read::<json::Change>(body)?);
-    let moved = change
-        .cursor
-        .as_ref()
-        .map(|cursor| cursor.to)
-        .filter(|to| to.mark != 0);
     let mut actions: Vec<_> = change.cursor.into_iter().map(Action::Move).collect();
     for append in change.appends {
         let unchanged_from = unchanged_from(topics, &append).await?;
@@ -118,6 +113,7 @@ async fn change(
             items: append.records.into_iter().map(Record::from).collect(),
             conditions: Conditions {
                 producer: append.producer.map(Into::into),
+                first_sent_at: append.first_sent_at,
                 tag: None,
                 at: append.at,
                 unchanged_from,
@@ -130,10 +126,7 @@ async fn change(
             offsets,
             is_same: true,
             ..
-        })) => (vec![offsets], true),
-        Err(TopicError::Refused(Refusal::Moved(stands))) if Some(stands) == moved => {
-            (Vec::new(), true)
-        }
+        })) => (Vec::from_iter(Some(offsets).filter(|it| it.next > 0)), true),
         written => (written?, false),
     };
     Ok(Json(json::Done { offsets, repeated }))

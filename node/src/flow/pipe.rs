@@ -145,7 +145,12 @@ impl Run<'_> {
                 (offset, strikes) = (page.next, 0);
             }
             match every {
-                _ if page.next >= page.end && (drains || page.closed) => return Ok(true),
+                _ if page.next >= page.end
+                    && (drains || page.closed)
+                    && page.next >= node.level(&pipe.from).await? =>
+                {
+                    return Ok(true);
+                }
                 Some(every) if page.next >= page.end => sleep_until(begun + every).await,
                 _ if taken == 0 && page.next < page.end => sleep(LOOK).await,
                 _ => {}
@@ -160,6 +165,7 @@ impl Run<'_> {
     async fn load(&self) -> Result<Crew<'_>, Failure> {
         let mut crew = Crew::new(self.pipe)?;
         if let Some(table) = &self.pipe.options.state {
+            self.node.level(table).await?;
             let take = |records: Vec<Record>| {
                 crew.keep(lines(&records).map_err(|why| Failure::new(Kind::Input, why))?);
                 Ok(true)

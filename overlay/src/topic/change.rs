@@ -113,6 +113,8 @@ pub struct Append<T = BatchName> {
 pub struct Conditions {
     /// If it is this producer's next one.
     pub producer: Option<Producer>,
+    /// If no producer is forgotten that has appended from this offset on. Whoever repeats an append says so.
+    pub first_sent_at: Option<u64>,
     /// If this sorts after the last tag that the topic took.
     pub tag: Option<String>,
     /// If it lands at this offset.
@@ -212,16 +214,21 @@ pub enum Refusal {
     /// Nothing may follow this offset.
     #[error("the topic is closed at offset {0}")]
     Closed(u64),
-    /// The producer's append has counted before.
+    /// The producer's append, or the cursor's move, has counted before.
     #[error("this producer has used this number before")]
     Repeated {
         /// The number of its last append.
         last: u64,
         /// The offsets of that.
         offsets: Offsets,
-        /// Whether that is this very append, with the same records.
+        /// Whether it came with this very change.
         is_same: bool,
     },
+    /// The append may have counted before.
+    #[error(
+        "so many producers have appended since the first try that nobody knows whether it counted; look into the topic"
+    )]
+    Forgotten,
     /// The producer has this newer epoch.
     #[error("another process has taken this producer's place, with epoch {0}")]
     Fenced(u64),

@@ -12,7 +12,7 @@ use super::{
     state::{Leaf, Stamp, Topic},
 };
 use crate::base::{
-    hash::Hash,
+    hash::{Domain, Hash},
     identity::{PeerId, Verifier},
     wire::encode,
 };
@@ -217,10 +217,18 @@ impl Ledger {
         change: &Change,
         mut places: &[Hash],
     ) -> Outcome {
-        let (mut appended, mut source) = (Vec::new(), None);
+        let (digest, mut appended, mut source) = (digest(change), Vec::new(), None);
         for action in change {
             let (sequence, unix_ms, is_full) =
                 (self.sequence, self.unix_ms, self.topics.len() >= MAX_TOPICS);
+            let stamp = &Stamp {
+                by,
+                digest,
+                sequence,
+                unix_ms,
+                places,
+                source,
+            };
             match (
                 action,
                 self.topics.get_mut(action.topic()).map(Arc::make_mut),
@@ -247,22 +255,38 @@ impl Ledger {
                     }
                 }
                 (Action::Append(append), Some(topic)) => {
-                    appended.push(topic.append(
-                        append,
-                        &Stamp {
-                            by,
-                            sequence,
-                            unix_ms,
-                            places,
-                            source,
-                        },
-                    )?);
+                    appended.push(topic.append(append, stamp)?);
                     places = &places[append.items.len()..];
                     self.sequence += append.items.len() as u64;
                 }
-                (Action::Move(wish), Some(topic)) => source = Some(topic.move_cursor(wish)?),
+                (Action::Move(wish), Some(topic)) if topic.is_moved_by(&wish.name, digest) => {
+                    let offsets = change
+                        .iter()
+                        .find_map(|action| self.topics.get(action.topic())?.produced_by(digest));
+                    return Err(Refusal::Repeated {
+                        last: 0,
+                        offsets: offsets.unwrap_or_default(),
+                        is_same: true,
+                    });
+                }
+                (Action::Move(wish), Some(topic)) => source = Some(topic.move_cursor(wish, stamp)?),
             }
         }
         Ok(appended)
     }
 }
+
+/// Tells a change that is repeated from any other. Conditions that may differ between tries are left out.
+fn digest(change: &Change) -> Hash {
+    let actions = change.iter().map(|action| match action {
+        Action::Append(it) => encode(&(&it.topic, &it.items, it.conditions.producer, it.closes)),
+        other => encode(other),
+    });
+    let kinds = change
+        .iter()
+        .map(|action| matches!(action, Action::Append(_)));
+    Domain::TopicWrite.hash_one(&encode(&kinds.zip(actions).collect::<Vec<_>>()))
+}
+
+#[cfg(test)]
+mod tests;

@@ -88,14 +88,20 @@ pub struct Topic {
     pub delete_votes: BTreeSet<PeerId>,
     written_unix_ms: u64,
     producers: VecDeque<Produced>,
+    /// The offset after the last append of a producer that is forgotten.
+    forgotten: u64,
+    /// By cursor, the digest of the change that moved it last, and whether that came through a writer.
+    moves: BTreeMap<String, (Hash, bool)>,
     tag: Option<String>,
     /// By bucket of keys, the offset after the last batch with such a key.
     changed: BTreeMap<u8, u64>,
 }
 
-/// What the leaves of an append get from the ledger.
+/// What an action gets from the ledger.
 pub(super) struct Stamp<'a> {
     pub by: PeerId,
+    /// Of the whole change.
+    pub digest: Hash,
     pub sequence: u64,
     pub unix_ms: u64,
     pub places: &'a [Hash],
@@ -152,7 +158,7 @@ impl Topic {
     }
 
     pub(super) fn append(&mut self, append: &Append, stamp: &Stamp) -> Result<Offsets, Refusal> {
-        let digest = Domain::TopicWrite.hash_one(&encode(&append.items));
+        let digest = stamp.digest;
         self.check(append, stamp.by, digest)?;
         let first = self.next;
         for (sequence, (&batch, &place)) in
@@ -186,7 +192,9 @@ impl Topic {
                 offsets,
                 digest,
             });
-            self.producers.truncate(MAX_PRODUCERS);
+            if let Some(oldest) = self.producers.remove(MAX_PRODUCERS) {
+                self.forgotten = oldest.offsets.next;
+            }
         }
         self.tag = append.conditions.tag.clone().or(self.tag.take());
         self.closed = append.closes;
@@ -194,16 +202,33 @@ impl Topic {
         Ok(offsets)
     }
 
+    fn is_writer(&self, member: PeerId) -> bool {
+        self.policy.writers.is_empty() || self.policy.writers.contains(&member)
+    }
+
+    /// The offsets of a producer's last append, if it came with the change of this digest.
+    pub(super) fn produced_by(&self, digest: Hash) -> Option<Offsets> {
+        self.producers
+            .iter()
+            .find(|last| last.digest == digest)
+            .map(|last| last.offsets)
+    }
+
+    /// Whether the change of this digest has left a cursor where it is.
+    pub(super) fn is_moved_by(&self, cursor: &str, digest: Hash) -> bool {
+        self.moves
+            .get(cursor)
+            .is_some_and(|(last, _)| *last == digest)
+    }
+
     fn check(&self, append: &Append, by: PeerId, digest: Hash) -> Result<(), Refusal> {
         let (policy, conditions) = (&self.policy, &append.conditions);
-        let may_write = policy.writers.is_empty() || policy.writers.contains(&by);
-        if !may_write || append.closes && policy.owner != Some(by) {
+        if !self.is_writer(by) || append.closes && policy.owner != Some(by) {
             return Err(Refusal::Forbidden);
         }
-        match conditions
-            .producer
-            .map_or(Ok(()), |producer| self.check_producer(producer, digest))
-        {
+        match conditions.producer.map_or(Ok(()), |producer| {
+            self.check_producer(producer, conditions.first_sent_at, digest)
+        }) {
             Ok(()) | Err(Refusal::Gap(_)) if self.closed => return Err(Refusal::Closed(self.next)),
             Err(Refusal::Repeated { .. }) if Mutant::AppendTwice.is_on() => {}
             checked => checked?,
@@ -232,12 +257,20 @@ impl Topic {
         }
     }
 
-    fn check_producer(&self, new: Producer, digest: Hash) -> Result<(), Refusal> {
+    fn check_producer(
+        &self,
+        new: Producer,
+        first_sent_at: Option<u64>,
+        digest: Hash,
+    ) -> Result<(), Refusal> {
         let Some(last) = self
             .producers
             .iter()
             .find(|last| last.producer.id == new.id)
         else {
+            if first_sent_at.is_some_and(|offset| offset < self.forgotten) {
+                return Err(Refusal::Forgotten);
+            }
             return (new.number == 0).then_some(()).ok_or(Refusal::Gap(0));
         };
         let old = last.producer;
@@ -254,15 +287,20 @@ impl Topic {
         }
     }
 
-    /// Moves a cursor. Returns what it passed over.
-    pub(super) fn move_cursor(&mut self, wish: &Move) -> Result<Source, Refusal> {
+    /// Moves a cursor; once a writer has, only writers may. Returns what it passed over.
+    pub(super) fn move_cursor(&mut self, wish: &Move, stamp: &Stamp) -> Result<Source, Refusal> {
         let known = self.cursors.get(&wish.name).copied();
+        let (is_writer, is_writers) = (
+            self.is_writer(stamp.by),
+            self.moves.get(&wish.name).is_some_and(|last| last.1),
+        );
         let stands = known.unwrap_or_default();
         let is_there = |from: Cursor| {
             from == stands || from.offset == stands.offset && Mutant::OffsetSuffices.is_on()
         };
         match () {
             () if !is_name(&wish.name) => return Err(Refusal::Name),
+            () if is_writers && !is_writer => return Err(Refusal::Forbidden),
             () if !wish.from.is_none_or(is_there) => return Err(Refusal::Moved(stands)),
             () if wish.to.offset > self.next => return Err(Refusal::Elsewhere(self.next)),
             () if wish.to == Cursor::default() => self.cursors.remove(&wish.name),
@@ -271,6 +309,9 @@ impl Topic {
             }
             () => self.cursors.insert(wish.name.clone(), wish.to),
         };
+        self.moves
+            .insert(wish.name.clone(), (stamp.digest, is_writer));
+        self.moves.retain(|name, _| self.cursors.contains_key(name));
         Ok(Source {
             topic: self.id,
             offsets: Offsets {

@@ -92,6 +92,8 @@ pub(crate) enum Key<'a> {
     /// Marks a batch that no leaf has claimed yet.
     Staged(Hash),
     Batch(Hash),
+    /// Marks a leaf of a table that came without its values, although nothing here replaces all of them.
+    Lacking(u64, u64),
 }
 
 impl Key<'_> {
@@ -105,6 +107,7 @@ impl Key<'_> {
             Key::Leaf(topic, index) => of(3, topic, &index.to_be_bytes()),
             Key::Live(topic, index) => of(4, topic, &index.to_be_bytes()),
             Key::Newest(topic, key) => of(5, topic, key),
+            Key::Lacking(topic, index) => of(8, topic, &index.to_be_bytes()),
             Key::Staged(place) => [&[6][..], &place.0].concat(),
             Key::Batch(place) => [&[7][..], &place.0].concat(),
         }

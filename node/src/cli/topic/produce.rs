@@ -199,12 +199,29 @@ impl Arguments {
                 if_offset: self.if_offset,
                 ..Append::to(&self.name, gathered.drain(..).flatten().collect())
             };
-            let done = node
-                .change(&Change {
-                    appends: vec![append],
-                    cursor: self.cursor.clone(),
-                })
-                .await?;
+            // A member may not have heard of a new topic yet.
+            let known = node
+                .topics()
+                .await?
+                .topics
+                .into_iter()
+                .find(|topic| topic.name == self.name);
+            let end = known.map_or(0, |topic| topic.end);
+            let mut change = Change {
+                appends: vec![append],
+                cursor: self.cursor.clone(),
+            };
+            let once = Patient {
+                patience: Duration::ZERO,
+                ..node.clone()
+            };
+            let done = match once.change(&change).await {
+                Err(failure) if matches!(failure.kind, Kind::Unreachable | Kind::Disk) => {
+                    change.appends[0].first_sent_at = Some(end);
+                    node.change(&change).await?
+                }
+                done => done?,
+            };
             for offsets in done
                 .offsets
                 .into_iter()

@@ -47,6 +47,23 @@ impl Patient {
         self.get(name, "").await
     }
 
+    /// The end of a topic as its cluster has agreed on it, once the node holds all before that.
+    pub async fn level(&self, name: &str) -> Result<u64, Failure> {
+        self.patiently(|| async {
+            let topic = self.topic(name).await?;
+            let behind = || {
+                Failure::new(
+                    Kind::Unreachable,
+                    format!("this peer has not caught up with {name}"),
+                )
+            };
+            (topic.cursors.is_some() && topic.held >= topic.end)
+                .then_some(topic.end)
+                .ok_or_else(behind)
+        })
+        .await
+    }
+
     /// Where a cursor of a topic stands.
     pub async fn cursor(&self, name: &str, cursor: &str) -> Result<Cursor, Failure> {
         self.patiently(|| async {

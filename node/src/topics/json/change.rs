@@ -28,6 +28,8 @@ pub struct Append {
     pub records: Vec<Record>,
     /// With it, an append that is sent again counts once.
     pub producer: Option<Producer>,
+    /// When it is sent again: the topic's end before the first try. Then it is refused if its producer may be forgotten.
+    pub first_sent_at: Option<u64>,
     /// It counts only if it lands at this offset.
     pub at: Option<u64>,
     /// In a table: it counts only if none of its keys has a record after this offset.

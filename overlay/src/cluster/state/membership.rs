@@ -394,7 +394,11 @@ impl ClusterState {
         least: usize,
     ) {
         for peer in peers {
-            if self.next_size() > least && self.shared.leaving.insert(peer) {
+            let goes = match why == Reason::Barred || self.ledger.topics.is_empty() {
+                true => self.next_size() > least && self.shared.leaving.insert(peer),
+                false => self.evict_keeper(peer, least),
+            };
+            if goes {
                 self.enter(height, Act::Leaves { peer, why });
             }
         }

@@ -74,6 +74,16 @@ impl ClusterState {
         }
     }
 
+    /// The same for one that is evicted, as long as more than `least` stay. Returns whether it goes.
+    pub(super) fn evict_keeper(&mut self, member: PeerId, least: usize) -> bool {
+        let staying = self.keepers().staying;
+        let goes = staying.len() > least.max(1) && staying.contains(&member);
+        if goes {
+            self.let_go(member);
+        }
+        goes
+    }
+
     /// Whether nobody would be left to hand the records over to.
     pub(super) fn has_one_keeper(&self) -> bool {
         !self.ledger.topics.is_empty() && self.keepers().staying.len() <= 1

@@ -8,6 +8,7 @@ use crate::{
     batch::Batch,
     message::{Message, Tree, WINDOW},
     proof::Excerpt,
+    shelf::{EXCERPT_BYTES, weight},
     store::Stored,
 };
 use hamlet_overlay::{
@@ -23,8 +24,8 @@ use std::collections::{BTreeMap, VecDeque};
 /// After this time the next fellow is asked. Late answers to the last few questions still count.
 const PATIENCE: Duration = Duration::from_secs(1);
 const REMEMBERED: usize = 8;
-/// How many hollow batches of a table may wait for those that replace them. Beyond that their values come first.
-const MAX_LACKING: usize = 65_536;
+/// A fellow keeps its turn only while it answers this soon.
+const BRISK: Duration = Duration::from_millis(200);
 
 /// Whom to ask: the same fellow while it answers in time.
 #[derive(Default)]
@@ -36,6 +37,10 @@ struct Turn {
 impl Turn {
     fn is_due(&self, now: Time) -> bool {
         self.asked.is_none_or(|asked| now >= asked + PATIENCE)
+    }
+
+    fn answered(&mut self, now: Time) {
+        self.fellow += usize::from(self.asked.take().is_some_and(|asked| now > asked + BRISK));
     }
 
     fn next(&mut self, cx: &Context) -> Option<PeerId> {
@@ -57,12 +62,12 @@ pub(super) struct Fetching {
 
 impl Fetching {
     pub fn act(&mut self, cx: &mut Context, staging: &Staging) -> Stored {
-        let (mut behind, mut missing) = (None, Vec::new());
+        let (mut behind, mut missing, mut lacking) = (None, Vec::new(), Vec::new());
         for topic in cx.standing.ledger.topics.values() {
             let Some(shelf) = cx.shelves.get(&topic.id) else {
                 continue;
             };
-            if shelf.size() < topic.settled.size() && shelf.lacking.len() < MAX_LACKING {
+            if shelf.size() < topic.settled.size() {
                 behind = behind.or(Some((topic, shelf.size())));
                 continue;
             }
@@ -71,10 +76,15 @@ impl Fetching {
                 .iter()
                 .filter(|leaf| leaf.index >= shelf.size() && !staging.has(&leaf.place));
             missing.extend(recent.take(WINDOW).map(|leaf| (topic.id, *leaf)));
-            for index in shelf.lacking.iter().rev().take(WINDOW) {
-                missing.push((topic.id, shelf.leaf(cx.store, *index)?));
-            }
+            lacking.extend(
+                shelf
+                    .lacking(cx.store, WINDOW)?
+                    .into_iter()
+                    .map(|leaf| (topic.id, leaf)),
+            );
         }
+        // Last, since the others may replace them.
+        missing.extend(lacking);
         if let Some((topic, from)) = behind.filter(|_| self.excerpts.is_due(cx.now)) {
             let tree = Tree {
                 topic: topic.id,
@@ -86,7 +96,7 @@ impl Fetching {
         }
         self.wanted.retain(|_, wanted| missing.contains(wanted));
         if self.wanted.is_empty() {
-            self.batches.asked = None;
+            self.batches.answered(cx.now);
         }
         if !missing.is_empty() && self.batches.is_due(cx.now) {
             self.wanted = missing
@@ -141,7 +151,7 @@ impl Fetching {
         let Some(before) = excerpt.verify(tree.size, *root, topic.policy.table) else {
             return Ok(());
         };
-        let had = shelf.size();
+        let (had, mut gained) = (shelf.size(), 0);
         if let (leaf, None) = &excerpt.entries[0]
             && leaf.index >= had
             && (topic.has_expired(leaf, ledger.unix_ms) || Mutant::TrustExpiry.is_on())
@@ -153,11 +163,12 @@ impl Fetching {
                 staging.put(cx.store, None, leaf.place, batch)?;
                 staging.claim(cx.store, leaf.place)?;
                 shelf.push(cx.store, leaf)?;
+                gained += weight(Some(batch));
             }
         }
         // A fellow that gives little at a time loses its turn.
-        if shelf.size() > had && (shelf.size() == tree.size || excerpt.is_full()) {
-            self.excerpts.asked = None;
+        if shelf.size() > had && (shelf.size() == tree.size || gained >= EXCERPT_BYTES / 2) {
+            self.excerpts.answered(cx.now);
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use super::{
 use crate::{shelf::Shelf, store::Stored};
 use hamlet_overlay::{
     base::time::{Duration, Time},
-    topic::{Report, TopicOrder},
+    topic::TopicOrder,
 };
 use std::collections::BTreeSet;
 
@@ -18,8 +18,8 @@ const REPORT_AFTER: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Following {
-    /// The report in the ledger, and since when it is outdated.
-    outdated: Option<(Report, Time)>,
+    /// What this member held when its report in the ledger became outdated, and when that was.
+    outdated: Option<(u64, Time)>,
 }
 
 impl Following {
@@ -65,20 +65,16 @@ impl Following {
             is_time |= forgets(unix_ms) && !forgets(reported.unix_ms);
         }
         cx.report.holds = cx.report.holds.max(holds);
-        let is_outdated = is_time || reported.holds != cx.report.holds;
-        self.report(cx, is_outdated.then_some(reported));
-        Ok(())
-    }
-
-    fn report(&mut self, cx: &mut Context, outdated: Option<Report>) {
-        match self.outdated {
-            Some((known, since)) if Some(known) == outdated => {
-                if cx.now >= since + REPORT_AFTER && cx.standing.has_quorum() {
-                    cx.outputs.push(Output::Say(TopicOrder::Report(cx.report)));
-                    self.outdated = Some((known, cx.now + REPORT_AFTER));
-                }
+        // Writes may bring old reports along: only one that tells as much counts.
+        self.outdated
+            .take_if(|(held, _)| !is_time && (*held..=cx.report.holds).contains(&reported.holds));
+        if is_time || reported.holds != cx.report.holds {
+            let (_, since) = self.outdated.get_or_insert((cx.report.holds, cx.now));
+            if cx.now >= *since + REPORT_AFTER && cx.standing.has_quorum() {
+                *since = cx.now + REPORT_AFTER;
+                cx.outputs.push(Output::Say(TopicOrder::Report(cx.report)));
             }
-            _ => self.outdated = outdated.map(|report| (report, cx.now)),
         }
+        Ok(())
     }
 }

@@ -220,8 +220,10 @@ impl Parts {
             Message::Stored(number, attestation) => {
                 self.writing.on_stored(cx, from, number, attestation)
             }
-            Message::Want(places) => {
-                for place in places.into_iter().take(WINDOW) {
+            Message::Want(mut places) => {
+                places.truncate(WINDOW);
+                self.writing.on_want(cx.now, from, &places);
+                for place in places {
                     if let Some(batch) = Key::Batch(place).get(cx.store)? {
                         cx.send([from], &Message::Batch(place, batch));
                     }

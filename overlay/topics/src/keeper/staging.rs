@@ -23,6 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What is staged for one writer at most; small batches count as so many bytes.
 const QUOTA_BYTES: usize = 3 * MAX_WRITE_BYTES;
 const LEAST_BYTES: usize = 16 << 10;
+/// How many writes a member may be ahead of this one: nobody gathers attestations to use later.
+const AHEAD: u64 = 3;
 /// After this time without a batch, those that were asked for are lost.
 const LOST: Duration = Duration::from_secs(2);
 
@@ -141,6 +143,7 @@ impl Staging {
         batches: &[Batch],
     ) -> Stored {
         let is_due = manifest.writer == from
+            && manifest.number <= cx.standing.ledger.written_by(from) + AHEAD
             && manifest.epoch == cx.standing.keepers.epoch
             && is_open(cx.standing, name(&manifest));
         if !is_due || manifest.batches.len() > MAX_CHANGES_BYTES / size_of::<Hash>() {

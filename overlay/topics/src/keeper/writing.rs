@@ -12,6 +12,7 @@ use crate::{
 };
 use hamlet_overlay::{
     base::{
+        hash::Hash,
         identity::PeerId,
         time::{Duration, Time},
         wire::encode,
@@ -21,12 +22,12 @@ use hamlet_overlay::{
         TopicOrder, Write,
     },
 };
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// After how long an offer is repeated, and an order.
 const OFFER_AGAIN: Duration = Duration::from_millis(300);
 const SAY_AGAIN: Duration = Duration::from_secs(2);
-/// How long a change may wait, and a write may take.
+/// How long a change may wait, and a write may stand still.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Batches up to this size come along with the first offer.
 const ALONG_BYTES: usize = 512 << 10;
@@ -104,7 +105,9 @@ struct Flight {
     manifest: Manifest,
     /// One for each change; none once they were given up.
     requests: Vec<Request>,
-    begun: Time,
+    /// When it began, or a fellow last came to a further batch; and those that each has come to.
+    progressed: Time,
+    asked: BTreeSet<(PeerId, Hash)>,
     offered: Time,
     said: Option<Time>,
 }
@@ -134,6 +137,22 @@ impl Writing {
             flight.give_up(outputs);
         }
         fail(self.queue.drain(..), WriteError::NoQuorum, outputs);
+    }
+
+    /// A fellow asks for batches: over a slow link a write takes as long as it needs.
+    pub fn on_want(&mut self, now: Time, from: PeerId, places: &[Hash]) {
+        let Some(flight) = &mut self.flight else {
+            return;
+        };
+        for place in flight
+            .manifest
+            .places()
+            .filter(|place| places.contains(place))
+        {
+            if flight.asked.insert((from, place)) {
+                flight.progressed = now;
+            }
+        }
     }
 
     pub fn on_stored(&mut self, cx: &Context, from: PeerId, number: u64, attestation: Attestation) {
@@ -246,7 +265,8 @@ impl Flight {
             write,
             manifest,
             requests,
-            begun: cx.now,
+            progressed: cx.now,
+            asked: BTreeSet::new(),
             offered: cx.now,
             said: None,
         })
@@ -254,7 +274,7 @@ impl Flight {
 
     /// Has it ordered once a quorum has attested, and repeats what may be lost.
     fn press_on(&mut self, cx: &mut Context) {
-        if cx.now > self.begun + PATIENCE {
+        if cx.now > self.progressed + PATIENCE {
             self.give_up(cx.outputs);
         }
         let (keepers, write) = (&cx.standing.keepers, &mut self.write);

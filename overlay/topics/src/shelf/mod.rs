@@ -4,6 +4,7 @@ mod read;
 mod table;
 
 pub use read::Page;
+pub(crate) use read::{EXCERPT_BYTES, weight};
 
 use crate::{
     proof::Certified,
@@ -14,7 +15,6 @@ use hamlet_overlay::{
     topic::{Leaf, Offsets, Policy, Topic, tree::Edge},
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 /// How many leaves expire in one step at most, so that others get their turn.
 const EXPIRE_AT_ONCE: usize = 512;
@@ -42,8 +42,8 @@ pub struct Shelf {
     /// The index of the first leaf that has not expired.
     retained: u64,
     edge: Edge,
-    /// Leaves of a table that came without their values, although nothing here replaces all of them.
-    pub(crate) lacking: BTreeSet<u64>,
+    /// How many leaves of a table lack values that are still needed.
+    lacking: u64,
 }
 
 /// A leaf, and the roots of the subtrees that end with it.

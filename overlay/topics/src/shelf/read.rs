@@ -16,7 +16,7 @@ use hamlet_overlay::{
 use std::ops::Range;
 
 /// An excerpt ends with the batch that brings it to this size; a leaf counts as so many bytes.
-const EXCERPT_BYTES: usize = 512 << 10;
+pub(crate) const EXCERPT_BYTES: usize = 512 << 10;
 const LEAF_BYTES: usize = 256;
 
 /// Records in a row.
@@ -28,19 +28,9 @@ pub struct Page {
     pub next: u64,
 }
 
-impl Excerpt {
-    /// Whether an honest fellow may have ended it for its size.
-    pub(crate) fn is_full(&self) -> bool {
-        self.entries
-            .iter()
-            .map(|(_, batch)| weight(batch))
-            .sum::<usize>()
-            >= EXCERPT_BYTES
-    }
-}
-
-fn weight(batch: &Option<Batch>) -> usize {
-    LEAF_BYTES + batch.as_ref().map_or(0, Batch::size)
+/// What an entry adds to the size of an excerpt.
+pub(crate) fn weight(batch: Option<&Batch>) -> usize {
+    LEAF_BYTES + batch.map_or(0, Batch::size)
 }
 
 impl Shelf {
@@ -57,7 +47,7 @@ impl Shelf {
             next: from.max(self.offsets.first),
         };
         for index in self.search(store, |leaf| leaf.next() > from)?..self.size() {
-            if self.lacking.contains(&index) {
+            if self.lacks(store, index)? {
                 break;
             }
             let leaf = self.leaf(store, index)?;
@@ -126,7 +116,7 @@ impl Shelf {
             let batch = (index >= self.retained)
                 .then(|| self.batch(store, &leaf))
                 .transpose()?;
-            (bytes, index) = (bytes + weight(&batch), index + 1);
+            (bytes, index) = (bytes + weight(batch.as_ref()), index + 1);
             entries.push((leaf, batch));
         }
         Ok(Some(Excerpt {

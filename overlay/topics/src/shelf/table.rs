@@ -51,14 +51,42 @@ impl Shelf {
 
     /// Whether the newest value of every key is here. While a member catches up, some may not be.
     pub fn is_whole(&self) -> bool {
-        self.lacking.is_empty()
+        self.lacking == 0
+    }
+
+    /// The first leaves that lack values which are still needed.
+    pub(crate) fn lacking(&self, store: &dyn Read, count: usize) -> Stored<Vec<Leaf>> {
+        if self.is_whole() {
+            return Ok(Vec::new());
+        }
+        let [from, to] = [0, u64::MAX].map(|index| Key::Lacking(self.id, index).bytes());
+        store
+            .scan(&from, &to, count)?
+            .iter()
+            .map(|(_, index)| self.leaf(store, value(index)?))
+            .collect()
+    }
+
+    pub(super) fn lacks(&self, store: &dyn Read, index: u64) -> Stored<bool> {
+        Ok(!self.is_whole() && Key::Lacking(self.id, index).get::<u64>(store)?.is_some())
+    }
+
+    /// Notes that a leaf lacks nothing. Returns whether it did.
+    fn satisfy(&mut self, store: &mut dyn Store, index: u64) -> Stored<bool> {
+        let lacked = self.lacks(store, index)?;
+        if lacked {
+            self.lacking -= 1;
+            Key::Lacking(self.id, index).delete(store)?;
+        }
+        Ok(lacked)
     }
 
     /// Enters the keys of a new leaf. Records without a key are never replaced.
     pub(super) fn index(&mut self, store: &mut dyn Store, leaf: &Leaf) -> Stored {
         let batch = self.batch(store, leaf)?;
         if batch.is_hollow() {
-            self.lacking.insert(leaf.index);
+            self.lacking += 1;
+            Key::Lacking(self.id, leaf.index).put(store, &leaf.index)?;
         }
         Key::Live(self.id, leaf.index).put(store, &leaf.batch.count)?;
         let mut replaced = BTreeMap::<u64, u32>::new();
@@ -79,7 +107,7 @@ impl Shelf {
                     let hollow = self.batch(store, &old)?.hollow();
                     Key::Batch(old.place).put(store, &hollow)?;
                     live.delete(store)?;
-                    self.lacking.remove(&index);
+                    self.satisfy(store, index)?;
                 }
                 left => live.put(store, &left)?,
             }
@@ -89,7 +117,7 @@ impl Shelf {
 
     /// Takes the values of a leaf, if they are lacking.
     pub(crate) fn fill(&mut self, store: &mut dyn Store, leaf: &Leaf, batch: &Batch) -> Stored {
-        if !batch.is_hollow() && self.lacking.remove(&leaf.index) {
+        if !batch.is_hollow() && self.satisfy(store, leaf.index)? {
             Key::Batch(leaf.place).put(store, batch)?;
             self.save(store)?;
         }
@@ -106,6 +134,7 @@ impl Shelf {
         {
             Key::Newest(self.id, &key).delete(store)?;
         }
+        Key::Lacking(self.id, leaf.index).delete(store)?;
         Key::Live(self.id, leaf.index).delete(store)
     }
 }
