@@ -175,11 +175,14 @@ fn check_dashboard(metrics: &str) {
     assert!(asked.len() > 10, "{asked:?}");
     let counted = |name: &&str| metrics.lines().any(|line| line.starts_with(*name));
     let missing: Vec<_> = asked.into_iter().filter(|name| !counted(name)).collect();
-    // A source has nothing to restore, and this one does not learn.
+    // A source has nothing to restore, and this one neither learns nor has topics.
     let absent = [
         "hamlet_learning_error",
         "hamlet_learning_models_total",
         "hamlet_restore_seconds",
+        "hamlet_topic_bytes",
+        "hamlet_topic_lag_records",
+        "hamlet_topic_offset",
     ];
     assert_eq!(missing, absent);
 }
