@@ -15,6 +15,8 @@ use tokio::time::{Instant, sleep};
 
 /// How long other nodes may take to confirm that a link is taken back.
 const CONFIRMING: Duration = Duration::from_secs(3);
+/// How long a node that has just started takes to hear of the seats of others.
+const GATHERING: Duration = Duration::from_millis(2500);
 
 /// A wish for a link.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -91,6 +93,8 @@ pub(super) async fn write(
             .collect::<Result<_, _>>()
     });
     let site = wish.site.map(|site| site.parse()).transpose();
+    let running = Duration::from_millis(state.service.handle().status().await?.running_ms);
+    sleep(GATHERING.saturating_sub(running)).await;
     let ticket = tickets(&state)?.write(Wanted {
         stream,
         viewers: wish.viewers,
