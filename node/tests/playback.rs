@@ -4,8 +4,11 @@
 
 // They belong to the program, not to the library.
 #[allow(dead_code)]
-#[path = "../src/bench/mod.rs"]
-mod bench;
+#[path = "../src/bench"]
+mod bench {
+    pub mod browser;
+    pub mod playback;
+}
 #[allow(dead_code)]
 #[path = "../src/demo/mod.rs"]
 mod demo;
