@@ -4,11 +4,8 @@
 
 // They belong to the program, not to the library.
 #[allow(dead_code)]
-#[path = "../src/bench"]
-mod bench {
-    pub mod browser;
-    pub mod playback;
-}
+#[path = "../src/bench/mod.rs"]
+mod bench;
 #[allow(dead_code)]
 #[path = "../src/demo/mod.rs"]
 mod demo;

@@ -11,7 +11,7 @@
 
 use super::{
     access::{Token, unauthorized},
-    media, page,
+    page,
 };
 use crate::{
     config::{Origin, Visitors},
@@ -57,7 +57,7 @@ pub(super) async fn guard(State(guard): State<Guard>, request: Request, next: Ne
     let visitors = guard.token.as_ref().map(|token| token.visitors.clone());
     let visitors = visitors.unwrap_or_default();
     let path = request.uri().path();
-    if path == "/w" || has_ticket(request.uri()) && media::takes_tickets(request.method(), path) {
+    if path == "/w" || has_ticket(request.uri()) && takes_tickets(request.method(), path) {
         return guard.admit_viewer(&visitors, request, next).await;
     }
     let from = match sender(request.headers(), guard.address, &visitors) {
@@ -102,7 +102,7 @@ impl Guard {
         let open = self.address.ip().is_loopback() && !visitors.require_token;
         let open = open || page::is_file(request.uri().path());
         let has_ticket = has_ticket(request.uri());
-        if has_ticket && !media::takes_tickets(request.method(), request.uri().path()) {
+        if has_ticket && !takes_tickets(request.method(), request.uri().path()) {
             return refused("a link to watch opens its stream and nothing else".to_owned());
         }
         let open = open || has_ticket;
@@ -192,6 +192,12 @@ async fn bounded(request: Request) -> Result<Request, Response> {
         format!("the body is too long: {path} takes at most {limit} bytes"),
     );
     Err((StatusCode::PAYLOAD_TOO_LARGE, Json(failure)).into_response())
+}
+
+/// Whether a ticket may be shown there.
+pub(super) fn takes_tickets(method: &Method, path: &str) -> bool {
+    matches!(*method, Method::GET | Method::HEAD)
+        && (matches!(path, "/live.mp4" | "/live.json") || path.starts_with("/hls/"))
 }
 
 /// Whether there is a ticket in an address.

@@ -2,7 +2,7 @@
 
 use super::{
     api::{Refused, bad_request, with_status},
-    guard::TokenInAddress,
+    guard::{TokenInAddress, takes_tickets},
     segments,
 };
 use crate::{
@@ -21,7 +21,7 @@ use axum::{
     Extension, Json, Router,
     body::Body,
     extract::{FromRequestParts, Path, Query, RawQuery, State},
-    http::{HeaderName, Method, StatusCode, header, request::Parts},
+    http::{HeaderName, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
     routing::get,
 };
@@ -85,12 +85,6 @@ impl Chosen {
         }
         Ok(())
     }
-}
-
-/// Whether a ticket may be shown there.
-pub(super) fn takes_tickets(method: &Method, path: &str) -> bool {
-    matches!(*method, Method::GET | Method::HEAD)
-        && (matches!(path, "/live.mp4" | "/live.json") || path.starts_with("/hls/"))
 }
 
 #[derive(Deserialize)]

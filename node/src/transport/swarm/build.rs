@@ -1,12 +1,14 @@
 //! Builds the libp2p swarm and opens its listeners.
 
+pub use super::multiaddress::{address, kind};
+
 use super::{
     SwarmConfig, identity,
     quic::{IDLE_TIMEOUT, Quic},
     staggered::Staggered,
     wire::{CountingTcp, Silence},
 };
-use crate::transport::{TransportError, TransportKind, counters::Counters};
+use crate::transport::{TransportError, counters::Counters};
 use futures::StreamExt;
 use libp2p::{
     Multiaddr, Swarm, Transport as _,
@@ -148,23 +150,6 @@ pub fn parse(address: &str) -> Result<Multiaddr, TransportError> {
 
 /// How long a listener may take to report its address.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The protocol that an address is for.
-pub fn kind(address: &Multiaddr) -> TransportKind {
-    match address.iter().any(|part| matches!(part, Protocol::Tcp(_))) {
-        true => TransportKind::Tcp,
-        false => TransportKind::Quic,
-    }
-}
-
-/// The address of a socket.
-pub fn address(kind: TransportKind, at: SocketAddr) -> Multiaddr {
-    let host = Multiaddr::from(at.ip());
-    match kind {
-        TransportKind::Quic => host.with(Protocol::Udp(at.port())).with(Protocol::QuicV1),
-        TransportKind::Tcp => host.with(Protocol::Tcp(at.port())),
-    }
-}
 
 /// Listens on all addresses. Returns them with what was left open to the system, such as a port.
 pub async fn listen(

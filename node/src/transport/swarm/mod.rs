@@ -18,6 +18,7 @@ mod build;
 pub(crate) mod identity;
 pub mod introduction;
 mod meeting;
+mod multiaddress;
 mod names;
 mod neighbour;
 mod outside;

@@ -7,7 +7,7 @@
 //! that dialled changes.
 
 use super::{
-    build,
+    multiaddress,
     wire::{CountingRuntime, Silence},
 };
 use crate::transport::{TransportKind, counters::Counters};
@@ -203,8 +203,8 @@ impl Quic {
                     listener.accept = accept(listener.endpoint.clone());
                     return Some(TransportEvent::Incoming {
                         listener_id: listener.id,
-                        local_addr: build::address(TransportKind::Quic, listener.address),
-                        send_back_addr: build::address(
+                        local_addr: multiaddress::address(TransportKind::Quic, listener.address),
+                        send_back_addr: multiaddress::address(
                             TransportKind::Quic,
                             incoming.remote_address(),
                         ),
@@ -287,7 +287,7 @@ impl Transport for Quic {
         let address = endpoint.local_addr().map_err(TransportError::Other)?;
         self.events.push_back(TransportEvent::NewAddress {
             listener_id: id,
-            listen_addr: build::address(TransportKind::Quic, address),
+            listen_addr: multiaddress::address(TransportKind::Quic, address),
         });
         self.listeners.push(Listener {
             id,
@@ -465,7 +465,7 @@ mod tests {
         for text in ["/ip4/127.0.0.1/udp/4711/quic-v1", "/ip6/::1/udp/1/quic-v1"] {
             let address: Multiaddr = text.parse().unwrap();
             assert_eq!(
-                build::address(TransportKind::Quic, to_socket_address(&address).unwrap()),
+                multiaddress::address(TransportKind::Quic, to_socket_address(&address).unwrap()),
                 address
             );
         }

@@ -1,7 +1,7 @@
 //! All addresses of a peer are dialled at once, but for those that are less wanted: the other protocol than the preferred one,
 //! and the way through a relay, follow a little later. The first that answers counts.
 
-use super::build::kind;
+use super::multiaddress::kind;
 use crate::transport::TransportKind;
 use futures::FutureExt;
 use libp2p::{
