@@ -125,7 +125,11 @@ fn a_new_address_is_passed_on_once_and_only_its_peer_can_tell_it() {
         let me = peer.id();
         for other in (0..8).filter(|other| id(*other) != me) {
             // The last one is an older program.
-            let version = if other == 4 { VERSION - 1 } else { VERSION };
+            let version = if other == 4 {
+                crate::message::ADDRESSES - 1
+            } else {
+                VERSION
+            };
             peer.handle(now, Input::Connected(id(other), version));
         }
         assert_eq!(said(peer), (Vec::new(), Vec::new()));
