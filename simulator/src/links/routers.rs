@@ -138,9 +138,9 @@ mod tests {
             share: 0.7,
             own_ports: 0.2,
         };
-        let ways = Ways::new(3, routers, 400);
+        let ways = Ways::new(3, routers, 2_000);
         let mut counts = [0; 3];
-        for one in 0..400 {
+        for one in 0..2_000 {
             for other in 0..one {
                 let way = ways.between(one, other);
                 assert_eq!(way, ways.between(other, one));
@@ -155,7 +155,7 @@ mod tests {
                 counts[place] += 1;
             }
         }
-        let share = |place: usize| f64::from(counts[place]) / 79_800.0;
+        let share = |place: usize| f64::from(counts[place]) / 1_999_000.0;
         // 1 - 0.7²; 0.7² · 0.8²; 0.7² · (1 - 0.8²).
         for (place, expected) in [(0, 0.51), (1, 0.31), (2, 0.18)] {
             assert!((share(place) - expected).abs() < 0.06, "{counts:?}");
