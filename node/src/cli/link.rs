@@ -35,7 +35,7 @@ pub(super) struct Arguments {
     node: NodeArguments,
 }
 
-/// What a link offers.
+/// The options of a new link.
 #[derive(Args, Debug)]
 struct Offer {
     /// Stream to show; not needed if the network has only one

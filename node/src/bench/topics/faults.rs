@@ -1,4 +1,4 @@
-//! What a log keeps while its servers fail and its writers go on at others.
+//! Counts lost, doubled and moved records while servers fail and writers go on at others.
 
 use super::servers::{Outcome, Rows, Servers, Writer, percentiles, retry};
 use bytes::Bytes;
@@ -67,7 +67,7 @@ pub async fn measure(servers: &Servers) -> Outcome<Rows> {
     });
     let (stuck, end, all, mut harm) = (stuck?, end(), all.take(), [0; 3]);
     for server in 0..servers.count {
-        // What it does not get by then counts as lost.
+        // Records that it lacks by then count as lost.
         let _ = servers.level(server, end).await;
         let counted = count_harm(&all, retry(async || servers.read(server).await).await?);
         harm = std::array::from_fn(|kind| harm[kind].max(counted[kind]));

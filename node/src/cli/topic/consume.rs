@@ -25,7 +25,7 @@ pub(in crate::cli) struct Arguments {
     /// Where to begin: start, end, 812, -100 (before the end), @2026-12-01 or @2026-12-01T18:30 (UTC)
     #[arg(long, short, default_value = "start", allow_negative_numbers = true, value_parser = parse_start)]
     offset: Start,
-    /// End after so many records
+    /// End after this number of records
     #[arg(long, short = 'n', value_name = "NUMBER")]
     count: Option<u64>,
     #[arg(long, short, help = HELP, default_value = r"%v\n")]

@@ -18,7 +18,7 @@ use hamlet_topics::keeper::{MAX_WRITE_BYTES, WriteError};
 use std::{path::PathBuf, pin::pin, time::Duration};
 use tokio::{io::BufReader, sync::mpsc};
 
-/// Input is read ahead in so many pieces of this size, which go into one append.
+/// Input is read ahead in `PIECES` pieces of `PIECE_BYTES`, which go into one append.
 const PIECES: usize = 48;
 const PIECE_BYTES: usize = 128 << 10;
 
@@ -83,7 +83,7 @@ fn parse_move(text: &str) -> Result<Move, String> {
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
     let node = arguments.folder.topics(log, arguments.wait)?;
     let (sender, pieces) = mpsc::channel(PIECES);
-    // What was read before a mistake or an interruption is still appended. A second interruption ends that too.
+    // Lines before a mistake or an interruption are still appended. A second interruption ends that too.
     let mut reading = pin!(
         async {
             tokio::select! {

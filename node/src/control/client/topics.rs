@@ -109,7 +109,7 @@ impl Patient {
         self.ask(Method::POST, "/api/v1/topics", json(change)).await
     }
 
-    /// Records from an offset on, after waiting so long for any.
+    /// Records from an offset on; it waits up to `wait` for the first.
     pub async fn records(
         &self,
         name: &str,

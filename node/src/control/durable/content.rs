@@ -5,7 +5,7 @@ use hamlet_overlay::topic::Policy;
 use hamlet_topics::batch::{MAX_RECORD_BYTES, Record};
 use serde_json::value::RawValue;
 
-/// What a topic holds.
+/// The kind of content in a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
     /// It has no content type: a record is a line.
