@@ -44,6 +44,9 @@ fn an_hour_ms() -> u32 {
 }
 
 impl Parameters {
+    /// The rate that `hamlet network init` certifies for its publisher by default, in bits per second.
+    pub const INIT_BITS_PER_S: u64 = 20_000_000;
+
     /// Parameters for a network of this many peers: at least four clusters if possible, of at most 32 members, with two
     /// shards for each that is needed.
     pub fn for_peers(peers: usize) -> Parameters {
@@ -62,6 +65,22 @@ impl Parameters {
             bar_ms: an_hour_ms(),
             fault_model: Model::PartialSynchrony,
             total_bits_per_s: 100_000_000,
+        }
+    }
+
+    /// The parameters that `hamlet network init` chooses, for a network that begins with one peer and grows.
+    pub fn for_init() -> Parameters {
+        Parameters {
+            // Fewer than four members tolerate no fault.
+            g_min: 4,
+            g_max: 32,
+            // Clusters grow until they split: slots are left for those who come meanwhile.
+            n: 40,
+            k: 16,
+            // Newcomers get their places sooner.
+            epoch_ms: 2_000,
+            silence_ms: Some(30_000),
+            ..Parameters::for_peers(1)
         }
     }
 
