@@ -31,6 +31,8 @@ pub struct Settings {
     pub seed: u64,
     /// How many peers there are, the source and the Byzantine ones included.
     pub peers: usize,
+    /// The command whose network this is, if any. [`Settings::parameters`] and [`Settings::rules`] hold as they are.
+    pub network: Option<Origin>,
     /// The parameters of their network.
     pub parameters: Parameters,
     /// How peers come to their places in clusters.
@@ -63,6 +65,16 @@ pub struct Settings {
     /// The mechanism that all peers lack, if any.
     #[cfg(feature = "ablation")]
     pub without: Option<hamlet_overlay::context::ablation::Mechanism>,
+}
+
+/// A command that creates networks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Origin {
+    /// `hamlet network init`: publishers are certified for at least [`Parameters::INIT_BITS_PER_S`], and the first source is the only
+    /// contact that a newcomer is given. Membership must be dynamic.
+    Init,
 }
 
 /// How peers come to their places in clusters.
@@ -169,6 +181,7 @@ impl Settings {
         Settings {
             seed: 1,
             peers,
+            network: None,
             parameters: Parameters {
                 h: 2,
                 ..Parameters::for_peers(peers)
@@ -210,6 +223,15 @@ impl Settings {
     /// Whether membership is dynamic.
     pub(crate) fn is_dynamic(&self) -> bool {
         self.membership == Membership::Dynamic
+    }
+
+    /// The rate for which each publisher is certified, in bits per second.
+    pub(crate) fn certified_bits_per_s(&self) -> u64 {
+        let needed = self.bits_per_s.saturating_mul(Settings::CERTIFIED_PERCENT) / 100;
+        match self.network {
+            Some(Origin::Init) => needed.max(Parameters::INIT_BITS_PER_S),
+            None => needed,
+        }
     }
 
     /// How many segments a source cuts.
@@ -290,6 +312,11 @@ impl Settings {
                 ),
             )
             .into());
+        }
+        if self.network == Some(Origin::Init) && !self.is_dynamic() {
+            let remedy =
+                "network = \"init\" has dynamic membership, not fixed: leave one of the two out";
+            return Err(Wrong::new("membership", remedy).into());
         }
         self.source.check("source")?;
         moves::check(&self.moves, self.publishing, self.peers)?;

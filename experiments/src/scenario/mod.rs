@@ -22,7 +22,7 @@ use hamlet_simulator::{
     machines::MachineFault,
     moves::Move,
     publisher::SourceSettings,
-    settings::{Adversaries, FaultModel, Membership, Rules, Signatures},
+    settings::{Adversaries, FaultModel, Membership, Origin, RULES, Rules, Signatures},
 };
 use read::Source;
 use serde::{Deserialize, Serialize};
@@ -46,11 +46,15 @@ pub struct Scenario {
     pub signer: Signer,
     /// Whether every peer computes everything itself.
     pub verify_all: bool,
+    /// The command whose network this is, if any: it gives the defaults of `membership`, `rules` and `parameters`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub network: Option<Origin>,
     /// Whether places in clusters are those of the founding, or clusters agree on them.
-    pub membership: Membership,
-    /// The rules that members of clusters execute at first. Worlds that were kept before there was a choice do not say it.
-    #[serde(skip_serializing_if = "are_first")]
-    pub rules: Rules,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub membership: Option<Membership>,
+    /// The protocol version that members of clusters execute at first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rules: Option<Rules>,
     /// The parameters of the network.
     pub parameters: Wishes,
     /// The behaviour of the first stream's source.
@@ -120,10 +124,6 @@ pub enum Signer {
     Simulated,
 }
 
-fn are_first(rules: &Rules) -> bool {
-    *rules == 0
-}
-
 impl Default for Scenario {
     fn default() -> Scenario {
         Scenario {
@@ -136,8 +136,9 @@ impl Default for Scenario {
             seeds: Seeds::one(1),
             signer: Signer::Auto,
             verify_all: false,
-            membership: Membership::default(),
-            rules: 0,
+            network: None,
+            membership: None,
+            rules: None,
             parameters: Wishes::default(),
             source: SourceSettings::default(),
             links: LinkSettings::default(),
@@ -208,23 +209,53 @@ impl Overrides {
 }
 
 impl Scenario {
+    fn is_init(&self) -> bool {
+        self.network == Some(Origin::Init)
+    }
+
+    fn membership(&self) -> Membership {
+        self.membership.unwrap_or(match self.is_init() {
+            true => Membership::Dynamic,
+            false => Membership::Fixed,
+        })
+    }
+
+    fn rules(&self) -> Rules {
+        self.rules.unwrap_or(if self.is_init() { RULES } else { 0 })
+    }
+
+    /// The values of the parameters that the scenario leaves out.
+    fn default_parameters(&self) -> Parameters {
+        if self.is_init() {
+            return Parameters::for_init();
+        }
+        let usual = Parameters::for_peers(self.peers);
+        let g_max = self.parameters.g.unwrap_or(usual.g_max);
+        let slots = g_max.saturating_mul(8u8.div_ceil(g_max.max(1)));
+        let n = self.parameters.n.unwrap_or(slots);
+        Parameters {
+            g_min: g_max.div_ceil(2),
+            g_max,
+            h: 2,
+            n,
+            k: n / 2,
+            ..usual
+        }
+    }
+
     /// The settings of the world with this seed.
     pub fn settings(&self, seed: u64) -> Settings {
-        let usual = Parameters::for_peers(self.peers);
-        let wishes = self.parameters;
-        let g_max = wishes.g.unwrap_or(usual.g_max);
-        let n = wishes
-            .n
-            .unwrap_or_else(|| g_max.saturating_mul(8u8.div_ceil(g_max.max(1))));
+        let (wishes, usual) = (self.parameters, self.default_parameters());
         Settings {
             seed,
             peers: self.peers,
+            network: self.network,
             parameters: Parameters {
-                g_min: wishes.g_min.unwrap_or(g_max.div_ceil(2)),
-                g_max,
-                h: wishes.h.unwrap_or(2),
-                n,
-                k: wishes.k.unwrap_or(n / 2),
+                g_min: wishes.g_min.unwrap_or(usual.g_min),
+                g_max: wishes.g.unwrap_or(usual.g_max),
+                h: wishes.h.unwrap_or(usual.h),
+                n: wishes.n.unwrap_or(usual.n),
+                k: wishes.k.unwrap_or(usual.k),
                 segment_ms: wishes.segment_ms.unwrap_or(usual.segment_ms),
                 epoch_ms: wishes.epoch_ms.unwrap_or(usual.epoch_ms),
                 lease_ms: wishes.lease_ms.or(usual.lease_ms),
@@ -232,15 +263,15 @@ impl Scenario {
                 fault_model: wishes.fault_model.unwrap_or(usual.fault_model),
                 ..usual
             },
-            membership: self.membership,
-            rules: self.rules,
+            membership: self.membership(),
+            rules: self.rules(),
             streams: self.streams,
             bits_per_s: self.rate.bits_per_s,
             publishing: Duration::from_secs_f64(self.seconds),
             source: self.source,
             adversaries: self.adversaries.clone(),
             signatures: match self.signer {
-                Signer::Auto if self.membership == Membership::Dynamic => Signatures::Simulated,
+                Signer::Auto if self.membership() == Membership::Dynamic => Signatures::Simulated,
                 Signer::Auto => Signatures::for_peers(self.peers),
                 Signer::Ed25519 => Signatures::Ed25519,
                 Signer::Simulated => Signatures::Simulated,
@@ -288,8 +319,12 @@ impl Scenario {
         }
     }
 
-    /// The scenario as a file.
+    /// The scenario as a file. Grids find kept results by this text, so it is the same whether defaults were written or left out.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
-        toml::to_string(self)
+        toml::to_string(&Scenario {
+            membership: Some(self.membership()),
+            rules: Some(self.rules()).filter(|&rules| rules != 0 || self.is_init()),
+            ..self.clone()
+        })
     }
 }

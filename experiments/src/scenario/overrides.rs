@@ -11,7 +11,7 @@ use hamlet_simulator::{
     churn::Sessions,
     links::{Latency, Loss, Rates, Routers},
     publisher::Publishing,
-    settings::{Adversaries, FaultModel, Membership, RULES, Rules},
+    settings::{Adversaries, FaultModel, Membership, Origin, RULES, Rules},
 };
 use std::{path::PathBuf, time::Duration};
 
@@ -61,6 +61,10 @@ pub struct Overrides {
     /// Several worlds side by side: the first and the last seed, as 1..20
     #[arg(long, value_name = "A..B")]
     seeds: Option<Seeds>,
+    /// `init`: the network that `hamlet network init` creates, with its protocol version, parameters and certified rate in place of
+    /// the defaults below, and dynamic membership; newcomers join through the source
+    #[arg(long, value_name = "COMMAND", value_parser = origin)]
+    network: Option<Origin>,
     /// The largest cluster allowed (g_max) [default: 32, or what makes four clusters of fewer peers]
     #[arg(long, value_name = "PEERS")]
     g: Option<u8>,
@@ -126,6 +130,13 @@ pub struct Overrides {
     without: Option<hamlet_simulator::Mechanism>,
 }
 
+fn origin(text: &str) -> Result<Origin, String> {
+    match text {
+        "init" => Ok(Origin::Init),
+        _ => Err("write init, or leave it out".to_owned()),
+    }
+}
+
 fn membership(text: &str) -> Result<Membership, String> {
     match text {
         "fixed" => Ok(Membership::Fixed),
@@ -167,8 +178,9 @@ impl Overrides {
             &self.seconds.map(|time| time.as_secs_f64()),
             &mut scenario.seconds,
         );
-        set(&self.membership, &mut scenario.membership);
-        set(&self.rules, &mut scenario.rules);
+        scenario.network = self.network.or(scenario.network);
+        scenario.membership = self.membership.or(scenario.membership);
+        scenario.rules = self.rules.or(scenario.rules);
         set(&self.streams, &mut scenario.streams);
         set(&self.source, &mut scenario.source.behavior);
         set(&self.rate, &mut scenario.rate);
@@ -338,6 +350,34 @@ mod tests {
         let Parameters { g_max, n, k, .. } = settings.parameters;
         assert_eq!((g_max, n, k), (8, 8, 4));
         assert_eq!(settings.signatures, Signatures::Ed25519);
+    }
+
+    #[test]
+    fn network_init_gives_the_defaults_and_explicit_values_win() {
+        let settings = scenario(&["--network", "init"]).settings(1);
+        assert_eq!(settings.parameters, Parameters::for_init());
+        assert_eq!(settings.network, Some(Origin::Init));
+        assert_eq!(
+            (settings.membership, settings.rules),
+            (Membership::Dynamic, RULES)
+        );
+        let own = scenario(&["--network", "init", "--g", "8", "--rules", "0"]);
+        let expected = Parameters {
+            g_max: 8,
+            ..Parameters::for_init()
+        };
+        assert_eq!(
+            (own.settings(1).parameters, own.settings(1).rules),
+            (expected, 0)
+        );
+        let saved: Scenario = toml::from_str(&own.to_toml().unwrap()).unwrap();
+        assert_eq!(saved.settings(1), own.settings(1));
+    }
+
+    #[test]
+    fn written_defaults_do_not_change_the_text_of_a_scenario() {
+        let written = scenario(&["--membership", "fixed", "--rules", "0"]);
+        assert_eq!(written.to_toml(), scenario(&[]).to_toml());
     }
 
     #[test]

@@ -337,6 +337,14 @@ mod tests {
             &problem("[churn]\nsessions = 1\n"),
             &["line 2: churn.sessions: ", "`kind`"],
         );
+        names(
+            &problem("network = 'init'\nmembership = 'fixed'\n"),
+            &["line 2: membership: ", "init", "dynamic"],
+        );
+        names(
+            &problem("\nnetwork = 'big'\n"),
+            &["line 2: network: ", "init"],
+        );
         names(&problem("peers = 9\npeers = 9\n"), &["line 2", "duplicate"]);
     }
 }

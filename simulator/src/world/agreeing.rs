@@ -7,7 +7,7 @@ use crate::{
     figures::Evicted,
     ground_truth::Truth,
     random::{Purpose, Randomness},
-    settings::Settings,
+    settings::{Origin, Settings},
 };
 use hamlet_consensus::test_kit::Dice;
 use hamlet_overlay::{
@@ -195,7 +195,7 @@ impl Region {
     /// A newcomer asks some who are there the way into the network.
     pub fn ask_the_way(&mut self, truth: &Truth, peer: usize) {
         self.ledger.came(peer, self.now);
-        for contact in contacts(truth, self.settings.seed, peer, self.now) {
+        for contact in contacts(truth, &self.settings, peer, self.now) {
             let contact = truth.directory.id(contact);
             self.give(truth, peer, Input::Contact(contact));
         }
@@ -276,9 +276,12 @@ fn has_all_beside(places: &[Place], epoch: &Epoch) -> bool {
     clusters.all(|cluster| epoch.neighbours.iter().any(|next| next.id == cluster))
 }
 
-/// The peers that a newcomer knows: any that are there for a while, honest or not.
-fn contacts(truth: &Truth, seed: u64, peer: usize, now: Time) -> Vec<usize> {
-    let dice = Randomness::new(seed, Purpose::Contacts);
+/// The peers that a newcomer knows: the one that created the network, or else any that are there for a while, honest or not.
+pub(super) fn contacts(truth: &Truth, settings: &Settings, peer: usize, now: Time) -> Vec<usize> {
+    if settings.network == Some(Origin::Init) {
+        return vec![truth.sources[0]];
+    }
+    let dice = Randomness::new(settings.seed, Purpose::Contacts);
     let settled = |&other: &usize| other != peer && truth.is_settled(other, now);
     let mut known: Vec<usize> = (0..truth.directory.len()).filter(settled).collect();
     known.sort_by_key(|&other| (dice.at([peer as u64, other as u64]), other));

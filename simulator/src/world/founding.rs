@@ -288,10 +288,7 @@ fn draw_sources(settings: &Settings) -> Vec<usize> {
 }
 
 fn found(settings: &Settings, ids: &[PeerId], sources: &[usize]) -> Result<Network, SettingsError> {
-    let certified = settings
-        .bits_per_s
-        .saturating_mul(Settings::CERTIFIED_PERCENT)
-        / 100;
+    let certified = settings.certified_bits_per_s();
     let all = certified.saturating_mul(sources.len() as u64);
     let publisher = |&source: &usize| Publisher {
         stream: ids[source],

@@ -5,8 +5,9 @@ use crate::{
     behaviour::{AdversarySpec, Kind},
     churn::{Churn, Sessions, State},
     machines::{DiskFate, Fault, MachineFault},
-    settings::{Adversaries, Membership, Settings, Signatures},
+    settings::{Adversaries, Membership, Origin, Settings, Signatures},
     targets::Targets,
+    world::agreeing::contacts,
 };
 use hamlet_overlay::{
     base::time::{Duration, Time},
@@ -175,4 +176,25 @@ fn whose_lease_runs_out_moves_and_misses_nothing() {
     assert_eq!(figures.on_time_ratio, 1.0);
     assert_eq!(figures.evicted.honest, 0);
     assert!(count(&world, Part::Member) >= 12);
+}
+
+#[test]
+fn newcomers_to_network_init_join_through_the_source() {
+    let init = |bits_per_s| Settings {
+        network: Some(Origin::Init),
+        bits_per_s,
+        publishing: Duration::from_secs(20),
+        ..settings(1)
+    };
+    let certified = |world: &World| world.truth.network.genesis().publishers[0].max_bits_per_s;
+    assert_eq!(
+        certified(&World::new(init(40_000_000)).unwrap()),
+        50_000_000
+    );
+    let (world, figures) = run(init(100_000));
+    assert_eq!(certified(&world), Parameters::INIT_BITS_PER_S);
+    let known = contacts(&world.truth, &world.settings, 15, world.now);
+    assert_eq!(known, world.truth.sources);
+    let joins = figures.joins.unwrap();
+    assert!(joins.playing_ms_p50.is_some(), "{joins:?}");
 }
