@@ -114,6 +114,11 @@ fn smaller(scenario: &Scenario) -> Vec<(String, Scenario)> {
         });
     }
     way("no churn".to_owned(), &|it| it.churn = Churn::default());
+    for place in 0..scenario.churn.phases.len() {
+        way(format!("without churn.phases[{place}]"), &|it| {
+            drop(it.churn.phases.remove(place))
+        });
+    }
     for place in 0..scenario.machines.len() {
         way(format!("without machines[{place}]"), &|it| {
             drop(it.machines.remove(place))

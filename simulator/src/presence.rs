@@ -68,8 +68,8 @@ pub(crate) struct Crowd {
 }
 
 /// When each peer is in a world.
-pub(crate) fn crowd(settings: &Settings, cast: &Cast) -> Crowd {
-    let absences = plan(settings, cast);
+pub(crate) fn crowd(settings: &Settings, cast: &Cast, byzantine: &[bool]) -> Crowd {
+    let absences = plan(settings, cast, byzantine);
     let mut crowd = Crowd {
         places: (0..absences.len()).collect(),
         absences,
@@ -119,20 +119,21 @@ impl Crowd {
 }
 
 /// Per peer of the settings, whether it is there when the world begins.
-pub(crate) fn founders(settings: &Settings, sources: &[usize]) -> Vec<bool> {
-    let cast = Cast {
-        seed: settings.seed,
-        sources: sources.to_vec(),
-        clusters: vec![0; settings.peers],
-    };
-    let absences =
-        churn::absences(&settings.churn, &cast, Time::ZERO, Begun::Memoryless).into_iter();
+pub(crate) fn founders(settings: &Settings, cast: &Cast, byzantine: &[bool]) -> Vec<bool> {
+    let absences = churn::absences(
+        &settings.churn,
+        cast,
+        byzantine,
+        Time::ZERO,
+        Begun::Memoryless,
+    )
+    .into_iter();
     let waits = |away: &Stretch| away.from == Time::ZERO;
     absences.map(|away| !away.iter().any(waits)).collect()
 }
 
 /// Per peer, when it is away. Absences may overlap: what begins in another is nothing.
-fn plan(settings: &Settings, cast: &Cast) -> Vec<Vec<Away>> {
+fn plan(settings: &Settings, cast: &Cast, byzantine: &[bool]) -> Vec<Vec<Away>> {
     let end = Time::ZERO + Settings::WARM_UP + settings.publishing + Settings::DRAIN;
     let how = How::Leaves {
         state: settings.churn.state,
@@ -142,7 +143,7 @@ fn plan(settings: &Settings, cast: &Cast) -> Vec<Vec<Away>> {
         true => Begun::Memoryless,
         false => Begun::Uniform,
     };
-    let absences = churn::absences(&settings.churn, cast, end, begun).into_iter();
+    let absences = churn::absences(&settings.churn, cast, byzantine, end, begun).into_iter();
     let away = |stretches: Vec<Stretch>| {
         let away = stretches.into_iter().map(|during| Away { during, how });
         away.collect()

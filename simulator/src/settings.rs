@@ -330,7 +330,17 @@ impl Settings {
             return Err(Wrong::new(field("source", "behavior"), remedy).into());
         }
         for (number, some) in self.adversaries.iter().enumerate() {
-            some.check(&format!("adversaries[{number}]"), self.peers)?;
+            let at = format!("adversaries[{number}]");
+            some.check(&at, self.peers)?;
+            let by_cluster = matches!(
+                some.among,
+                Some(Targets::SourceCluster | Targets::Clusters(_))
+            );
+            if by_cluster && self.is_dynamic() && self.churn.founders_depend_on_adversaries() {
+                let remedy = "with a flash crowd and phases for honest or Byzantine peers, adversaries are drawn before \
+                    there are clusters: choose them by share, count or peers";
+                return Err(Wrong::new(field(&at, "among"), remedy).into());
+            }
         }
         for (what, share) in [(
             "the share of Byzantine peers, of all kinds together,",

@@ -122,6 +122,20 @@ fn the_page_lists_every_field() {
 }
 
 #[test]
+fn the_examples_on_the_page_are_scenarios() {
+    let page = page();
+    let examples: Vec<&str> = page.split("```toml\n").skip(1).collect();
+    assert!(!examples.is_empty());
+    for example in examples {
+        let (text, _) = example.split_once("```").unwrap();
+        let scenario: Scenario = toml::from_str(text).unwrap();
+        assert_eq!(scenario.settings(1).check(), Ok(()), "{text}");
+        let saved: Scenario = toml::from_str(&scenario.to_toml().unwrap()).unwrap();
+        assert_eq!(saved.settings(1), scenario.settings(1), "{text}");
+    }
+}
+
+#[test]
 fn the_defaults_on_the_page_are_those_of_the_program() {
     let mut checked = 0;
     let mut place = String::new();

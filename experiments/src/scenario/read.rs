@@ -345,6 +345,10 @@ mod tests {
             &problem("\nnetwork = 'big'\n"),
             &["line 2: network: ", "init"],
         );
+        names(
+            &problem("[[churn.phases]]\nsessions = { kind = 'none' }\nfrom_s = 9\nuntil_s = 8\n"),
+            &["line 4: churn.phases[0].until_s: ", "from 9"],
+        );
         names(&problem("peers = 9\npeers = 9\n"), &["line 2", "duplicate"]);
     }
 }

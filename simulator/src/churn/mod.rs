@@ -1,8 +1,10 @@
 //! Churn: peers that leave and come back while their places in clusters stay theirs.
 
+mod phases;
 mod plan;
 mod trace;
 
+pub use phases::{Group, Phase};
 pub(crate) use plan::{Begun, absences};
 pub use trace::{Session, TraceError};
 
@@ -22,6 +24,9 @@ pub struct Churn {
     pub state: State,
     /// Whether those who leave take leave, so that their neighbours know at once.
     pub announced: bool,
+    /// More laws, each for some of the peers or of the time. They add to `sessions`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub phases: Vec<Phase>,
 }
 
 /// A peer's knowledge when it comes back.
@@ -118,10 +123,29 @@ impl Sessions {
 impl Churn {
     /// Says what is wrong with it in a world of this many peers; `at` is where it stands in the scenario.
     pub fn check(&self, at: &str, peers: usize) -> Result<(), Wrong> {
+        self.sessions.check(at, peers)?;
+        let mut phases = self.phases.iter().enumerate();
+        phases.try_for_each(|(number, phase)| {
+            phase.check(&wrong::field(at, format_args!("phases[{number}]")), peers)
+        })
+    }
+
+    /// Whether it can depend on who is Byzantine which peers are there at the start.
+    pub(crate) fn founders_depend_on_adversaries(&self) -> bool {
+        let laws = self.phases.iter().map(|phase| &phase.sessions);
+        let mut laws = laws.chain([&self.sessions]);
+        laws.any(|law| matches!(law, Sessions::FlashCrowd { .. }))
+            && self.phases.iter().any(|phase| phase.of != Group::All)
+    }
+}
+
+impl Sessions {
+    /// `at` is where the table stands whose field `sessions` this is.
+    fn check(&self, at: &str, peers: usize) -> Result<(), Wrong> {
         let at = wrong::field(at, "sessions");
         let within =
             |name: &str, value, low, high| wrong::within(wrong::field(&at, name), value, low, high);
-        match &self.sessions {
+        match self {
             Sessions::None => Ok(()),
             Sessions::Poisson { per_minute, away_s } => {
                 within("per_minute", *per_minute, 0.0, 60.0)?;

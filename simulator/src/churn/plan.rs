@@ -1,6 +1,6 @@
 //! From a law of sessions to the times at which each peer is away.
 
-use super::{Churn, Session, Sessions};
+use super::{Churn, Session, Sessions, phases};
 use crate::{
     random::{Purpose, Randomness},
     span::{self, Stretch},
@@ -18,11 +18,30 @@ pub(crate) enum Begun {
 }
 
 /// Per peer, when it is away in a world that ends at `end`: in the order of time, apart from one another.
-pub(crate) fn absences(churn: &Churn, cast: &Cast, end: Time, begun: Begun) -> Vec<Vec<Stretch>> {
+pub(crate) fn absences(
+    churn: &Churn,
+    cast: &Cast,
+    byzantine: &[bool],
+    end: Time,
+    begun: Begun,
+) -> Vec<Vec<Stretch>> {
+    match churn.phases.is_empty() {
+        true => by_one_law(&churn.sessions, cast, end, begun),
+        false => phases::absences(churn, cast, byzantine, end),
+    }
+}
+
+/// The same where one law holds for all peers, all the time.
+pub(super) fn by_one_law(
+    sessions: &Sessions,
+    cast: &Cast,
+    end: Time,
+    begun: Begun,
+) -> Vec<Vec<Stretch>> {
     let peers = cast.clusters.len();
     let dice = Randomness::new(cast.seed, Purpose::Churn);
     let mut all = vec![Vec::new(); peers];
-    match &churn.sessions {
+    match sessions {
         Sessions::None => {}
         Sessions::Trace { read, .. } => {
             for session in read.chunk_by(|a, b| a.peer == b.peer) {
@@ -55,7 +74,7 @@ pub(crate) fn absences(churn: &Churn, cast: &Cast, end: Time, begun: Begun) -> V
         | Sessions::Weibull { away_s, .. }
         | Sessions::Lognormal { away_s, .. } => {
             for (peer, absences) in all.iter_mut().enumerate() {
-                *absences = alternate((&churn.sessions, begun), *away_s, dice, peer as u64, end);
+                *absences = alternate((sessions, begun), *away_s, dice, peer as u64, end);
             }
         }
     }
@@ -65,7 +84,7 @@ pub(crate) fn absences(churn: &Churn, cast: &Cast, end: Time, begun: Begun) -> V
     all
 }
 
-fn absence(from: Time, to: Time) -> Stretch {
+pub(super) fn absence(from: Time, to: Time) -> Stretch {
     Stretch { from, to }
 }
 
@@ -98,7 +117,7 @@ fn alternate(
 }
 
 /// The length of a session, in seconds.
-fn length(sessions: &Sessions, dice: Randomness, place: [u64; 3]) -> f64 {
+pub(super) fn length(sessions: &Sessions, dice: Randomness, place: [u64; 3]) -> f64 {
     let drawn = match sessions {
         Sessions::Poisson { per_minute, .. } if *per_minute == 0.0 => span::MAX_S,
         Sessions::Poisson { per_minute, .. } => exponential(60.0 / per_minute, dice, place),
@@ -113,7 +132,7 @@ fn length(sessions: &Sessions, dice: Randomness, place: [u64; 3]) -> f64 {
     drawn.clamp(0.001, span::MAX_S)
 }
 
-fn exponential(mean: f64, dice: Randomness, place: [u64; 3]) -> f64 {
+pub(super) fn exponential(mean: f64, dice: Randomness, place: [u64; 3]) -> f64 {
     -mean * libm::log(dice.unit(place))
 }
 
@@ -152,7 +171,7 @@ mod tests {
         };
         churn.check("churn", 1000).unwrap();
         let end = Time::ZERO + Duration::from_secs(seconds);
-        absences(&churn, &cast, end, Begun::Uniform)
+        absences(&churn, &cast, &[], end, Begun::Uniform)
     }
 
     fn departures(plan: &[Vec<Stretch>]) -> usize {
@@ -199,7 +218,7 @@ mod tests {
             ..Churn::default()
         };
         let end = Time::ZERO + Duration::from_secs(61);
-        let left = departures(&absences(&churn, &cast, end, Begun::Memoryless));
+        let left = departures(&absences(&churn, &cast, &[], end, Begun::Memoryless));
         // 1 - e^-0.3 of them.
         assert!((2_450..2_740).contains(&left), "{left}");
     }

@@ -62,7 +62,7 @@ impl World {
         let Crowd {
             absences: plan,
             places,
-        } = presence::crowd(&settings, &cast);
+        } = presence::crowd(&settings, &cast, &are_byzantine(&kinds));
         // A peer that takes another's place is of the same kind.
         for &place in &places[settings.peers..] {
             keys.add(1);
@@ -71,7 +71,7 @@ impl World {
             machines.push(None);
         }
         let (ids, peers) = (keys.ids(), places.len());
-        let mut byzantine: Vec<bool> = kinds.iter().map(Option::is_some).collect();
+        let mut byzantine = are_byzantine(&kinds);
         byzantine[sources[0]] = settings.source.lies();
         let colluders = ids.iter().zip(&byzantine);
         let colluders = colluders.filter_map(|(&id, &byzantine)| byzantine.then_some(id));
@@ -287,6 +287,21 @@ fn draw_sources(settings: &Settings) -> Vec<usize> {
     sources
 }
 
+/// Per peer, whether it is there at the start. No clusters exist yet: [`Settings::check`] refuses worlds in which they would matter.
+fn founders(settings: &Settings, sources: &[usize]) -> Vec<bool> {
+    let cast = Cast {
+        seed: settings.seed,
+        sources: sources.to_vec(),
+        clusters: vec![0; settings.peers],
+    };
+    let byzantine = are_byzantine(&draw_byzantine(settings, &cast));
+    presence::founders(settings, &cast, &byzantine)
+}
+
+fn are_byzantine(kinds: &[Option<usize>]) -> Vec<bool> {
+    kinds.iter().map(Option::is_some).collect()
+}
+
 fn found(settings: &Settings, ids: &[PeerId], sources: &[usize]) -> Result<Network, SettingsError> {
     let certified = settings.certified_bits_per_s();
     let all = certified.saturating_mul(sources.len() as u64);
@@ -295,7 +310,7 @@ fn found(settings: &Settings, ids: &[PeerId], sources: &[usize]) -> Result<Netwo
         max_bits_per_s: certified,
     };
     let (admission, founders) = match settings.is_dynamic() {
-        true => (Admission::Open, presence::founders(settings, sources)),
+        true => (Admission::Open, founders(settings, sources)),
         false => (Admission::Closed, vec![true; settings.peers]),
     };
     let founders = ids.iter().zip(founders).filter(|(_, founds)| *founds);

@@ -100,6 +100,7 @@ fn who_takes_leave_is_let_go_before_it_would_be_missed() {
                 at_s: 5.0,
                 back_after_s: None,
             },
+            ..Churn::default()
         },
         publishing: Duration::from_secs(20),
         parameters: Parameters {
@@ -197,4 +198,36 @@ fn newcomers_to_network_init_join_through_the_source() {
     assert_eq!(known, world.truth.sources);
     let joins = figures.joins.unwrap();
     assert!(joins.playing_ms_p50.is_some(), "{joins:?}");
+}
+
+#[test]
+fn a_flood_of_adversaries_comes_under_ever_new_keys() {
+    let flood = "phases = [
+        { of = 'byzantine', sessions = { kind = 'flash_crowd', share = 1, at_s = 2, within_s = 1 } },
+        { of = 'byzantine', sessions = { kind = 'lognormal', median_s = 3, sigma = 0, away_s = 0.1 } },
+    ]";
+    let mut flood = Settings {
+        network: Some(Origin::Init),
+        adversaries: vec![Adversaries::new(0.4, AdversarySpec::only(Kind::Silent))],
+        churn: toml::from_str(flood).unwrap(),
+        publishing: Duration::from_secs(8),
+        ..settings(1)
+    };
+    let (world, figures) = run(flood.clone());
+    let truth = &world.truth;
+    let founders = truth.network.genesis().founders.iter();
+    let founders: Vec<usize> = founders
+        .filter_map(|founder| truth.directory.index(founder.id))
+        .collect();
+    assert_eq!((founders.len(), truth.honest()), (9, 9));
+    assert!(founders.iter().all(|&peer| !truth.byzantine[peer]));
+    assert!(world.ledger().comings.len() >= 3 * 6);
+    assert_eq!(
+        (figures.absent_ratio, figures.joins.unwrap().newcomers),
+        (0.0, 0)
+    );
+
+    flood.adversaries[0].among = Some(Targets::SourceCluster);
+    let refused = flood.check().unwrap_err().to_string();
+    assert!(refused.starts_with("adversaries[0].among: "), "{refused}");
 }

@@ -27,6 +27,7 @@ fn with_churn(sessions: Sessions, state: State, announced: bool) -> Figures {
             sessions,
             state,
             announced,
+            ..Churn::default()
         },
         publishing: Duration::from_secs(20),
         ..settings(1)
