@@ -77,6 +77,44 @@ fn a_printed_preset_is_a_scenario() {
 }
 
 #[test]
+fn a_stalled_cluster_and_the_worst_period_show_in_every_output() {
+    let lab = Lab::new();
+    // Three of seven members leave for good, and the source is cut off in the second period.
+    let world = "network = 'init'\npeers = 7\nseconds = 20\nrate = '50kbit'\nseeds = '1..2'
+        [[churn.phases]]\nof = 'honest'\nsessions = { kind = 'mass_departure', share = 0.5, at_s = 9.5 }
+        [[links.faults]]\nfault = { kind = 'partition', of = 'source' }\nduring = { from_s = 10 }";
+    lab.write("world.toml", world);
+    let (table, _) = lab.run("simulate world.toml --json results.json");
+    let line = |start: &str| {
+        table
+            .lines()
+            .find(|line| line.starts_with(start))
+            .expect(&table)
+    };
+    assert!(line("stalled clusters").contains("0.500"), "{table}");
+    assert!(line("  in the worst 10 s").contains("0.00000"), "{table}");
+    assert!(
+        line("10 ").ends_with("worst") && !line("0 ").ends_with("worst"),
+        "{table}"
+    );
+    let results = lab.json("results.json");
+    assert_eq!(results["n"], 40);
+    assert_eq!(results["course"][1]["stalled_cluster_share"], 1.0);
+    let worst = |figure: &str| results["worst"][figure]["value"].as_f64().expect(figure);
+    assert_eq!(worst("over_bound_cluster_share"), 0.5);
+    assert_eq!(worst("stalled_cluster_share"), 0.5);
+    assert_eq!(worst("deciding_place_ratio"), 7.0 / 11.0);
+    assert_eq!(worst("on_time_ratio_worst_period"), 0.0);
+    assert!(worst("on_time_ratio_from_3s") < 1.0);
+    let (grid, _) = lab.run("grid world.toml --seed 1 --vary network=init");
+    assert!(
+        grid.contains("| 0.00000 | 0.500 | 0.500 | 0.63636 |"),
+        "{grid}"
+    );
+    lab.refuses("simulate world.toml --membership fixed => membership | init");
+}
+
+#[test]
 fn peers_learn_while_they_stream() {
     let lab = Lab::new();
     let data = concat!(

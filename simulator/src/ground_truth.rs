@@ -5,7 +5,10 @@ use crate::{
 };
 use bytes::Bytes;
 use hamlet_overlay::{
-    base::{hash::Hash, time::Time},
+    base::{
+        hash::Hash,
+        time::{Duration, Time},
+    },
     io::Segment,
     network::{
         genesis::Network,
@@ -182,10 +185,12 @@ impl Truth {
     /// Whether a peer was there long enough before a segment was cut, and stayed until it was due, so that it
     /// must have it.
     pub fn is_settled(&self, peer: usize, cut: Time) -> bool {
-        let from = Time::from_micros(
-            cut.as_micros()
-                .saturating_sub(Settings::SETTLING.as_micros() as u64),
-        );
+        self.is_owed(peer, cut, Settings::SETTLING)
+    }
+
+    /// Whether a peer was there for `grace` before a segment was cut, and stayed until it was due.
+    pub(crate) fn is_owed(&self, peer: usize, cut: Time, grace: Duration) -> bool {
+        let from = Time::from_micros(cut.as_micros().saturating_sub(grace.as_micros() as u64));
         let to = cut + Settings::DEADLINE;
         self.was_there(peer, from, to)
     }

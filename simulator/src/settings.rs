@@ -168,6 +168,8 @@ impl Settings {
     pub const DEADLINE: Duration = Duration::from_millis(1500);
     /// After how long in the network a peer that came (back) must get every segment on time.
     pub const SETTLING: Duration = Duration::from_secs(10);
+    /// The same for [`Figures::on_time_ratio_from_3s`](crate::Figures::on_time_ratio_from_3s): how long a viewer waits for video.
+    pub(crate) const START_UP: Duration = Duration::from_secs(3);
     /// After how long a peer that came should have a place in a cluster, where membership is dynamic.
     pub const PLACING: Duration = Duration::from_secs(60);
     /// How much room the publisher's certificate leaves over the stream's rate, in percent.

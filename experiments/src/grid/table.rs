@@ -12,7 +12,7 @@ pub struct Row {
 }
 
 /// The columns behind the values and the seeds.
-const COLUMNS: [&str; 8] = [
+const COLUMNS: [&str; 13] = [
     "on time, mean",
     "on time, worst seed (which)",
     "delivered, worst",
@@ -21,6 +21,11 @@ const COLUMNS: [&str; 8] = [
     "source, worst",
     "50 %; 99 % arrive within, worst, ms",
     "broken rules",
+    "on time from 3 s, worst",
+    "on time, worst 10 s",
+    "clusters over bound, worst",
+    "stalled clusters, worst",
+    "in a deciding cluster, worst",
 ];
 
 /// All rows as a table.
@@ -41,6 +46,11 @@ pub fn table(varied: &[Vary], rows: &[Row]) -> String {
             thousandths(&worst(results, "source_upload_ratio").0),
             format!("{}; {}", latency("p50"), latency("p99")),
             results["invariant_violations"].to_string(),
+            ratio(&worst(results, "on_time_ratio_from_3s").0),
+            ratio(&worst(results, "on_time_ratio_worst_period").0),
+            thousandths(&worst(results, "over_bound_cluster_share").0),
+            thousandths(&worst(results, "stalled_cluster_share").0),
+            ratio(&worst(results, "deciding_place_ratio").0),
         ];
         values.iter().cloned().chain(cells).collect()
     };
@@ -98,6 +108,9 @@ mod tests {
         let several = json!({
             "seeds": [1, 2], "on_time_ratio": 0.999999, "upload_ratio_mean": 1.5, "invariant_violations": 2,
             "worst": {
+                "on_time_ratio_from_3s": { "value": 0.75, "seed": 1 }, "on_time_ratio_worst_period": { "value": 0.5, "seed": 2 },
+                "over_bound_cluster_share": { "value": 0.375, "seed": 1 }, "stalled_cluster_share": { "value": 0.125, "seed": 2 },
+                "deciding_place_ratio": { "value": 0.25, "seed": 2 },
                 "on_time_ratio": { "value": 0.99, "seed": 2 }, "delivered_ratio": { "value": 1.0, "seed": 1 },
                 "upload_ratio_mean": { "value": 1.75, "seed": 1 }, "source_upload_ratio": { "value": 5.0, "seed": 2 },
                 "latency_ms": { "p50": { "value": 120.0, "seed": 1 }, "p99": { "value": null, "seed": 2 } },
@@ -111,10 +124,9 @@ mod tests {
         let text = table(&varied, &[row("100", one), row("200", several)]);
         let lines: Vec<&str> = text.lines().collect();
         assert!(lines[0].starts_with("| peers | seeds | on time, mean |"));
-        let first = "| 100 | 1 | 1.0 | 1.0 (4) | 1.0 | 1.250 | 1.250 | 3.500 | 100; 401 | 0 |";
+        let first = "| 100 | 1 | 1.0 | 1.0 (4) | 1.0 | 1.250 | 1.250 | 3.500 | 100; 401 | 0 | – | – | – | – | – |";
         assert_eq!(lines[2], first);
-        let second =
-            "| 200 | 2 | 0.99999 | 0.99000 (2) | 1.0 | 1.500 | 1.750 | 5.000 | 120; lost | 2 |";
+        let second = "| 200 | 2 | 0.99999 | 0.99000 (2) | 1.0 | 1.500 | 1.750 | 5.000 | 120; lost | 2 | 0.75000 | 0.50000 | 0.375 | 0.125 | 0.25000 |";
         assert_eq!(lines[3], second);
     }
 }

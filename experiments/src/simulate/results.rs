@@ -31,12 +31,13 @@ pub struct Run {
 
 /// Figures of which more is better.
 const BETTER: &str = "delivered_ratio on_time_ratio on_time_ratio_worst_peer placed_ratio epochs_per_min_min \
+    on_time_ratio_from_3s on_time_ratio_worst_period deciding_place_ratio \
     sim_seconds_per_wall_second";
 
 /// Figures of which more is worse.
 const WORSE: &str = "repaired_ratio upload_ratio_mean upload_ratio_max upload_ratio_p99 control_bytes_per_peer_per_s \
     handshakes_per_peer_per_min captured_cluster_share honest_called_silent_ratio stopped_after_ms \
-    everybody_error like_me_error learning_ratio \
+    over_bound_cluster_share stalled_cluster_share everybody_error like_me_error learning_ratio \
     source_upload_ratio live_ratio digest_ratio notice_ratio pull_ratio backlog_ratio control_ratio \
     connections_per_peer p50 p99 max playing_ms_p50 playing_ms_p99 place_ms_p50 place_ms_p90 \
     place_ms_p99 byzantine_half_out_s invariant_violations wall_seconds";
@@ -197,7 +198,7 @@ mod tests {
         let names = "peers clusters byzantine behavior churn_per_minute seconds seed delivered_ratio on_time_ratio \
             on_time_ratio_worst_peer upload_ratio_mean upload_ratio_p99 source_upload_ratio digest_ratio \
             notice_ratio pull_ratio control_bytes_per_peer_per_s connections_per_peer latency_ms \
-            captured_cluster_share evicted invariant_violations events wall_seconds \
+            on_time_ratio_from_3s over_bound_cluster_share captured_cluster_share evicted invariant_violations events wall_seconds \
             sim_seconds_per_wall_second peak_rss_bytes trace_hash";
         for name in names.split(' ') {
             assert!(!results[name].is_null(), "{name}");

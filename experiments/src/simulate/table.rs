@@ -12,28 +12,33 @@ macro_rules! table {
     ($($line:tt,)*) => { [$($line),*] };
 }
 
-/// A line: its name, the digits behind the point, whether a higher value is the worse one, and the value.
-type Line = (&'static str, usize, bool, fn(&Run) -> f64);
+/// A line: its name, the digits behind the point, whether a higher value is the worse one, and the value, if the run has one.
+type Line = (&'static str, usize, bool, fn(&Run) -> Option<f64>);
 
-const LINES: [Line; 18] = table! {
-    ("delivered", 5, false, |run| run.figures.delivered_ratio),
-    ("on time", 5, false, |run| run.figures.on_time_ratio),
-    ("  at the worst peer", 5, false, |run| run.figures.on_time_ratio_worst_peer),
-    ("repaired", 5, true, |run| run.figures.repaired_ratio),
-    ("latency p50, ms", 0, true, |run| infinite(run.figures.latency_ms.p50)),
-    ("latency p99, ms", 0, true, |run| infinite(run.figures.latency_ms.p99)),
-    ("latency max, ms", 0, true, |run| infinite(run.figures.latency_ms.max)),
-    ("upload over stream", 3, true, |run| run.figures.upload_ratio_mean),
-    ("  owed shards", 3, true, |run| run.figures.live_ratio),
-    ("  digests", 3, true, |run| run.figures.digest_ratio),
-    ("  notices", 3, true, |run| run.figures.notice_ratio),
-    ("  pulled", 3, true, |run| run.figures.pull_ratio + run.figures.backlog_ratio),
-    ("  control", 3, true, |run| run.figures.control_ratio),
-    ("upload of the busiest", 3, true, |run| run.figures.upload_ratio_max),
-    ("captured clusters", 3, true, |run| run.figures.captured_cluster_share),
-    ("upload of the source", 3, true, |run| run.figures.source_upload_ratio),
-    ("invariants broken", 0, true, |run| run.figures.invariant_violations as f64),
-    ("seconds per second", 2, false, |run| run.sim_seconds_per_wall_second),
+const LINES: [Line; 23] = table! {
+    ("delivered", 5, false, |run| Some(run.figures.delivered_ratio)),
+    ("on time", 5, false, |run| Some(run.figures.on_time_ratio)),
+    ("  from 3 s after arrival", 5, false, |run| Some(run.figures.on_time_ratio_from_3s)),
+    ("  in the worst 10 s", 5, false, |run| run.figures.on_time_ratio_worst_period),
+    ("  at the worst peer", 5, false, |run| Some(run.figures.on_time_ratio_worst_peer)),
+    ("repaired", 5, true, |run| Some(run.figures.repaired_ratio)),
+    ("latency p50, ms", 0, true, |run| Some(infinite(run.figures.latency_ms.p50))),
+    ("latency p99, ms", 0, true, |run| Some(infinite(run.figures.latency_ms.p99))),
+    ("latency max, ms", 0, true, |run| Some(infinite(run.figures.latency_ms.max))),
+    ("upload over stream", 3, true, |run| Some(run.figures.upload_ratio_mean)),
+    ("  owed shards", 3, true, |run| Some(run.figures.live_ratio)),
+    ("  digests", 3, true, |run| Some(run.figures.digest_ratio)),
+    ("  notices", 3, true, |run| Some(run.figures.notice_ratio)),
+    ("  pulled", 3, true, |run| Some(run.figures.pull_ratio + run.figures.backlog_ratio)),
+    ("  control", 3, true, |run| Some(run.figures.control_ratio)),
+    ("upload of the busiest", 3, true, |run| Some(run.figures.upload_ratio_max)),
+    ("captured clusters", 3, true, |run| Some(run.figures.captured_cluster_share)),
+    ("clusters over bound", 3, true, |run| Some(run.figures.over_bound_cluster_share)),
+    ("stalled clusters", 3, true, |run| run.figures.stalled_cluster_share),
+    ("in a deciding cluster", 3, false, |run| run.figures.deciding_place_ratio),
+    ("upload of the source", 3, true, |run| Some(run.figures.source_upload_ratio)),
+    ("invariants broken", 0, true, |run| Some(run.figures.invariant_violations as f64)),
+    ("seconds per second", 2, false, |run| Some(run.sim_seconds_per_wall_second)),
 };
 
 /// A line about newcomers: what it says, with how many digits.
@@ -125,27 +130,59 @@ fn print_learning(to: &mut impl Write, runs: &[Run]) -> io::Result<()> {
     writeln!(to, "{:<24}{models:>12.3}", "  models over stream")
 }
 
-/// Writes how the runs went on, the mean of all, where it can be seen at all.
+/// A column of the periods: its head, the digits behind the point, and the value, if the period has one.
+type Column = (&'static str, usize, fn(&Period) -> Option<f64>);
+
+const COLUMNS: [Column; 7] = table! {
+    ("on time", 5, |period| period.on_time_ratio),
+    ("from 3 s", 5, |period| period.on_time_ratio_from_3s),
+    ("p99, ms", 0, |period| period.on_time_ratio.map(|_| infinite(period.latency_ms_p99))),
+    ("upload", 3, |period| period.on_time_ratio_from_3s.map(|_| period.upload_ratio_mean)),
+    ("over bound", 3, |period| Some(period.over_bound_cluster_share)),
+    ("stalled", 3, |period| period.stalled_cluster_share),
+    ("deciding", 3, |period| period.deciding_place_ratio),
+};
+
+/// Writes how the runs went on, the mean of all, where it can be seen at all. The period with least on time is marked.
 fn print_course(to: &mut impl Write, runs: &[Run]) -> io::Result<()> {
     let periods = runs.iter().map(|run| run.figures.course.len()).min();
-    let periods = periods.filter(|periods| *periods > 1).unwrap_or_default();
-    if periods > 0 {
-        writeln!(to, "from second      on time   p99, ms    upload")?;
+    let Some(periods) = periods.filter(|periods| *periods > 1) else {
+        return Ok(());
+    };
+    let mean = |number: usize, of: fn(&Period) -> Option<f64>| {
+        let all = runs
+            .iter()
+            .filter_map(|run| of(&run.figures.course[number]));
+        let count = all.clone().count();
+        (count > 0).then(|| all.sum::<f64>() / count as f64)
+    };
+    let on_time = (0..periods)
+        .filter_map(|number| Some((number, mean(number, |period| period.on_time_ratio)?)));
+    let late = on_time.filter(|(_, ratio)| *ratio < 1.0);
+    let worst = late
+        .min_by(|a, b| a.1.total_cmp(&b.1))
+        .map(|(number, _)| number);
+    let has_values = |(_, _, of): &Column| (0..periods).any(|number| mean(number, *of).is_some());
+    let columns: Vec<Column> = COLUMNS.into_iter().filter(has_values).collect();
+    write!(to, "{:<12}", "from second")?;
+    for (head, ..) in &columns {
+        write!(to, "{head:>12}")?;
     }
+    writeln!(to)?;
     for number in 0..periods {
-        // Where the source was away there is nothing to tell.
-        let all = || {
-            let all = runs.iter().map(|run| &run.figures.course[number]);
-            all.filter(|period| period.on_time_ratio.is_some())
+        write!(to, "{:<12}", runs[0].figures.course[number].from_s)?;
+        for &(_, digits, of) in &columns {
+            match mean(number, of) {
+                Some(value) => write!(to, "{value:>12.digits$}")?,
+                None => write!(to, "{:>12}", "–")?,
+            }
+        }
+        let mark = if worst == Some(number) {
+            "   worst"
+        } else {
+            ""
         };
-        let mean = |of: fn(&Period) -> f64| all().map(of).sum::<f64>() / all().count() as f64;
-        let Some(Period { from_s: from, .. }) = all().next() else {
-            continue;
-        };
-        let on_time = mean(|period| period.on_time_ratio.unwrap_or_default());
-        let p99 = mean(|period| infinite(period.latency_ms_p99));
-        let upload = mean(|period| period.upload_ratio_mean);
-        writeln!(to, "{from:<12}{on_time:>12.5}{p99:>10.0}{upload:>10.3}")?;
+        writeln!(to, "{mark}")?;
     }
     Ok(())
 }
@@ -182,23 +219,18 @@ pub fn print(mut to: impl Write, runs: &[Run]) -> io::Result<()> {
         )?;
     }
     for (name, digits, higher_is_worse, value) in LINES {
-        let mean = runs.iter().map(value).sum::<f64>() / runs.len() as f64;
+        let values = runs
+            .iter()
+            .filter_map(|run| Some((run.figures.seed, value(run)?)));
+        let badness = |value: f64| if higher_is_worse { value } else { -value };
+        let worst = values
+            .clone()
+            .max_by(|a, b| badness(a.1).total_cmp(&badness(b.1)));
+        let Some((seed, worst)) = worst else { continue };
+        let mean = values.clone().map(|(_, value)| value).sum::<f64>() / values.count() as f64;
         write!(to, "{name:<24}{mean:>12.digits$}")?;
-        let badness = |run: &&Run| {
-            if higher_is_worse {
-                value(run)
-            } else {
-                -value(run)
-            }
-        };
-        let worst = runs.iter().max_by(|a, b| badness(a).total_cmp(&badness(b)));
-        if let (Some(worst), true) = (worst, runs.len() > 1) {
-            write!(
-                to,
-                "{:>12.digits$}   seed {}",
-                value(worst),
-                worst.figures.seed
-            )?;
+        if runs.len() > 1 {
+            write!(to, "{worst:>12.digits$}   seed {seed}")?;
         }
         writeln!(to)?;
     }

@@ -1,6 +1,6 @@
 //! How a run went on: the same figures, period by period.
 
-use super::{Share, latency, ratio};
+use super::{Health, Share, latency, on_time_from_3s, ratio};
 use crate::{ground_truth::Truth, settings::Settings};
 use hamlet_overlay::base::time::{Duration, Time};
 use serde::Serialize;
@@ -12,10 +12,20 @@ pub struct Period {
     pub from_s: f64,
     /// Segments cut in it that were restored within the deadline, over all receivers; `None` if none was cut.
     pub on_time_ratio: Option<f64>,
+    /// The same over receivers that came at least 3 s before the cut, instead of 10 s.
+    pub on_time_ratio_from_3s: Option<f64>,
     /// The 99th percentile of the time that its segments took; `None` if one in a hundred never came.
     pub latency_ms_p99: Option<f64>,
     /// The bytes that honest peers handed to the transport in it, over those published in it: the mean of the peers there.
     pub upload_ratio_mean: f64,
+    /// [`Figures::over_bound_cluster_share`](super::Figures::over_bound_cluster_share) in it.
+    pub over_bound_cluster_share: f64,
+    /// [`Figures::stalled_cluster_share`](super::Figures::stalled_cluster_share) in it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stalled_cluster_share: Option<f64>,
+    /// [`Figures::deciding_place_ratio`](super::Figures::deciding_place_ratio) in it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deciding_place_ratio: Option<f64>,
 }
 
 impl Period {
@@ -49,6 +59,7 @@ impl Course {
         truth: &Truth,
         settings: &Settings,
         segments: &[Share],
+        health: &Health,
     ) -> Vec<Period> {
         let whole = settings.publishing.as_secs() / Period::LENGTH.as_secs();
         let sent = self.0.windows(2).take(whole as usize).enumerate();
@@ -71,12 +82,18 @@ impl Course {
                 !truth.byzantine[peer]
                     && (!settings.is_dynamic() || truth.was_there(peer, half, half))
             });
+            let seconds = Period::LENGTH.as_secs() as usize;
+            let census = health.during(number * seconds..(number + 1) * seconds);
             Some(Period {
                 from_s: from.since(Period::begins(0)).as_secs_f64(),
                 on_time_ratio: (owed > 0).then(|| ratio(on_time.count() as u64, owed)),
+                on_time_ratio_from_3s: on_time_from_3s(segments),
                 latency_ms_p99: latency(segments, owed).p99,
                 upload_ratio_mean: ratio(sent[1] - sent[0], bytes.sum())
                     / there.count().max(1) as f64,
+                over_bound_cluster_share: census.over_bound_cluster_share(),
+                stalled_cluster_share: census.stalled_cluster_share(),
+                deciding_place_ratio: census.deciding_place_ratio(),
             })
         };
         sent.filter_map(period).collect()

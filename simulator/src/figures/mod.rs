@@ -1,11 +1,13 @@
 //! The figures of a run: what it came to, in numbers that follow from its settings alone.
 
 mod course;
+mod health;
 mod joins;
 mod peers;
 
 pub(crate) use course::Course;
 pub use course::Period;
+pub(crate) use health::{Census, Health};
 pub use joins::Joins;
 pub(crate) use peers::Blame;
 
@@ -60,6 +62,11 @@ pub struct Figures {
     pub delivered_ratio: f64,
     /// Segments restored within the deadline after the source cut them, over all receivers.
     pub on_time_ratio: f64,
+    /// The same over segments cut from 3 s after a receiver came; `on_time_ratio` begins after 10 s.
+    pub on_time_ratio_from_3s: f64,
+    /// The lowest `on_time_ratio` of a period of `course`; `None` if no period has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_time_ratio_worst_period: Option<f64>,
     /// Segments restored after shards had to be asked for, over all receivers.
     pub repaired_ratio: f64,
     /// Whether everything that receivers handed out was what the source had cut.
@@ -94,7 +101,7 @@ pub struct Figures {
     pub handshakes_per_peer_per_min: f64,
     /// How often peers left.
     pub departures: u64,
-    /// The share of (receiver, segment) pairs left out of all other figures, since the receiver was away or had
+    /// The share of (receiver, segment) pairs left out of all other figures but `on_time_ratio_from_3s`, since the receiver was away or had
     /// come (back) less than ten seconds before.
     pub absent_ratio: f64,
     /// From the cut of a segment to its restoration.
@@ -111,6 +118,17 @@ pub struct Figures {
     pub control_bytes_per_peer_per_s: f64,
     /// The share of clusters of which adversaries are half or more.
     pub captured_cluster_share: f64,
+    /// The share of clusters with more Byzantine and departed members than their fault model tolerates. Like the next two figures it
+    /// is sampled once a second while the source publishes, and taken over all samples.
+    pub over_bound_cluster_share: f64,
+    /// The share of clusters that decide nothing: fewer members than a quorum are there and vote, or the log has not moved for 15 s
+    /// (and 8Δ) although a decision is due or no member hears a quorum. `None` where membership is fixed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stalled_cluster_share: Option<f64>,
+    /// The share of the honest peers there, sources and newcomers included, that are members of a cluster that is not stalled. `None`
+    /// where membership is fixed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deciding_place_ratio: Option<f64>,
     /// Slots of honest peers that honest fellow members call silent in the end, over all such slots: on these nobody
     /// counts, since their holders are too slow or links fail. Sources, who are no relays of their own streams, are left out.
     pub honest_called_silent_ratio: f64,
@@ -195,6 +213,7 @@ pub(crate) struct Account<'a> {
     /// When half of the Byzantine founders had been put out, if that happened.
     pub half_out: Option<Time>,
     pub course: &'a Course,
+    pub health: &'a Health,
     pub events: u64,
     pub violations: u64,
     pub trace: Hash,
@@ -228,6 +247,7 @@ impl Account<'_> {
                     arrivals,
                     cut: published.at,
                     owed: Share::owed(truth, receivers, published.at),
+                    from_3s: Tally::from_3s(truth, receivers, published.at, arrivals),
                     receivers: receivers.len(),
                 }
             })
@@ -276,6 +296,9 @@ impl Account<'_> {
         let seconds = self.now.since(Time::ZERO).as_secs_f64();
         let joins = self.placed_ratio;
         let joins = joins.map(|placed| Joins::of(&self, placed, &presence, &segments, &receivers));
+        let course = self.course.periods(truth, settings, &segments, self.health);
+        let by_period = course.iter().filter_map(|period| period.on_time_ratio);
+        let census = self.health.total();
 
         Figures {
             peers: settings.peers,
@@ -295,6 +318,8 @@ impl Account<'_> {
             stream_bytes,
             delivered_ratio: ratio(count(|of| &of.delivered), owed),
             on_time_ratio: ratio(count(|of| &of.on_time), owed),
+            on_time_ratio_from_3s: on_time_from_3s(&segments).unwrap_or_default(),
+            on_time_ratio_worst_period: by_period.min_by(f64::total_cmp),
             repaired_ratio: ratio(count(|of| &of.repaired), owed),
             bytes_identical: self.ledger.by_segment.iter().all(|of| of.altered == 0),
             upload_ratio_mean: mean(&all_bytes),
@@ -325,13 +350,16 @@ impl Account<'_> {
                 false => 0.0,
             },
             captured_cluster_share: peers::captured(truth, &self.clusters),
+            over_bound_cluster_share: census.over_bound_cluster_share(),
+            stalled_cluster_share: census.stalled_cluster_share(),
+            deciding_place_ratio: census.deciding_place_ratio(),
             honest_called_silent_ratio: self.blame.honest(),
             byzantine_called_silent_ratio: self.blame.byzantine(),
             stopped_ratio: proof.stopped_ratio,
             stopped_after_ms: proof.stopped_after_ms,
             evicted: self.evicted,
             joins,
-            course: self.course.periods(truth, settings, &segments),
+            course,
             seed: settings.seed,
             events: self.events,
             invariant_violations: self.violations,
@@ -346,6 +374,8 @@ struct Share<'a> {
     /// When it was cut.
     cut: Time,
     owed: Cow<'a, [usize]>,
+    /// The receivers that came at least 3 s before.
+    from_3s: Tally,
     /// How many receivers there are, those included who were away.
     receivers: usize,
 }
@@ -362,6 +392,33 @@ impl Share<'_> {
     fn owes(&self, peer: usize) -> bool {
         self.owed.binary_search(&peer).is_ok()
     }
+}
+
+/// To how many receivers a segment is owed, and how many of them decoded it on time.
+#[derive(Default)]
+struct Tally {
+    owed: u64,
+    on_time: u64,
+}
+
+impl Tally {
+    fn from_3s(truth: &Truth, receivers: &[usize], cut: Time, arrivals: &Arrivals) -> Tally {
+        let mut tally = Tally::default();
+        for &peer in receivers {
+            if truth.is_owed(peer, cut, Settings::START_UP) {
+                tally.owed += 1;
+                tally.on_time += u64::from(arrivals.on_time.contains(peer));
+            }
+        }
+        tally
+    }
+}
+
+/// `None` if none of these segments was owed to anybody.
+fn on_time_from_3s(segments: &[Share]) -> Option<f64> {
+    let owed = segments.iter().map(|segment| segment.from_3s.owed).sum();
+    let on_time = segments.iter().map(|segment| segment.from_3s.on_time).sum();
+    (owed > 0).then(|| ratio(on_time, owed))
 }
 
 /// The share of the segments owed to it that the receiver restored on time who got fewest so.

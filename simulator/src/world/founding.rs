@@ -3,18 +3,19 @@
 use super::{
     World,
     actor::{Actor, Agreeing, Character},
+    census::Observer,
     peer_factory::{Keys, PeerFactory},
     region::{Publishing, Region},
 };
 use crate::{
     audit::Audit,
-    behaviour::{Collusion, Equivocate},
+    behaviour::{Collusion, Equivocate, Kind},
     calendar::Calendar,
     consistency::Consistency,
     directory::Directory,
     downlink::Downlink,
     event::Event,
-    figures::Course,
+    figures::{Course, Health},
     ground_truth::Truth,
     invariant::Rules,
     ledger::Ledger,
@@ -22,7 +23,8 @@ use crate::{
     machines, moves,
     presence::{self, Crowd},
     random::{Purpose, Randomness},
-    settings::{Settings, SettingsError},
+    settings::{Adversaries, Settings, SettingsError},
+    span::Stretch,
     targets::Cast,
 };
 use hamlet_overlay::{
@@ -186,6 +188,10 @@ impl World {
             let region = seats[source] as usize / each;
             regions[region].enter(first, source, source as u32, cuts);
         }
+        let mute = kinds
+            .iter()
+            .map(|kind| mute(&settings.adversaries[(*kind)?]));
+        let observer = Observer::new(mute.collect());
         let mut world = World {
             settings,
             truth,
@@ -195,6 +201,8 @@ impl World {
             put_out: BTreeMap::new(),
             left: BTreeSet::new(),
             course: Course::default(),
+            health: Health::default(),
+            observer,
             found: Vec::new(),
         };
         world.hand_over();
@@ -363,9 +371,8 @@ fn draw_byzantine(settings: &Settings, cast: &Cast) -> Vec<Option<usize>> {
 /// The draws of adversaries are apart from those of faults.
 const AMONG: u64 = 1 << 34;
 
-/// The character of one more adversary of a kind; none if it acts as an honest peer.
-fn character(settings: &Settings, kind: usize, collusion: &Arc<Collusion>) -> Option<Character> {
-    let adversaries = &settings.adversaries[kind];
+/// When adversaries misbehave.
+fn active(adversaries: &Adversaries) -> Stretch {
     let first = Time::ZERO + Settings::WARM_UP;
     // Peers that misbehave from the first segment on do so from the first moment.
     let after = |seconds: f64| first + Duration::from_secs_f64(seconds);
@@ -373,8 +380,21 @@ fn character(settings: &Settings, kind: usize, collusion: &Arc<Collusion>) -> Op
         0.0 => Time::ZERO,
         seconds => after(seconds),
     };
-    let until = adversaries.until_s.map_or(Time::NEVER, after);
-    let behaviour = adversaries.behavior.start(from, until)?;
+    let to = adversaries.until_s.map_or(Time::NEVER, after);
+    Stretch { from, to }
+}
+
+/// When adversaries send no votes, if they do so without a break.
+fn mute(adversaries: &Adversaries) -> Option<Stretch> {
+    let behavior = &adversaries.behavior;
+    (behavior.kinds.contains(&Kind::Mute) && behavior.rhythm.is_none()).then(|| active(adversaries))
+}
+
+/// The character of one more adversary of a kind; none if it acts as an honest peer.
+fn character(settings: &Settings, kind: usize, collusion: &Arc<Collusion>) -> Option<Character> {
+    let adversaries = &settings.adversaries[kind];
+    let Stretch { from, to } = active(adversaries);
+    let behaviour = adversaries.behavior.start(from, to)?;
     Some(Character {
         behaviour,
         collusion: collusion.clone(),

@@ -3,6 +3,7 @@
 mod absence;
 mod actor;
 mod agreeing;
+mod census;
 mod connections;
 mod founding;
 mod giving;
@@ -21,7 +22,7 @@ use crate::{
     audit::Audit,
     consistency::Consistency,
     event::Event,
-    figures::{Account, Blame, Course, Figures},
+    figures::{Account, Blame, Course, Figures, Health},
     ground_truth::Truth,
     invariant::Violation,
     ledger::{Arrivals, Ledger},
@@ -31,6 +32,7 @@ use crate::{
     span::Stretch,
 };
 use actor::Actor;
+use census::Observer;
 pub use giving::{Dealings, MEDIAN_MAX};
 use hamlet_consensus::epoch::Height;
 use hamlet_overlay::{
@@ -69,6 +71,8 @@ pub struct World {
     /// The peers that left a cluster, each with the entry of its log.
     left: BTreeSet<(Height, u64, PeerId)>,
     course: Course,
+    health: Health,
+    observer: Observer,
 }
 
 impl World {
@@ -115,6 +119,8 @@ impl World {
                 break;
             }
             let partly = calendar.end(window) > time;
+            // Before the window, so that it does not matter in which steps the world is run.
+            self.take_census(calendar.end(window));
             self.live(window, time);
             self.hand_over();
             self.note_course(self.regions[0].calendar.end(window));
@@ -315,6 +321,7 @@ impl World {
             evicted: self.evicted(),
             half_out: self.half_out(),
             course: &self.course,
+            health: &self.health,
             events: audit.events(),
             violations: violations.sum::<u64>() + self.found.len() as u64,
             trace: audit.hash(),

@@ -1,6 +1,7 @@
 //! Whole worlds, small enough for every test run.
 
 mod dynamic;
+mod health;
 mod sources;
 mod trouble;
 
