@@ -31,18 +31,24 @@ pub const LEARNING: Version = 3;
 pub const ADDRESSES: Version = 4;
 /// The first version with [channels](Channel).
 pub const CHANNELS: Version = 5;
+/// The first version with subscriptions and referrals.
+pub const SUBSCRIPTIONS: Version = 6;
 /// The newest version of the messages.
-pub const VERSION: Version = 5;
+pub const VERSION: Version = 6;
 
 /// The longest body of a message about learning: a model of 65,536 parameters, and a little around it.
 pub const MAX_LEARNING_BYTES: usize = (1 << 18) + 256;
 /// The most notices in one message.
 pub const MAX_NOTICES: usize = 64;
+/// The most peers in one referral.
+pub(crate) const MAX_REFERRED: u8 = 8;
+/// The longest [`AddressRecord`](crate::network::address_record::AddressRecord), in bytes.
+pub(crate) const MAX_RECORD_BYTES: usize = 1024;
 
 /// A message from one peer to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// A shard, for a fellow or on request. It is the frame's body.
+    /// A shard, for a cluster member, a subscriber or on request. It is the frame's body.
     Shard {
         /// The stream.
         stream: StreamNumber,
@@ -139,6 +145,62 @@ pub enum Message {
     Addresses,
     /// Something between services that run beside the peers. It is the frame's body, and its meaning is theirs.
     Channel(Channel),
+    /// The sender shows that the network admits it. The frame's body is its
+    /// [`AddressRecord`](crate::network::address_record::AddressRecord).
+    Hello {
+        /// Its credential.
+        credential: Credential,
+        /// Whether it only watches and passes nothing on.
+        watches: bool,
+    },
+    /// Asks for peers that may provide shards.
+    FindPeers {
+        /// How many.
+        count: u8,
+    },
+    /// Names peers that expect a connection with the receiver. The frame's body is a list of their
+    /// [`AddressRecord`](crate::network::address_record::AddressRecord)s.
+    Referral,
+    /// Replaces or renews the sender's subscription at the receiver.
+    Subscribe(Subscription),
+    /// Tells a subscriber which shards the sender has and grants.
+    ShardOffer(ShardOffer),
+}
+
+/// A standing request for the shards of some slots. Without slots it asks for offers only.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Subscription {
+    /// The stream.
+    pub stream: StreamNumber,
+    /// Changes whenever the rest does; 0 until slots were first asked for.
+    pub serial: u8,
+    /// The slots whose shard of every segment the sender wants.
+    pub slots: SlotSet,
+    /// Whether it wants the list of leaves too.
+    pub list: bool,
+    /// Whether it has no other provider.
+    pub sole: bool,
+}
+
+/// The shards that a peer can provide, and those that it does.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ShardOffer {
+    /// The stream.
+    pub stream: StreamNumber,
+    /// The serial number of the receiver's subscription.
+    pub serial: u8,
+    /// The slots of that subscription that the sender serves.
+    pub granted: SlotSet,
+    /// How many more it would serve.
+    pub spare: u8,
+    /// A recent segment.
+    pub segment: SegmentNumber,
+    /// The slots that the sender gets regularly, and how many milliseconds ago it had their shards of that segment.
+    pub early: Vec<(u8, u16)>,
+    /// How many milliseconds ago it decoded that segment, if it did.
+    pub decoded_ms: Option<u16>,
 }
 
 /// A service that uses the links of its peer.
@@ -324,6 +386,11 @@ impl Message {
             Message::Learning => LEARNING,
             Message::Addresses => ADDRESSES,
             Message::Channel(_) => CHANNELS,
+            Message::Hello { .. }
+            | Message::FindPeers { .. }
+            | Message::Referral
+            | Message::Subscribe(_)
+            | Message::ShardOffer(_) => SUBSCRIPTIONS,
             _ => FIRST_VERSION,
         }
     }
@@ -331,7 +398,9 @@ impl Message {
     /// The stream that it belongs to. Notices may belong to several.
     pub fn stream(&self) -> Option<StreamNumber> {
         match self {
-            Message::Shard { stream, .. } => Some(*stream),
+            Message::Shard { stream, .. }
+            | Message::Subscribe(Subscription { stream, .. })
+            | Message::ShardOffer(ShardOffer { stream, .. }) => Some(*stream),
             Message::ProvenShard { signed, .. } | Message::Digest { signed, .. } => {
                 Some(signed.header.stream)
             }
@@ -350,6 +419,9 @@ impl Message {
             | Message::Learning
             | Message::Addresses
             | Message::Channel(_)
+            | Message::Hello { .. }
+            | Message::FindPeers { .. }
+            | Message::Referral
             | Message::Evidence(_)
             | Message::Location { .. }
             | Message::Proofs(_)
@@ -385,6 +457,11 @@ impl Message {
             | Message::Addresses
             | Message::Channel(_)
             | Message::Batch => !body.is_empty(),
+            Message::Hello { .. } => (1..=MAX_RECORD_BYTES).contains(&body.len()),
+            Message::Referral => {
+                (1..=usize::from(MAX_REFERRED) * MAX_RECORD_BYTES).contains(&body.len())
+            }
+            Message::ShardOffer(offer) => offer.early.len() <= MAX_SLOTS.into() && body.is_empty(),
             Message::Learning => (1..=MAX_LEARNING_BYTES).contains(&body.len()),
             Message::ProvenShard {
                 proof: Proof::Path(path),
@@ -403,6 +480,8 @@ impl Message {
             | Message::Location { .. }
             | Message::EpochAnnounce { .. }
             | Message::Offer { .. }
+            | Message::FindPeers { .. }
+            | Message::Subscribe(_)
             | Message::EpochRequest { .. }
             | Message::Walks { .. } => body.is_empty(),
         };

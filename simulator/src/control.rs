@@ -78,11 +78,14 @@ fn kind(frame: &Frame, of_commands: &mut dyn FnMut(Kind, u64)) -> Kind {
         Message::Learning => "learning",
         Message::Channel(_) => "channel",
         Message::Addresses => "addresses",
+        Message::Hello { .. } | Message::FindPeers { .. } | Message::Referral => "mesh",
         Message::Evidence(_) | Message::Proofs(_) | Message::Prove(_) => "evidence",
         Message::Location { .. } => "tenure",
         Message::Shard { .. }
         | Message::ProvenShard { .. }
         | Message::Digest { .. }
+        | Message::Subscribe(_)
+        | Message::ShardOffer(_)
         | Message::Notices(_) => "push",
     }
 }

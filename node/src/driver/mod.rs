@@ -325,6 +325,7 @@ impl Origin {
                 publish_from,
             },
         );
+        peer.limit_upload(config.upload_bits_per_s);
         let agree =
             |(journal, content)| agree(&mut peer, journal, content, config, &self.listening);
         let worker = opened.map(agree).transpose()?;
@@ -450,8 +451,8 @@ fn agree(
         stored: content.stored,
         left: content.home.map(|home| home.left).unwrap_or_default(),
         unix_ms: config.clock.unix_ms_at_zero(),
-        has_weak_uplink: (config.upload_bits_per_s)
-            .is_some_and(|uplink| !config.network.is_borne_by(uplink)),
+        // The peer finds that out by the streams' measured rates.
+        has_weak_uplink: false,
         papers: papers(config, listening),
         nonce: content.nonce,
         forgetful: content.forgetful,

@@ -102,6 +102,11 @@ impl Agreement {
         number
     }
 
+    /// This peer's uplink cannot carry the streams.
+    pub fn note_weak_uplink(&mut self) {
+        self.has_weak_uplink = true;
+    }
+
     /// When it has to report a weak uplink, if the cluster can relieve another member.
     pub(super) fn uplink_at(&self) -> Time {
         let may = |state: &ClusterState| state.may_relieve() && !state.is_weak(self.me);

@@ -10,7 +10,7 @@ pub enum Mechanism {
     ParityAdaptation,
     /// Restoring: a peer that restored a segment sends what it owed and had not received.
     FillingIn,
-    /// Pull and import: shards that no fellow has are requested from neighbouring clusters.
+    /// Pull and subscriptions: shards that the own cluster lacks are requested elsewhere.
     PullFromNeighbours,
     /// Source output: the source sends each shard to a neighbouring cluster as well.
     SecondCopies,

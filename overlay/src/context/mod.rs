@@ -58,6 +58,15 @@ pub(crate) struct PeerContext {
     tables: Vec<Arc<SlotTable>>,
     /// Peers that agreement needs a link to, whatever the view says.
     pub contacts: Vec<PeerId>,
+    /// Peers that subscriptions need a link to, in ascending order.
+    mesh: Vec<PeerId>,
+    /// Linked peers that have shown their credentials, and whether each only watches.
+    pub admitted: BTreeMap<PeerId, bool>,
+    /// Whether this peer only watches.
+    pub watches: bool,
+    /// The most that it may upload, and the measured rate of all streams together, in bits per second.
+    pub upload_limit: Option<u64>,
+    pub bits_per_s: u64,
     /// Peers without a place that this peer's cluster serves.
     guests: Vec<PeerId>,
     guests_changed: bool,
@@ -94,6 +103,11 @@ impl PeerContext {
             ablated: Ablated::default(),
             tables: Vec::new(),
             contacts: Vec::new(),
+            mesh: Vec::new(),
+            admitted: BTreeMap::new(),
+            watches: false,
+            upload_limit: None,
+            bits_per_s: 0,
             guests: Vec::new(),
             guests_changed: false,
             free_riders: FreeRiders::default(),
@@ -111,6 +125,38 @@ impl PeerContext {
     pub fn set_guests(&mut self, guests: Vec<PeerId>) {
         self.guests_changed |= self.guests != guests;
         self.guests = guests;
+    }
+
+    /// Wants links with these peers, which are in ascending order, whatever view and agreement need.
+    pub fn set_mesh(&mut self, peers: Vec<PeerId>) {
+        if self.mesh != peers {
+            self.mesh = peers;
+            self.follow_view();
+        }
+    }
+
+    /// The peers of the mesh that are no members of the own or a neighbouring cluster.
+    pub fn outsiders(&self) -> impl Iterator<Item = PeerId> {
+        let mesh = self.mesh.iter().copied();
+        mesh.filter(|peer| self.view.newest().cluster_of(*peer).is_none())
+    }
+
+    /// Whether duties bind this peer and a link: they are members of one cluster, or of neighbouring ones.
+    pub fn is_around(&self, link: LinkId) -> bool {
+        let table = self.newest();
+        let is_member = || table.is_member(self.links.peer(link));
+        !table.mine.is_empty() && (table.outward.binary_search(&link).is_ok() || is_member())
+    }
+
+    /// Whether the peer of a link is known to belong to the network.
+    pub fn is_admitted(&self, link: LinkId) -> bool {
+        let peer = self.links.peer(link);
+        self.admitted.contains_key(&peer) || self.view.newest().cluster_of(peer).is_some()
+    }
+
+    /// Whether the peer of a link has said that it passes nothing on.
+    pub fn only_watches(&self, link: LinkId) -> bool {
+        self.admitted.get(&self.links.peer(link)) == Some(&true)
     }
 
     /// A fellow was just evicted for free-riding. One that had crashed delivered nothing either, but is no free rider.
@@ -133,10 +179,10 @@ impl PeerContext {
         self.follow_view();
     }
 
-    /// Wants the links that view and agreement need, and assigns slots to them.
+    /// Wants the links that view, agreement and mesh need, and assigns slots to them.
     pub fn follow_view(&mut self) {
         let mut wanted = self.view.links(self.me);
-        for &contact in &self.contacts {
+        for &contact in self.contacts.iter().chain(&self.mesh) {
             if let Err(place) = wanted.binary_search(&contact)
                 && contact != self.me
             {

@@ -3,7 +3,8 @@
 //! - **guests**: a peer waits here for a place → each member serves it like a fellow for 30 s. Of peers that only
 //!   watch, or have waited for ten minutes, a cluster serves one per eight members. It serves no free rider for ten
 //!   minutes.
-//! - A visitor connects → tell it the cluster's epoch, and end its visit after 30 s.
+//! - A visitor connects → tell it the cluster's epoch, and end its visit after 30 s. If there are too many, the oldest
+//!   makes room, though not for a key that was here before.
 
 use super::Join;
 use crate::{
@@ -20,11 +21,15 @@ use crate::{
     message::Message,
 };
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most visitors at once, and how long one may stay that is no guest.
-const MAX_VISITORS: usize = 32;
+const MAX_VISITORS: usize = 64;
 const VISIT: Duration = Duration::from_secs(30);
+/// A visitor has this long to be referred to others before it has to make room.
+const SHORTEST_VISIT: Duration = Duration::from_secs(1);
+/// The most former visitors that are remembered.
+const MAX_FORMER: usize = 4096;
 
 /// How long a guest is served after its last visit message.
 const STAY: Duration = Duration::from_secs(30);
@@ -44,6 +49,8 @@ const MAX_SEEN: usize = 64;
 pub(super) struct Visitors {
     /// Those that may only ask the way, and when they came.
     passing: BTreeMap<PeerId, Time>,
+    /// The keys that have visited.
+    former: BTreeSet<PeerId>,
     guests: Guests,
 }
 
@@ -68,6 +75,24 @@ impl Visitors {
         self.guests.choose(members, now);
     }
 
+    /// Lets a visitor in, if there is room. Peers without a place come again and again, and must not keep out newcomers.
+    fn let_in(&mut self, peer: PeerId, now: Time) -> bool {
+        if self.passing.len() >= MAX_VISITORS {
+            let oldest = self.passing.iter().map(|(peer, came)| (*came, *peer)).min();
+            let oldest = oldest.filter(|(came, _)| *came + SHORTEST_VISIT <= now);
+            let Some((_, oldest)) = oldest.filter(|_| !self.former.contains(&peer)) else {
+                return false;
+            };
+            self.passing.remove(&oldest);
+        }
+        if self.former.len() >= MAX_FORMER {
+            self.former.clear();
+        }
+        self.former.insert(peer);
+        self.passing.insert(peer, now);
+        true
+    }
+
     /// A link is gone.
     pub fn disconnected(&mut self, peer: PeerId, now: Time) {
         self.passing.remove(&peer);
@@ -78,9 +103,7 @@ impl Visitors {
 impl Join {
     /// A peer has connected without being wanted.
     pub fn on_visitor(&mut self, context: &mut PeerContext, peer: PeerId) {
-        let passing = &mut self.visitors.passing;
-        if passing.len() < MAX_VISITORS && context.links.find(peer).is_none() {
-            passing.insert(peer, context.now);
+        if context.links.find(peer).is_none() && self.visitors.let_in(peer, context.now) {
             self.follow_contacts(context);
         }
     }
@@ -160,7 +183,14 @@ impl Guests {
         now: Time,
     ) -> Result<(), Refusal> {
         if self.0.len() >= MAX_SEEN && !self.0.contains_key(&peer) {
-            return Err(Refusal::TooManyRequests);
+            let first_gone = self
+                .0
+                .iter()
+                .map(|(peer, guest)| (guest.until, *peer))
+                .min();
+            let first_gone = first_gone.filter(|(until, _)| *until <= now);
+            self.0
+                .remove(&first_gone.ok_or(Refusal::TooManyRequests)?.1);
         }
         let guest = self.0.entry(peer).or_insert(Guest {
             since: now,
@@ -274,7 +304,8 @@ mod tests {
         assert_eq!(served(&guests).len(), MAX_WAITING);
         assert!(come(&mut guests, 200, second(2)).is_err());
         assert!(come(&mut guests, 1, second(2)).is_ok());
-        guests.choose(8, second(1000));
-        assert!(come(&mut guests, 200, second(1000)).is_ok());
+        guests.leave(peer(7), second(3));
+        assert!(come(&mut guests, 200, second(3)).is_ok());
+        assert_eq!(guests.0.len(), MAX_SEEN);
     }
 }

@@ -300,8 +300,11 @@ impl Join {
                 Outcome::Evidence(proof) => context.prove(proof),
                 Outcome::Tell(to, message, body) => context.tell(&to, &message, body),
                 Outcome::Announce(message) => {
-                    let visitors = self.visitors.all().filter(|_| !home.needs_others());
-                    let visitors: Vec<PeerId> = visitors.collect();
+                    let visitors = self.visitors.all().chain(context.outsiders());
+                    let mut visitors: Vec<PeerId> =
+                        visitors.filter(|_| !home.needs_others()).collect();
+                    visitors.sort_unstable();
+                    visitors.dedup();
                     self.lineages.tell(context, home, &visitors);
                     let mut to = context.neighbours();
                     to.extend(visitors);

@@ -12,16 +12,15 @@ use crate::{
         time::{Duration, Time},
     },
     io::{Output, Refusal},
-    message::{ADDRESSES, Message},
+    message::{ADDRESSES, MAX_RECORD_BYTES, Message},
     network::address_record::AddressRecord,
 };
 use bytes::Bytes;
 use hamlet_consensus::wire;
 use std::collections::BTreeMap;
 
-/// The most records in one message, and the longest.
+/// The most records in one message.
 const MAX_RECORDS: usize = 64;
-const MAX_RECORD_BYTES: usize = 1024;
 /// The most peers whose records are kept; then the oldest is forgotten.
 const MAX_KEPT: usize = 512;
 /// A peer's records count at most so often.
@@ -43,6 +42,22 @@ impl Addresses {
     /// A link is gone.
     pub fn disconnected(&mut self, peer: PeerId) {
         self.links.remove(&peer);
+    }
+
+    /// This record, or a newer one of its peer.
+    pub fn newest<'a>(&'a self, record: &'a AddressRecord) -> &'a AddressRecord {
+        let kept = self.kept.get(&record.peer).map(|(_, kept)| kept);
+        kept.filter(|kept| kept.number >= record.number)
+            .unwrap_or(record)
+    }
+
+    /// Takes the check of a record from a link's allowance.
+    pub fn allow_check(&mut self, from: PeerId, now: Time) -> Result<(), Refusal> {
+        let link = self.links.entry(from);
+        let link = link.or_insert_with(|| Bucket::new(RATE_PER_S, BURST));
+        link.take(1, now)
+            .then_some(())
+            .ok_or(Refusal::TooManyRequests)
     }
 
     /// Whether a record says something new, and soon enough after the last one.
@@ -104,13 +119,7 @@ impl Peer {
             {
                 continue;
             }
-            let links = &mut self.addresses.links;
-            let link = links
-                .entry(from)
-                .or_insert_with(|| Bucket::new(RATE_PER_S, BURST));
-            if !link.take(1, now) {
-                return Err(Refusal::TooManyRequests);
-            }
+            self.addresses.allow_check(from, now)?;
             if !record.is_valid(self.context.network(), &*self.context.verifier) {
                 return Err(Refusal::Mismatch);
             }

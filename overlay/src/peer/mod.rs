@@ -3,6 +3,7 @@
 mod addresses;
 mod evidence;
 mod locations;
+mod mesh;
 mod receiving;
 
 pub use crate::{join::Phase, push::Sizes};
@@ -23,14 +24,15 @@ use crate::{
     message::{Message, Version},
     network::{
         evidence::pool::Pool,
-        view::{Change, SegmentNumber, View},
+        view::{Change, SegmentNumber, StreamNumber, View},
     },
-    stream::Streams,
+    stream::{Reception, Streams},
     topic::Standing,
 };
 use addresses::Addresses;
 use hamlet_consensus::{reconfiguration::Way, replica::StartError};
 use locations::Locations;
+use mesh::Mesh;
 use std::sync::Arc;
 
 /// The inputs with which a peer starts.
@@ -57,6 +59,7 @@ pub struct Peer {
     pool: Pool,
     locations: Locations,
     addresses: Addresses,
+    mesh: Mesh,
     wake_at: Time,
     wake_wanted: bool,
 }
@@ -79,6 +82,7 @@ impl Peer {
             pool: Pool::default(),
             locations: Locations::default(),
             addresses: Addresses::default(),
+            mesh: Mesh::default(),
             wake_at: Time::NEVER,
             wake_wanted: false,
         }
@@ -101,6 +105,17 @@ impl Peer {
         let mut report = self.context.report.clone();
         report.streams.extend(self.streams.reports());
         report
+    }
+
+    /// Keeps subscriptions within this upload, in bits per second. If the streams' measured rates exceed it, the peer
+    /// asks its cluster for fewer slots.
+    pub fn limit_upload(&mut self, bits_per_s: Option<u64>) {
+        self.context.upload_limit = bits_per_s;
+    }
+
+    /// How it receives a stream and passes it on; `None` if there is no such stream.
+    pub fn reception(&self, stream: StreamNumber) -> Option<Reception> {
+        self.streams.reception(&self.context, stream)
     }
 
     /// Its view of the network.
@@ -129,6 +144,9 @@ impl Peer {
     /// The records are damaged or another member's. Then the peer must not take part.
     pub fn agree(&mut self, start: &Start) -> Result<(), StartError> {
         self.join.begin(&self.context, start)?;
+        if let Some(papers) = &start.papers {
+            self.begin_mesh(papers);
+        }
         self.set_wake();
         Ok(())
     }
@@ -191,6 +209,14 @@ impl Peer {
                 streams.act(context);
                 context.settle_view();
                 join.wake(context);
+                if let Some(home) = join
+                    .home
+                    .as_mut()
+                    .filter(|_| streams.exceed_upload(context))
+                {
+                    home.note_weak_uplink();
+                }
+                self.review_mesh();
                 self.wake_at = Time::NEVER;
             }
             Input::Connected(peer, version) => self.set_connected(peer, Some(version)),
@@ -292,6 +318,8 @@ impl Peer {
         self.pool.disconnected(peer);
         self.locations.disconnected(peer);
         self.addresses.disconnected(peer);
+        self.mesh.disconnected(peer);
+        self.context.admitted.remove(&peer);
         self.join.forget(peer);
     }
 
@@ -312,6 +340,7 @@ impl Peer {
     fn set_wake(&mut self) {
         let mut next = (self.streams.next_wake())
             .min(self.context.view.settles_at())
+            .min(self.mesh.due())
             .min(self.join.due());
         if self.join.home.is_some() {
             next = next.min(self.pool.due()).min(self.locations.due());
@@ -343,6 +372,7 @@ impl Peer {
         self.streams.link_changed(context, link, connected);
         if connected {
             join.connected(context, peer);
+            self.say_hello(peer);
             self.offer_evidence(peer);
             self.introduce(peer);
         } else {

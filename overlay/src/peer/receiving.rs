@@ -40,6 +40,18 @@ impl Peer {
             Message::Notices(notices) => notices
                 .into_iter()
                 .try_for_each(|notice| self.notice(link, notice)),
+            Message::Subscribe(wanted) => streams
+                .trusting(wanted.stream, link)?
+                .on_subscribe(context, link, wanted),
+            Message::ShardOffer(offer) => streams
+                .trusting(offer.stream, link)?
+                .on_offer(context, link, &offer),
+            Message::Hello {
+                credential,
+                watches,
+            } => self.on_hello(from, &credential, watches, &body),
+            Message::FindPeers { count } => self.on_find_peers(from, count),
+            Message::Referral => self.on_referral(from, &body),
             Message::Evidence(evidence) => self.on_evidence(from, *evidence),
             Message::Location { claim, credential } => self.on_location(from, *claim, credential),
             Message::Proofs(names) => {

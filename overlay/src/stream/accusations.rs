@@ -4,8 +4,8 @@
 //! Without this rule the others would still make up for what the relay itself misses.
 //!
 //! * **accusation**: each member has one vote, split equally among the fellows that it refuses. A member with more than
-//!   a third of all votes against it is accused: substitutes owe it nothing, and its request allowance does not grow.
-//!   Relays still give it what they owe.
+//!   a third of all votes against it is accused: they grant it no subscription, and its request allowance does
+//!   not grow. Relays still give it what they owe.
 //!
 //! The threshold cannot be lower than the share of liars that a cluster may hold: a member that starves some fellows
 //! looks the same as one that they slander. So a member that starves fewer than a third keeps that help. More than a
@@ -14,7 +14,7 @@
 use super::Stream;
 use crate::{
     base::set::SlotSet,
-    context::{PeerContext, links::LinkId, slot_table::SlotTable},
+    context::{links::LinkId, slot_table::SlotTable},
 };
 
 /// A whole vote.
@@ -53,12 +53,6 @@ impl Stream {
         let ballots = table.fellows.iter().map(ballot);
         let ballots: Vec<Ballot> = ballots.filter(|ballot| !ballot.held.is_empty()).collect();
         self.accused = accused(&ballots);
-    }
-
-    /// Whether the holder of a slot of this table is accused.
-    pub(super) fn is_accused(&self, context: &PeerContext, table: &SlotTable, slot: u8) -> bool {
-        let now = Stream::slot_now(context, table, slot);
-        now.is_some_and(|slot| self.accused.contains(slot))
     }
 }
 

@@ -7,9 +7,8 @@
 //! * **list carriers**: the relays of the two lowest such shards among the first [`LISTS`] owe it the list of leaves as
 //!   well. These shards travel between clusters together with the list.
 //! * **column forwarding**: a relay sends its shard to the holder of the same slot in every neighbouring cluster.
-//! * **substitutes**: a receiver with hardly enough working slots is also owed the lowest shards of silent slots, as
-//!   many as it lacks. The next slot that it does not call silent owes each; its holder fetches the shard from a
-//!   neighbouring cluster.
+//! * **substitutes**: a late shard is requested from the next slot that the receiver does not call silent. Peers from
+//!   before subscriptions send such shards unasked to a receiver with hardly enough working slots.
 //! * **trials**: a relay owes a fellow that calls it silent or *refuses* it one segment in [`TRIAL`], and a fellow that
 //!   it refuses itself one in [`LAST_TRIAL`]. Shard `j` of segment `s` is a trial for the holder of slot `u` where `s +
 //!   j + u` is a multiple of that number. Both sides can compute it, so two honest peers that refuse each other try
@@ -107,7 +106,7 @@ impl Rotation {
         }
     }
 
-    /// The shards of silent slots that substitutes owe a receiver.
+    /// The shards of silent slots that substitutes from before subscriptions send to a receiver.
     pub fn imported(self, wants: &ShardWants, parity: u8) -> ShardSet {
         if wants.silent.is_empty() {
             return ShardSet::EMPTY;
@@ -131,7 +130,7 @@ impl Rotation {
             .filter(move |&slot| !silent.contains(slot))
     }
 
-    /// The shards that the holder of `mine` owes a receiver as a substitute.
+    /// The shards of these that the holder of `mine` sends.
     pub fn substituted(self, wants: &ShardWants, parity: u8, mine: SlotSet) -> ShardSet {
         let by_me = |shard: &u8| {
             let first = self.substitutes(*shard, wants.silent).next();

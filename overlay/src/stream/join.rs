@@ -19,6 +19,9 @@ impl Stream {
             return;
         }
         self.joins_sent = 0;
+        let is_member = context.newest().is_member(context.me);
+        self.providers.begin(context.now, is_member);
+        self.review_now(context);
         self.tell_wants(context);
         for link in context.newest_table().fellows.clone() {
             self.join(context, link);
@@ -33,6 +36,7 @@ impl Stream {
             return;
         }
         self.playout = Playout::default();
+        self.review_now(context);
         self.tell_wants(context);
     }
 
@@ -50,6 +54,15 @@ impl Stream {
                     stream: self.number,
                 },
             );
+        }
+    }
+
+    /// Asks a provider for recent digests, unless the stream is already playing: the cluster may have had none.
+    pub(super) fn join_at_provider(&mut self, context: &mut PeerContext, link: LinkId) {
+        if !self.playout.begun() && self.join_at <= context.now {
+            self.join_at = context.now + JOIN_EVERY;
+            let stream = self.number;
+            context.notify(link, Notice::Join { stream });
         }
     }
 

@@ -4,7 +4,7 @@ use super::{Stream, contribution::Contribution, relay_health::MEMORY};
 use crate::{
     base::{
         set::{ShardSet, SlotSet},
-        time::Time,
+        time::{Duration, Time},
     },
     context::{PeerContext, links::LinkId},
     message::ShardWants,
@@ -13,6 +13,8 @@ use crate::{
 
 /// A newcomer may request this many segments from all its fellows together.
 const FIRST_SEGMENTS: u16 = 6;
+/// A link gives that has sent a shard within this time.
+const GIVES: Duration = Duration::from_secs(30);
 
 /// The state of a link in one stream.
 #[derive(Clone, Copy, Default)]
@@ -30,9 +32,24 @@ pub(super) struct LinkState {
     pub join_after: Time,
     /// Its record as a fellow.
     pub contribution: Contribution,
+    /// When it last sent any shard, and how often it was probed since.
+    pub delivered: Option<Time>,
+    pub probes: u8,
+    /// When it was last asked for offers.
+    pub tried: Option<Time>,
+    /// The slots that this peer subscribed to there lately, and when it last did.
+    pub subscribed: (SlotSet, Time),
+    /// How often it failed as a provider, and until when it is avoided for that.
+    pub failures: u8,
+    pub avoid_until: Time,
 }
 
 impl LinkState {
+    /// Whether it has sent any shard lately.
+    pub fn gives(&self, now: Time) -> bool {
+        self.delivered.is_some_and(|at| now < at + GIVES)
+    }
+
     /// Whether it sent a shard from a neighbouring cluster within memory.
     pub fn gave_lately(&self, now: Time) -> bool {
         self.gave.is_some_and(|at| now < at + MEMORY)
@@ -66,7 +83,7 @@ impl Stream {
         &mut self.allowances[link]
     }
 
-    fn refill(&mut self, link: LinkId, more: u16, cap: u16) {
+    pub(super) fn refill(&mut self, link: LinkId, more: u16, cap: u16) {
         let allowance = self.allowance(link);
         *allowance = cap.min(*allowance + more).max(*allowance);
     }
@@ -84,6 +101,8 @@ impl Stream {
         *self.allowance(link) = self.first_allowance;
         *self.wants(link) = [None; 2];
         self.distrusted.remove(link);
+        self.subscribers.remove(link);
+        self.providers.remove(link);
         for (_, segment) in self.window.range_mut(..SegmentNumber::MAX) {
             segment.forget_link(link);
         }
@@ -92,6 +111,7 @@ impl Stream {
     pub fn link_changed(&mut self, context: &mut PeerContext, link: LinkId, connected: bool) {
         *self.wants(link) = [None; 2];
         self.note_refusers(context);
+        self.end_subscriptions(context, link);
         let state = self.link(link);
         state.unanswered = 0;
         (state.lazy, state.told_lazy) = (SlotSet::EMPTY, SlotSet::EMPTY);
@@ -129,6 +149,7 @@ impl Stream {
         self.relay_health
             .distrust(context.newest_table().slots_of(link));
         self.note_refusers(context);
+        self.end_subscriptions(context, link);
         let mut waiting = Vec::new();
         for (&number, segment) in self.window.range_mut(..SegmentNumber::MAX) {
             if segment.disown(link) && segment.chase_at.is_some() {
@@ -191,6 +212,7 @@ impl Stream {
                 false => self.refill(link, 1, small),
             }
         }
+        self.refill_mesh(context, newest);
     }
 }
 

@@ -8,8 +8,9 @@
 //! 4. [`receive`] again: restores the segment from `k` shards and sends what was owed but never came;
 //! 5. [`playout`]: hands segments out in order.
 //!
-//! [`pull`] requests late shards, and [`import`] those of silent slots, before anybody misses them. [`relay_health`],
-//! [`contribution`] and [`accusations`] decide which relays to rely on and whom to serve.
+//! [`pull`] requests late shards of one segment. [`subscription`] requests those of every segment that the cluster does
+//! not deliver, before anybody misses them. [`relay_health`], [`contribution`] and [`accusations`] decide which relays
+//! to rely on and whom to serve.
 //!
 //! # Why it is safe
 //!
@@ -19,7 +20,7 @@
 //!   [`AHEAD`] ahead of it, each with at most `n` unverified shards. One message costs at most one check of a
 //!   signature, evidence two. Requests and digests are rationed.
 //! * *Nobody sends what is not theirs.* A shard is accepted from its relay, from the same slot of a neighbouring
-//!   cluster, from the source, from a substitute, or as an answer. Everything else is dropped and counted against the
+//!   cluster, from the source, by subscription, or as an answer. Everything else is dropped and counted against the
 //!   sender.
 //!
 //! # Why it is live
@@ -27,18 +28,19 @@
 //! A segment reaches a cluster through `k` of its columns, or through a neighbouring cluster that has it. A column
 //! reaches a slot if honest holders connect it to one that got the shard from the source. A member completes a segment
 //! when `k` of the slots that get their shards are held by fellows that deliver; the others are known after three
-//! segments.
+//! segments. Where these are too few, or the peer has no cluster, it subscribes at any admitted peers that have the
+//! stream, the source among them. None of this needs a cluster that decides.
 
 mod accusations;
 mod column;
 mod contribution;
 pub mod duty;
 mod estimate;
-mod import;
 mod join;
 mod link;
 mod playout;
 mod pull;
+mod rate;
 mod receive;
 mod relay;
 mod relay_health;
@@ -46,10 +48,13 @@ mod segment;
 mod shard_wants;
 mod source;
 mod streams;
+mod subscription;
 mod window;
 
 pub use crate::{cluster::order::REMEMBERED, network::view::WINDOW};
 pub(crate) use streams::Streams;
+pub(crate) use subscription::Appetite;
+pub use subscription::Reception;
 
 use crate::{
     base::{
@@ -68,10 +73,12 @@ use duty::Rotation;
 use estimate::Estimate;
 use link::{LastWants, LinkState};
 use playout::Playout;
+use rate::Rate;
 use relay_health::RelayHealth;
 use segment::Segment;
 use source::Source;
 use std::sync::Arc;
+use subscription::{Providers, Subscribers};
 use window::Window;
 
 /// The most segments without a digest that may be begun.
@@ -125,6 +132,13 @@ pub(crate) struct Stream {
     wants: Vec<LastWants>,
     distrusted: LinkSet,
     relay_health: RelayHealth,
+    /// The subscriptions of this peer and at this peer, and when they are reviewed next.
+    providers: Providers,
+    subscribers: Subscribers,
+    review_at: Time,
+    rate: Rate,
+    /// When a segment was last decoded.
+    decoded_at: Option<Time>,
     /// The slots of members that this peer refuses to serve, and those of members that refuse this peer.
     refused: SlotSet,
     refusers: SlotSet,
@@ -143,6 +157,8 @@ pub(crate) struct Stream {
     /// Whether the content is wanted here.
     watching: bool,
     joins_sent: u8,
+    /// When a provider may be asked for recent digests again.
+    join_at: Time,
     /// How many segments had been played at the last look, and how many looks in a row found no new one.
     heard: (u64, usize),
     /// How long a segment takes from its first shard until it is restored, and how long a request takes.
@@ -179,6 +195,11 @@ impl Stream {
             wants: Vec::new(),
             distrusted: LinkSet::default(),
             relay_health: RelayHealth::new(parameters.k, parameters.n),
+            providers: Providers::default(),
+            subscribers: Subscribers::default(),
+            review_at: Time::ZERO,
+            rate: Rate::default(),
+            decoded_at: None,
             refused: SlotSet::EMPTY,
             refusers: SlotSet::EMPTY,
             decried: SlotSet::EMPTY,
@@ -189,6 +210,7 @@ impl Stream {
             told_before: None,
             watching: false,
             joins_sent: 0,
+            join_at: Time::ZERO,
             heard: (0, 0),
             completion: Estimate::new(ms(250), ms(40), ms(400)),
             answer: Estimate::new(ms(250), ms(60), ms(500)),
@@ -247,7 +269,6 @@ impl Stream {
         self.wake_at(next);
         for number in due {
             self.graft(context, number);
-            self.import(context, number);
             self.fill_across(context, number);
             if self.judge(context, number) {
                 self.count_given(context, number);
@@ -258,6 +279,7 @@ impl Stream {
         self.drop_unknown(context);
         self.play(context);
         self.tell_wants(context);
+        self.review(context);
     }
 
     /// The newest verified digest of the stream, to show to others.
@@ -309,7 +331,6 @@ impl Stream {
         // Nobody owes anything to a peer that is not a member yet, or any more.
         let member = table.is_member(context.me);
         let judges = member || self.served_from.is_some_and(|first| first <= number);
-        let imports = self.plan_imports(context, rotation, &table);
         let mut segment = Segment::new(
             number,
             table,
@@ -319,10 +340,7 @@ impl Stream {
             context.now,
         );
         segment.late_at = context.now + self.completion.timeout();
-        if !imports.shards().is_empty() {
-            self.wake = context.now;
-        }
-        segment.imports = imports;
+        segment.arrivals.expected = self.providers.expected(rotation);
         if self.watching && (member || context.may_visit) && context.me != self.source {
             let grace = match self.relay_health.knows() {
                 true => receive::GRACE,
@@ -330,11 +348,7 @@ impl Stream {
             };
             segment.judge_at = judges.then_some(segment.late_at + grace);
             // With fewer relays than needed shards, waiting is of no use.
-            let enough = rotation
-                .owed(&wants, self.parity)
-                .union(rotation.imported(&wants, self.parity))
-                .len()
-                >= self.k;
+            let enough = self.expected(context, &segment, self.parity).len() >= self.k;
             let at = if enough {
                 segment.late_at
             } else {

@@ -1,9 +1,10 @@
 //! Pull: a receiver requests shards that are late. It asks, in this order, for
 //!
 //! 1. *spare* shards, which the source gave out but the relay did not owe it: relays that deliver have them already;
-//! 2. any other shard, from its *substitute*: the next slot that is not silent. All members that lack the shard ask the
+//! 2. shards that peers offer, if it has [subscriptions](super::subscription);
+//! 3. any other shard, from its *substitute*: the next slot that is not silent. All members that lack the shard ask the
 //!    same substitute, so that only one has to fetch it;
-//! 3. shards for which it is the substitute itself, or which fellows requested from it in vain: from the holders of its
+//! 4. shards for which it is the substitute itself, or which fellows requested from it in vain: from the holders of its
 //!    slots in neighbouring clusters. A cluster with fewer than `k` working relays lives on these.
 //!
 //! A peer answers a request as soon as it has the shard, so the receiver repeats it only when it is overdue.
@@ -65,7 +66,7 @@ impl Stream {
         let rotation = segment.rotation;
         for (shard, of) in overdue {
             let relay = table.holder(rotation.slot(shard)) == Some(of);
-            if relay || table.outward.contains(&of) {
+            if relay || !table.is_member(context.links.peer(of)) {
                 let state = self.link(of);
                 state.unanswered = state.unanswered.saturating_add(1);
             }
@@ -187,10 +188,29 @@ impl Stream {
             return Some(link);
         }
         let held_from = segment.held_from();
+        let providers: Vec<LinkId> = (segment.arrivals.expected.iter())
+            .map(|one| one.0)
+            .collect();
         held_from
             .filter(|&link| round <= 1 && self.may_ask(context, link))
+            .or_else(|| self.best(context, &providers, turn))
             .or_else(|| self.best(context, &table.fellows, turn))
             .or_else(|| self.best(context, &table.outward, turn))
+    }
+
+    /// The shards of a segment that come unasked: from the cluster, and by subscription.
+    pub(super) fn expected(
+        &self,
+        context: &PeerContext,
+        segment: &Segment,
+        parity: u8,
+    ) -> ShardSet {
+        let subscribed = segment.arrivals.expected.iter().map(|&(_, shards)| shards);
+        let owed = match self.is_served(context) || self.providers.slots().is_empty() {
+            true => segment.rotation.owed(&segment.wants, parity),
+            false => ShardSet::EMPTY,
+        };
+        subscribed.fold(owed, ShardSet::union)
     }
 
     /// Chooses the shards to request now, and a link for each.
@@ -207,9 +227,7 @@ impl Stream {
             .as_ref()
             .map_or(self.parity, |digest| digest.header().parity);
         let silent = rotation.shards(self.unreliable_slots(context, &table));
-        let owed = rotation
-            .owed(&segment.wants, parity)
-            .union(rotation.imported(&segment.wants, parity));
+        let owed = self.expected(context, segment, parity);
         // Owed shards count as present until they are late.
         let late = context.now >= segment.late_at || segment.backlog;
         let expected = if late { at_hand } else { at_hand.union(owed) };
@@ -237,6 +255,11 @@ impl Stream {
             .intersection(rotation.given_out(parity))
             .without(owed)
             .without(silent);
+        // A cluster that does not serve this peer is asked last.
+        let spare = match self.is_served(context) || self.providers.slots().is_empty() {
+            true => spare,
+            false => ShardSet::EMPTY,
+        };
         let mut relays: Vec<(u8, u8, LinkId)> = spare
             .iter()
             .filter_map(|shard| Some((shard, table.holder(rotation.slot(shard))?)))
@@ -248,9 +271,14 @@ impl Stream {
             chosen.push((shard, link));
             need -= 1;
         }
+        let without = |chosen: &[(u8, LinkId)]| {
+            missing.without(chosen.iter().map(|&(shard, _)| shard).collect())
+        };
+        let offered = self.choose_offered(context, segment, without(&chosen), need);
+        need -= offered.len() as u8;
+        chosen.extend(offered);
         // Owed shards may still come, so they are requested last.
-        let taken: ShardSet = chosen.iter().map(|&(shard, _)| shard).collect();
-        let rest = missing.without(taken);
+        let rest = without(&chosen);
         for shard in rest
             .without(owed)
             .iter()
@@ -325,12 +353,12 @@ impl Stream {
         self.silent_slots(context, table).union(of_source)
     }
 
-    fn unanswered(&self, link: LinkId) -> u8 {
+    pub(super) fn unanswered(&self, link: LinkId) -> u8 {
         self.links.get(link).map_or(0, |state| state.unanswered)
     }
 
     /// The link to request a shard from in a neighbouring cluster. Requests of one round go to different neighbours.
-    pub(super) fn outward(
+    fn outward(
         &self,
         context: &PeerContext,
         links: &[LinkId],

@@ -21,7 +21,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 
 /// The largest number of a segment: far beyond any stream, so that arithmetic on numbers cannot overflow.
-const NUMBER_MAX: SegmentNumber = 1 << 48;
+pub(super) const NUMBER_MAX: SegmentNumber = 1 << 48;
 /// A relay may deliver this long after its shard was late without being recorded as silent. Newcomers, which do not
 /// know yet when a shard is late, wait longer.
 pub(super) const GRACE: Duration = Duration::from_millis(100);
@@ -35,6 +35,8 @@ struct Given {
     slot: u8,
     /// Whether the sender owed it; if not, this peer requested it.
     owed: bool,
+    /// Whether this peer has subscribed to its slot at the sender.
+    subscribed: bool,
 }
 
 impl Stream {
@@ -191,7 +193,9 @@ impl Stream {
         let slot = rotation.slot(shard);
         let source = || table.mine.contains(slot) && context.links.peer(from) == self.source;
         let owed = table.relays(from, slot) || source();
-        // A substitute may still act on earlier wants.
+        let state = self.links.get(from);
+        let subscribed = state.is_some_and(|state| state.subscribed.0.contains(slot));
+        // Members of earlier versions stand in for silent slots unasked.
         let substituted = || {
             let told = self.told_of(table);
             let told = told.map_or(SlotSet::EMPTY, |told| told.silent);
@@ -199,12 +203,13 @@ impl Stream {
             told.union(then).contains(slot) && table.fellows.contains(&from)
         };
         let asked = || known.is_some_and(|segment| segment.asked(from, shard));
-        match owed || asked() || substituted() {
+        match owed || subscribed || asked() || substituted() {
             true => Ok(Given {
                 from,
                 shard,
                 slot,
                 owed,
+                subscribed,
             }),
             false => Err(Refusal::NotOwed),
         }
@@ -217,14 +222,23 @@ impl Stream {
             shard,
             slot,
             owed,
+            subscribed,
         } = given;
+        let state = self.link(from);
+        (state.delivered, state.probes) = (Some(context.now), 0);
         let Some(segment) = self.window.get_mut(&number) else {
             return false;
         };
         segment.has_mut(from).insert(shard);
+        let came = &mut segment.arrivals.came;
+        if subscribed && !came.iter().any(|one| (one.0, one.1) == (from, shard)) {
+            came.push((from, shard, context.now));
+            self.providers.heard(from, context.now);
+        }
         // An answer that arrives after another one was requested as well.
-        if owed && !segment.asked(from, shard) {
+        if owed && !subscribed && !segment.asked(from, shard) {
             self.served_from.get_or_insert(number);
+            self.providers.served(context.now);
         }
         if let Some(ask) = segment.asks.get(&shard).filter(|ask| ask.of == from) {
             self.answer.sample(context.now.since(ask.at));
@@ -310,6 +324,7 @@ impl Stream {
         if newest.is_none_or(|newest| number > newest) {
             self.newest = Some(number);
             self.parity = header.parity;
+            self.rate.note_segment(header.length, context.now);
             self.refill_allowances(context, number);
             // The segments in between were missed altogether; they are requested like any others.
             if let Some(newest) =
@@ -398,6 +413,7 @@ impl Stream {
         number: SegmentNumber,
         shards: ShardSet,
     ) {
+        self.note_early(context.now, number, shards);
         self.spread(context, number, shards);
         self.restore(context, number);
     }
@@ -417,6 +433,7 @@ impl Stream {
             Some(Err(())) => return self.stop(context, StopReason::BadCoding(number)),
             Some(Ok(())) => {}
         }
+        (segment.arrivals.decoded, self.decoded_at) = (Some(now), Some(now));
         let (after, repaired) = (now.since(segment.first_seen), segment.rounds > 0);
         let backlog = segment.backlog;
         let table = segment.table.clone();
@@ -425,7 +442,6 @@ impl Stream {
             .digest
             .as_ref()
             .map_or(ShardSet::EMPTY, |d| rotation.given_out(d.header().parity));
-        let imports = segment.imports.shards().without(arrived);
         let own = rotation
             .shards(table.mine)
             .intersection(given_out)
@@ -454,10 +470,12 @@ impl Stream {
             after,
             repaired,
         });
-        for shard in own.union(imports).iter().filter(|_| fills) {
+        for shard in own.iter().filter(|_| fills) {
             self.relay_inside(context, number, shard);
         }
+        self.provide(context, number);
         self.answer_waiting(context, number);
+        self.offer(context, number);
         self.play(context);
     }
 

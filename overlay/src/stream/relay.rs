@@ -31,10 +31,11 @@ impl Stream {
             self.relay_inside(context, number, shard);
             self.relay_across(context, number, shard);
         }
+        self.provide(context, number);
         self.answer_waiting(context, number);
     }
 
-    /// Sends a shard that this peer relays, or substitutes, to the fellows that it is owed to.
+    /// Sends a shard that this peer relays to the cluster members that it is owed to.
     pub(super) fn relay_inside(
         &mut self,
         context: &mut PeerContext,
@@ -48,7 +49,7 @@ impl Stream {
             return;
         };
         let (rotation, table) = (segment.rotation, &segment.table);
-        let to: Vec<LinkId> = if table.mine.contains(rotation.slot(shard)) {
+        if table.mine.contains(rotation.slot(shard)) {
             let parity = digest.header().parity;
             let refused = self.told_refused(table);
             let owed = |link: &LinkId| {
@@ -59,11 +60,9 @@ impl Stream {
                 let refused = !slots.intersection(refused).is_empty();
                 rotation.owes_fellow((number, shard), parity, (slots, &wants), refused)
             };
-            table.fellows.iter().copied().filter(owed).collect()
-        } else {
-            segment.imports.for_whom(shard).collect()
-        };
-        self.give(context, number, shard, &to, Class::Live, false);
+            let to: Vec<LinkId> = table.fellows.iter().copied().filter(owed).collect();
+            self.give_owed(context, number, shard, &to, false);
+        }
     }
 
     /// Sends a shard that this peer relays to the same slot of the neighbouring clusters.
@@ -92,10 +91,24 @@ impl Stream {
             slot,
             &table.across[usize::from(slot)],
         );
-        self.give(context, number, shard, &eager, Class::Live, true);
+        self.give_owed(context, number, shard, &eager, true);
     }
 
-    /// Sends a shard to those of the links that are connected and lack it; with its proof, if that is wanted.
+    /// Sends a shard by duty.
+    pub(super) fn give_owed(
+        &mut self,
+        context: &mut PeerContext,
+        number: SegmentNumber,
+        shard: u8,
+        to: &[LinkId],
+        proven: bool,
+    ) {
+        let sent = self.give(context, number, shard, to, Class::Live, proven);
+        self.rate.note_duty(sent);
+    }
+
+    /// Sends a shard to those of the links that are connected and lack it; with its proof, if that is wanted. Returns
+    /// how many these are.
     pub(super) fn give(
         &mut self,
         context: &mut PeerContext,
@@ -104,14 +117,14 @@ impl Stream {
         to: &[LinkId],
         class: Class,
         proven: bool,
-    ) {
+    ) -> usize {
         // This peer owes most shards that arrive to nobody.
         if to.is_empty() {
-            return;
+            return 0;
         }
         let distrusted = &self.distrusted;
         let Some(segment) = self.window.get_mut(&number) else {
-            return;
+            return 0;
         };
         let mut lacking = Vec::with_capacity(to.len());
         for &link in to {
@@ -123,16 +136,16 @@ impl Stream {
             }
         }
         if lacking.is_empty() {
-            return;
+            return 0;
         }
         let Some(bytes) = segment.shard(&*context.ops, &context.coder, shard) else {
-            return;
+            return 0;
         };
         let message = if proven {
             let signed = segment.digest.as_ref().map(|digest| digest.signed);
             let (Some(signed), Some(proof)) = (signed, segment.proof(&*context.ops, shard, LISTS))
             else {
-                return;
+                return 0;
             };
             Message::ProvenShard {
                 signed,
@@ -150,6 +163,7 @@ impl Stream {
             segment.has_mut(link).insert(shard);
         }
         context.send(&lacking, &message, bytes, class, number);
+        lacking.len()
     }
 
     /// Sends the list of leaves, which has just become known, to the fellows that it is owed to.
@@ -198,7 +212,12 @@ impl Stream {
         self.give_list(context, number, &to);
     }
 
-    fn give_list(&mut self, context: &mut PeerContext, number: SegmentNumber, to: &[LinkId]) {
+    pub(super) fn give_list(
+        &mut self,
+        context: &mut PeerContext,
+        number: SegmentNumber,
+        to: &[LinkId],
+    ) {
         let Some(segment) = self.window.get_mut(&number) else {
             return;
         };
@@ -289,6 +308,7 @@ impl Stream {
                 self.give_list(context, number, &[link]);
             }
             let allowed = shards.lowest((*self.allowance(link)).min(64) as u8);
+            let allowed = allowed.lowest(self.spare_for(context, link, allowed.len()));
             *self.allowance(link) -= u16::from(allowed.len());
             if let Some(segment) = self.window.get_mut(&number) {
                 // Requests beyond the allowance are forgotten: the receiver repeats them, or asks another peer.

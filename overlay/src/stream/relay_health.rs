@@ -4,7 +4,8 @@
 //!   missed. If nothing came at all, nothing is recorded. The record is a smoothed share of misses.
 //! * **silent slots**: three misses in a row from a clean record, or more than a fifth lately, make a slot silent. Its
 //!   relay owes this peer only trials then, and later shards are owed instead.
-//! * **slot recovery**: a silent slot is relied on again once it delivers and its share of misses is under a fifth.
+//! * **slot recovery**: a silent slot is relied on again once it delivers and its share of misses is under a fifth, or
+//!   after [`CLEARED`] deliveries in a row, whatever came before.
 //! * **reserve shards**: if segments often need repair though no further slot is silent (loss, jitter), the receiver
 //!   wants one or two shards more.
 //! * **newcomer defaults**: until it has judged [`FIRST`] segments a receiver wants the largest reserve. Of fellows
@@ -36,6 +37,8 @@ const SILENT: u16 = WHOLE * 6 / 10;
 const RELIED_ON: u16 = WHOLE / 2;
 /// The same for the share over a longer time.
 const UNRELIABLE: u16 = WHOLE / 5;
+/// This many deliveries in a row clear a silent slot; its next miss makes it silent again.
+const CLEARED: u8 = 5;
 /// Above these shares of repaired segments a receiver wants one, or two, shards in reserve.
 const STRAIN: [u16; 2] = [WHOLE / 16, WHOLE / 4];
 
@@ -58,6 +61,8 @@ struct Slot {
     misses: u16,
     /// The same among the last sixteen or so.
     misses_long: u16,
+    /// How often it delivered in a row, up to [`CLEARED`].
+    run: u8,
     /// When it last delivered anything, in time or not.
     gave: Option<Time>,
 }
@@ -66,6 +71,7 @@ struct Slot {
 const BLANK: Slot = Slot {
     misses: 0,
     misses_long: 0,
+    run: 0,
     gave: None,
 };
 
@@ -150,9 +156,13 @@ impl RelayHealth {
         let Some(record) = self.slots.get_mut(usize::from(slot)) else {
             return;
         };
+        record.run = if gave { CLEARED.min(record.run + 1) } else { 0 };
         if gave {
             record.misses -= record.misses / 3;
             record.misses_long -= record.misses_long / 16;
+            if record.run == CLEARED {
+                record.misses_long = record.misses_long.min(UNRELIABLE);
+            }
             if record.misses <= RELIED_ON && record.misses_long <= UNRELIABLE {
                 self.silent.remove(slot);
             }
@@ -181,7 +191,7 @@ impl RelayHealth {
                 *record = Slot {
                     misses: WHOLE,
                     misses_long: WHOLE,
-                    gave: None,
+                    ..BLANK
                 };
             }
         }
@@ -312,7 +322,7 @@ mod tests {
         for _ in 0..100 {
             health.note(3, false);
         }
-        for _ in 0..26 {
+        for _ in 0..CLEARED {
             health.note(3, true);
         }
         assert!(health.silent().is_empty());

@@ -1,6 +1,6 @@
 //! One segment within the window: which shards came, from whom, and what was sent and requested.
 
-use super::{duty::Rotation, import::Imports, link::Ask};
+use super::{duty::Rotation, link::Ask, subscription::Arrivals};
 use crate::{
     base::{
         coding::Coder,
@@ -56,8 +56,8 @@ pub(crate) struct Segment {
     /// In ascending order of the links.
     exchanges: Vec<(LinkId, Exchange)>,
     pub asks: BTreeMap<u8, Ask>,
-    /// The shards that this peer fetches from neighbouring clusters in place of silent relays.
-    pub imports: Imports,
+    /// When its shards came, for subscriptions and offers.
+    pub(super) arrivals: Arrivals,
     /// The open request for the list of leaves.
     pub list_ask: Option<Ask>,
     /// How many rounds of requests there were.
@@ -129,7 +129,7 @@ impl Segment {
             has: vec![ShardSet::EMPTY; links],
             exchanges: Vec::new(),
             asks: BTreeMap::new(),
-            imports: Imports::default(),
+            arrivals: Arrivals::default(),
             list_ask: None,
             rounds: 0,
             wants,
@@ -202,7 +202,7 @@ impl Segment {
         for offers in self.offers.values_mut() {
             offers.retain(|from| *from != link);
         }
-        self.imports.forget_link(link);
+        self.arrivals.expected.retain(|&(of, _)| of != link);
     }
 
     /// Drops unverified shards and open requests of a link. Returns whether there were any.

@@ -11,7 +11,7 @@ use crate::{
     context::{
         PeerContext, ablation::Mechanism, links::LinkId, segment_ops, slot_table::SlotTable,
     },
-    io::{Class, Cut, Event, PublishError},
+    io::{Cut, Event, PublishError},
     network::view::SegmentNumber,
 };
 
@@ -93,7 +93,9 @@ impl Stream {
         self.own.previous = Some(digest.link());
         self.begin(context, digest);
         let k = self.k.into();
-        self.segment(context, number).fill(shards, k);
+        let segment = self.segment(context, number);
+        segment.fill(shards, k);
+        (segment.arrivals.decoded, self.decoded_at) = (Some(context.now), Some(context.now));
         self.report.published += 1;
         self.report.published_bytes += length as u64;
         context.event(Event::Published {
@@ -102,13 +104,16 @@ impl Stream {
         });
         self.carry(context, number);
         self.give_out(context, number, &table, missing > 0);
+        self.provide(context, number);
+        self.offer(context, number);
         self.play(context);
         Ok(())
     }
 
     /// Sends each shard to its relay in this peer's cluster and to the same slot in one neighbouring cluster (parity
     /// only while slots are silent). It goes to two neighbours if some fellows call the relay silent, and not to the
-    /// relay at all if most do.
+    /// relay at all if most do, unless fewer than `k` slots would be left: then this peer may have been late itself, and
+    /// relays that get nothing could never show otherwise.
     fn give_out(
         &mut self,
         context: &mut PeerContext,
@@ -124,13 +129,15 @@ impl Stream {
         };
         let rotation = segment.rotation;
         let silent = self.silent_to(table, |callers, fellows| callers * 2 > fellows);
+        let left = self.n - silent.union(table.mine).len();
+        let silent = if left < self.k { Set64::EMPTY } else { silent };
         let doubtful = self.silent_to(table, |callers, fellows| callers * SOME > fellows);
         for shard in rotation.given_out(parity).iter() {
             let slot = rotation.slot(shard);
             let mut copies = usize::from(shard < self.k || faults);
             match table.holder(slot) {
                 Some(relay) if context.links.connected(relay) && !silent.contains(slot) => {
-                    self.give(context, number, shard, &[relay], Class::Live, true);
+                    self.give_owed(context, number, shard, &[relay], true);
                     copies += usize::from(doubtful.contains(slot)) * (2 - copies);
                 }
                 // A source is no relay of its own stream, so its own slots have only neighbours.
@@ -148,7 +155,7 @@ impl Stream {
                 .filter(|&link| context.links.connected(link))
                 .take(copies)
                 .collect();
-            self.give(context, number, shard, &second, Class::Live, true);
+            self.give_owed(context, number, shard, &second, true);
         }
     }
 

@@ -1,6 +1,6 @@
 //! All streams of a network, as one peer relays and receives them.
 
-use super::{REMEMBERED, Sizes, Stream};
+use super::{Appetite, REMEMBERED, Reception, Sizes, Stream};
 use crate::{
     base::{digest::Claim, identity::PeerId, time::Time},
     cluster::order::MAX_HEADS,
@@ -44,6 +44,11 @@ impl Streams {
 
     /// Carries out everything that is due.
     pub fn act(&mut self, context: &mut PeerContext) {
+        let rates = self
+            .all
+            .iter()
+            .map(|stream| stream.rate.bits_per_s(context));
+        context.bits_per_s = rates.sum();
         for stream in &mut self.all {
             stream.act(context);
         }
@@ -84,6 +89,48 @@ impl Streams {
         for stream in &mut self.all {
             stream.listen_around(context);
         }
+    }
+
+    /// Whether the streams are known to need more than this peer may upload.
+    pub fn exceed_upload(&self, context: &PeerContext) -> bool {
+        context.upload_limit.is_some_and(|limit| {
+            let settled = self.all.iter().filter(|stream| stream.rate.is_settled());
+            limit < settled.map(|stream| stream.rate.bits_per_s(context)).sum()
+        })
+    }
+
+    /// How much this peer needs further peers, and the sources of the streams in which it starves.
+    pub fn appetite(&self, context: &PeerContext) -> (Appetite, Vec<PeerId>) {
+        let all = self.all.iter();
+        let all = all.map(|stream| (stream.appetite(context), stream.source));
+        let most = all.clone().map(|(appetite, _)| appetite).max();
+        let starving = all.filter(|(appetite, _)| *appetite == Appetite::Starving);
+        let sources = starving.map(|(_, source)| source).collect();
+        (most.unwrap_or(Appetite::None), sources)
+    }
+
+    /// There is a further peer to subscribe at.
+    pub fn review_soon(&mut self, context: &PeerContext) {
+        for stream in self.all.iter_mut().filter(|one| !one.providers.is_idle()) {
+            stream.review_now(context);
+        }
+    }
+
+    /// The links that subscriptions or offers use, some more than once.
+    pub fn mesh_links(&self) -> impl Iterator<Item = LinkId> {
+        self.all.iter().flat_map(Stream::mesh_links)
+    }
+
+    /// Whether a peer has sent a shard of any stream lately.
+    pub fn gives(&self, context: &PeerContext, peer: PeerId) -> bool {
+        context.links.find(peer).is_some_and(|link| {
+            let mut states = self.all.iter().filter_map(|stream| stream.links.get(link));
+            states.any(|state| state.gives(context.now))
+        })
+    }
+
+    pub fn reception(&self, context: &PeerContext, number: StreamNumber) -> Option<Reception> {
+        Some(self.all.get(usize::from(number))?.reception(context))
     }
 
     /// How many segments were skipped so far.

@@ -270,20 +270,12 @@ impl<C: Course> World<C> {
                     self.wakes.entry(id).or_default().at = Some(at);
                     self.agenda.enter(at.as_micros(), Happening::Wake(id));
                 }
-                Output::Card(card) => {
-                    let reached = self.dials(id, card.peer) || self.dials(card.peer, id);
-                    if let Some(addresses) = &mut self.addresses {
-                        addresses.insert((id, card.peer));
-                    }
-                    if !reached && self.dials(id, card.peer) {
-                        connect.push(card.peer);
-                    }
-                }
+                Output::Card(card) => connect.extend(self.learn(id, card.peer)),
+                Output::Addresses(other, _) => connect.extend(self.learn(id, other)),
                 Output::WakeAt(_)
                 | Output::Deliver(_)
                 | Output::Learning(..)
                 | Output::Channel(..)
-                | Output::Addresses(..)
                 | Output::Event(_) => {}
             }
         }
@@ -299,6 +291,15 @@ impl<C: Course> World<C> {
             let verdict = check.run(&*self.verifier);
             self.input(id, Input::Checked(name, verdict));
         }
+    }
+
+    /// A peer learns where another one can be reached. Returns that one if this makes a link possible.
+    fn learn(&mut self, id: PeerId, other: PeerId) -> Option<PeerId> {
+        let reached = self.dials(id, other) || self.dials(other, id);
+        if let Some(addresses) = &mut self.addresses {
+            addresses.insert((id, other));
+        }
+        (!reached && self.dials(id, other)).then_some(other)
     }
 
     /// By what name others know a peer.

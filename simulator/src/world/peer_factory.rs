@@ -172,9 +172,8 @@ impl PeerFactory {
             publish_from,
         };
         let mut peer = Peer::new(now, setup);
-        let mut start = disk.start(beacon, Some(papers));
-        start.has_weak_uplink = upload.is_some_and(|upload| !network.is_borne_by(upload));
-        peer.agree(&start)?;
+        peer.limit_upload(upload);
+        peer.agree(&disk.start(beacon, Some(papers)))?;
         Ok(peer)
     }
 

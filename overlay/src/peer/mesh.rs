@@ -1,0 +1,295 @@
+//! The mesh: links outside the clusters, over which peers subscribe to shards. It needs no cluster that decides.
+//!
+//! - **hello**: a link begins, in a network that peers may join → each side shows its credential and its addresses.
+//! - **referral**: a receiver needs providers → it asks a linked peer for others. That peer names some of its own links,
+//!   half of them peers that give, and tells each of these of the receiver. So both sides dial, and NAT is no obstacle.
+//! - **last resort**: a receiver decodes nothing → it connects to the source, and asks there.
+//! - **mesh links**: a link is kept for as long as either side wants offers over it.
+
+use super::Peer;
+use crate::{
+    base::{
+        bucket::Bucket,
+        identity::PeerId,
+        time::{Duration, Time},
+    },
+    cluster::Papers,
+    io::{Output, Refusal},
+    message::{MAX_REFERRED, Message},
+    network::{address_record::AddressRecord, admission::Credential},
+    stream::Appetite,
+};
+use bytes::Bytes;
+use hamlet_consensus::wire;
+use std::collections::BTreeMap;
+
+/// How often the mesh is looked after.
+const REVIEW_EVERY: Duration = Duration::from_millis(500);
+/// How long a referred peer has to connect and be of use, hole punching included; and the most that may at once.
+const DIAL: Duration = Duration::from_secs(8);
+const MAX_DIALS: usize = 32;
+/// A receiver that lacks providers asks for peers after this time, and after twice as long each time, up to
+/// [`CURIOUS`].
+const ASK_AFTER: Duration = Duration::from_millis(500);
+/// How often a receiver that has enough asks for [`FEW`] more.
+const CURIOUS: Duration = Duration::from_secs(16);
+const FEW: u8 = 2;
+/// A receiver that starves connects to the source at least this often, and always if it has fewer links than
+/// [`LONELY`].
+const SOURCE_EVERY: Duration = Duration::from_secs(32);
+const LONELY: usize = 3;
+/// How many addresses a link may ask for or bring in a second, and at once.
+const RATE_PER_S: u64 = 8;
+const BURST: u64 = 48;
+
+/// A peer's links outside the clusters.
+#[derive(Default)]
+pub(super) struct Mesh {
+    /// This peer's own credential and addresses. Without them it takes no part.
+    papers: Option<(Credential, AddressRecord)>,
+    /// The linked peers that have shown theirs.
+    known: BTreeMap<PeerId, Known>,
+    /// Peers with which a link is wanted on trial, and until when.
+    dials: BTreeMap<PeerId, Time>,
+    review_at: Time,
+    /// When it next asks for peers, and connects to the source; and how often it has since it last had enough.
+    ask_at: Time,
+    asked: u32,
+    source_at: Time,
+    starved: u32,
+    /// Counts questions and answers, so that each goes to other peers.
+    turn: u64,
+}
+
+struct Known {
+    record: AddressRecord,
+    allowance: Bucket,
+}
+
+impl Mesh {
+    /// When it needs attention.
+    pub fn due(&self) -> Time {
+        self.papers.as_ref().map_or(Time::NEVER, |_| self.review_at)
+    }
+
+    /// A link is gone.
+    pub fn disconnected(&mut self, peer: PeerId) {
+        self.known.remove(&peer);
+    }
+
+    /// A number that orders peers differently at each turn.
+    fn shuffled(&self, me: PeerId, peer: PeerId) -> u64 {
+        let word =
+            |PeerId([a, b, c, d, e, f, g, h, ..])| u64::from_le_bytes([a, b, c, d, e, f, g, h]);
+        let odd = self.turn.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
+        (word(me) ^ word(peer)).wrapping_mul(odd)
+    }
+}
+
+impl Peer {
+    /// Takes part in the mesh from now on.
+    pub(super) fn begin_mesh(&mut self, papers: &Papers) {
+        let (context, card) = (&mut self.context, &papers.card);
+        let (number, addresses) = (card.written_unix_ms, card.addresses.clone());
+        let record = AddressRecord::sign(context.network(), &*context.signer, number, addresses);
+        self.mesh.papers = Some((papers.credential, record));
+        context.watches = papers.watches;
+    }
+
+    /// A link has begun.
+    pub(super) fn say_hello(&mut self, peer: PeerId) {
+        if let Some((credential, record)) = &self.mesh.papers {
+            let hello = Message::Hello {
+                credential: *credential,
+                watches: self.context.watches,
+            };
+            let body = wire::encode(self.addresses.newest(record)).into();
+            self.context.tell(&[peer], &hello, body);
+        }
+    }
+
+    /// A linked peer shows that the network admits it.
+    pub(super) fn on_hello(
+        &mut self,
+        from: PeerId,
+        credential: &Credential,
+        watches: bool,
+        body: &[u8],
+    ) -> Result<(), Refusal> {
+        let record: AddressRecord = wire::decode(body).map_err(|_| Refusal::Malformed)?;
+        if self.mesh.papers.is_none() || self.mesh.known.contains_key(&from) {
+            return Ok(());
+        }
+        self.addresses.allow_check(from, self.context.now)?;
+        let context = &self.context;
+        if record.peer != from || !record.is_valid(context.network(), &*context.verifier) {
+            return Err(Refusal::Mismatch);
+        }
+        let admitted = context.view.founding.admitted();
+        if !admitted.admits(from, credential, &*context.verifier) || self.is_convicted(from) {
+            return Err(Refusal::NotOwed);
+        }
+        self.learn_addresses(&record);
+        let allowance = Bucket::new(RATE_PER_S, BURST);
+        let mesh = &mut self.mesh;
+        if mesh.known.is_empty() || self.context.view.stream(from).is_some() {
+            (mesh.ask_at, mesh.asked) = (self.context.now, 0);
+            mesh.review_at = self.context.now;
+        }
+        mesh.known.insert(from, Known { record, allowance });
+        self.context.admitted.insert(from, watches);
+        self.streams.review_soon(&self.context);
+        Ok(())
+    }
+
+    fn is_convicted(&self, peer: PeerId) -> bool {
+        let mut known = self.pool.known();
+        known.any(|(_, culprit, until)| culprit == peer && self.context.now < until)
+    }
+
+    fn learn_addresses(&mut self, record: &AddressRecord) {
+        let addresses = self.addresses.newest(record).addresses.clone();
+        self.context
+            .output(Output::Addresses(record.peer, addresses));
+    }
+
+    /// Takes this many addresses from the allowance of a linked peer.
+    fn allow(&mut self, peer: PeerId, count: usize) -> Result<(), Refusal> {
+        let known = self.mesh.known.get_mut(&peer).ok_or(Refusal::NotOwed)?;
+        let allowed = known.allowance.take(count as u64, self.context.now);
+        allowed.then_some(()).ok_or(Refusal::TooManyRequests)
+    }
+
+    /// The linked peers that pass streams on, in another order each time.
+    fn relays(&mut self) -> Vec<PeerId> {
+        self.mesh.turn += 1;
+        let all = self.context.admitted.iter();
+        let mut all: Vec<PeerId> = all
+            .filter(|(_, watches)| !**watches)
+            .map(|(peer, _)| *peer)
+            .collect();
+        all.sort_by_key(|peer| self.mesh.shuffled(self.context.me, *peer));
+        all
+    }
+
+    /// A linked peer asks for others.
+    pub(super) fn on_find_peers(&mut self, from: PeerId, count: u8) -> Result<(), Refusal> {
+        let count = usize::from(count.clamp(1, MAX_REFERRED));
+        self.allow(from, count)?;
+        let mut others = self.relays();
+        // Everybody knows the sources, and they have enough to do.
+        others.retain(|peer| *peer != from && self.context.view.stream(*peer).is_none());
+        let gives = |peer: &&PeerId| self.streams.gives(&self.context, **peer);
+        let givers = others.iter().filter(gives).take(count.div_ceil(2));
+        let mut named: Vec<PeerId> = givers.copied().collect();
+        others.retain(|peer| !named.contains(peer));
+        named.extend(others.iter().take(count - named.len()));
+        let records = |peers: &[PeerId]| -> Bytes {
+            let known = peers.iter().filter_map(|peer| self.mesh.known.get(peer));
+            let records = known.map(|known| self.addresses.newest(&known.record));
+            wire::encode(&records.collect::<Vec<_>>()).into()
+        };
+        let (theirs, its) = (records(&named), records(&[from]));
+        if !named.is_empty() {
+            self.context.tell(&[from], &Message::Referral, theirs);
+            self.context.tell(&named, &Message::Referral, its);
+        }
+        Ok(())
+    }
+
+    /// A linked peer names others: in answer to this one, or because these asked.
+    pub(super) fn on_referral(&mut self, from: PeerId, body: &[u8]) -> Result<(), Refusal> {
+        let records = wire::decode::<Vec<AddressRecord>>(body).ok();
+        let records = records.filter(|records| records.len() <= MAX_REFERRED.into());
+        let records = records.ok_or(Refusal::Malformed)?;
+        self.allow(from, records.len())?;
+        let now = self.context.now;
+        for record in records {
+            let is_linked = self.mesh.known.contains_key(&record.peer);
+            if record.peer == self.context.me || is_linked || self.mesh.dials.len() >= MAX_DIALS {
+                continue;
+            }
+            if !record.is_valid(self.context.network(), &*self.context.verifier) {
+                return Err(Refusal::Mismatch);
+            }
+            self.learn_addresses(&record);
+            self.mesh.dials.insert(record.peer, now + DIAL);
+        }
+        self.keep_mesh_links();
+        Ok(())
+    }
+
+    /// Looks for providers, and lets links go that are of no use, if it is time.
+    pub(super) fn review_mesh(&mut self) {
+        let now = self.context.now;
+        if self.mesh.due() > now {
+            return;
+        }
+        self.mesh.review_at = now + REVIEW_EVERY;
+        self.mesh.dials.retain(|_, until| now < *until);
+        for (_, culprit, _) in self.pool.known().filter(|(.., until)| now < *until) {
+            self.context.admitted.remove(&culprit);
+        }
+        let (appetite, sources) = self.streams.appetite(&self.context);
+        self.dial_sources(&sources);
+        self.ask_for_peers(appetite, &sources);
+        self.keep_mesh_links();
+    }
+
+    /// Connects to the sources of streams of which nothing is decoded, less and less often.
+    fn dial_sources(&mut self, sources: &[PeerId]) {
+        let (mesh, now) = (&mut self.mesh, self.context.now);
+        if sources.is_empty() {
+            (mesh.source_at, mesh.starved) = (now, 0);
+        } else if mesh.source_at <= now || mesh.known.len() < LONELY {
+            mesh.source_at = now + SOURCE_EVERY.min(DIAL * (1 << mesh.starved.min(8)));
+            mesh.starved = mesh.starved.saturating_add(1);
+            mesh.dials
+                .extend(sources.iter().map(|source| (*source, now + DIAL)));
+        }
+    }
+
+    /// Asks a linked peer for others: every other time one of these sources, if it is linked.
+    fn ask_for_peers(&mut self, appetite: Appetite, sources: &[PeerId]) {
+        let (mesh, now) = (&mut self.mesh, self.context.now);
+        if appetite <= Appetite::Curious {
+            mesh.asked = 0;
+        } else if mesh.asked == 0 {
+            mesh.ask_at = mesh.ask_at.min(now);
+        }
+        if appetite == Appetite::None || now < mesh.ask_at {
+            return;
+        }
+        let relays = self.relays();
+        let mesh = &mut self.mesh;
+        let source = relays.iter().find(|peer| sources.contains(peer));
+        let Some(&asked) = source
+            .filter(|_| mesh.asked.is_multiple_of(2))
+            .or(relays.first())
+        else {
+            return;
+        };
+        let (count, pause) = match appetite {
+            Appetite::Curious => (FEW, CURIOUS),
+            _ => (MAX_REFERRED, ASK_AFTER * (1 << mesh.asked.min(8))),
+        };
+        mesh.asked = mesh
+            .asked
+            .saturating_add(u32::from(appetite > Appetite::Curious));
+        mesh.ask_at = now + pause.min(CURIOUS);
+        self.context
+            .tell(&[asked], &Message::FindPeers { count }, Bytes::new());
+    }
+
+    /// Wants links with the peers on trial and with those that subscriptions use.
+    fn keep_mesh_links(&mut self) {
+        let used = self.streams.mesh_links();
+        let used = used.filter(|&link| self.context.links.connected(link));
+        let used = used.map(|link| self.context.links.peer(link));
+        let mut peers: Vec<PeerId> = used.chain(self.mesh.dials.keys().copied()).collect();
+        peers.sort_unstable();
+        peers.dedup();
+        self.context.set_mesh(peers);
+        self.streams.follow_view(&mut self.context);
+    }
+}

@@ -1,0 +1,110 @@
+//! Candidates: the peers from which a receiver wants offers.
+//!
+//! * **candidates**: a receiver whose cluster delivers too little asks up to [`CANDIDATES`] connected peers for offers.
+//!   Now and then it replaces one that it takes nothing from, more often while it lacks shards.
+
+use super::receiver::Provider;
+use crate::{
+    base::time::{Duration, Time},
+    context::{PeerContext, links::LinkId},
+    message::SUBSCRIPTIONS,
+    stream::Stream,
+};
+
+const CANDIDATES: usize = 14;
+/// A candidate has this long to be of use while the receiver lacks shards, and this long otherwise.
+const SHORT_TRIAL: Duration = Duration::from_millis(1500);
+const TRIAL: Duration = Duration::from_secs(5);
+/// A receiver starves that has decoded nothing for this long.
+const STARVING: Duration = Duration::from_millis(1500);
+
+/// How much a receiver needs further peers, the least first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Appetite {
+    /// Its cluster delivers enough.
+    None,
+    /// It has the subscriptions that it needs; others may be earlier.
+    Curious,
+    /// It lacks subscriptions, or a choice.
+    Short,
+    /// It decodes nothing either: its peers are cut off, or the source is not publishing.
+    Starving,
+}
+
+impl Stream {
+    pub(in crate::stream) fn appetite(&self, context: &PeerContext) -> Appetite {
+        let (now, providers) = (context.now, &self.providers);
+        let starves = self.decoded_at.is_none_or(|at| at + STARVING <= now);
+        let few = providers.offers(now).count() < CANDIDATES / 2;
+        match providers.wanted {
+            0 => Appetite::None,
+            _ if starves => Appetite::Starving,
+            _ if few || providers.is_short => Appetite::Short,
+            _ => Appetite::Curious,
+        }
+    }
+
+    /// Takes further candidates while there is room, and in place of useless ones.
+    pub(super) fn choose_candidates(&mut self, context: &PeerContext) {
+        let now = context.now;
+        let is_short = self.providers.is_short;
+        let may_replace = self.providers.replace_at <= now;
+        if self.providers.all.len() >= CANDIDATES && !may_replace {
+            return;
+        }
+        let table = context.newest();
+        let may = |&link: &LinkId| {
+            context.links.understands(link, SUBSCRIPTIONS)
+                && !self.providers.all.contains_key(&link)
+                && !self.distrusts(link)
+                && context.is_admitted(link)
+                && !context.only_watches(link)
+        };
+        // Members of the own cluster come last: they lack the same shards.
+        let order = |link: LinkId| {
+            let peer = context.links.peer(link);
+            let tried = self.links.get(link).and_then(|state| state.tried);
+            let distance = peer.0[0] ^ context.me.0[0];
+            (
+                tried,
+                peer != self.source,
+                table.is_member(peer),
+                distance,
+                link,
+            )
+        };
+        let mut others: Vec<_> = (0..context.links.len()).filter(may).map(order).collect();
+        others.sort_unstable();
+        let trial = if is_short { SHORT_TRIAL } else { TRIAL };
+        let mut replaced = 0;
+        for (.., link) in others {
+            if self.providers.all.len() >= CANDIDATES {
+                let most = if is_short { CANDIDATES / 2 } else { 1 };
+                let useless = self.least_useful(now, trial);
+                let Some(useless) = useless.filter(|_| may_replace && replaced < most) else {
+                    break;
+                };
+                self.providers.remove(useless);
+                self.providers.replace_at = now + trial;
+                replaced += 1;
+            }
+            self.link(link).tried = Some(now);
+            self.providers.all.insert(link, Provider::new(now));
+        }
+    }
+
+    /// A candidate from which nothing is taken after its trial: one that failed, offers nothing or is full, if any is.
+    fn least_useful(&self, now: Time, trial: Duration) -> Option<LinkId> {
+        let all = self.providers.all.iter();
+        let unused = all.filter(|(_, one)| one.slots.is_empty() && one.since + trial <= now);
+        let worth = |(link, one): &(&LinkId, &Provider)| {
+            let has_failed = self
+                .links
+                .get(**link)
+                .is_some_and(|state| state.failures > 0);
+            let offers = one.timing(now).is_some();
+            (!has_failed, offers, one.spare > 0, one.since)
+        };
+        unused.min_by_key(worth).map(|(link, _)| *link)
+    }
+}

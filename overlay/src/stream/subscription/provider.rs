@@ -1,0 +1,553 @@
+//! The provider's side: a peer grants subscriptions within its upload, first to those who give.
+//!
+//! * **capacity**: with an upload limit a peer grants what its duties leave of four fifths of that limit; a viewer at
+//!   most [`LIMITED`] times the stream. Without a limit a viewer grants [`VIEWER`] times the stream, and the source up
+//!   to [`SOURCE`] times.
+//! * **probes**: a subscriber that has sent no shard lately is asked for one that it got. If it answers, it *gives*.
+//! * **grants**: subscribers that give come first, the oldest first: each gets its [`share`] before any gets more.
+//!   Others get what is left, from a viewer at most one stream together. Members of the clusters around that do not
+//!   give, and free riders, get nothing.
+//!
+//! So fresh keys displace nobody who gives, and a key that does not give keeps nothing that a giver asks for. A probe
+//! shows only that a subscriber gives to this peer.
+
+use super::{LEASE, offer::Timing, share};
+use crate::{
+    base::{
+        bucket::Bucket,
+        set::{ShardSet, SlotSet},
+        time::{Duration, Time},
+    },
+    context::{PeerContext, links::LinkId},
+    io::{Class, Refusal},
+    message::{Message, Notice, ShardOffer, Subscription},
+    network::view::SegmentNumber,
+    stream::{Stream, shard_wants::reserve_max},
+};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+
+/// How many times the stream a viewer grants without an upload limit, and at most with one.
+const VIEWER: usize = 3;
+const LIMITED: usize = 4;
+/// How many times the stream the source grants without an upload limit: at most, and whatever its duties.
+const SOURCE: usize = 4;
+const SOURCE_MIN: usize = 2;
+/// Between these it keeps duties and grants together under this many halves of the stream.
+const SOURCE_HALVES: usize = 13;
+
+/// The most peers that get offers from a viewer, and from the source.
+const MAX_SUBSCRIBERS: usize = 32;
+const MAX_AT_SOURCE: usize = 96;
+/// A new subscriber keeps its place among them for this long.
+const TRIAL: Duration = Duration::from_secs(2);
+/// How often a link may change its subscription: in a second, and at once.
+const CHANGES_PER_S: u64 = 32;
+
+/// A subscriber is probed when it has sent no shard for this long.
+const PROBE_AFTER: Duration = Duration::from_secs(20);
+/// How long a probe may take. Each one in vain doubles the time until the next, four times at most.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Peers outside the clusters around may request this many segments at once, all of them together.
+const SPARE_SEGMENTS: usize = 12;
+/// This many of them are kept for those that give.
+const FOR_GIVERS: usize = 2;
+
+/// The peers that want offers from this one.
+#[derive(Default)]
+pub(in crate::stream) struct Subscribers {
+    all: BTreeMap<LinkId, Subscriber>,
+    /// The segment that offers describe.
+    pub(super) timing: Option<Timing>,
+    /// How many more slots a subscriber would get that gives, up to its share and beyond it; and any other.
+    room: Room,
+    /// How many shards peers outside the clusters around have requested beyond what the upload has made up for.
+    requested: usize,
+}
+
+struct Subscriber {
+    since: Time,
+    until: Time,
+    /// Its subscription, cut down to the slots that are granted.
+    granted: Subscription,
+    /// The first segment that it covers.
+    from: SegmentNumber,
+    changes: Bucket,
+    probe_at: Time,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Room {
+    shares: usize,
+    free: usize,
+    leftover: usize,
+}
+
+/// A subscriber's standing, the best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Gives,
+    Untested,
+    Takes,
+    Refused,
+}
+
+/// A subscriber's claim on the upload.
+#[derive(Clone, Copy, Debug)]
+struct Claim {
+    rank: Rank,
+    slots: usize,
+    /// Whether it has no other provider, so that a part of its claim is of no use to it.
+    sole: bool,
+}
+
+/// Divides `capacity` among claims, which are in the order of their seniority. Those that do not give get `leftover`
+/// at most. Returns each one's part, and the room that is left.
+fn divide(claims: &[Claim], capacity: usize, share: usize, leftover: usize) -> (Vec<usize>, Room) {
+    let mut parts = vec![0; claims.len()];
+    let mut deal = |budget: usize, most: usize, whom: &dyn Fn(&Claim) -> bool| {
+        let mut left = budget;
+        for (claim, part) in claims.iter().zip(&mut parts).filter(|(one, _)| whom(one)) {
+            let more = claim.slots.min(most).saturating_sub(*part).min(left);
+            *part += more;
+            left -= more;
+        }
+        budget - left
+    };
+    let gives = |claim: &Claim| claim.rank == Rank::Gives;
+    // Half is always there for those who pass the stream on, whoever claims to have no other provider.
+    let mut free = capacity - deal(capacity / 2, share, &|one| gives(one) && !one.sole);
+    free -= deal(free, usize::MAX, &|one| gives(one) && one.sole);
+    free -= deal(free, share, &gives);
+    let shares = free;
+    free -= deal(free, usize::MAX, &gives);
+    // A newcomer needs a shard before it can show that it gives.
+    let mut left = free.min(leftover).max(capacity.min(1));
+    left -= deal(left, 1, &|one| one.rank == Rank::Untested);
+    left = left.min(free);
+    left -= deal(left, usize::MAX, &|one| one.rank == Rank::Untested);
+    left -= deal(left, usize::MAX, &|one| one.rank == Rank::Takes);
+    let room = Room {
+        shares,
+        free,
+        leftover: left,
+    };
+    (parts, room)
+}
+
+impl Subscribers {
+    pub fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    pub fn links(&self) -> impl Iterator<Item = LinkId> {
+        self.all.keys().copied()
+    }
+
+    pub fn remove(&mut self, link: LinkId) {
+        self.all.remove(&link);
+    }
+
+    /// The subscribers that get shards.
+    pub(super) fn served(&self) -> impl Iterator<Item = LinkId> {
+        let served = self.all.iter();
+        let served = served.filter(|(_, one)| !one.granted.slots.is_empty());
+        served.map(|(link, _)| *link)
+    }
+
+    /// How many shards of each segment are granted.
+    pub(super) fn granted(&self) -> usize {
+        let slots = self.all.values().map(|one| one.granted.slots.len());
+        slots.map(usize::from).sum()
+    }
+
+    /// The subscriptions that cover a segment.
+    pub fn of(&self, number: SegmentNumber) -> impl Iterator<Item = (LinkId, &Subscription)> {
+        let all = self.all.iter();
+        let all = all.filter(move |(_, one)| one.from <= number && !one.granted.slots.is_empty());
+        all.map(|(link, one)| (*link, &one.granted))
+    }
+}
+
+impl Stream {
+    /// A peer subscribes to some slots, or only wants offers.
+    pub fn on_subscribe(
+        &mut self,
+        context: &mut PeerContext,
+        from: LinkId,
+        mut wanted: Subscription,
+    ) -> Result<(), Refusal> {
+        let now = context.now;
+        if !context.is_admitted(from) {
+            return Err(Refusal::NotOwed);
+        }
+        if context.watches || self.stopped.is_some() || !self.make_room(context, from) {
+            return Ok(());
+        }
+        let most = self.k + reserve_max(self.k);
+        wanted.slots = (wanted.slots.intersection(SlotSet::below(self.n))).lowest(most);
+        // It requests what it lacks of the segments that are over here.
+        let over = self.window.values().rfind(|segment| segment.restored());
+        let next = over.map_or(0, |segment| segment.number + 1);
+        let known = self.subscribers.all.get(&from);
+        let fresh = Bucket::new(CHANGES_PER_S, CHANGES_PER_S);
+        let mut changes = known.map_or(fresh, |known| known.changes);
+        if !changes.take(1, now) {
+            return Err(Refusal::TooManyRequests);
+        }
+        let before = known.map(|known| known.granted);
+        let had = before.map_or(SlotSet::EMPTY, |before| before.slots);
+        let subscriber = Subscriber {
+            since: known.map_or(now, |known| known.since),
+            until: now + LEASE,
+            granted: wanted,
+            from: known.filter(|_| !had.is_empty()).map_or(next, |k| k.from),
+            changes,
+            probe_at: known.map_or(now, |known| known.probe_at),
+        };
+        self.subscribers.all.insert(from, subscriber);
+        if before == Some(wanted) {
+            return Ok(());
+        }
+        let mut changed = self.grant(context, Some((from, had)));
+        if !changed.contains(&from) {
+            changed.push(from);
+        }
+        self.send_offers(context, &changed);
+        let begun = self.window.range(next..).map(|(&number, _)| number);
+        for number in begun.collect::<Vec<_>>() {
+            self.provide(context, number);
+        }
+        let soon = now + context.view.parameters.segment();
+        self.review_at = self.review_at.min(soon);
+        self.wake_at(self.review_at);
+        Ok(())
+    }
+
+    /// Whether a link may be among the subscribers. If these are too many, one that gets nothing or does not give has
+    /// to go.
+    fn make_room(&mut self, context: &PeerContext, link: LinkId) -> bool {
+        let all = &self.subscribers.all;
+        let most = match self.is_source(context) {
+            true => MAX_AT_SOURCE,
+            false => MAX_SUBSCRIBERS,
+        };
+        if all.len() < most || all.contains_key(&link) {
+            return true;
+        }
+        let rank = self.rank(context, link);
+        let others = all
+            .iter()
+            .filter(|(_, one)| one.since + TRIAL <= context.now);
+        let others = others.map(|(&other, one)| {
+            let is_idle = one.granted.slots.is_empty();
+            (self.rank(context, other), is_idle, other)
+        });
+        let yields = |&(other, is_idle, _): &_| other > rank || is_idle && other == rank;
+        let goes = others.clone().filter(yields).max();
+        // A newcomer has had no chance to give yet.
+        let idle = || others.filter(|&(_, is_idle, _)| is_idle).max();
+        let goes = goes.or_else(|| idle().filter(|_| rank == Rank::Untested));
+        goes.is_some_and(|(.., other)| self.subscribers.all.remove(&other).is_some())
+    }
+
+    fn rank(&self, context: &PeerContext, link: LinkId) -> Rank {
+        let (now, peer, table) = (context.now, context.links.peer(link), context.newest());
+        let state = self.links.get(link).copied().unwrap_or_default();
+        let unwelcome = self.refused.union(self.accused);
+        if !table.slots_of(link).intersection(unwelcome).is_empty()
+            || context.free_riders.contains(peer, now)
+        {
+            return Rank::Refused;
+        }
+        match (state.gives(now), state.probes) {
+            (true, _) => Rank::Gives,
+            _ if context.only_watches(link) => Rank::Takes,
+            (false, 0..=1) => Rank::Untested,
+            _ if context.is_around(link) => Rank::Refused,
+            _ => Rank::Takes,
+        }
+    }
+
+    /// How many shards of each segment this peer grants.
+    fn capacity(&self, context: &PeerContext) -> usize {
+        let (k, duty) = (usize::from(self.k), self.rate.duty());
+        let limit = context.upload_limit.filter(|_| context.bits_per_s > 0);
+        let within = limit.map(|limit| {
+            let shards = u128::from(limit) * k as u128 * 4 / 5 / u128::from(context.bits_per_s);
+            usize::try_from(shards).map_or(usize::MAX, |shards| shards.saturating_sub(duty))
+        });
+        match (within, self.is_source(context)) {
+            (Some(within), true) => within.min(MAX_AT_SOURCE * k),
+            (Some(within), false) => within.min(LIMITED * k),
+            (None, true) => {
+                let left = (SOURCE_HALVES * k / 2).saturating_sub(duty);
+                left.clamp(SOURCE_MIN * k, SOURCE * k)
+            }
+            (None, false) => VIEWER * k,
+        }
+    }
+
+    /// Cuts subscriptions down to the capacity. `asker` has just changed its own, and had these slots before. Returns
+    /// the subscribers that lost slots.
+    fn grant(&mut self, context: &PeerContext, asker: Option<(LinkId, SlotSet)>) -> Vec<LinkId> {
+        let mut order: Vec<(Time, LinkId)> = (self.subscribers.all.iter())
+            .filter(|(_, one)| !one.granted.slots.is_empty())
+            .map(|(&link, one)| (one.since, link))
+            .collect();
+        order.sort_unstable();
+        let claim = |&(_, link): &(Time, LinkId)| {
+            let Subscription { slots, sole, .. } = self.subscribers.all[&link].granted;
+            let rank = self.rank(context, link);
+            // Members have duties, by which most of them have shown already that they give.
+            let on_trial = rank == Rank::Untested && context.is_around(link);
+            let slots = if on_trial { 1 } else { slots.len().into() };
+            Claim { rank, slots, sole }
+        };
+        let claims: Vec<Claim> = order.iter().map(claim).collect();
+        let capacity = self.capacity(context);
+        let leftover = match self.is_source(context) {
+            true => capacity,
+            false => (self.k + reserve_max(self.k)).into(),
+        };
+        let (parts, room) = divide(&claims, capacity, share(self.k).into(), leftover);
+        self.subscribers.room = room;
+        let mut cut = Vec::new();
+        for ((_, link), part) in order.into_iter().zip(parts) {
+            let Some(one) = self.subscribers.all.get_mut(&link) else {
+                continue;
+            };
+            let (slots, part) = (one.granted.slots, part as u8);
+            if part < slots.len() {
+                let had = asker.filter(|(asker, _)| *asker == link);
+                let kept = had.map_or(slots, |(_, had)| had.intersection(slots));
+                let kept = kept.lowest(part);
+                one.granted.slots = kept.union(slots.without(kept).lowest(part - kept.len()));
+                cut.push(link);
+            }
+        }
+        cut
+    }
+
+    /// Tells subscribers what they get, and what else they could.
+    pub(super) fn send_offers(&self, context: &mut PeerContext, to: &[LinkId]) {
+        let Subscribers { all, room, .. } = &self.subscribers;
+        let timing = self.subscribers.timing.as_ref();
+        let timing = timing.filter(|timing| timing.is_fresh(context.now));
+        for (link, one) in to.iter().filter_map(|link| Some((*link, all.get(link)?))) {
+            let granted = one.granted.slots;
+            let of_share = usize::from(share(self.k).saturating_sub(granted.len()));
+            let spare = match self.rank(context, link) {
+                Rank::Gives => room.free.max(room.shares.min(of_share)),
+                Rank::Untested if context.is_around(link) => usize::from(granted.is_empty()),
+                Rank::Untested | Rank::Takes => room.leftover,
+                Rank::Refused => 0,
+            };
+            let mut offer = ShardOffer {
+                stream: self.number,
+                serial: one.granted.serial,
+                granted,
+                spare: u8::try_from(spare).unwrap_or(u8::MAX),
+                ..ShardOffer::default()
+            };
+            match timing {
+                Some(timing) => timing.tell(&mut offer, self.providers.slots_at(link), context.now),
+                // Nothing was offered, so nothing waits for an answer.
+                None if one.granted.serial == 0 => continue,
+                None => {}
+            }
+            let message = Message::ShardOffer(offer);
+            context.send(
+                &[link],
+                &message,
+                Bytes::new(),
+                Class::Notice,
+                SegmentNumber::MAX,
+            );
+        }
+    }
+
+    /// Ends subscriptions that were not renewed, probes subscribers, and grants anew.
+    pub(super) fn review_subscribers(&mut self, context: &mut PeerContext) {
+        let now = context.now;
+        let stays = |&link: &LinkId, one: &mut Subscriber| {
+            now < one.until && context.links.connected(link) && context.is_admitted(link)
+        };
+        self.subscribers.all.retain(stays);
+        if self.subscribers.is_empty() {
+            return;
+        }
+        let due = self.subscribers.all.iter();
+        let due = due.filter(|(_, one)| one.probe_at <= now && one.granted.serial > 0);
+        for link in due.map(|(link, _)| *link).collect::<Vec<_>>() {
+            self.probe(context, link);
+        }
+        let cut = self.grant(context, None);
+        self.send_offers(context, &cut);
+    }
+
+    /// Asks a subscriber for a shard that it got lately, unless it has sent one.
+    fn probe(&mut self, context: &mut PeerContext, link: LinkId) {
+        let now = context.now;
+        let delivered = self.link(link).delivered;
+        if delivered.is_some_and(|at| now < at + PROBE_AFTER) || context.only_watches(link) {
+            return;
+        }
+        let got = self.window.values().rev().take(4).find_map(|segment| {
+            let shard = segment.has(link).intersection(segment.have).iter().next()?;
+            Some((segment.number, shard))
+        });
+        let Some((number, shard)) = got else { return };
+        self.segment(context, number)
+            .exchange(link)
+            .asked
+            .insert(shard);
+        context.notify(
+            link,
+            Notice::Want {
+                stream: self.number,
+                segment: number,
+                shards: ShardSet::one(shard),
+                digest: false,
+            },
+        );
+        let probes = &mut self.link(link).probes;
+        let timeout = PROBE_TIMEOUT * (1 << (*probes).min(4));
+        *probes = probes.saturating_add(1);
+        if let Some(one) = self.subscribers.all.get_mut(&link) {
+            one.probe_at = now + timeout;
+        }
+    }
+
+    /// Sends subscribers what is at hand of a segment and they lack: the list of leaves, and the shards of their slots.
+    pub(in crate::stream) fn provide(&mut self, context: &mut PeerContext, number: SegmentNumber) {
+        if self.subscribers.is_empty() {
+            return;
+        }
+        let Some(segment) = self.window.get(&number) else {
+            return;
+        };
+        let at_hand = match segment.restored() {
+            true => ShardSet::below(self.n),
+            false => segment.have,
+        };
+        let (mut lists, mut shards) = (Vec::new(), BTreeMap::<u8, Vec<LinkId>>::new());
+        for (link, granted) in self.subscribers.of(number) {
+            let sent = segment.exchange_with(link).map_or(0, |one| one.lists_sent);
+            if granted.list && sent == 0 && segment.leaves().is_some() {
+                lists.push(link);
+            }
+            let owed = segment.rotation.shards(granted.slots).intersection(at_hand);
+            for shard in owed.without(segment.has(link)).iter() {
+                shards.entry(shard).or_default().push(link);
+            }
+        }
+        if !lists.is_empty() {
+            self.give_list(context, number, &lists);
+        }
+        for (shard, to) in shards {
+            self.give(context, number, shard, &to, Class::Live, false);
+        }
+    }
+
+    /// Raises the allowances of the peers that subscriptions link with this one, as a segment begins.
+    pub(in crate::stream) fn refill_mesh(&mut self, context: &PeerContext, newest: SegmentNumber) {
+        let (share, cap) = (u16::from(share(self.k)), 2 * u16::from(self.k));
+        let outside = |link: &LinkId| !context.is_around(*link);
+        for link in self.mesh_links().filter(outside).collect::<Vec<_>>() {
+            let more = match self.rank(context, link) {
+                Rank::Gives => share,
+                Rank::Untested => 1,
+                Rank::Takes => u16::from(newest.is_multiple_of(8)),
+                Rank::Refused => 0,
+            };
+            self.refill(link, more, cap);
+        }
+        if self.subscribers.requested > 0 {
+            let free = self
+                .capacity(context)
+                .saturating_sub(self.subscribers.granted());
+            let requested = &mut self.subscribers.requested;
+            *requested = requested.saturating_sub(free.max(share.into()));
+        }
+    }
+
+    /// Takes up to `count` requested shards from the spare upload, if the link lies outside the clusters around.
+    /// Returns how many it may get. Allowances limit each link; this limits any number of keys together.
+    pub(in crate::stream) fn spare_for(
+        &mut self,
+        context: &PeerContext,
+        link: LinkId,
+        count: u8,
+    ) -> u8 {
+        if context.is_around(link) {
+            return count;
+        }
+        let segments = match self.rank(context, link) {
+            Rank::Gives => SPARE_SEGMENTS,
+            _ => SPARE_SEGMENTS - FOR_GIVERS,
+        };
+        let requested = &mut self.subscribers.requested;
+        let left = (segments * usize::from(self.k)).saturating_sub(*requested);
+        // A provider's probe is always answered.
+        let probe = usize::from(!self.providers.slots_at(link).is_empty());
+        let count = usize::from(count).min(left.max(probe));
+        *requested += count;
+        count as u8
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn claim(rank: Rank, slots: usize) -> Claim {
+        let sole = false;
+        Claim { rank, slots, sole }
+    }
+
+    fn claims(ranks: &'static [Rank]) -> impl Strategy<Value = Vec<Claim>> {
+        let one = (proptest::sample::select(ranks), 1usize..=18, any::<bool>());
+        let one = one.prop_map(|(rank, slots, sole)| Claim { rank, slots, sole });
+        proptest::collection::vec(one, 0..40)
+    }
+
+    #[test]
+    fn every_giver_gets_its_share_before_any_gets_more() {
+        let claims = [18, 18, 4, 4].map(|slots| claim(Rank::Gives, slots));
+        assert_eq!(divide(&claims, 32, 4, 18).0, [18, 6, 4, 4]);
+    }
+
+    #[test]
+    fn a_viewer_without_another_provider_gets_all_that_it_needs() {
+        let mut claims = vec![claim(Rank::Gives, 4); 30];
+        claims.push(Claim {
+            sole: true,
+            ..claim(Rank::Gives, 16)
+        });
+        let (parts, _) = divide(&claims, 64, 4, 64);
+        assert_eq!((parts[30], parts.iter().sum()), (16, 64));
+    }
+
+    proptest! {
+        #[test]
+        fn those_who_do_not_give_take_nothing_from_those_who_do(
+            givers in claims(&[Rank::Gives]),
+            others in claims(&[Rank::Untested, Rank::Takes, Rank::Refused]),
+            capacity in 0usize..100,
+        ) {
+            let (alone, _) = divide(&givers, capacity, 4, 18);
+            // They were even there first.
+            let (parts, _) = divide(&[&others[..], &givers].concat(), capacity, 4, 18);
+            let (of_others, of_givers) = parts.split_at(others.len());
+            prop_assert_eq!(of_givers, alone);
+            prop_assert!(of_others.iter().sum::<usize>() <= 18);
+            prop_assert!(parts.iter().sum::<usize>() <= capacity + 1);
+            for (claim, part) in others.iter().zip(of_others) {
+                prop_assert!(*part <= claim.slots && (claim.rank != Rank::Refused || *part == 0));
+            }
+        }
+    }
+}

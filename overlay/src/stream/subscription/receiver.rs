@@ -1,0 +1,672 @@
+//! The receiver's side: it subscribes to as many slots as its cluster lacks, where their shards come earliest.
+//!
+//! * **shortfall**: a receiver counts on fewer than `k + reserve + k/8` slots, or on none because its cluster has sent
+//!   nothing for [`UNSERVED`] segments' time → it subscribes to as many further slots as are missing, `k + k/8` at most.
+//! * **choice of providers**: it takes the earliest offers, at most a [`share`] from one provider while it has a choice.
+//!   Providers that have delivered go before others; the source, and providers that failed lately, come last.
+//! * **improvement**: an offer is clearly earlier than its latest shard → it subscribes there too. Of more
+//!   subscriptions than it needs it gives up those whose shards come last.
+//! * **failure**: a provider misses two segments in a row, or a quarter of them → the receiver subscribes elsewhere,
+//!   and avoids that provider for a time that doubles with each failure, up to 32 s.
+
+use super::{LEASE, offer::Timing, share};
+use crate::{
+    base::{
+        set::{MAX_SLOTS, ShardSet, SlotSet},
+        time::{Duration, Time},
+    },
+    context::{PeerContext, ablation::Mechanism, links::LinkId},
+    io::{Class, Refusal},
+    message::{Message, ShardOffer, Subscription},
+    network::view::SegmentNumber,
+    stream::{
+        Stream,
+        duty::{CARRIERS, Rotation},
+        receive::NUMBER_MAX,
+        segment::Segment,
+        shard_wants::reserve_max,
+    },
+};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+
+/// A cluster that has sent nothing for this many segments' time does not serve this peer.
+const UNSERVED: u32 = 4;
+/// A member that has just begun to watch gives its cluster this much longer.
+const FIRST_WAIT: Duration = Duration::from_secs(3);
+/// A provider has this long after a segment began to deliver its shards.
+const DEADLINE: Duration = Duration::from_millis(500);
+/// It has this long to answer a subscription, or to send anything while the stream goes on.
+const TIMEOUT: Duration = Duration::from_millis(1000);
+/// Shards of slots that were given up are accepted for this long.
+const IN_FLIGHT: Duration = Duration::from_secs(4);
+/// An offer has to be this much earlier than the latest shard to be tried, in microseconds.
+const EARLIER_US: i64 = 50_000;
+/// An offer counts as this much later while its provider has not delivered, in microseconds.
+const UNPROVEN_US: i64 = 100_000;
+/// After a segment had to be repaired, no subscription is left to the cluster for this long.
+const HOLD: Duration = Duration::from_secs(2);
+
+/// The peers from which a receiver wants offers, and its subscriptions there.
+#[derive(Default)]
+pub(in crate::stream) struct Providers {
+    pub(super) all: BTreeMap<LinkId, Provider>,
+    /// All slots that are subscribed to. Every arriving shard asks for them.
+    slots: SlotSet,
+    /// How many subscriptions the receiver wants, and whether it found too few.
+    pub(super) wanted: u8,
+    pub(super) is_short: bool,
+    /// When the cluster last sent a shard that it owed.
+    served_at: Time,
+    /// The newest segment by which providers were judged.
+    judged: Option<SegmentNumber>,
+    /// When it next replaces a candidate, tries an earlier offer, or leaves slots to the cluster.
+    pub(super) replace_at: Time,
+    improve_at: Time,
+    release_at: Time,
+}
+
+pub(super) struct Provider {
+    pub since: Time,
+    /// The slots that this peer wants from it.
+    pub slots: SlotSet,
+    /// Those that it has granted, and those of which shards have come since.
+    granted: SlotSet,
+    seen: SlotSet,
+    /// How long after its segment began the shard of each slot comes, smoothed, in microseconds.
+    delays: [u32; MAX_SLOTS as usize],
+    /// The subscription that it was told last, and when.
+    told: Option<(Subscription, Time)>,
+    /// Whether it has answered that.
+    answered: bool,
+    timing: Option<Timing>,
+    pub spare: u8,
+    /// Until when it is not asked for more than it has to spare.
+    full_until: Time,
+    /// One bit for each segment, the last one first: whether it missed a shard.
+    missed: u16,
+    /// When it last delivered, or was first asked to.
+    heard: Time,
+}
+
+impl Provider {
+    pub fn new(now: Time) -> Provider {
+        Provider {
+            since: now,
+            slots: SlotSet::EMPTY,
+            granted: SlotSet::EMPTY,
+            seen: SlotSet::EMPTY,
+            delays: [0; MAX_SLOTS as usize],
+            told: None,
+            answered: true,
+            timing: None,
+            spare: 0,
+            full_until: Time::ZERO,
+            missed: 0,
+            heard: now,
+        }
+    }
+
+    /// The timing of its last offer, if that is fresh.
+    pub fn timing(&self, now: Time) -> Option<&Timing> {
+        self.timing.as_ref().filter(|timing| timing.is_fresh(now))
+    }
+
+    fn add(&mut self, slot: u8, now: Time) {
+        if self.slots.is_empty() {
+            (self.heard, self.missed) = (now, 0);
+        }
+        self.slots.insert(slot);
+        self.spare = self.spare.saturating_sub(1);
+    }
+
+    fn keep(&mut self, slots: SlotSet) {
+        self.slots = self.slots.intersection(slots);
+        self.granted = self.granted.intersection(slots);
+        self.seen = self.seen.intersection(slots);
+    }
+}
+
+impl Providers {
+    /// Whether the receiver neither has nor wants subscriptions.
+    pub fn is_idle(&self) -> bool {
+        self.wanted == 0 && self.all.is_empty()
+    }
+
+    pub fn links(&self) -> impl Iterator<Item = LinkId> {
+        self.all.keys().copied()
+    }
+
+    pub fn remove(&mut self, link: LinkId) {
+        if self.all.remove(&link).is_some() {
+            self.count();
+        }
+    }
+
+    fn count(&mut self) {
+        let slots = self.all.values().map(|one| one.slots);
+        self.slots = slots.fold(SlotSet::EMPTY, SlotSet::union);
+    }
+
+    pub fn slots(&self) -> SlotSet {
+        self.slots
+    }
+
+    pub fn slots_at(&self, link: LinkId) -> SlotSet {
+        self.all.get(&link).map_or(SlotSet::EMPTY, |one| one.slots)
+    }
+
+    /// The providers that have granted slots.
+    pub(super) fn serving(&self) -> impl Iterator<Item = (LinkId, SlotSet)> {
+        let all = self.all.iter().map(|(link, one)| (*link, one.granted));
+        all.filter(|(_, granted)| !granted.is_empty())
+    }
+
+    pub(super) fn offers(&self, now: Time) -> impl Iterator<Item = (LinkId, &Provider, &Timing)> {
+        let all = self.all.iter();
+        all.filter_map(move |(link, one)| Some((*link, one, one.timing(now)?)))
+    }
+
+    pub(super) fn any_offer(&self, now: Time) -> bool {
+        self.offers(now).next().is_some()
+    }
+
+    /// The shards of a segment that each provider owes.
+    pub fn expected(&self, rotation: Rotation) -> Vec<(LinkId, ShardSet)> {
+        let serving = self.serving();
+        serving
+            .map(|(link, slots)| (link, rotation.shards(slots)))
+            .collect()
+    }
+
+    /// The cluster has sent a shard that it owed.
+    pub fn served(&mut self, now: Time) {
+        self.served_at = now;
+    }
+
+    /// The receiver begins to watch. A member expects its cluster to serve it.
+    pub fn begin(&mut self, now: Time, is_member: bool) {
+        if is_member {
+            self.served_at = now + FIRST_WAIT;
+        }
+    }
+
+    /// A shard has come by subscription.
+    pub fn heard(&mut self, link: LinkId, now: Time) {
+        if let Some(one) = self.all.get_mut(&link) {
+            one.heard = now;
+        }
+    }
+}
+
+/// A slot that a provider offers.
+#[derive(Clone, Copy)]
+struct Choice {
+    link: LinkId,
+    slot: u8,
+    /// When its shard of segment 0 would have come if segments were equally long, in microseconds.
+    at_us: i64,
+}
+
+impl Stream {
+    /// Whether this peer's cluster sends it shards.
+    pub(in crate::stream) fn is_served(&self, context: &PeerContext) -> bool {
+        let served_at = self.providers.served_at;
+        served_at > Time::ZERO
+            && context.now < served_at + context.view.parameters.segment() * UNSERVED
+    }
+
+    /// The slots whose shards this peer counts on from its cluster.
+    pub(super) fn counted_slots(&self, context: &PeerContext) -> SlotSet {
+        let table = context.newest();
+        let Some(told) = self.told_of(table).filter(|_| self.is_served(context)) else {
+            return SlotSet::EMPTY;
+        };
+        let counted = SlotSet::below(self.n).without(told.silent);
+        // Each member decides for itself whether it serves a guest.
+        match table.is_member(context.me) {
+            true => counted,
+            false => counted.without(self.relay_health.strangers()),
+        }
+    }
+
+    /// How many slots this peer needs beyond those that it counts on.
+    fn shortfall(&self, counted: SlotSet) -> u8 {
+        let wanted = self.k + self.relay_health.wants().extra;
+        // Only the shards that the source gave out are relayed, and their slots change with every segment.
+        let given_out = u16::from(self.k + self.parity);
+        let relayed = (u16::from(counted.len()) * given_out).div_ceil(self.n.into()) as u8;
+        let few_slots = (wanted + self.k / 8).saturating_sub(counted.len());
+        let few_shards = match self.newest {
+            Some(_) => wanted.saturating_sub(relayed),
+            None => 0,
+        };
+        let most = (self.k + reserve_max(self.k)).min(self.n - counted.len());
+        few_slots.max(few_shards).min(most)
+    }
+
+    /// A candidate tells what it has, and what it grants.
+    pub fn on_offer(
+        &mut self,
+        context: &mut PeerContext,
+        from: LinkId,
+        offer: &ShardOffer,
+    ) -> Result<(), Refusal> {
+        let now = context.now;
+        if offer.segment > NUMBER_MAX {
+            return Err(Refusal::OutOfWindow);
+        }
+        // It may not know yet that it was replaced.
+        let Some(one) = self.providers.all.get_mut(&from) else {
+            return Ok(());
+        };
+        let has_any = offer.decoded_ms.is_some() || !offer.early.is_empty();
+        one.timing = has_any.then(|| Timing::of_offer(context, offer));
+        if one
+            .told
+            .is_some_and(|(told, _)| told.serial == offer.serial)
+        {
+            if !one.slots.without(offer.granted).is_empty() {
+                one.full_until = now + TIMEOUT;
+                self.providers.is_short = true;
+            }
+            one.keep(offer.granted);
+            (one.granted, one.spare, one.answered) = (one.slots, offer.spare, true);
+            if let Some((told, _)) = &mut one.told {
+                told.slots = told.slots.intersection(offer.granted);
+            }
+            self.providers.count();
+        }
+        if self.providers.is_short {
+            // Offers of others may be about to come.
+            let soon = now + context.view.parameters.segment() / 10;
+            self.review_at = self.review_at.min(soon);
+            self.wake_at(self.review_at);
+        }
+        Ok(())
+    }
+
+    /// Judges providers, and subscribes to what is missing.
+    pub(super) fn review_providers(&mut self, context: &mut PeerContext) {
+        let counted = self.counted_slots(context);
+        let receives = self.watching && self.stopped.is_none() && !self.is_source(context);
+        let ablated = context.ablated.lacks(Mechanism::PullFromNeighbours);
+        self.providers.wanted = match receives && !ablated {
+            true => self.shortfall(counted),
+            false => 0,
+        };
+        if self.providers.is_idle() {
+            return;
+        }
+        let all = &mut self.providers.all;
+        all.retain(|&link, _| context.links.connected(link));
+        if !receives {
+            all.values_mut().for_each(|one| one.keep(SlotSet::EMPTY));
+        }
+        self.judge_providers(context);
+        self.trim(context, counted);
+        if self.providers.wanted > 0 {
+            self.choose_candidates(context);
+            self.fill(context, counted);
+            self.improve(context, counted);
+        }
+        self.tell_providers(context, counted);
+        if self.providers.wanted == 0 {
+            self.providers.all.retain(|_, one| !one.slots.is_empty());
+            self.providers.is_short = false;
+        }
+    }
+
+    /// Notes when the shards of recent segments came, and gives up providers that fail.
+    fn judge_providers(&mut self, context: &PeerContext) {
+        let now = context.now;
+        let providers = &mut self.providers;
+        let first = providers.judged.map_or(0, |judged| judged + 1);
+        let segments = self.window.range(first..).map(|(_, segment)| segment);
+        for segment in segments.filter(|one| one.digest.is_some() && !one.backlog) {
+            if now < segment.first_seen + DEADLINE {
+                break;
+            }
+            providers.judged = Some(segment.number);
+            if segment.rounds > 0 {
+                providers.release_at = now + HOLD;
+            }
+            for &(link, expected) in &segment.arrivals.expected {
+                if let Some(one) = providers.all.get_mut(&link) {
+                    judge(one, link, expected, segment);
+                }
+            }
+        }
+        // Without shards no segment begins here, but offers tell that the stream goes on.
+        let ahead = |(.., timing): (_, _, &Timing)| Some(timing.segment) > self.newest;
+        let goes_on = providers.offers(now).any(ahead);
+        let mut failed = Vec::new();
+        for (&link, one) in providers
+            .all
+            .iter_mut()
+            .filter(|(_, one)| !one.slots.is_empty())
+        {
+            let is_mute = !one.answered && one.told.is_some_and(|(_, at)| at + TIMEOUT <= now);
+            let misses = one.missed & 0b11 == 0b11 || one.missed.count_ones() >= 4;
+            if is_mute || misses || (goes_on && one.heard + TIMEOUT <= now) {
+                one.keep(SlotSet::EMPTY);
+                failed.push(link);
+            }
+        }
+        providers.count();
+        for link in failed {
+            let state = self.link(link);
+            // An old failure is forgotten.
+            if state.avoid_until + LEASE * 3 <= now {
+                state.failures = 0;
+            }
+            state.avoid_until = now + TIMEOUT * (1 << state.failures.min(5));
+            state.failures = state.failures.saturating_add(1);
+        }
+    }
+
+    /// The subscriptions of which shards have come: their delays, providers and slots, the earliest first.
+    fn by_delay(&self) -> Vec<(u32, LinkId, u8)> {
+        let all = self.providers.all.iter().flat_map(|(&link, one)| {
+            let seen = one.seen.iter();
+            seen.map(move |slot| (one.delays[usize::from(slot)], link, slot))
+        });
+        let mut all: Vec<_> = all.collect();
+        all.sort_unstable();
+        all
+    }
+
+    /// Gives up subscriptions that are not needed, those whose shards come last.
+    fn trim(&mut self, context: &PeerContext, counted: SlotSet) {
+        let most = self.k + reserve_max(self.k);
+        let wanted = self.providers.wanted;
+        // Whether the cluster delivers on its own shows only without these subscriptions, so they go a few at a time.
+        let mut releases = match self.providers.release_at <= context.now {
+            true => share(self.k),
+            false => 0,
+        };
+        let (mut kept, mut surplus, mut gone) = (SlotSet::EMPTY, Vec::new(), Vec::new());
+        for (_, link, slot) in self.by_delay() {
+            if kept.contains(slot) || kept.len() >= most {
+                gone.push((link, slot));
+            } else if counted.contains(slot) || kept.without(counted).len() >= wanted {
+                surplus.push((link, slot));
+                kept.insert(slot);
+            } else {
+                kept.insert(slot);
+            }
+        }
+        while let Some(last) = surplus.pop().filter(|_| releases > 0) {
+            gone.push(last);
+            releases -= 1;
+        }
+        for (link, slot) in gone {
+            if let Some(one) = self.providers.all.get_mut(&link) {
+                one.keep(one.slots.without(SlotSet::one(slot)));
+            }
+        }
+        self.providers.count();
+    }
+
+    /// All slots that candidates offer.
+    fn choices(&self, context: &PeerContext) -> Vec<Choice> {
+        let length_us = context.view.parameters.segment().as_micros() as i64;
+        let mut choices = Vec::new();
+        for (link, _, timing) in self.providers.offers(context.now) {
+            // Receivers take different ones of equal slots, so that together they have them all.
+            let first = context.me.0[link % 32] % self.n;
+            for slot in (0..self.n).map(|step| (first + step) % self.n) {
+                let Some(at) = timing.of_slot(slot) else {
+                    continue;
+                };
+                let since_zero = (timing.segment as i64).saturating_mul(length_us);
+                let at_us = (at.as_micros() as i64).saturating_sub(since_zero);
+                choices.push(Choice { link, slot, at_us });
+            }
+        }
+        choices
+    }
+
+    fn avoids(&self, link: LinkId, now: Time) -> bool {
+        self.links
+            .get(link)
+            .is_some_and(|state| now < state.avoid_until)
+    }
+
+    /// The choices in the order in which to rely on them.
+    fn best_choices(&self, context: &PeerContext) -> Vec<Choice> {
+        let now = context.now;
+        let mut choices = self.choices(context);
+        choices.sort_by_cached_key(|choice| {
+            let gives = self
+                .links
+                .get(choice.link)
+                .is_some_and(|one| one.gives(now));
+            let is_source = context.links.peer(choice.link) == self.source;
+            let doubt = if gives { 0 } else { UNPROVEN_US };
+            (
+                self.avoids(choice.link, now),
+                is_source,
+                choice.at_us.saturating_add(doubt),
+            )
+        });
+        choices
+    }
+
+    /// Whether only the source offers anything. Its shards need no reserve.
+    fn has_source_only(&self, context: &PeerContext) -> bool {
+        let mut offers = self.providers.offers(context.now);
+        offers.all(|(link, ..)| context.links.peer(link) == self.source)
+    }
+
+    /// Subscribes to the slots that are missing.
+    fn fill(&mut self, context: &PeerContext, counted: SlotSet) {
+        let now = context.now;
+        let wanted = match self.has_source_only(context) {
+            true => self
+                .providers
+                .wanted
+                .min(self.k.saturating_sub(counted.len())),
+            false => self.providers.wanted,
+        };
+        let mut taken = self.providers.slots.without(counted);
+        if taken.len() < wanted {
+            let (share, choices) = (share(self.k), self.best_choices(context));
+            // What providers have to spare, a share of each and then all; what they may take from others for this peer;
+            // and last those that failed.
+            let passes = [
+                (share, true, false),
+                (self.n, true, false),
+                (share, false, false),
+                (self.n, true, true),
+            ];
+            for (most, is_spare, any) in passes {
+                for &Choice { link, slot, .. } in &choices {
+                    let is_new = !taken.union(counted).contains(slot);
+                    let may = is_new && taken.len() < wanted && (any || !self.avoids(link, now));
+                    let Some(one) = self.providers.all.get_mut(&link).filter(|_| may) else {
+                        continue;
+                    };
+                    let has_room = match is_spare {
+                        true => one.spare > 0,
+                        false => one.full_until <= now,
+                    };
+                    if has_room && one.slots.len() < most {
+                        one.add(slot, now);
+                        taken.insert(slot);
+                    }
+                }
+            }
+            self.providers.count();
+        }
+        self.providers.is_short = taken.len() < wanted || taken.is_empty();
+    }
+
+    /// Tries offers that are clearly earlier than the latest shards.
+    fn improve(&mut self, context: &PeerContext, counted: SlotSet) {
+        let (now, length) = (context.now, context.view.parameters.segment());
+        let is_settled = self.providers.all.values().all(|one| one.seen == one.slots);
+        if now < self.providers.improve_at || !is_settled {
+            return;
+        }
+        self.providers.improve_at = now + length * 4;
+        let mut mine = self.by_delay();
+        let delay = |choice: Choice| {
+            let number = self.providers.all.get(&choice.link)?.timing(now)?.segment;
+            let begun_us = self.window.get(&number)?.first_seen.as_micros() as i64;
+            let at_us = choice.at_us + number as i64 * length.as_micros() as i64;
+            Some((at_us - begun_us, choice))
+        };
+        let choices = self.choices(context).into_iter();
+        let choices = choices.filter(|one| !counted.contains(one.slot));
+        let choices = choices.filter(|one| !self.avoids(one.link, now));
+        let mut choices: Vec<(i64, Choice)> = choices.filter_map(delay).collect();
+        choices.sort_by_key(|(delay, _)| *delay);
+        let mut tried = SlotSet::EMPTY;
+        for (delay, Choice { link, slot, .. }) in choices {
+            // It would replace the same slot elsewhere, or else the latest.
+            let same = mine.iter().position(|&(.., other)| other == slot);
+            let Some(place) = same.or(mine.len().checked_sub(1)) else {
+                break;
+            };
+            let Some(one) = self.providers.all.get_mut(&link) else {
+                continue;
+            };
+            let is_earlier = delay + EARLIER_US < i64::from(mine[place].0);
+            let matters = place * 2 >= mine.len();
+            let has_room = one.spare > 0 && one.slots.len() < share(self.k);
+            let is_new = !one.slots.union(tried).contains(slot);
+            if is_earlier && matters && has_room && is_new && tried.len() < reserve_max(self.k) {
+                one.add(slot, now);
+                tried.insert(slot);
+                mine.remove(place);
+            }
+        }
+        self.providers.count();
+    }
+
+    /// Tells candidates the subscriptions that have changed or have to be renewed.
+    fn tell_providers(&mut self, context: &mut PeerContext, counted: SlotSet) {
+        let now = context.now;
+        let sole = self.has_source_only(context);
+        // The providers whose shards come first also send the list of leaves, unless the cluster does.
+        let lists = match counted.len() * 2 > self.k {
+            true => 1,
+            false => usize::from(CARRIERS),
+        };
+        let all = self.providers.all.iter();
+        let mut carriers: Vec<(i64, LinkId)> = (all.filter(|(_, one)| !one.slots.is_empty()))
+            .map(|(&link, one)| {
+                let first = one
+                    .seen
+                    .iter()
+                    .map(|slot| one.delays[usize::from(slot)])
+                    .min();
+                let carries = one.told.is_some_and(|(told, _)| told.list);
+                let first = i64::from(first.unwrap_or(u32::MAX));
+                (first - if carries { EARLIER_US } else { 0 }, link)
+            })
+            .collect();
+        carriers.sort_unstable();
+        carriers.truncate(lists);
+        let mut changes = Vec::new();
+        for (&link, one) in &mut self.providers.all {
+            let before = one.told.map(|(told, _)| told).unwrap_or_default();
+            let mut wanted = Subscription {
+                stream: self.number,
+                serial: before.serial,
+                slots: one.slots,
+                list: carriers.iter().any(|(_, carrier)| *carrier == link),
+                sole: sole && !one.slots.is_empty(),
+            };
+            match one.told {
+                Some(_) if wanted != before => {
+                    wanted.serial = before.serial % u8::MAX + 1;
+                    one.answered = false;
+                }
+                Some((_, at)) if now < at + LEASE / 3 => continue,
+                _ => {}
+            }
+            one.told = Some((wanted, now));
+            changes.push((link, wanted));
+        }
+        for (link, wanted) in changes {
+            let state = self.link(link);
+            if state.subscribed.1 + IN_FLIGHT <= now {
+                state.subscribed.0 = SlotSet::EMPTY;
+            }
+            state.subscribed = (state.subscribed.0.union(wanted.slots), now);
+            let message = Message::Subscribe(wanted);
+            context.send(
+                &[link],
+                &message,
+                Bytes::new(),
+                Class::Notice,
+                SegmentNumber::MAX,
+            );
+            if !wanted.slots.is_empty() {
+                self.join_at_provider(context, link);
+            }
+        }
+    }
+
+    /// Up to `need` of the `missing` shards of a segment to request from candidates, and a link for each.
+    pub(in crate::stream) fn choose_offered(
+        &self,
+        context: &PeerContext,
+        segment: &Segment,
+        mut missing: ShardSet,
+        need: u8,
+    ) -> Vec<(u8, LinkId)> {
+        let mut chosen: Vec<(u8, LinkId)> = Vec::new();
+        if need == 0 || self.providers.all.is_empty() {
+            return chosen;
+        }
+        let mut choices = self.best_choices(context);
+        // A provider that is late with its own shards most likely has no others.
+        let is_late = |link: LinkId| {
+            let mut expected = segment.arrivals.expected.iter();
+            expected
+                .any(|&(of, shards)| of == link && !shards.without(segment.at_hand()).is_empty())
+        };
+        choices.sort_by_cached_key(|one| (is_late(one.link), self.unanswered(one.link).min(2)));
+        for most in [reserve_max(self.k), self.k] {
+            for &Choice { link, slot, .. } in &choices {
+                let shard = segment.rotation.shard(slot);
+                let asked = || chosen.iter().filter(|(_, of)| *of == link).count();
+                if chosen.len() < need.into()
+                    && missing.contains(shard)
+                    && !segment.asked(link, shard)
+                    && asked() < most.into()
+                    && self.may_ask(context, link)
+                {
+                    missing.remove(shard);
+                    chosen.push((shard, link));
+                }
+            }
+        }
+        chosen
+    }
+}
+
+/// Notes whether and when the shards came that a provider owed of a segment.
+fn judge(provider: &mut Provider, link: LinkId, expected: ShardSet, segment: &Segment) {
+    let rotation = segment.rotation;
+    let owed = expected.intersection(rotation.shards(provider.granted));
+    let mut came = 0;
+    for shard in owed.iter() {
+        let mut arrivals = segment.arrivals.came.iter();
+        let at = arrivals.find(|&&(from, one, _)| (from, one) == (link, shard));
+        came += u8::from(at.is_some());
+        let delay = at.map_or(DEADLINE * 2, |(.., at)| at.since(segment.first_seen));
+        let (slot, delay) = (rotation.slot(shard), delay.as_micros() as u32);
+        let smoothed = &mut provider.delays[usize::from(slot)];
+        *smoothed = match provider.seen.insert(slot) {
+            true => delay,
+            false => *smoothed / 2 + delay / 2,
+        };
+    }
+    if !owed.is_empty() {
+        provider.missed = provider.missed << 1 | u16::from(came < owed.len());
+    }
+}
