@@ -319,11 +319,15 @@ impl Scenario {
         }
     }
 
-    /// The scenario as a file. Grids find kept results by this text, so it is the same whether defaults were written or left out.
+    /// The scenario as a file. Grids find kept results by this text: without `network` it always names the membership, and
+    /// never protocol version 0.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
+        if self.network.is_some() {
+            return toml::to_string(self);
+        }
         toml::to_string(&Scenario {
             membership: Some(self.membership()),
-            rules: Some(self.rules()).filter(|&rules| rules != 0 || self.is_init()),
+            rules: self.rules.filter(|&rules| rules != 0),
             ..self.clone()
         })
     }

@@ -5,7 +5,7 @@ use super::{
     overrides::{Overrides, options, read_options},
 };
 use hamlet_gossip_learning::text;
-use hamlet_simulator::settings::SettingsError;
+use hamlet_simulator::settings::{Membership, SettingsError};
 use serde::Deserialize;
 use std::{
     borrow::Cow,
@@ -71,6 +71,10 @@ impl Source {
             unquote(root.get_mut());
             read(root).map_err(|_| self.tell(&problem))
         })?;
+        // Saved scenarios spell this default out, and `--network` wins over it.
+        if scenario.network.is_none() {
+            scenario.membership.take_if(|it| *it == Membership::Fixed);
+        }
         let trace = scenario
             .churn
             .sessions
@@ -286,6 +290,20 @@ mod tests {
 
     fn names(problem: &str, parts: &[&str]) {
         assert!(parts.iter().all(|part| problem.contains(part)), "{problem}");
+    }
+
+    #[test]
+    fn a_saved_scenario_is_read_as_it_was() {
+        for text in [
+            "",
+            "membership = 'dynamic'",
+            "network = 'init'",
+            "network = 'init'\nrules = 0",
+        ] {
+            let (scenario, _) = source(text).parse().unwrap();
+            let (saved, _) = source(&scenario.to_toml().unwrap()).parse().unwrap();
+            assert_eq!(saved, scenario, "{text}");
+        }
     }
 
     #[test]
