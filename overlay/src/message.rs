@@ -173,7 +173,7 @@ pub enum Message {
 pub struct Subscription {
     /// The stream.
     pub stream: StreamNumber,
-    /// Changes whenever the rest does; 0 until slots were first asked for.
+    /// Changes whenever the rest does.
     pub serial: u8,
     /// The slots whose shard of every segment the sender wants.
     pub slots: SlotSet,

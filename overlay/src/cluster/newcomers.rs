@@ -88,6 +88,10 @@ impl Agreement {
         if !self.state().is_some_and(|state| state.has_effect(&order)) {
             return Ok(());
         }
+        // In a stalled cluster members would pass the request to each other again and again. Its sender repeats it.
+        if matches!(order, Order::Ask(_)) && self.stalls_at() <= now {
+            return Ok(());
+        }
         self.order_once(now, &order);
         Ok(())
     }
@@ -200,12 +204,16 @@ impl Agreement {
         }
     }
 
-    /// The peers that receive streams like members: those that recently asked this cluster for a walk and have no place
-    /// in it, and new members, for segments that earlier epochs govern.
+    /// The peers that recently asked this cluster for a walk and have no place in it, and new members.
     pub fn guests(&self) -> Vec<PeerId> {
         let Some(state) = self.state().filter(|_| self.is_member()) else {
             return Vec::new();
         };
+        state.guests().chain(self.new_members()).collect()
+    }
+
+    /// The members that the last transition brought. For segments that earlier epochs govern they are guests.
+    pub fn new_members(&self) -> impl Iterator<Item = PeerId> {
         let before = self.epochs.chain().last_transition();
         let new = before.into_iter().flat_map(|(before, transition)| {
             // New members of a cluster that has split off count too.
@@ -213,6 +221,6 @@ impl Agreement {
             let next = next.flat_map(|config| config.members.iter());
             next.filter(|peer| before.position(**peer).is_none())
         });
-        state.guests().chain(new.copied()).collect()
+        new.copied()
     }
 }

@@ -98,7 +98,15 @@ impl Agreement {
         if (self.has_dissolved() || self.stall.starves) && self.may_visit() {
             return Time::ZERO;
         }
-        let since = self.stall.waits.filter(|_| self.may_visit());
+        match self.may_visit() {
+            true => self.stalls_at(),
+            false => Time::NEVER,
+        }
+    }
+
+    /// When the cluster counts as stalled, unless it decides something before.
+    pub(super) fn stalls_at(&self) -> Time {
+        let since = self.stall.waits;
         let bound = self.epochs.newest().terms().model.bound();
         let patience = PATIENCE + bound.unwrap_or_default() * 8;
         since.map_or(Time::NEVER, |(since, _)| since + patience)

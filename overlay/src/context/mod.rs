@@ -141,8 +141,15 @@ impl PeerContext {
         mesh.filter(|peer| self.view.newest().cluster_of(*peer).is_none())
     }
 
-    /// Whether duties bind this peer and a link: they are members of one cluster, or of neighbouring ones.
-    pub fn is_around(&self, link: LinkId) -> bool {
+    /// Whether this peer is a member, and that of a link is one too, of the same or a neighbouring cluster.
+    pub fn has_duties(&self, link: LinkId) -> bool {
+        let table = self.newest();
+        !table.mine.is_empty() && table.epoch.cluster_of(self.links.peer(link)).is_some()
+    }
+
+    /// Whether slots link this peer with another: they are members of one cluster, or hold equal slots of neighbouring
+    /// ones.
+    pub fn shares_slots(&self, link: LinkId) -> bool {
         let table = self.newest();
         let is_member = || table.is_member(self.links.peer(link));
         !table.mine.is_empty() && (table.outward.binary_search(&link).is_ok() || is_member())

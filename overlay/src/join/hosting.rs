@@ -1,8 +1,8 @@
 //! How members serve peers that come to them.
 //!
-//! - **guests**: a peer waits here for a place → each member serves it like a fellow for 30 s. Of peers that only
-//!   watch, or have waited for ten minutes, a cluster serves one per eight members. It serves no free rider for ten
-//!   minutes.
+//! - **guests**: a peer waits here for a place → each member keeps a link with it for 30 s. A cluster pushes the stream
+//!   to one guest per four members, those that came first; the others subscribe. Of peers that only watch, or have
+//!   waited for ten minutes, it takes one per eight members. It serves no free rider for ten minutes.
 //! - A visitor connects → tell it the cluster's epoch, and end its visit after 30 s. If there are too many, the oldest
 //!   makes room, though not for a key that was here before.
 
@@ -12,13 +12,10 @@ use crate::{
         identity::PeerId,
         time::{Duration, Time},
     },
-    cluster::{
-        Agreement,
-        order::{self, Order},
-    },
+    cluster::order::{self, Order},
     context::PeerContext,
     io::Refusal,
-    message::Message,
+    message::{Message, SUBSCRIPTIONS},
 };
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,8 +30,12 @@ const MAX_FORMER: usize = 4096;
 
 /// How long a guest is served after its last visit message.
 const STAY: Duration = Duration::from_secs(30);
-/// The most waiting guests that one member serves.
+/// The most waiting guests with which one member keeps a link.
 const MAX_WAITING: usize = 32;
+/// A cluster pushes streams to one guest for this many members: guests pass nothing on to it.
+const MEMBERS_PER_GUEST: usize = 4;
+/// Guests from before subscriptions have no other way. It serves one of them for each member, and at least this many.
+const OLD_GUESTS: usize = 8;
 /// Of guests that only watch, a cluster serves one for every eight members, rounded up, in the order in which they
 /// came.
 const MEMBERS_PER_WATCHER: usize = 8;
@@ -148,12 +149,22 @@ impl Join {
         Ok(())
     }
 
-    /// The peers that the own cluster serves besides its members: those that its log names, and those that visit this
-    /// member, except free riders.
+    /// The peers to which the own cluster pushes streams besides its members: new members, and the first of those that
+    /// visit this one, except free riders.
     pub(super) fn guests(&self, context: &PeerContext) -> Vec<PeerId> {
-        let home = self.home.as_deref();
-        let mut guests = home.map(Agreement::guests).unwrap_or_default();
-        guests.extend(self.visitors.guests.served());
+        let Some(home) = self.home.as_deref().filter(|home| home.is_member()) else {
+            return Vec::new();
+        };
+        let may_subscribe = |peer: &PeerId| {
+            let link = context.links.find(*peer);
+            link.is_some_and(|link| context.links.understands(link, SUBSCRIPTIONS))
+        };
+        let visiting = self.visitors.guests.oldest_first().into_iter();
+        let visiting = visiting.filter(|peer| !home.members().contains(peer));
+        let (mut guests, mut old): (Vec<PeerId>, Vec<PeerId>) = visiting.partition(may_subscribe);
+        guests.truncate(home.size() / MEMBERS_PER_GUEST);
+        old.truncate(home.size().max(OLD_GUESTS));
+        guests.extend(old.into_iter().chain(home.new_members()));
         guests.sort_unstable();
         guests.dedup();
         guests.retain(|guest| !context.free_riders.contains(*guest, context.now));
@@ -214,6 +225,13 @@ impl Guests {
     fn served(&self) -> impl Iterator<Item = PeerId> {
         let served = self.0.iter().filter(|(_, guest)| guest.served);
         served.map(|(peer, _)| *peer)
+    }
+
+    /// The same, in the order in which they came.
+    fn oldest_first(&self) -> Vec<PeerId> {
+        let mut served: Vec<PeerId> = self.served().collect();
+        served.sort_by_key(|peer| self.0[peer].since);
+        served
     }
 
     /// When the next guest's stay ends, unless it sends another visit message.

@@ -103,6 +103,11 @@ impl Stream {
         let Some(start) = start.map(|segment| segment.number) else {
             return Ok(());
         };
+        // Lists are small beside shards. With a part of them a newcomer could not begin.
+        let cost = self.window.range(start..).count().div_ceil(2) as u8;
+        if self.spend(context, from, cost) < cost {
+            return Err(Refusal::TooManyRequests);
+        }
         for segment in self
             .window
             .range(start..)

@@ -7,7 +7,7 @@ use crate::{
         time::{Duration, Time},
     },
     context::{PeerContext, links::LinkId},
-    message::ShardWants,
+    message::{SUBSCRIPTIONS, ShardWants},
     network::view::{EpochName, SegmentNumber, View},
 };
 
@@ -202,9 +202,11 @@ impl Stream {
                 state.unanswered /= 2;
             }
         }
-        // Guests have no duties either.
+        // Guests have no duties either. Those that can subscribe need few requests.
         for &link in &table.guests {
-            self.refill(link, 1, small);
+            if newest.is_multiple_of(8) || !context.links.understands(link, SUBSCRIPTIONS) {
+                self.refill(link, 1, small);
+            }
         }
         for &link in &table.outward {
             match self.link(link).gave_lately(context.now) {

@@ -78,7 +78,7 @@ use relay_health::RelayHealth;
 use segment::Segment;
 use source::Source;
 use std::sync::Arc;
-use subscription::{Providers, Subscribers};
+use subscription::{Providers, Requested, Subscribers};
 use window::Window;
 
 /// The most segments without a digest that may be begun.
@@ -136,6 +136,7 @@ pub(crate) struct Stream {
     providers: Providers,
     subscribers: Subscribers,
     review_at: Time,
+    requested: Requested,
     rate: Rate,
     /// When a segment was last decoded.
     decoded_at: Option<Time>,
@@ -198,6 +199,7 @@ impl Stream {
             providers: Providers::default(),
             subscribers: Subscribers::default(),
             review_at: Time::ZERO,
+            requested: Requested::default(),
             rate: Rate::default(),
             decoded_at: None,
             refused: SlotSet::EMPTY,
@@ -380,6 +382,9 @@ impl Stream {
         let new = context.newest_table();
         if new.epoch.own != old.epoch.own {
             self.follow_members(context, old, &new);
+            if old.is_member(context.me) && !new.is_member(context.me) {
+                self.providers.lose_place(context.now);
+            }
             self.relay_health = self
                 .relay_health
                 .dealt_anew(|slot| old.slot_held_by(new.holder(slot)?));

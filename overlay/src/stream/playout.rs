@@ -25,6 +25,8 @@ pub(super) struct Playout {
     /// When playing began.
     since: Time,
     first_digest: Option<Time>,
+    /// Whether any segment was handed out or skipped.
+    has_played: bool,
     /// Whether a segment was skipped since the last one that was handed out.
     discontinuity: bool,
 }
@@ -60,6 +62,11 @@ impl Stream {
                 // The source began again here; the numbers before were never used.
                 self.playout.cursor = Some(start);
                 self.playout.discontinuity = true;
+            } else if let Some(start) = self.later_beginning(cursor) {
+                for (_, past) in self.window.range_mut(..start) {
+                    past.played = true;
+                }
+                self.playout.cursor = Some(start);
             } else if self.given_up(context, cursor) {
                 self.leave_out(context, cursor);
                 self.playout.cursor = Some(cursor + 1);
@@ -139,6 +146,7 @@ impl Stream {
             return false;
         };
         segment.played = true;
+        self.playout.has_played = true;
         let header = digest.header();
         let played = Played {
             stream: self.number,
@@ -152,6 +160,19 @@ impl Stream {
         self.report.delivered_bytes += u64::from(header.length);
         context.output(Output::Deliver(played));
         true
+    }
+
+    /// A decoded segment to begin with instead, while a newcomer still waits for segments from before its time.
+    fn later_beginning(&self, cursor: SegmentNumber) -> Option<SegmentNumber> {
+        let waits = !self.playout.has_played && self.window.get(&cursor)?.backlog;
+        let can_start = |segment: &Segment| {
+            let header = segment.digest.as_ref().map(|digest| digest.header());
+            segment.restored() && header.is_some_and(|header| header.random_access)
+        };
+        let mut later = self.window.range(cursor..).filter(|_| waits);
+        later
+            .find(|(_, segment)| can_start(segment))
+            .map(|(&number, _)| number)
     }
 
     /// The segment at which the source began again, if no digest of this one was ever seen.
@@ -189,6 +210,7 @@ impl Stream {
             segment.played = true;
         }
         self.report.skipped += 1;
+        self.playout.has_played = true;
         self.playout.discontinuity = true;
         context.event(Event::Skipped {
             stream: self.number,

@@ -303,12 +303,12 @@ impl Stream {
         for (link, shards, list) in waiting {
             // A peer in a neighbouring cluster may lack the list, and a relay there must be able to prove the shard.
             let across = table.outward.contains(&link);
-            if list && *self.allowance(link) > 0 {
+            if list && *self.allowance(link) > 0 && self.spend(context, link, 1) > 0 {
                 *self.allowance(link) -= 1;
                 self.give_list(context, number, &[link]);
             }
             let allowed = shards.lowest((*self.allowance(link)).min(64) as u8);
-            let allowed = allowed.lowest(self.spare_for(context, link, allowed.len()));
+            let allowed = allowed.lowest(self.spend(context, link, allowed.len()));
             *self.allowance(link) -= u16::from(allowed.len());
             if let Some(segment) = self.window.get_mut(&number) {
                 // Requests beyond the allowance are forgotten: the receiver repeats them, or asks another peer.

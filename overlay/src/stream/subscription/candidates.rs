@@ -5,7 +5,10 @@
 
 use super::receiver::Provider;
 use crate::{
-    base::time::{Duration, Time},
+    base::{
+        set::SlotSet,
+        time::{Duration, Time},
+    },
     context::{PeerContext, links::LinkId},
     message::SUBSCRIPTIONS,
     stream::Stream,
@@ -39,15 +42,15 @@ impl Stream {
         match providers.wanted {
             0 => Appetite::None,
             _ if starves => Appetite::Starving,
-            _ if few || providers.is_short => Appetite::Short,
+            _ if few || providers.is_short() => Appetite::Short,
             _ => Appetite::Curious,
         }
     }
 
     /// Takes further candidates while there is room, and in place of useless ones.
-    pub(super) fn choose_candidates(&mut self, context: &PeerContext) {
+    pub(super) fn choose_candidates(&mut self, context: &PeerContext, counted: SlotSet) {
         let now = context.now;
-        let is_short = self.providers.is_short;
+        let is_short = self.providers.is_short();
         let may_replace = self.providers.replace_at <= now;
         if self.providers.all.len() >= CANDIDATES && !may_replace {
             return;
@@ -59,6 +62,7 @@ impl Stream {
                 && !self.distrusts(link)
                 && context.is_admitted(link)
                 && !context.only_watches(link)
+                && self.may_load(context, link, counted)
         };
         // Members of the own cluster come last: they lack the same shards.
         let order = |link: LinkId| {

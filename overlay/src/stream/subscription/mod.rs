@@ -10,6 +10,7 @@
 //! | [`candidates`] | from which peers does a receiver want offers? |
 //! | [`receiver`] | which slots does it subscribe to, and where? |
 //! | [`provider`] | whom does a peer serve within its upload? |
+//! | [`requests`] | how much may peers request that have no slots beside its own? |
 //!
 //! # Why no loop starves its peers
 //!
@@ -22,9 +23,10 @@ mod candidates;
 mod offer;
 mod provider;
 mod receiver;
+mod requests;
 
 pub(crate) use candidates::Appetite;
-pub(super) use {offer::Arrivals, provider::Subscribers, receiver::Providers};
+pub(super) use {offer::Arrivals, provider::Subscribers, receiver::Providers, requests::Requested};
 
 use super::{Stream, shard_wants::reserve_max};
 use crate::{

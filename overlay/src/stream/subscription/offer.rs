@@ -4,6 +4,7 @@
 //!   regularly, and when it had decoded the segment and so had all shards. Times count back from the moment of sending,
 //!   so a receiver learns by its own clock when each shard would have reached it.
 
+use super::provider::Rank;
 use crate::{
     base::{
         set::{ShardSet, SlotSet},
@@ -123,7 +124,8 @@ impl Stream {
             decoded: *decoded,
             until: now + length * STALE,
         });
-        let links: Vec<LinkId> = self.subscribers.links().collect();
+        let is_welcome = |link: &LinkId| self.rank(context, *link) != Rank::Refused;
+        let links: Vec<LinkId> = self.subscribers.links().filter(is_welcome).collect();
         self.send_offers(context, &links);
     }
 

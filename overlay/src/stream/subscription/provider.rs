@@ -2,11 +2,11 @@
 //!
 //! * **capacity**: with an upload limit a peer grants what its duties leave of four fifths of that limit; a viewer at
 //!   most [`LIMITED`] times the stream. Without a limit a viewer grants [`VIEWER`] times the stream, and the source up
-//!   to [`SOURCE`] times.
+//!   to three and a half times.
 //! * **probes**: a subscriber that has sent no shard lately is asked for one that it got. If it answers, it *gives*.
 //! * **grants**: subscribers that give come first, the oldest first: each gets its [`share`] before any gets more.
-//!   Others get what is left, from a viewer at most one stream together. Members of the clusters around that do not
-//!   give, and free riders, get nothing.
+//!   Newcomers and peers that only watch get what is left, from a viewer at most one stream together, and peers that
+//!   do not answer probes half of that. If these are members of the clusters around, they get nothing.
 //!
 //! So fresh keys displace nobody who gives, and a key that does not give keeps nothing that a giver asks for. A probe
 //! shows only that a subscriber gives to this peer.
@@ -30,11 +30,12 @@ use std::collections::BTreeMap;
 /// How many times the stream a viewer grants without an upload limit, and at most with one.
 const VIEWER: usize = 3;
 const LIMITED: usize = 4;
-/// How many times the stream the source grants without an upload limit: at most, and whatever its duties.
-const SOURCE: usize = 4;
-const SOURCE_MIN: usize = 2;
-/// Between these it keeps duties and grants together under this many halves of the stream.
-const SOURCE_HALVES: usize = 13;
+/// How many halves of the stream the source grants without an upload limit. With lists and requests the most makes four
+/// streams.
+const SOURCE_MAX: usize = 7;
+const SOURCE_MIN: usize = 4;
+/// Between these it keeps duties and grants together under this many.
+const SOURCE_TOTAL: usize = 12;
 
 /// The most peers that get offers from a viewer, and from the source.
 const MAX_SUBSCRIBERS: usize = 32;
@@ -49,21 +50,13 @@ const PROBE_AFTER: Duration = Duration::from_secs(20);
 /// How long a probe may take. Each one in vain doubles the time until the next, four times at most.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Peers outside the clusters around may request this many segments at once, all of them together.
-const SPARE_SEGMENTS: usize = 12;
-/// This many of them are kept for those that give.
-const FOR_GIVERS: usize = 2;
-
 /// The peers that want offers from this one.
 #[derive(Default)]
 pub(in crate::stream) struct Subscribers {
     all: BTreeMap<LinkId, Subscriber>,
     /// The segment that offers describe.
     pub(super) timing: Option<Timing>,
-    /// How many more slots a subscriber would get that gives, up to its share and beyond it; and any other.
     room: Room,
-    /// How many shards peers outside the clusters around have requested beyond what the upload has made up for.
-    requested: usize,
 }
 
 struct Subscriber {
@@ -71,24 +64,32 @@ struct Subscriber {
     until: Time,
     /// Its subscription, cut down to the slots that are granted.
     granted: Subscription,
+    sends_list: bool,
     /// The first segment that it covers.
     from: SegmentNumber,
+    /// Whether it ever asked for slots.
+    has_asked: bool,
     changes: Bucket,
     probe_at: Time,
 }
 
+/// How many more slots a subscriber would get.
 #[derive(Clone, Copy, Default)]
 struct Room {
+    /// One that gives: up to its share, and beyond it.
     shares: usize,
     free: usize,
+    /// One that is untested or only watches, and one that only takes.
     leftover: usize,
+    for_takers: usize,
 }
 
 /// A subscriber's standing, the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
+pub(super) enum Rank {
     Gives,
     Untested,
+    Watches,
     Takes,
     Refused,
 }
@@ -117,21 +118,25 @@ fn divide(claims: &[Claim], capacity: usize, share: usize, leftover: usize) -> (
     };
     let gives = |claim: &Claim| claim.rank == Rank::Gives;
     // Half is always there for those who pass the stream on, whoever claims to have no other provider.
-    let mut free = capacity - deal(capacity / 2, share, &|one| gives(one) && !one.sole);
+    let first = deal(capacity / 2, share, &|one| gives(one) && !one.sole);
+    let mut free = capacity - first;
     free -= deal(free, usize::MAX, &|one| gives(one) && one.sole);
     free -= deal(free, share, &gives);
-    let shares = free;
+    let shares = free.max(capacity / 2 - first);
     free -= deal(free, usize::MAX, &gives);
     // A newcomer needs a shard before it can show that it gives.
     let mut left = free.min(leftover).max(capacity.min(1));
     left -= deal(left, 1, &|one| one.rank == Rank::Untested);
     left = left.min(free);
     left -= deal(left, usize::MAX, &|one| one.rank == Rank::Untested);
-    left -= deal(left, usize::MAX, &|one| one.rank == Rank::Takes);
+    left -= deal(left, usize::MAX, &|one| one.rank == Rank::Watches);
+    let mut for_takers = left.min(leftover / 2);
+    for_takers -= deal(for_takers, usize::MAX, &|one| one.rank == Rank::Takes);
     let room = Room {
         shares,
         free,
         leftover: left,
+        for_takers,
     };
     (parts, room)
 }
@@ -162,11 +167,11 @@ impl Subscribers {
         slots.map(usize::from).sum()
     }
 
-    /// The subscriptions that cover a segment.
-    pub fn of(&self, number: SegmentNumber) -> impl Iterator<Item = (LinkId, &Subscription)> {
+    /// The subscribers that are owed something of a segment.
+    fn of(&self, number: SegmentNumber) -> impl Iterator<Item = (LinkId, &Subscriber)> {
         let all = self.all.iter();
         let all = all.filter(move |(_, one)| one.from <= number && !one.granted.slots.is_empty());
-        all.map(|(link, one)| (*link, &one.granted))
+        all.map(|(link, one)| (*link, one))
     }
 }
 
@@ -202,7 +207,9 @@ impl Stream {
             since: known.map_or(now, |known| known.since),
             until: now + LEASE,
             granted: wanted,
+            sends_list: known.is_some_and(|known| known.sends_list),
             from: known.filter(|_| !had.is_empty()).map_or(next, |k| k.from),
+            has_asked: known.is_some_and(|known| known.has_asked) || !wanted.slots.is_empty(),
             changes,
             probe_at: known.map_or(now, |known| known.probe_at),
         };
@@ -219,7 +226,7 @@ impl Stream {
         for number in begun.collect::<Vec<_>>() {
             self.provide(context, number);
         }
-        let soon = now + context.view.parameters.segment();
+        let soon = now + context.view.parameters.segment() / 2;
         self.review_at = self.review_at.min(soon);
         self.wake_at(self.review_at);
         Ok(())
@@ -252,7 +259,7 @@ impl Stream {
         goes.is_some_and(|(.., other)| self.subscribers.all.remove(&other).is_some())
     }
 
-    fn rank(&self, context: &PeerContext, link: LinkId) -> Rank {
+    pub(super) fn rank(&self, context: &PeerContext, link: LinkId) -> Rank {
         let (now, peer, table) = (context.now, context.links.peer(link), context.newest());
         let state = self.links.get(link).copied().unwrap_or_default();
         let unwelcome = self.refused.union(self.accused);
@@ -263,15 +270,15 @@ impl Stream {
         }
         match (state.gives(now), state.probes) {
             (true, _) => Rank::Gives,
-            _ if context.only_watches(link) => Rank::Takes,
+            _ if context.only_watches(link) => Rank::Watches,
             (false, 0..=1) => Rank::Untested,
-            _ if context.is_around(link) => Rank::Refused,
+            _ if context.has_duties(link) => Rank::Refused,
             _ => Rank::Takes,
         }
     }
 
     /// How many shards of each segment this peer grants.
-    fn capacity(&self, context: &PeerContext) -> usize {
+    pub(super) fn capacity(&self, context: &PeerContext) -> usize {
         let (k, duty) = (usize::from(self.k), self.rate.duty());
         let limit = context.upload_limit.filter(|_| context.bits_per_s > 0);
         let within = limit.map(|limit| {
@@ -282,8 +289,8 @@ impl Stream {
             (Some(within), true) => within.min(MAX_AT_SOURCE * k),
             (Some(within), false) => within.min(LIMITED * k),
             (None, true) => {
-                let left = (SOURCE_HALVES * k / 2).saturating_sub(duty);
-                left.clamp(SOURCE_MIN * k, SOURCE * k)
+                let left = (SOURCE_TOTAL * k / 2).saturating_sub(duty);
+                left.clamp(SOURCE_MIN * k / 2, SOURCE_MAX * k / 2)
             }
             (None, false) => VIEWER * k,
         }
@@ -301,7 +308,7 @@ impl Stream {
             let Subscription { slots, sole, .. } = self.subscribers.all[&link].granted;
             let rank = self.rank(context, link);
             // Members have duties, by which most of them have shown already that they give.
-            let on_trial = rank == Rank::Untested && context.is_around(link);
+            let on_trial = rank == Rank::Untested && context.has_duties(link);
             let slots = if on_trial { 1 } else { slots.len().into() };
             Claim { rank, slots, sole }
         };
@@ -314,11 +321,13 @@ impl Stream {
         let (parts, room) = divide(&claims, capacity, share(self.k).into(), leftover);
         self.subscribers.room = room;
         let mut cut = Vec::new();
-        for ((_, link), part) in order.into_iter().zip(parts) {
+        for (((_, link), part), claim) in order.into_iter().zip(parts).zip(claims) {
             let Some(one) = self.subscribers.all.get_mut(&link) else {
                 continue;
             };
             let (slots, part) = (one.granted.slots, part as u8);
+            // Otherwise many keys with a shard each would get more lists than shards.
+            one.sends_list = one.granted.list && (claim.rank == Rank::Gives || part > 1);
             if part < slots.len() {
                 let had = asker.filter(|(asker, _)| *asker == link);
                 let kept = had.map_or(slots, |(_, had)| had.intersection(slots));
@@ -340,8 +349,9 @@ impl Stream {
             let of_share = usize::from(share(self.k).saturating_sub(granted.len()));
             let spare = match self.rank(context, link) {
                 Rank::Gives => room.free.max(room.shares.min(of_share)),
-                Rank::Untested if context.is_around(link) => usize::from(granted.is_empty()),
-                Rank::Untested | Rank::Takes => room.leftover,
+                Rank::Untested if context.has_duties(link) => usize::from(granted.is_empty()),
+                Rank::Untested | Rank::Watches => room.leftover,
+                Rank::Takes => room.for_takers,
                 Rank::Refused => 0,
             };
             let mut offer = ShardOffer {
@@ -354,7 +364,7 @@ impl Stream {
             match timing {
                 Some(timing) => timing.tell(&mut offer, self.providers.slots_at(link), context.now),
                 // Nothing was offered, so nothing waits for an answer.
-                None if one.granted.serial == 0 => continue,
+                None if !one.has_asked => continue,
                 None => {}
             }
             let message = Message::ShardOffer(offer);
@@ -379,7 +389,7 @@ impl Stream {
             return;
         }
         let due = self.subscribers.all.iter();
-        let due = due.filter(|(_, one)| one.probe_at <= now && one.granted.serial > 0);
+        let due = due.filter(|(_, one)| one.probe_at <= now && one.has_asked);
         for link in due.map(|(link, _)| *link).collect::<Vec<_>>() {
             self.probe(context, link);
         }
@@ -394,8 +404,10 @@ impl Stream {
         if delivered.is_some_and(|at| now < at + PROBE_AFTER) || context.only_watches(link) {
             return;
         }
+        let granted = self.subscribers.all.get(&link).map(|one| one.granted.slots);
         let got = self.window.values().rev().take(4).find_map(|segment| {
-            let shard = segment.has(link).intersection(segment.have).iter().next()?;
+            let got = segment.rotation.shards(granted?).union(segment.has(link));
+            let shard = got.intersection(segment.have).iter().next()?;
             Some((segment.number, shard))
         });
         let Some((number, shard)) = got else { return };
@@ -433,12 +445,15 @@ impl Stream {
             false => segment.have,
         };
         let (mut lists, mut shards) = (Vec::new(), BTreeMap::<u8, Vec<LinkId>>::new());
-        for (link, granted) in self.subscribers.of(number) {
+        for (link, one) in self.subscribers.of(number) {
             let sent = segment.exchange_with(link).map_or(0, |one| one.lists_sent);
-            if granted.list && sent == 0 && segment.leaves().is_some() {
+            if one.sends_list && sent == 0 && segment.leaves().is_some() {
                 lists.push(link);
             }
-            let owed = segment.rotation.shards(granted.slots).intersection(at_hand);
+            let owed = segment
+                .rotation
+                .shards(one.granted.slots)
+                .intersection(at_hand);
             for shard in owed.without(segment.has(link)).iter() {
                 shards.entry(shard).or_default().push(link);
             }
@@ -449,52 +464,6 @@ impl Stream {
         for (shard, to) in shards {
             self.give(context, number, shard, &to, Class::Live, false);
         }
-    }
-
-    /// Raises the allowances of the peers that subscriptions link with this one, as a segment begins.
-    pub(in crate::stream) fn refill_mesh(&mut self, context: &PeerContext, newest: SegmentNumber) {
-        let (share, cap) = (u16::from(share(self.k)), 2 * u16::from(self.k));
-        let outside = |link: &LinkId| !context.is_around(*link);
-        for link in self.mesh_links().filter(outside).collect::<Vec<_>>() {
-            let more = match self.rank(context, link) {
-                Rank::Gives => share,
-                Rank::Untested => 1,
-                Rank::Takes => u16::from(newest.is_multiple_of(8)),
-                Rank::Refused => 0,
-            };
-            self.refill(link, more, cap);
-        }
-        if self.subscribers.requested > 0 {
-            let free = self
-                .capacity(context)
-                .saturating_sub(self.subscribers.granted());
-            let requested = &mut self.subscribers.requested;
-            *requested = requested.saturating_sub(free.max(share.into()));
-        }
-    }
-
-    /// Takes up to `count` requested shards from the spare upload, if the link lies outside the clusters around.
-    /// Returns how many it may get. Allowances limit each link; this limits any number of keys together.
-    pub(in crate::stream) fn spare_for(
-        &mut self,
-        context: &PeerContext,
-        link: LinkId,
-        count: u8,
-    ) -> u8 {
-        if context.is_around(link) {
-            return count;
-        }
-        let segments = match self.rank(context, link) {
-            Rank::Gives => SPARE_SEGMENTS,
-            _ => SPARE_SEGMENTS - FOR_GIVERS,
-        };
-        let requested = &mut self.subscribers.requested;
-        let left = (segments * usize::from(self.k)).saturating_sub(*requested);
-        // A provider's probe is always answered.
-        let probe = usize::from(!self.providers.slots_at(link).is_empty());
-        let count = usize::from(count).min(left.max(probe));
-        *requested += count;
-        count as u8
     }
 }
 
@@ -535,7 +504,7 @@ mod tests {
         #[test]
         fn those_who_do_not_give_take_nothing_from_those_who_do(
             givers in claims(&[Rank::Gives]),
-            others in claims(&[Rank::Untested, Rank::Takes, Rank::Refused]),
+            others in claims(&[Rank::Untested, Rank::Watches, Rank::Takes, Rank::Refused]),
             capacity in 0usize..100,
         ) {
             let (alone, _) = divide(&givers, capacity, 4, 18);

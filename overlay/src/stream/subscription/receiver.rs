@@ -53,11 +53,13 @@ pub(in crate::stream) struct Providers {
     pub(super) all: BTreeMap<LinkId, Provider>,
     /// All slots that are subscribed to. Every arriving shard asks for them.
     slots: SlotSet,
-    /// How many subscriptions the receiver wants, and whether it found too few.
+    /// How many subscriptions the receiver wants, and since when it has found too few.
     pub(super) wanted: u8,
-    pub(super) is_short: bool,
+    short_since: Option<Time>,
     /// When the cluster last sent a shard that it owed.
     served_at: Time,
+    /// Until when it does not count on its cluster, because it has lost its place there.
+    placeless_until: Time,
     /// The newest segment by which providers were judged.
     judged: Option<SegmentNumber>,
     /// When it next replaces a candidate, tries an earlier offer, or leaves slots to the cluster.
@@ -133,6 +135,10 @@ impl Providers {
         self.wanted == 0 && self.all.is_empty()
     }
 
+    pub(super) fn is_short(&self) -> bool {
+        self.short_since.is_some()
+    }
+
     pub fn links(&self) -> impl Iterator<Item = LinkId> {
         self.all.keys().copied()
     }
@@ -191,6 +197,11 @@ impl Providers {
         }
     }
 
+    /// An epoch without this peer is about to govern the stream.
+    pub fn lose_place(&mut self, now: Time) {
+        self.placeless_until = now + LEASE;
+    }
+
     /// A shard has come by subscription.
     pub fn heard(&mut self, link: LinkId, now: Time) {
         if let Some(one) = self.all.get_mut(&link) {
@@ -226,6 +237,7 @@ impl Stream {
         // Each member decides for itself whether it serves a guest.
         match table.is_member(context.me) {
             true => counted,
+            false if context.now < self.providers.placeless_until => SlotSet::EMPTY,
             false => counted.without(self.relay_health.strangers()),
         }
     }
@@ -268,7 +280,7 @@ impl Stream {
         {
             if !one.slots.without(offer.granted).is_empty() {
                 one.full_until = now + TIMEOUT;
-                self.providers.is_short = true;
+                self.providers.short_since.get_or_insert(now);
             }
             one.keep(offer.granted);
             (one.granted, one.spare, one.answered) = (one.slots, offer.spare, true);
@@ -277,7 +289,7 @@ impl Stream {
             }
             self.providers.count();
         }
-        if self.providers.is_short {
+        if self.providers.is_short() {
             // Offers of others may be about to come.
             let soon = now + context.view.parameters.segment() / 10;
             self.review_at = self.review_at.min(soon);
@@ -306,14 +318,14 @@ impl Stream {
         self.judge_providers(context);
         self.trim(context, counted);
         if self.providers.wanted > 0 {
-            self.choose_candidates(context);
+            self.choose_candidates(context, counted);
             self.fill(context, counted);
             self.improve(context, counted);
         }
         self.tell_providers(context, counted);
         if self.providers.wanted == 0 {
             self.providers.all.retain(|_, one| !one.slots.is_empty());
-            self.providers.is_short = false;
+            self.providers.short_since = None;
         }
     }
 
@@ -459,6 +471,17 @@ impl Stream {
         offers.all(|(link, ..)| context.links.peer(link) == self.source)
     }
 
+    /// Whether to subscribe at a link. A peer whose cluster delivers leaves the source's upload to others, unless it
+    /// finds too few other providers.
+    pub(super) fn may_load(&self, context: &PeerContext, link: LinkId, counted: SlotSet) -> bool {
+        context.links.peer(link) != self.source
+            || counted.len() * 2 < self.k
+            || self
+                .providers
+                .short_since
+                .is_some_and(|since| since + TIMEOUT <= context.now)
+    }
+
     /// Subscribes to the slots that are missing.
     fn fill(&mut self, context: &PeerContext, counted: SlotSet) {
         let now = context.now;
@@ -471,7 +494,8 @@ impl Stream {
         };
         let mut taken = self.providers.slots.without(counted);
         if taken.len() < wanted {
-            let (share, choices) = (share(self.k), self.best_choices(context));
+            let (share, mut choices) = (share(self.k), self.best_choices(context));
+            choices.retain(|one| self.may_load(context, one.link, counted));
             // What providers have to spare, a share of each and then all; what they may take from others for this peer;
             // and last those that failed.
             let passes = [
@@ -499,7 +523,8 @@ impl Stream {
             }
             self.providers.count();
         }
-        self.providers.is_short = taken.len() < wanted || taken.is_empty();
+        let since = self.providers.short_since.or(Some(now));
+        self.providers.short_since = since.filter(|_| taken.len() < wanted);
     }
 
     /// Tries offers that are clearly earlier than the latest shards.
@@ -514,12 +539,13 @@ impl Stream {
         let delay = |choice: Choice| {
             let number = self.providers.all.get(&choice.link)?.timing(now)?.segment;
             let begun_us = self.window.get(&number)?.first_seen.as_micros() as i64;
-            let at_us = choice.at_us + number as i64 * length.as_micros() as i64;
-            Some((at_us - begun_us, choice))
+            let since_zero = (number as i64).saturating_mul(length.as_micros() as i64);
+            Some((choice.at_us + since_zero - begun_us, choice))
         };
         let choices = self.choices(context).into_iter();
         let choices = choices.filter(|one| !counted.contains(one.slot));
         let choices = choices.filter(|one| !self.avoids(one.link, now));
+        let choices = choices.filter(|one| self.may_load(context, one.link, counted));
         let mut choices: Vec<(i64, Choice)> = choices.filter_map(delay).collect();
         choices.sort_by_key(|(delay, _)| *delay);
         let mut tried = SlotSet::EMPTY;
@@ -581,7 +607,7 @@ impl Stream {
             };
             match one.told {
                 Some(_) if wanted != before => {
-                    wanted.serial = before.serial % u8::MAX + 1;
+                    wanted.serial = before.serial.wrapping_add(1);
                     one.answered = false;
                 }
                 Some((_, at)) if now < at + LEASE / 3 => continue,
