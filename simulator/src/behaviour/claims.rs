@@ -31,10 +31,29 @@ fn claim(mut output: Output, silent: impl Fn() -> SlotSet) -> Output {
     output
 }
 
+/// Widens a peer's subscription to a whole stream.
+fn widen(at: &Place, mut output: Output) -> Output {
+    if let Output::Send {
+        frame,
+        class: Class::Notice,
+        ..
+    } = &mut output
+        && let Ok((Message::Subscribe(mut wanted), _)) = Message::decode(frame)
+    {
+        let others = SlotSet::below(at.view.parameters.n).without(wanted.slots);
+        let more = at.view.parameters.k.saturating_sub(wanted.slots.len());
+        wanted.slots = wanted.slots.union(others.lowest(more));
+        (wanted.list, wanted.sole) = (true, true);
+        *frame = Message::Subscribe(wanted).frame();
+    }
+    output
+}
+
 /// Says that it is short of all there is.
 ///
 /// To its fellows it claims the largest reserve that can be written down, and of every segment that it hears
-/// of it asks everybody for every shard, and once more when the next segment begins.
+/// of it asks everybody for every shard, and once more when the next segment begins. Wherever
+/// it wants offers it subscribes to a whole stream, and claims to have no other provider.
 #[derive(Default)]
 pub struct Beg {
     heard: Heard,
@@ -48,8 +67,8 @@ impl Behaviour for Beg {
         Some(input)
     }
 
-    fn output(&mut self, _at: &Place, output: Output, outputs: &mut Vec<Output>) {
-        outputs.push(claim(output, || SlotSet::EMPTY));
+    fn output(&mut self, at: &Place, output: Output, outputs: &mut Vec<Output>) {
+        outputs.push(widen(at, claim(output, || SlotSet::EMPTY)));
     }
 }
 

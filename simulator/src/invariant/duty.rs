@@ -5,11 +5,11 @@ use crate::{ground_truth::Truth, membership::Membership};
 use hamlet_overlay::{
     base::{
         identity::PeerId,
-        set::{Set64, ShardSet, SlotSet},
+        set::{ShardSet, SlotSet},
         time::Time,
     },
     io::Class,
-    message::{Message, Notice, ShardWants},
+    message::{Message, Notice, ShardWants, Subscription},
     network::view::{Cluster, EpochName, SegmentNumber, StreamNumber},
     stream::duty::{Rotation, rotation},
 };
@@ -19,58 +19,23 @@ use std::collections::BTreeMap;
 const REMEMBERED: u64 = 64;
 /// How far ahead of the newest they are. A source that crashed goes on above the bound that it had noted.
 const AHEAD: u64 = 1024;
-/// For how many segments it is remembered what a receiver wanted before.
-const PLANNED: u64 = 40;
-
-/// The wants of a fellow, as it told them.
-#[derive(Default)]
-struct Told {
-    now: ShardWants,
-    /// Those in force before, by silent slots, reserve and whether nothing was wanted, and the newest segment
-    /// when they were replaced.
-    before: BTreeMap<(u64, u8, bool), SegmentNumber>,
-}
-
-impl Told {
-    fn tell(&mut self, wants: ShardWants, newest: SegmentNumber) {
-        let ShardWants {
-            silent,
-            extra,
-            idle,
-            ..
-        } = std::mem::replace(&mut self.now, wants);
-        self.before.retain(|_, &mut when| when + PLANNED >= newest);
-        self.before.insert((silent.0, extra, idle), newest);
-    }
-
-    fn all(&self) -> impl Iterator<Item = ShardWants> {
-        let before = self.before.keys().map(|&(silent, extra, idle)| ShardWants {
-            silent: Set64(silent),
-            extra,
-            idle,
-            ..ShardWants::default()
-        });
-        before.chain([self.now])
-    }
-}
 
 /// The slots that a peer said it owes nothing, in the two epochs that it named last.
 type Refused = [Option<(EpochName, SlotSet)>; 2];
 
 /// A shard is owed by its relay to fellow members, except those who it said gave too little, and to the same slot of
-/// neighbouring clusters, by the source to the first relays, and by anybody to whoever asked for it.
+/// neighbouring clusters, by the source to the first relays, and by anybody to whoever asked for it or subscribed to its slot.
 pub struct OwedOnly {
     /// Per receiver of requests, by segment, stream and asker.
     asked: Vec<BTreeMap<(SegmentNumber, StreamNumber, usize), ShardSet>>,
-    /// Per peer, the wants that others told it, by stream and who told them. Shards sent now were planned when their
-    /// segment began, by the last wants told by then, however many were told since.
-    told: Vec<BTreeMap<(StreamNumber, usize), Told>>,
+    /// Per peer, the slots that others have subscribed to, by stream and subscriber.
+    subscribed: Vec<BTreeMap<(StreamNumber, usize), SlotSet>>,
     /// Per peer, by stream, whom it refuses.
     refused: Vec<BTreeMap<StreamNumber, Refused>>,
     /// Per stream, the rotations of recent segments, each at its number modulo [`REMEMBERED`].
     rotations: BTreeMap<StreamNumber, Vec<Option<(SegmentNumber, Rotation)>>>,
-    /// The byte that all notices begin with.
-    notices: Option<u8>,
+    /// The bytes that notices and subscriptions begin with.
+    asking: [Option<u8>; 2],
 }
 
 impl OwedOnly {
@@ -78,10 +43,14 @@ impl OwedOnly {
     pub fn new(peers: usize) -> OwedOnly {
         OwedOnly {
             asked: vec![BTreeMap::new(); peers],
-            told: (0..peers).map(|_| BTreeMap::new()).collect(),
+            subscribed: vec![BTreeMap::new(); peers],
             refused: vec![BTreeMap::new(); peers],
             rotations: BTreeMap::new(),
-            notices: Message::Notices(Vec::new()).frame().head.first().copied(),
+            asking: [
+                Message::Notices(Vec::new()),
+                Message::Subscribe(Subscription::default()),
+            ]
+            .map(|message| message.frame().head.first().copied()),
         }
     }
 
@@ -137,10 +106,6 @@ impl OwedOnly {
                 let all = asked.entry((segment, stream, from)).or_default();
                 *all = all.union(shards);
             }
-            if let Notice::ShardWants { stream, wants, .. } = *notice {
-                let told = self.told[peer].entry((stream, from)).or_default();
-                told.tell(wants, truth.newest(stream));
-            }
         }
         while let Some((&(first, stream, _), _)) = asked.first_key_value()
             && first + REMEMBERED < truth.newest(stream)
@@ -153,12 +118,18 @@ impl OwedOnly {
 impl Invariant for OwedOnly {
     fn check(&mut self, truth: &Truth, _now: Time, peer: usize, step: Step) -> Result<(), String> {
         match step {
-            // Only notices ask, under whatever name; decoding everything once more would cost as much as all the rest.
+            // Decoding everything once more would cost as much as all the rest.
             Step::Received { from, frame, .. } => {
-                if frame.head.first().copied() == self.notices
-                    && let Ok((Message::Notices(notices), _)) = Message::decode(frame)
-                {
-                    self.remember(truth, peer, from, &notices);
+                if self.asking.contains(&frame.head.first().copied()) {
+                    match Message::decode(frame) {
+                        Ok((Message::Notices(notices), _)) => {
+                            self.remember(truth, peer, from, &notices);
+                        }
+                        Ok((Message::Subscribe(wanted), _)) => {
+                            self.subscribed[peer].insert((wanted.stream, from), wanted.slots);
+                        }
+                        _ => {}
+                    }
                 }
                 Ok(())
             }
@@ -211,13 +182,12 @@ impl Invariant for OwedOnly {
                             .and_then(|index| self.asked[peer].get(&(segment, stream, index)))
                             .is_some_and(|shards| shards.contains(shard))
                     };
-                    let substitutes = || {
-                        let told = index.and_then(|index| self.told[peer].get(&(stream, index)));
-                        told.is_some_and(|told| {
-                            told.all().any(|told| sender.substitutes(shard, told))
-                        })
+                    let subscribed = || {
+                        index
+                            .and_then(|index| self.subscribed[peer].get(&(stream, index)))
+                            .is_some_and(|slots| slots.contains(sender.slot))
                     };
-                    if !sender.owes(receiver, index) && !asked() && !substitutes() {
+                    if !sender.owes(receiver, index) && !asked() && !subscribed() {
                         return Err(format!(
                             "shard {shard} of segment {segment} went to {receiver}"
                         ));
@@ -235,7 +205,6 @@ struct Sender<'a> {
     membership: &'a Membership,
     cluster: &'a Cluster,
     rotation: Rotation,
-    me: PeerId,
     shard: (SegmentNumber, u8),
     slot: u8,
     refused: SlotSet,
@@ -257,21 +226,12 @@ impl<'a> Sender<'a> {
             membership,
             cluster,
             rotation,
-            me,
             shard: (segment, shard),
             slot,
             refused: SlotSet::EMPTY,
             is_relay: cluster.holder(slot) == me,
             is_source: truth.stream_of(peer) == Some(stream),
         }
-    }
-
-    /// Whether it stands in for the shard's relay at a fellow who told this, whatever parity is given out:
-    /// with less of it no less is owed.
-    fn substitutes(&self, shard: u8, mut wants: ShardWants) -> bool {
-        let mine = self.cluster.slots_of(self.me);
-        wants.silent = wants.silent.intersection(SlotSet::below(self.rotation.n));
-        self.rotation.substituted(&wants, 0, mine).contains(shard)
     }
 
     fn owes(&self, receiver: PeerId, index: Option<usize>) -> bool {

@@ -5,14 +5,14 @@ use crate::{ground_truth::Published, ground_truth::Truth, world};
 use hamlet_overlay::{
     base::{
         identity::PeerId,
-        set::{Set64, ShardSet, SlotSet},
+        set::{ShardSet, SlotSet},
         time::Time,
         wire::Frame,
     },
     io::{Class, Segment},
-    message::{Message, Notice, ShardWants},
+    message::{Message, Notice, ShardWants, Subscription},
     peer::Sizes,
-    stream::duty::{LAST_TRIAL, Rotation, rotation},
+    stream::duty::{LAST_TRIAL, rotation},
 };
 
 /// A truth of four clusters in which segment 0 was published.
@@ -187,66 +187,48 @@ fn shards_for_those_they_are_not_owed_to_are_noticed() {
 }
 
 #[test]
-fn what_a_fellow_tells_after_a_segment_began_changes_no_duty() {
+fn a_subscriber_is_owed_the_slots_of_its_last_subscription() {
     let truth = published();
-    let (n, k) = (truth.network.parameters().n, truth.network.parameters().k);
-    let by = rotation(truth.rotation_beacon, 0, 0, n);
-    let rotation = Rotation { by, n, k };
-    let cluster =
-        &truth.network.clusters()[truth.governing(0, 0).cluster(truth.sources[0]).id as usize];
-    let index = |slot| truth.directory.index(cluster.holder(slot)).unwrap();
-    // All slots but the substitute's are called silent, so that it owes the lowest of their shards.
-    let shard = (0..k)
-        .find(|&shard| {
-            let others = [rotation.slot(shard), (rotation.slot(shard) + 1) % n];
-            !others.map(index).contains(&truth.sources[0]) && index(others[0]) != index(others[1])
-        })
-        .unwrap();
-    let relay = rotation.slot(shard);
-    let (substitute, fellow) = (index((relay + 1) % n), index(relay));
-    let mine = cluster.slots_of(truth.directory.id(substitute));
-    let wants = |silent| ShardWants {
-        silent,
-        extra: 0,
-        ..ShardWants::default()
+    let n = truth.network.parameters().n;
+    let slot = (n - rotation(truth.rotation_beacon, 0, 0, n)) % n;
+    let membership = truth.governing(0, 0);
+    let has_no_duty = |&peer: &usize| {
+        peer != truth.sources[0]
+            && membership.cluster(peer).holder(slot) != truth.directory.id(peer)
     };
-    let all_but_mine = SlotSet::below(n).without(mine);
-    let frame = Message::Shard {
+    let mut peers = (0..truth.directory.len()).filter(has_no_duty);
+    let (provider, subscriber) = (peers.next().unwrap(), peers.next().unwrap());
+    let shard = Message::Shard {
         stream: 0,
         segment: 0,
-        shard,
-    }
-    .frame_with("a shard".into());
-    let sends = |told: &[SlotSet]| {
+        shard: 0,
+    };
+    let sends = |subscriptions: &[SlotSet]| {
         let mut rule = duty::OwedOnly::new(truth.directory.len());
-        for &silent in told {
-            let notice = Notice::ShardWants {
-                stream: 0,
-                epoch: (0, 0),
-                wants: wants(silent),
-            };
+        for &slots in subscriptions {
+            let mut wanted = Subscription::default();
+            wanted.slots = slots;
             let received = Step::Received {
-                from: fellow,
-                frame: &Message::Notices(vec![notice]).frame(),
+                from: subscriber,
+                frame: &Message::Subscribe(wanted).frame(),
                 class: Class::Notice,
             };
-            assert_eq!(rule.check(&truth, Time::ZERO, substitute, received), Ok(()));
+            assert_eq!(rule.check(&truth, Time::ZERO, provider, received), Ok(()));
         }
         let sent = Step::Sent {
-            to: &[truth.directory.id(fellow)],
-            frame: &frame,
+            to: &[truth.directory.id(subscriber)],
+            frame: &shard.frame_with("a shard".into()),
             class: Class::Live,
         };
-        rule.check(&truth, Time::ZERO, substitute, sent).is_ok()
+        rule.check(&truth, Time::ZERO, provider, sent).is_ok()
     };
-    let others = SlotSet::below(n).without(SlotSet::one(relay));
-    let flood: Vec<SlotSet> = (0..100)
-        .map(|turn| Set64(turn).intersection(others))
-        .collect();
-    assert!(!sends(&[]), "nothing is silent, so nothing is owed");
-    assert!(sends(&[all_but_mine]));
-    assert!(!sends(&flood));
-    assert!(sends(&[&[all_but_mine], &flood[..]].concat()));
+    let (its, others) = (
+        SlotSet::one(slot),
+        SlotSet::below(n).without(SlotSet::one(slot)),
+    );
+    assert!(!sends(&[]) && !sends(&[others]));
+    assert!(sends(&[others, its]));
+    assert!(!sends(&[its, others]));
 }
 
 #[test]
