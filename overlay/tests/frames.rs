@@ -13,7 +13,7 @@ use hamlet_overlay::{
     base::wire::Frame,
     cluster::order::{EpochProof, Order},
     message::Message,
-    network::{lineage::Lineage, walk::Batch},
+    network::{address_record::AddressRecord, lineage::Lineage, walk::Batch},
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -39,6 +39,8 @@ fn encoded_again(frame: &Frame) -> Result<Vec<u8>, Malformed> {
         Message::EpochProof => again::<Vec<EpochProof>>(&body)?,
         Message::Batch => again::<Batch>(&body)?,
         Message::Lineage => again::<Lineage>(&body)?,
+        Message::Hello { .. } => again::<AddressRecord>(&body)?,
+        Message::Referral => again::<Vec<AddressRecord>>(&body)?,
         _ => body,
     };
     let frame = message.frame_with(body);

@@ -1,6 +1,6 @@
 //! Conversations: the frames that neighbours send to a peer.
 
-use super::peers::{Gullible, PEERS, id, joined, messages, network};
+use super::peers::{Gullible, PEERS, card, id, joined, messages, network, of_mesh};
 use bytes::Bytes;
 use hamlet_consensus::{Settings, beacon::SecretKey, succession::Stored};
 use hamlet_overlay::{
@@ -8,11 +8,11 @@ use hamlet_overlay::{
         time::{Duration, Time},
         wire::Frame,
     },
-    cluster::{Start, Step},
+    cluster::{Papers, Start, Step},
     context::segment_ops::Compute,
     io::{Cut, Input, Output},
     message::VERSION,
-    network::{lineage::RULES, view::View},
+    network::{admission::Credential, lineage::RULES, view::View},
     peer::{Peer, Setup},
 };
 use std::{collections::BTreeMap, sync::Arc};
@@ -41,7 +41,11 @@ fn start(number: u8) -> Peer {
         left: BTreeMap::new(),
         unix_ms: 1_700_000_000_000,
         has_weak_uplink: false,
-        papers: None,
+        papers: Some(Papers {
+            card: card(),
+            credential: Credential::Key,
+            watches: false,
+        }),
         nonce: [0; 16],
         forgetful: false,
         executes: RULES,
@@ -86,7 +90,10 @@ pub fn conversations() -> Vec<Vec<u8>> {
         .zip(messages())
         .flat_map(|(from, frame)| turn(from, 1, &frame))
         .collect();
-    vec![[&published[..], &every].concat(), every, published]
+    // The pauses are so long that the listener gives up on its cluster.
+    let mesh = of_mesh().into_iter().flat_map(|frame| turn(0, 250, &frame));
+    let mesh: Vec<u8> = mesh.chain(published.iter().copied()).collect();
+    vec![[&published[..], &every].concat(), every, published, mesh]
 }
 
 /// A peer stays within its bounds and can always be asked on, whatever its neighbours say and when.

@@ -20,8 +20,9 @@ use hamlet_overlay::{
         card::Card,
         order::{Ask, EpochProof, Order, Said, Saying},
     },
-    message::{Message, Notice, Proof, ShardWants},
+    message::{Message, Notice, Proof, ShardOffer, ShardWants, Subscription},
     network::{
+        address_record::AddressRecord,
         admission::{Admission, Credential},
         evidence::{Evidence, Laws, Votes},
         genesis::{Founder, Genesis, Network, Parameters, Publisher},
@@ -143,6 +144,29 @@ pub fn messages() -> Vec<Vec<u8>> {
         }
         .frame(),
     ];
+    frames.iter().map(joined).chain(of_mesh()).collect()
+}
+
+/// The messages with which a peer joins the mesh, subscribes and offers shards.
+pub fn of_mesh() -> Vec<Vec<u8>> {
+    let record =
+        |peer| AddressRecord::sign(network().id(), &Gullible(id(peer)), 7, card().addresses);
+    let hello = Message::Hello {
+        credential: Credential::Key,
+        watches: false,
+    };
+    let mut wanted = Subscription::default();
+    (wanted.slots, wanted.list) = (Set64(0b1011), true);
+    let mut offer = ShardOffer::default();
+    (offer.segment, offer.spare) = (3, 8);
+    (offer.early, offer.decoded_ms) = (vec![(1, 40), (5, 20)], Some(10));
+    let frames = [
+        hello.frame_with(encode(&record(0)).into()),
+        Message::FindPeers { count: 4 }.frame(),
+        Message::Referral.frame_with(encode(&vec![record(9)]).into()),
+        Message::Subscribe(wanted).frame(),
+        Message::ShardOffer(offer).frame(),
+    ];
     frames.iter().map(joined).collect()
 }
 
@@ -209,7 +233,7 @@ fn petition() -> Vec<u8> {
 }
 
 /// A peer's card.
-fn card() -> Card {
+pub fn card() -> Card {
     let secret = SecretKey::derive(&[2; 32], network().id());
     let addresses = vec!["/ip4/10.0.0.2/tcp/4711".to_owned()];
     Card::sign(network().id(), &Gullible(id(2)), &secret, addresses, 7)
@@ -286,6 +310,11 @@ pub fn message(bytes: &[u8]) {
         | Message::Learning
         | Message::Channel(_)
         | Message::Addresses
+        | Message::Hello { .. }
+        | Message::FindPeers { .. }
+        | Message::Referral
+        | Message::Subscribe(_)
+        | Message::ShardOffer(_)
         | Message::Offer { .. } => {}
     }
 }

@@ -1,6 +1,7 @@
 //! Networks of whole peers in virtual time.
 
 mod stream;
+mod subscriptions;
 mod town;
 
 mod agreement;

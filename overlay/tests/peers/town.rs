@@ -42,8 +42,6 @@ pub struct Town {
     secrets: BTreeMap<PeerId, [u8; 32]>,
     /// Peers that want no place, and only watch.
     pub watchers: BTreeSet<PeerId>,
-    /// Peers with weak uplinks.
-    pub weak: BTreeSet<PeerId>,
     /// The newest rules that the programs of some execute, if those are others than this one's.
     pub executes: BTreeMap<PeerId, Rules>,
 }
@@ -170,7 +168,6 @@ impl Town {
             world: World::new(network, Arc::new(Ed25519Verifier), Links::default()),
             secrets,
             watchers: BTreeSet::new(),
-            weak: BTreeSet::new(),
             executes: BTreeMap::new(),
         };
         town.addresses = Some(BTreeSet::new());
@@ -292,7 +289,6 @@ impl Town {
         let disk = self.disks.entry(id).or_default();
         let evidence = disk.evidence.clone();
         let start = Start {
-            has_weak_uplink: self.weak.contains(&id),
             executes: self.executes.get(&id).copied().unwrap_or(RULES),
             ..self.disk_of(id).start(beacon, open.then_some(papers))
         };

@@ -1,4 +1,4 @@
-//! A peer that reports a weak uplink holds fewer slots than others, and plays the stream as they do.
+//! A peer whose uplink is weaker than the stream's measured rate holds fewer slots than others, and plays the stream as they do.
 
 use crate::town::{Town, seconds};
 
@@ -16,10 +16,10 @@ fn a_member_with_a_weak_uplink_is_relieved_and_misses_nothing() {
     let mut members = town.cluster(0);
     members.retain(|id| *id != source);
     let weak = members[2];
-    town.kill(weak);
-    town.weak.insert(weak);
-    town.start(weak);
-    town.watch();
+    // The stream has 640 kbit/s, far less than its certified rate.
+    for (id, limit) in [(members[1], 700_000), (weak, 600_000)] {
+        town.peers.get_mut(&id).unwrap().limit_upload(Some(limit));
+    }
     town.run_for(seconds(20));
     let held = |id| town.peers[&id].view().newest().own.slots_of(id).len();
     assert_eq!(held(weak), 2);

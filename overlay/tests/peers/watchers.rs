@@ -1,4 +1,4 @@
-//! Some peers only watch and want no place: a cluster serves a few of them.
+//! Some peers only watch and want no place: they play, and never get one.
 
 use crate::town::{Town, seconds};
 use hamlet_overlay::{base::identity::PeerId, cluster::Part, io::Input};
@@ -6,7 +6,7 @@ use hamlet_overlay::{base::identity::PeerId, cluster::Part, io::Input};
 const SECONDS: u64 = 60;
 
 #[test]
-fn a_cluster_serves_a_few_who_only_watch_and_never_takes_them_in() {
+fn those_who_only_watch_play_and_are_never_taken_in() {
     let mut town = Town::open(1, 8, |parameters| {
         (parameters.g_min, parameters.g_max) = (4, 16);
     });
@@ -32,5 +32,8 @@ fn a_cluster_serves_a_few_who_only_watch_and_never_takes_them_in() {
     let played = |id| town.course.played.get(id).map_or(0, Vec::len) as u64;
     let (first, second) = (played(&watchers[0]), played(&watchers[1]));
     assert!(first > SECONDS * 4 - 16, "the first has {first} segments");
-    assert!(second < SECONDS, "the second has {second} segments");
+    assert!(
+        second > SECONDS * 4 - 16,
+        "the second has {second} segments"
+    );
 }

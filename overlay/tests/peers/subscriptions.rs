@@ -1,0 +1,167 @@
+//! Whoever reaches a live source plays, whatever has become of the clusters.
+
+use crate::town::{Town, seconds};
+use hamlet_consensus::test_kit::Dice;
+use hamlet_overlay::{
+    base::identity::PeerId,
+    cluster::Part,
+    io::Input,
+    network::{admission::Admission, genesis::Parameters, lineage::RULES},
+    stream::Reception,
+};
+
+/// Clusters of founders with the parameters of `hamlet network init`, and a source that publishes.
+fn live(clusters: u8, size: u8, admission: Admission) -> Town {
+    let mut town = Town::under(RULES, clusters, size, admission, |parameters| {
+        *parameters = Parameters {
+            g_max: if clusters > 1 { size } else { 32 },
+            ..Parameters::for_init()
+        };
+    });
+    town.stream();
+    town.run_for(seconds(3));
+    town
+}
+
+/// A viewer who knows only the source.
+fn viewer(town: &mut Town, number: u64) -> PeerId {
+    let (id, source) = (town.stranger(number), town.source());
+    town.input(id, Input::Contact(source));
+    town.input(id, Input::Subscribe(0));
+    id
+}
+
+/// A viewer who passes nothing on to any of these peers.
+fn free_rider(town: &mut Town, number: u64, others: &[PeerId]) -> PeerId {
+    let id = viewer(town, number);
+    let withheld = others.iter().map(|other| (id, *other));
+    town.course.withheld.extend(withheld);
+    id
+}
+
+/// A network whose only cluster has lost its quorum: the first viewer got a place, and vanished.
+fn stalled() -> Town {
+    let mut town = live(1, 1, Admission::Open);
+    let friend = viewer(&mut town, 0);
+    town.run_for(seconds(15));
+    assert_eq!(town.place_of(friend).1, Part::Member);
+    town.kill(friend);
+    town
+}
+
+fn reception(town: &Town, id: PeerId) -> Reception {
+    town.peers[&id].reception(0).unwrap()
+}
+
+/// Lets this many seconds pass, and returns the fewest segments that any of these peers played in them.
+fn fewest_played(town: &mut Town, peers: &[PeerId], time: u64) -> usize {
+    let played = |town: &Town| -> Vec<usize> {
+        let of = |id| town.course.played.get(id).map_or(0, Vec::len);
+        peers.iter().map(of).collect()
+    };
+    let before = played(town);
+    town.run_for(seconds(time));
+    let gains = played(town).into_iter().zip(before);
+    gains.map(|(after, before)| after - before).min().unwrap()
+}
+
+#[test]
+fn a_crowd_plays_though_the_cluster_has_no_quorum_and_carries_the_stream_itself() {
+    let mut town = stalled();
+    let first = viewer(&mut town, 1);
+    assert!(fewest_played(&mut town, &[first], 2) > 0);
+    let crowd: Vec<PeerId> = (2..30).map(|number| viewer(&mut town, number)).collect();
+    assert!(fewest_played(&mut town, &crowd, 3) > 0);
+    town.run_for(seconds(2));
+    assert!(fewest_played(&mut town, &crowd, 10) >= 39);
+    assert!(crowd.iter().all(|id| town.place_of(*id).1 == Part::Outside));
+    assert!(reception(&town, town.source()).granted_shards <= 4 * 16);
+}
+
+#[test]
+fn the_last_viewers_play_on_when_all_others_vanish() {
+    for seed in 0..4 {
+        let mut town = live(6, 4, Admission::Open);
+        let mut viewers = town.founders();
+        viewers.retain(|id| *id != town.source());
+        viewers.rotate_left(seed * 5);
+        for id in viewers.split_off(2) {
+            town.kill(id);
+        }
+        town.run_for(seconds(5));
+        assert!(fewest_played(&mut town, &viewers, 5) >= 19, "seed {seed}");
+    }
+}
+
+#[test]
+fn whatever_peers_came_to_think_of_each_other_delivery_returns_with_good_links() {
+    for seed in 0..8 {
+        let mut dice = Dice::new(seed, 0);
+        let mut town = live(1 + seed as u8 % 2, 7, Admission::Closed);
+        let (all, source) = (town.founders(), town.source());
+        for _ in 0..4 {
+            // Of the source's links, and of the others, any share carries no shards.
+            let shares = [dice.below(101), dice.below(101)];
+            let pairs = all
+                .iter()
+                .flat_map(|from| all.iter().map(|to| (*from, *to)));
+            let is_bad = |(from, _): &_| dice.below(100) < shares[usize::from(*from == source)];
+            town.course.withheld = pairs.filter(is_bad).collect();
+            town.run_for(seconds(1 + dice.below(8)));
+        }
+        town.course.withheld.clear();
+        town.run_for(seconds(3));
+        assert!(fewest_played(&mut town, &all, 10) >= 39, "seed {seed}");
+        town.run_for(seconds(40));
+        for id in all {
+            let silent = &town.peers[&id].report().streams[&0].silent_slots;
+            assert!(silent.is_empty(), "seed {seed}: {silent:?} stay silent");
+        }
+    }
+}
+
+#[test]
+fn keys_that_give_nothing_take_the_stream_from_nobody_who_gives() {
+    let mut town = stalled();
+    let mut givers: Vec<PeerId> = (1..4).map(|number| viewer(&mut town, number)).collect();
+    givers.push(town.source());
+    town.run_for(seconds(3));
+    let mut flood = Vec::new();
+    for wave in 1..5 {
+        flood.drain(..).for_each(|id| town.kill(id));
+        let numbers = wave * 100..wave * 100 + 20;
+        flood.extend(numbers.map(|number| free_rider(&mut town, number, &givers)));
+        assert!(fewest_played(&mut town, &givers, 3) >= 11, "wave {wave}");
+    }
+    // Nor from one who comes when they hold all that is left.
+    let late = viewer(&mut town, 9);
+    town.run_for(seconds(5));
+    assert!(fewest_played(&mut town, &[late], 5) >= 19);
+}
+
+#[test]
+fn the_source_grants_within_its_upload_limit() {
+    // The stream has 640 kbit/s, and a fifth of the limit stays free.
+    for (limit, streams) in [(Some(1_700_000), 2), (None, 3), (Some(4_900_000), 6)] {
+        let mut town = stalled();
+        let source = town.source();
+        town.peers.get_mut(&source).unwrap().limit_upload(limit);
+        let watchers: Vec<PeerId> = (100..108).map(|number| town.watcher(number, 0)).collect();
+        for &id in &watchers {
+            town.input(id, Input::Subscribe(0));
+            town.run_for(seconds(1));
+        }
+        let served = |id: &&PeerId| reception(&town, **id).subscribed_shards >= 16;
+        assert_eq!(watchers.iter().filter(served).count(), streams, "{limit:?}");
+    }
+}
+
+#[test]
+fn nobody_subscribes_whom_the_network_does_not_admit() {
+    let by = vec![PeerId([7; 32])];
+    let mut town = live(1, 1, Admission::Invitation { by });
+    let uninvited = viewer(&mut town, 1);
+    town.run_for(seconds(5));
+    assert!(reception(&town, uninvited).source_connected);
+    assert!(!town.course.played.contains_key(&uninvited));
+}
