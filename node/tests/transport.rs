@@ -288,6 +288,62 @@ async fn a_visitor_is_taken_up_or_sent_away() {
     }
 }
 
+/// Takes up every visitor until this many are connected.
+async fn host(swarm: &mut Swarm, visitors: usize) {
+    while swarm.report().connections < visitors {
+        if let TransportEvent::Visitor(peer) = next(swarm).await {
+            swarm.connect(peer);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crowd_gets_the_genesis_and_connects_under_the_same_keys() {
+    const CROWD: u8 = 120;
+    let kind = TransportKind::Quic;
+    let mut open = config(0, any_port(kind), &[], kind);
+    open.visitors = Some("genesis".into());
+    let mut open = Swarm::start(open).await.unwrap();
+    let known = [(0, open.listening()[0].clone())];
+    let join = async |number| {
+        let told = introduction::ask_as(secret(number), id(0), &known[0].1).await;
+        assert_eq!(told.unwrap(), "genesis");
+        let config = config(number, any_port(kind), &known, kind);
+        let mut swarm = Swarm::start(config).await.unwrap();
+        swarm.visit(id(0));
+        connected(&mut swarm, id(0)).await;
+        swarm
+    };
+    let begun = std::time::Instant::now();
+    let crowd = futures::future::join_all((1..=CROWD).map(join));
+    let (_crowd, ()) = tokio::join!(crowd, host(&mut open, CROWD.into()));
+    println!("{CROWD} visitors are connected after {:?}", begun.elapsed());
+}
+
+#[tokio::test]
+async fn a_released_peer_that_is_wanted_again_is_connected_at_once() {
+    for kind in [TransportKind::Quic, TransportKind::Tcp] {
+        let [(mut lower, lower_id), (mut higher, higher_id)] = pair(kind, |_| {}).await;
+        higher.learn(lower_id, lower.listening());
+        tokio::join!(
+            connected(&mut lower, higher_id),
+            connected(&mut higher, lower_id)
+        );
+        // Failures in a row would double the pause before the next dial.
+        let begun = std::time::Instant::now();
+        for _ in 0..6 {
+            higher.release(lower_id);
+            higher.connect(lower_id);
+            tokio::join!(
+                connected(&mut lower, higher_id),
+                connected(&mut higher, lower_id)
+            );
+        }
+        let took = begun.elapsed();
+        assert!(took < Duration::from_secs(2), "{kind:?}: {took:?}");
+    }
+}
+
 /// Starts a transport again; the system may take a moment to free its port.
 async fn restart(config: impl Fn() -> SwarmConfig) -> Swarm {
     loop {

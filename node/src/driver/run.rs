@@ -774,7 +774,10 @@ impl<T: Transport> Driver<T> {
                 Output::Addresses(peer, addresses) => self.transport.learn(peer, &addresses),
                 Output::Connect(peer) => {
                     self.wanted.insert(peer);
-                    self.transport.connect(peer);
+                    match self.is_expected_by(peer) {
+                        true => self.transport.connect(peer),
+                        false => self.transport.visit(peer),
+                    }
                 }
                 Output::Release(peer) => {
                     self.wanted.remove(&peer);
@@ -830,7 +833,13 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Whether this peer, as a liar of a demonstration, does not send this.
+    /// Whether another peer knows from the clusters' members that it needs a connection with this one.
+    fn is_expected_by(&self, peer: PeerId) -> bool {
+        let (view, me) = (self.made.peer.view(), self.origin.me);
+        view.newest().own.place(me).is_some() && view.links(me).contains(&peer)
+    }
+
+    /// Whether this peer, as an adversary in a demonstration, does not send this.
     fn withholds(&self, class: Class) -> bool {
         match self.fault {
             Some(Fault::Silent) => !matches!(class, Class::Control | Class::Notice),

@@ -193,6 +193,11 @@ pub trait Transport: Send + 'static {
     /// Keeps up a link with this peer from now on.
     fn connect(&mut self, peer: PeerId);
 
+    /// Like [`connect`](Self::connect), for a peer that does not know of this one and so will not dial it.
+    fn visit(&mut self, peer: PeerId) {
+        self.connect(peer);
+    }
+
     /// The link with this peer is not wanted any more.
     fn release(&mut self, peer: PeerId);
 

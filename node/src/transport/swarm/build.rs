@@ -4,7 +4,7 @@ pub use super::multiaddress::{address, kind};
 
 use super::{
     SwarmConfig, identity,
-    quic::{IDLE_TIMEOUT, Quic},
+    quic::{Endpoints, IDLE_TIMEOUT, Quic},
     staggered::Staggered,
     wire::{CountingTcp, Silence},
 };
@@ -67,12 +67,12 @@ impl Behaviour {
     }
 }
 
-/// The swarm of a peer, not yet listening.
+/// The swarm of a peer, not yet listening, and the QUIC endpoints that it will open.
 pub fn build(
     config: &SwarmConfig,
     counters: &Arc<Counters>,
     silence: &Silence,
-) -> Result<Swarm<Behaviour>, TransportError> {
+) -> Result<(Swarm<Behaviour>, Endpoints), TransportError> {
     let keypair = identity::keypair(config.secret);
     let noise = noise::Config::new(&keypair).map_err(std::io::Error::other)?;
     let mut muxer = yamux::Config::default();
@@ -96,8 +96,9 @@ pub fn build(
         STREAMS_PER_CONNECTION,
         counters.clone(),
         silence.clone(),
-    )?
-    .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)));
+    )?;
+    let endpoints = quic.endpoints();
+    let quic = quic.map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)));
     let transport = quic
         .or_transport(tcp)
         .map(|either, _| either.into_inner())
@@ -122,13 +123,14 @@ pub fn build(
                 .with_agent_version(concat!("hamlet/", env!("CARGO_PKG_VERSION")).to_owned()),
         ),
     };
-    Ok(Swarm::new(
+    let swarm = Swarm::new(
         transport,
         behaviour,
         public.to_peer_id(),
         // A link that carries nothing for a while is still wanted; who is not, is disconnected.
         swarm::Config::with_tokio_executor().with_idle_connection_timeout(Duration::MAX),
-    ))
+    );
+    Ok((swarm, endpoints))
 }
 
 /// Ends a connection to which nothing answers any more as soon as QUIC would. Members send something every second, so data is

@@ -4,15 +4,17 @@
 //! - Connections are taken only from, and made only to, peers that the driver asked for. Where visitors may come, the driver
 //!   is told of others, a few at a time. They are disconnected unless it soon asks for them, and can ask for the genesis
 //!   ([`introduction`]).
-//! - Of two peers the one with the lower key dials. The other waits a little, and dials too if nothing comes; behind a router,
-//!   where nothing can come, at once. If both get through, the lower one closes the surplus.
+//! - Of two peers the one with the lower key dials. The other waits a little, and dials too if nothing comes. It dials at once
+//!   where nothing can come: behind NAT, as a visitor, and while it has no connection at all. If both get through, the lower one
+//!   closes the surplus.
 //! - If a dial takes long, a peer that both are linked with brings the two together ([`meeting`]), and if nothing else helps
 //!   it forwards between them ([`relay`]).
 //! - A link is a session of four one-way streams, one per [`Lane`] and direction, that begin and end together ([`session`]);
 //!   the side that dials begins it. Their protocol names contain a version and the network's identity, so no other network
 //!   takes them. The newest name that the other side takes says what it understands, and nothing newer is said to it.
-//! - What fails is tried again after a pause that doubles from a quarter of a second to half a minute, give or take half. A
-//!   peer that broke the framing or sent no valid message is refused meanwhile.
+//! - What fails is tried again after a pause that doubles from a quarter of a second to half a minute, give or take half; to
+//!   two seconds for a visitor's dials, and for those of a peer without any connection. A peer that broke the framing or sent no
+//!   valid message is refused meanwhile.
 
 mod build;
 pub(crate) mod identity;
@@ -192,6 +194,26 @@ impl Swarm {
         &self.listening
     }
 
+    fn want(&mut self, peer: PeerId, is_expected: bool) {
+        if self.links.contains_key(&peer) {
+            return;
+        }
+        let outbox = Arc::new(Outbox::default());
+        self.links.insert(
+            peer,
+            Link {
+                outbox: outbox.clone(),
+                filled: [false; Lane::ALL.len()],
+            },
+        );
+        self.command(Command::Connect {
+            peer,
+            outbox,
+            gates: Gates::new(self.cap.clone(), &self.shape),
+            is_expected,
+        });
+    }
+
     fn command(&self, command: Command) {
         // A task that is gone has closed the events too, by which the driver hears of it.
         let _ = self.commands.send(command);
@@ -210,19 +232,11 @@ impl Transport for Swarm {
     }
 
     fn connect(&mut self, peer: PeerId) {
-        if self.links.contains_key(&peer) {
-            return;
-        }
-        let outbox = Arc::new(Outbox::default());
-        self.links.insert(
-            peer,
-            Link {
-                outbox: outbox.clone(),
-                filled: [false; Lane::ALL.len()],
-            },
-        );
-        let gates = Gates::new(self.cap.clone(), &self.shape);
-        self.command(Command::Connect(peer, outbox, gates));
+        self.want(peer, true);
+    }
+
+    fn visit(&mut self, peer: PeerId) {
+        self.want(peer, false);
     }
 
     fn release(&mut self, peer: PeerId) {

@@ -19,15 +19,17 @@ use tokio::{sync::mpsc, task::AbortHandle, time::Instant};
 
 /// The first pause before something is tried again.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
+/// The longest.
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 /// How long a dial may take before somebody is asked to bring the two together.
 const SLOW: Duration = Duration::from_millis(1500);
 /// How long a meeting may take, and how soon another one with the same peer may follow.
 const MEETING: Duration = Duration::from_secs(8);
 const MEET_AGAIN: Duration = Duration::from_secs(4);
-/// The longest.
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+/// The longest pause between dials where nothing else would bring the connection back.
+const LONGEST_URGENT_PAUSE: Duration = Duration::from_secs(2);
 /// How long the peer with the higher key waits for the other's dial.
-const PATIENCE: Duration = Duration::from_secs(2);
+const HEAD_START: Duration = Duration::from_secs(2);
 /// Connections made within this time of each other come from both sides having dialled at once.
 const AT_ONCE: Duration = Duration::from_secs(1);
 /// After a link was up for this long, the next failure counts as the first again.
@@ -40,6 +42,17 @@ pub enum Dialer {
     Lower,
     /// The other one.
     Higher,
+}
+
+/// Whether a wanted peer dials this one by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dials {
+    /// It wants the connection too.
+    Too,
+    /// It wants the connection too, but cannot get through a NAT.
+    InVain,
+    /// It does not know of this peer.
+    Never,
 }
 
 /// A connection with a peer.
@@ -79,14 +92,15 @@ pub struct Neighbour {
     /// When somebody is asked to bring the two together, unless a dial succeeds before.
     ask_at: Option<Instant>,
     meeting: Option<Meeting>,
-    /// How long the other side gets to dial first.
-    patience: Duration,
+    other_dials: Dials,
     /// Whether it may not connect before the next attempt.
     pub punished: bool,
     /// The session, if there is one.
     pub link: Option<LinkTasks>,
     /// Failures since the link was last up for [`PROVED`].
     failures: u32,
+    /// Dials that failed since the last connection was made.
+    failed_dials: u32,
     next_attempt: Instant,
     /// When it was last dialled at once because of a new address.
     moved: Option<Instant>,
@@ -115,20 +129,17 @@ impl Drop for LinkTasks {
 }
 
 impl Neighbour {
-    /// A peer that is wanted from now on. It may be unable to dial this one.
+    /// A peer that is wanted from now on. While this one `is_alone`, without any connection, it waits for nobody's dial.
     pub fn new(
         name: libp2p::PeerId,
         addresses: Vec<Multiaddr>,
         outbox: Arc<Outbox>,
         gates: Gates,
         leads: bool,
-        is_hidden: bool,
+        other_dials: Dials,
+        is_alone: bool,
     ) -> Neighbour {
-        let patience = match leads || is_hidden {
-            true => Duration::ZERO,
-            false => PATIENCE,
-        };
-        Neighbour {
+        let mut neighbour = Neighbour {
             name,
             addresses,
             outbox,
@@ -138,13 +149,26 @@ impl Neighbour {
             dials: 0,
             ask_at: None,
             meeting: None,
-            patience,
+            other_dials,
             punished: false,
             link: None,
             failures: 0,
-            next_attempt: Instant::now() + patience,
+            failed_dials: 0,
+            next_attempt: Instant::now(),
             moved: None,
             lost: None,
+        };
+        if !is_alone {
+            neighbour.next_attempt += neighbour.head_start();
+        }
+        neighbour
+    }
+
+    /// How long the other side gets to dial first.
+    fn head_start(&self) -> Duration {
+        match self.leads || self.other_dials != Dials::Too || self.is_connected() {
+            true => Duration::ZERO,
+            false => HEAD_START,
         }
     }
 
@@ -202,23 +226,30 @@ impl Neighbour {
     pub fn move_to(&mut self, addresses: Vec<Multiaddr>) {
         let is_soon = self.moved.is_some_and(|at| at.elapsed() < LONGEST_PAUSE);
         if self.addresses != addresses && !self.is_connected() && !self.punished && !is_soon {
-            self.failures = 0;
+            (self.failures, self.failed_dials) = (0, 0);
             self.next_attempt = Instant::now();
             self.moved = Some(Instant::now());
         }
         self.addresses = addresses;
     }
 
-    /// Sets the next attempt after a failure.
+    /// Sets the next attempt after a connection or a session has failed.
     pub fn failed(&mut self, random: &mut impl Rng) {
-        let pause = pause(self.failures, random);
+        let pause = pause(self.failures, LONGEST_PAUSE, random);
         self.failures = self.failures.saturating_add(1);
-        // The side that does not lead leaves the other the time to dial.
-        let patience = match self.is_connected() {
-            true => Duration::ZERO,
-            false => self.patience,
-        };
-        self.next_attempt = Instant::now() + pause + patience;
+        self.next_attempt = Instant::now() + pause + self.head_start();
+    }
+
+    /// Sets the next attempt after all dials have failed.
+    pub fn unreached(&mut self, is_alone: bool, random: &mut impl Rng) {
+        let failures = self.failures.saturating_add(self.failed_dials);
+        self.failed_dials = self.failed_dials.saturating_add(1);
+        let is_urgent = (is_alone || self.other_dials == Dials::Never) && !self.punished;
+        self.next_attempt = Instant::now()
+            + match is_urgent {
+                true => pause(failures, LONGEST_URGENT_PAUSE, random),
+                false => pause(failures, LONGEST_PAUSE, random) + self.head_start(),
+            };
     }
 
     /// Ends the session; whether frames passed in it.
@@ -249,7 +280,7 @@ impl Neighbour {
         remote: Multiaddr,
     ) -> Vec<ConnectionId> {
         let now = Instant::now();
-        self.dials = 0;
+        (self.dials, self.failed_dials) = (0, 0);
         let relay = self.meeting.as_ref().map(|meeting| meeting.relay);
         let connection = Connection {
             dialer,
@@ -278,15 +309,21 @@ impl Neighbour {
         surplus
     }
 
-    /// Takes note that a connection is gone.
-    pub fn disconnected(&mut self, id: ConnectionId) {
-        self.connections.remove(&id);
-        self.lost = Some(Instant::now());
+    /// Takes note that a connection is gone. Returns false for one from before the peer was released and wanted again: that
+    /// only stood in the way of a dial.
+    pub fn disconnected(&mut self, id: ConnectionId) -> bool {
+        let was_known = self.connections.remove(&id).is_some();
+        if was_known {
+            self.lost = Some(Instant::now());
+        } else if !self.is_connected() && !self.punished {
+            self.next_attempt = Instant::now();
+        }
+        was_known
     }
 
     /// Whether it was connected lately, and could not be reached again so far.
     pub fn is_lost(&self) -> bool {
-        let while_ago = |at: Instant| (PATIENCE..4 * LONGEST_PAUSE).contains(&at.elapsed());
+        let while_ago = |at: Instant| (HEAD_START..4 * LONGEST_PAUSE).contains(&at.elapsed());
         !self.is_connected() && self.lost.is_some_and(while_ago)
     }
 
@@ -335,10 +372,10 @@ impl Neighbour {
 }
 
 /// The pause after this number of failures, with jitter, so that peers do not come back all at once.
-fn pause(failures: u32, random: &mut impl Rng) -> Duration {
+fn pause(failures: u32, longest: Duration, random: &mut impl Rng) -> Duration {
     let doubled = FIRST_PAUSE.saturating_mul(1 << failures.min(10));
     let jitter = 0.5 + f64::from(random.next_u32()) / f64::from(u32::MAX);
-    doubled.min(LONGEST_PAUSE).mul_f64(jitter)
+    doubled.min(longest).mul_f64(jitter)
 }
 
 /// How many peers that are no founders the address book holds; then the oldest is forgotten.
@@ -402,16 +439,59 @@ mod tests {
             let middle = FIRST_PAUSE
                 .saturating_mul(1 << failures.min(10))
                 .min(LONGEST_PAUSE);
-            let (one, other) = (pause(failures, &mut random), pause(failures, &mut random));
+            let [one, other] = [(); 2].map(|()| pause(failures, LONGEST_PAUSE, &mut random));
             assert!(one >= middle / 2 && one <= middle * 3 / 2);
             assert_ne!(one, other);
         }
     }
 
-    fn neighbour() -> Neighbour {
+    fn neighbour(leads: bool, dials: Dials, is_alone: bool) -> Neighbour {
         let gates = Gates::new(None, &crate::transport::LinkShape::default());
         let name = libp2p::PeerId::random();
-        Neighbour::new(name, Vec::new(), Arc::default(), gates, true, false)
+        Neighbour::new(
+            name,
+            vec![at(1)],
+            Arc::default(),
+            gates,
+            leads,
+            dials,
+            is_alone,
+        )
+    }
+
+    fn wait(neighbour: &Neighbour) -> Duration {
+        neighbour.due().unwrap() - Instant::now()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_higher_key_waits_only_for_a_dial_that_can_come() {
+        assert_eq!(wait(&neighbour(false, Dials::Too, false)), HEAD_START);
+        for (leads, dials, is_alone) in [
+            (true, Dials::Too, false),
+            (false, Dials::Too, true),
+            (false, Dials::InVain, false),
+            (false, Dials::Never, false),
+        ] {
+            assert_eq!(wait(&neighbour(leads, dials, is_alone)), Duration::ZERO);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_long_absence_does_not_slow_the_return() {
+        let mut random = ChaCha12Rng::seed_from_u64(1);
+        for (dials, is_alone, is_urgent) in [
+            (Dials::Too, false, false),
+            (Dials::Too, true, true),
+            (Dials::Never, false, true),
+        ] {
+            let mut one = neighbour(true, dials, false);
+            (0..20).for_each(|_| one.unreached(is_alone, &mut random));
+            assert_eq!(wait(&one) <= LONGEST_URGENT_PAUSE * 3 / 2, is_urgent);
+            // It comes back, and the first session breaks.
+            one.connected(ConnectionId::new_unchecked(1), Dialer::Higher, at(1));
+            one.failed(&mut random);
+            assert!(wait(&one) <= FIRST_PAUSE * 3 / 2);
+        }
     }
 
     fn at(port: u16) -> Multiaddr {
@@ -424,7 +504,7 @@ mod tests {
     fn a_relay_serves_until_the_two_reach_each_other() {
         let id = ConnectionId::new_unchecked;
         let relay = ip_socket(&at(9)).unwrap();
-        let mut one = neighbour();
+        let mut one = neighbour(true, Dials::Too, false);
         assert!(one.meet(PeerId([5; 32]), relay));
         assert!(!one.meet(PeerId([6; 32]), relay), "too soon");
         assert_eq!(one.connected(id(1), Dialer::Lower, at(9)), []);

@@ -41,7 +41,7 @@ use std::{
     io,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     pin::Pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     task::{Context, Poll, Waker, ready},
     time::Duration,
 };
@@ -89,6 +89,28 @@ impl ConnectionIdGenerator for ConnectionIds {
     }
 }
 
+/// All endpoints that a transport has opened.
+#[derive(Clone, Default)]
+pub struct Endpoints(Arc<Mutex<Vec<Endpoint>>>);
+
+impl Endpoints {
+    fn lock(&self) -> MutexGuard<'_, Vec<Endpoint>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Closes their connections, refuses new ones, and waits out the closing period (RFC 9000, 10.2). Quinn sends
+    /// `CONNECTION_CLOSE` in the background, so a process that ends sooner leaves its peers to their idle timeout.
+    pub async fn close(&self) {
+        let all = std::mem::take(&mut *self.lock());
+        for endpoint in &all {
+            endpoint.close(VarInt::from_u32(0), &[]);
+        }
+        for endpoint in &all {
+            endpoint.wait_idle().await;
+        }
+    }
+}
+
 /// QUIC as a libp2p transport.
 pub struct Quic {
     runtime: Arc<CountingRuntime>,
@@ -98,6 +120,7 @@ pub struct Quic {
     listeners: Vec<Listener>,
     /// For dialing where no listener of the address's family is there.
     dialers: Vec<Endpoint>,
+    endpoints: Endpoints,
     events: VecDeque<Event>,
     waker: Option<Waker>,
 }
@@ -147,9 +170,15 @@ impl Quic {
             endpoint,
             listeners: Vec::new(),
             dialers: Vec::new(),
+            endpoints: Endpoints::default(),
             events: VecDeque::new(),
             waker: None,
         })
+    }
+
+    /// Its endpoints, also those that it opens later.
+    pub fn endpoints(&self) -> Endpoints {
+        self.endpoints.clone()
     }
 
     fn open(&self, address: SocketAddr, server: Option<ServerConfig>) -> io::Result<Endpoint> {
@@ -162,12 +191,14 @@ impl Quic {
         let _ = socket.set_recv_buffer_size(SOCKET_BUFFER_BYTES);
         let _ = socket.set_send_buffer_size(SOCKET_BUFFER_BYTES);
         socket.bind(&address.into())?;
-        Endpoint::new(
+        let endpoint = Endpoint::new(
             self.endpoint.clone(),
             server,
             socket.into(),
             self.runtime.clone(),
-        )
+        )?;
+        self.endpoints.lock().push(endpoint.clone());
+        Ok(endpoint)
     }
 
     /// The endpoint from which an address is dialed: a listener if there is one, so that both directions

@@ -19,17 +19,20 @@ use hamlet_overlay::{
     base::identity::PeerId,
     message::{FIRST_VERSION, VERSION, Version},
 };
-use libp2p::Stream;
+use libp2p::{Stream, StreamProtocol};
 use libp2p_stream::{Control, IncomingStreams, OpenStreamError};
 use std::{collections::BTreeMap, io, time::Duration};
 use tokio::{
     sync::mpsc,
     task::{AbortHandle, JoinSet},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 /// How long the streams of a session may take to be there.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
+/// libp2p-stream drops a stream that arrives while another one of its protocol waits to be taken, as happens when many peers
+/// connect at once. These are the pauses in milliseconds after which it is opened again.
+const REOPEN_AFTER_MS: [u64; 3] = [5, 20, 50];
 
 /// The parts of a session.
 pub struct Session {
@@ -129,13 +132,10 @@ async fn open(
 ) -> io::Result<(Lanes<Stream>, Version)> {
     let mut unsupported = io::Error::from(io::ErrorKind::Unsupported);
     for (version, [live, repair]) in protocols {
-        let mut open = async |protocol| {
-            let mut stream = control.open_stream(name, protocol).await?;
-            let understands = announce(&mut stream, number, version).await?;
-            Ok((stream, understands))
-        };
-        let opened = match open(live).await {
-            Ok(live) => open(repair).await.map(|repair| (live, repair)),
+        let opened = match open_lane(&mut control, name, live, number, version).await {
+            Ok(live) => open_lane(&mut control, name, repair, number, version)
+                .await
+                .map(|repair| (live, repair)),
             Err(error) => Err(error),
         };
         match opened {
@@ -147,6 +147,24 @@ async fn open(
         }
     }
     Err(unsupported)
+}
+
+/// Opens one stream, and again if the other side drops it unanswered.
+async fn open_lane(
+    control: &mut Control,
+    name: libp2p::PeerId,
+    protocol: StreamProtocol,
+    number: u64,
+    version: Version,
+) -> Result<(Stream, Version), OpenStreamError> {
+    let mut pauses = REOPEN_AFTER_MS.into_iter().map(Duration::from_millis);
+    loop {
+        let mut stream = control.open_stream(name, protocol.clone()).await?;
+        match announce(&mut stream, number, version).await {
+            Ok(understands) => return Ok((stream, understands)),
+            Err(error) => sleep(pauses.next().ok_or(error)?).await,
+        }
+    }
 }
 
 /// Waits until the other side has opened a stream per lane.

@@ -9,9 +9,10 @@ use super::{
     identity, introduction,
     meeting::{self, Heard},
     names,
-    neighbour::{AddressBook, Dialer, LinkTasks, Neighbour},
+    neighbour::{AddressBook, Dialer, Dials, LinkTasks, Neighbour},
     outside::{Outside, is_hidden_from},
     port_mapping,
+    quic::Endpoints,
     relay::Relays,
     session::{self, Opened, Session},
     twin::Twin,
@@ -61,7 +62,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(300);
 const REPORTS: usize = 64;
 
 /// The most visitors that wait to be asked for, and how long they may.
-const MAX_VISITORS: usize = 32;
+const MAX_VISITORS: usize = 128;
 const VISIT: Duration = Duration::from_secs(5);
 
 /// How many peers have to be lost before a peer behind a router asks for its own address, how many it asks, and how often.
@@ -76,6 +77,8 @@ struct Visit {
     dialed: bool,
     remote: Multiaddr,
     until: Instant,
+    /// The newest stream of each lane that it has opened meanwhile.
+    streams: BTreeMap<Lane, Opened>,
 }
 
 /// A report of a session, with its peer and its place among all sessions.
@@ -89,7 +92,13 @@ enum Report {
 /// A request of the driver.
 pub enum Command {
     Learn(PeerId, Vec<String>),
-    Connect(PeerId, Arc<Outbox>, Gates),
+    Connect {
+        peer: PeerId,
+        outbox: Arc<Outbox>,
+        gates: Gates,
+        /// Whether the other side wants the connection too.
+        is_expected: bool,
+    },
     Release(PeerId),
     Punish(PeerId),
     Close(oneshot::Sender<()>),
@@ -99,6 +108,7 @@ pub enum Command {
 pub struct Task {
     me: PeerId,
     swarm: Swarm<Behaviour>,
+    endpoints: Endpoints,
     control: Control,
     protocols: Protocols,
     addresses: AddressBook,
@@ -146,7 +156,7 @@ impl Task {
         silence: &Silence,
         cap: &Option<Arc<Bucket>>,
     ) -> Result<(Task, Vec<String>), TransportError> {
-        let mut swarm = build::build(&config, &inbox.counters, silence)?;
+        let (mut swarm, endpoints) = build::build(&config, &inbox.counters, silence)?;
         // To find out whether another process has this peer's key.
         let name = *swarm.local_peer_id();
         swarm.behaviour_mut().allow(name);
@@ -201,6 +211,7 @@ impl Task {
         let task = Task {
             me: config.me,
             swarm,
+            endpoints,
             control,
             protocols: config.protocols,
             addresses: AddressBook::new(addresses),
@@ -251,12 +262,14 @@ impl Task {
                 event = self.swarm.select_next_some() => self.swarm_event(event).await,
                 command = self.commands.recv() => match command {
                     Some(Command::Learn(peer, addresses)) => self.learn(peer, &addresses),
-                    Some(Command::Connect(peer, outbox, gates)) => self.connect(peer, outbox, gates),
+                    Some(Command::Connect { peer, outbox, gates, is_expected }) => {
+                        self.connect(peer, outbox, gates, is_expected).await;
+                    }
                     Some(Command::Release(peer)) => self.release(peer),
                     Some(Command::Punish(peer)) => self.punish(peer).await,
                     Some(Command::Close(done)) => {
                         self.close().await;
-                        // The driver may have lost patience.
+                        // The driver may have timed out.
                         let _ = done.send(());
                         return;
                     }
@@ -285,18 +298,37 @@ impl Task {
         }
     }
 
-    fn connect(&mut self, peer: PeerId, outbox: Arc<Outbox>, gates: Gates) {
+    /// Whether no frames pass to any peer.
+    fn is_alone(&self) -> bool {
+        self.connected.load(Relaxed) == 0
+    }
+
+    async fn connect(
+        &mut self,
+        peer: PeerId,
+        outbox: Arc<Outbox>,
+        gates: Gates,
+        is_expected: bool,
+    ) {
         let Some(name) = identity::to_libp2p(peer) else {
             tracing::warn!(%peer, "this key is no Ed25519 key; nobody can have it");
             return;
         };
         let addresses = self.addresses.of(peer);
         self.swarm.behaviour_mut().allow(name);
-        let is_hidden = is_hidden_from(&addresses);
-        let neighbour = Neighbour::new(name, addresses, outbox, gates, self.me < peer, is_hidden);
+        let dials = match is_expected {
+            false => Dials::Never,
+            true if is_hidden_from(&addresses) => Dials::InVain,
+            true => Dials::Too,
+        };
+        let (leads, is_alone) = (self.me < peer, self.is_alone());
+        let neighbour = Neighbour::new(name, addresses, outbox, gates, leads, dials, is_alone);
         self.neighbours.insert(peer, neighbour);
         if let Some(visit) = self.visitors.remove(&peer) {
             self.take_up(peer, visit.connection, visit.dialed, visit.remote);
+            for opened in visit.streams.into_values() {
+                self.opened(opened).await;
+            }
         }
     }
 
@@ -390,6 +422,7 @@ impl Task {
         while self.swarm.connected_peers().next().is_some() && Instant::now() < until {
             let _ = timeout(Duration::from_millis(10), self.swarm.select_next_some()).await;
         }
+        let _ = timeout(DRAIN_TIMEOUT, self.endpoints.close()).await;
     }
 
     fn dial(&mut self, peer: PeerId) {
@@ -417,6 +450,7 @@ impl Task {
     }
 
     fn dial_at(&mut self, peer: PeerId, addresses: Vec<Multiaddr>, condition: PeerCondition) {
+        let is_alone = self.is_alone();
         let Some(neighbour) = self.neighbours.get_mut(&peer) else {
             return;
         };
@@ -432,7 +466,7 @@ impl Task {
             Ok(()) => neighbour.dials(),
             Err(error) => {
                 tracing::debug!(%peer, %error, "cannot dial");
-                neighbour.failed(&mut self.random);
+                neighbour.unreached(is_alone, &mut self.random);
             }
         }
     }
@@ -525,16 +559,20 @@ impl Task {
             }
             (Some(peer), None)
                 if self.open
-                    && self.visitors.len() < MAX_VISITORS
-                    && !self.visitors.contains_key(&peer) =>
+                    && (self.visitors.len() < MAX_VISITORS
+                        || self.visitors.contains_key(&peer)) =>
             {
                 let visit = Visit {
                     connection: id,
                     dialed: endpoint.is_dialer(),
                     remote: endpoint.get_remote_address().clone(),
                     until: Instant::now() + VISIT,
+                    streams: BTreeMap::new(),
                 };
-                self.visitors.insert(peer, visit);
+                // A peer that connects again has given up the connection before.
+                if let Some(before) = self.visitors.insert(peer, visit) {
+                    self.swarm.close_connection(before.connection);
+                }
                 self.tell(TransportEvent::Visitor(peer)).await;
             }
             // It has another kind of key, or was released while the connection was being made.
@@ -568,9 +606,9 @@ impl Task {
         let Some(neighbour) = self.neighbours.get_mut(&peer) else {
             return;
         };
-        neighbour.disconnected(id);
+        let was_known = neighbour.disconnected(id);
         let left = neighbour.is_connected();
-        if !left && !neighbour.punished {
+        if was_known && !left && !neighbour.punished {
             neighbour.failed(&mut self.random);
         }
         // The session's streams may have been on the connection that is gone: the side that leads begins
@@ -587,6 +625,7 @@ impl Task {
         let Some(peer) = identity::from_libp2p(name) else {
             return;
         };
+        let is_alone = self.is_alone();
         let Some(neighbour) = self.neighbours.get_mut(&peer) else {
             return;
         };
@@ -597,7 +636,7 @@ impl Task {
         tracing::debug!(%peer, %error, "a dial failed");
         add(&self.inbox.counters.dials_failed, 1);
         if is_last && !neighbour.is_connected() {
-            neighbour.failed(&mut self.random);
+            neighbour.unreached(is_alone, &mut self.random);
             self.ask_for_address();
         }
     }
@@ -679,6 +718,10 @@ impl Task {
 
     /// Gives a stream to the session that it belongs to, which it may begin.
     async fn opened(&mut self, opened: Opened) {
+        if let Some(visit) = self.visitors.get_mut(&opened.peer) {
+            visit.streams.insert(opened.lane, opened);
+            return;
+        }
         let Opened {
             peer,
             lane,
