@@ -1,5 +1,5 @@
-// Places clusters and peers on the map. Clusters form a ring in the order of the first cycle. Each is a dial: its members stand at the hours of their
-// slots, so that the same slot has the same hour in all clusters.
+// Places clusters and peers on the map. Clusters form a ring in the order of the first cycle. Each is a dial: its members stand around it in the order of
+// their first slots.
 
 /** Half the side of the drawing, whose middle is at 0, 0. */
 export const HALF = 500;
@@ -9,10 +9,7 @@ const GAP = 1.17;
 /** The distance of peers from the middle of their dial, over its radius: larger where there is no room for slot numbers. */
 const hourOf = r => (r > 120 ? 0.645 : 0.8);
 
-/**
- * Places clusters and peers. Slot `t` of a cluster of `g` members is held like slot `t + g`, so both stand
- * at the hour `t mod g` of `g`.
- */
+/** Places clusters and peers. */
 export function place(network) {
   // Clusters with an unknown place on the cycle come last.
   const order = [...new Set([...(network.cycles[0] ?? []), ...network.clusters.keys()])];
@@ -42,9 +39,9 @@ export function place(network) {
   const size = Math.min(19, across * 0.27, r * 0.13);
   network.clusters.forEach((cluster, number) => {
     const { x, y } = clusters.get(number);
-    const g = cluster.members.length;
-    cluster.slots.slice(0, g).forEach((peer, at) => {
-      const angle = (at / g) * 2 * Math.PI - Math.PI / 2;
+    const members = [...new Set([...cluster.slots, ...cluster.members])];
+    members.forEach((peer, at) => {
+      const angle = (at / members.length) * 2 * Math.PI - Math.PI / 2;
       const slots = cluster.slots.flatMap((holder, slot) => (holder === peer ? [slot] : []));
       peers[peer] = { peer, cluster: number, angle, slots, x: x + hour * r * Math.cos(angle), y: y + hour * r * Math.sin(angle) };
     });
