@@ -40,7 +40,12 @@ fn it_streams_past_liars_and_the_dead_and_says_what_it_measured() {
         "--kill=1@2",
         "--link-delay=10ms",
     ]);
-    assert_eq!(shown.lines.lines().count(), 5, "{}", shown.lines);
+    assert_eq!(shown.lines.lines().count(), 6, "{}", shown.lines);
+    assert!(
+        shown.lines.starts_with("page     http://"),
+        "{}",
+        shown.lines
+    );
     let json = shown.figures;
     let number = |what: &str| json[what].as_f64().unwrap();
     assert_eq!(number("delivered_ratio"), 1.0, "{json}");

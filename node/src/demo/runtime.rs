@@ -264,11 +264,13 @@ impl Runtime {
             None => "press Ctrl-C".to_owned(),
         };
         format!(
-            "network  {} with {} peers in {} clusters, h = {}, k = {} of n = {}\n\
+            "page     http://{}/#{}   <- open this in a browser\n\n\
+             network  {} with {} peers in {} clusters, h = {}, k = {} of n = {}\n\
              stream   {stream}\n\
              player   {}\n\
-             page     http://{}/#{}\n\
              stop     {stop}",
+            server.address(),
+            token.fragment(),
             self.network.id(),
             self.peers.len(),
             self.network.clusters().len(),
@@ -276,8 +278,6 @@ impl Runtime {
             parameters.k,
             parameters.n,
             server.player(&stream),
-            server.address(),
-            token.fragment(),
         )
     }
 
