@@ -179,7 +179,7 @@ function takeStatus(status) {
   page.status = status;
   if (!demo) history(focus).add(sample(status, stream));
   page.panel.show(status, stream, history(focus));
-  const { says, state, own } = status.streams[stream];
+  const { says, state, own, address } = status.streams[stream];
   page.picture.says(says, state === 'live');
   page.map.focus(focus, status.links);
   const at = page.map.at.peers[focus];
@@ -188,6 +188,8 @@ function takeStatus(status) {
   const place = at ? `${called(at.cluster)}, ${slots}` : 'no place in a cluster';
   byId('peer-role').textContent = `${number}${place} · ${network.peers[focus]}… · up for ${duration(status.running_ms)}`;
   if (demo) return;
+  byId('address').hidden = !address;
+  if (address && byId('address-text').textContent !== address) byId('address-text').textContent = address;
   if (status.epochs.some(isPast)) redraw().catch(() => {});
   if (byId('verdict').textContent !== says) byId('verdict').textContent = own ? `publishing; ${says}` : says;
   takeNeighbours(status);

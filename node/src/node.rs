@@ -218,7 +218,8 @@ impl Node {
         info!(peer = %self.service.handle().id(), segment_ms = parameters.segment_ms, "the node is running");
         for stream in 0..network.genesis().publishers.len() {
             if let Some(uri) = StreamUri::of(network, stream as u16) {
-                info!(%uri, player = self.server.player(&uri), "stream");
+                let address = uri.address(network);
+                info!(%uri, address, player = self.server.player(&uri), "stream");
             }
         }
         info!(

@@ -1,12 +1,14 @@
-//! The URI of a stream: `hamlet:NETWORK/KEY`, both in hexadecimal.
+//! The URI of a stream: `hamlet:NETWORK/KEY`, both in hexadecimal. Its *address* adds where its source is reached,
+//! `hamlet:NETWORK/KEY@MULTIADDRESS`: that is all that a viewer needs, and it is taken wherever a URI is.
 
 use hamlet_overlay::{
     base::{
         hash::{Hash, unhex},
         identity::PeerId,
     },
-    network::{genesis::Network, view::StreamNumber},
+    network::{admission::Admission, genesis::Network, view::StreamNumber},
 };
+use libp2p::Multiaddr;
 use std::{fmt, str::FromStr};
 
 /// A stream of a network.
@@ -57,6 +59,10 @@ impl FromStr for StreamUri {
     fn from_str(text: &str) -> Result<StreamUri, ParseStreamUriError> {
         let parse = || {
             let (network, stream) = text.trim().strip_prefix("hamlet:")?.split_once('/')?;
+            let stream = match stream.split_once('@') {
+                Some((key, place)) => place.parse::<Multiaddr>().ok().map(|_| key)?,
+                None => stream,
+            };
             Some(StreamUri {
                 network: Hash(unhex(network)?),
                 stream: stream.parse().ok()?,
@@ -81,6 +87,12 @@ impl StreamUri {
             network: network.id(),
             stream: publisher.stream,
         })
+    }
+
+    /// The address to give out for this stream; `None` if nobody can join the network, or the genesis does not say where the source is.
+    pub fn address(&self, network: &Network) -> Option<String> {
+        let place = network.founder(self.stream)?.addresses.first()?;
+        (network.genesis().admission != Admission::Closed).then(|| format!("{self}@{place}"))
     }
 
     /// The stream's number in this network, or in the recovered one that follows it.
@@ -166,6 +178,8 @@ mod tests {
         let network = network(&[2, 1]);
         let uri = StreamUri::of(&network, 1).unwrap();
         assert_eq!(uri.to_string().parse(), Ok(uri));
+        assert_eq!(format!("{uri}@/ip4/192.0.2.1/tcp/1").parse(), Ok(uri));
+        assert!(format!("{uri}@nowhere").parse::<StreamUri>().is_err());
         assert_eq!(uri.find(&network), Ok(1));
         let elsewhere = StreamUri {
             network: Hash([7; 32]),

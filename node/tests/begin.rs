@@ -38,13 +38,12 @@ fn one_peer_begins_a_network_and_invites_others() {
     let mut joiner = Peer::new(&town, "joiner");
 
     // The first peer is not running yet; then it wants an invitation.
-    let (code, _, error) = joiner.run(&["node", "--join", uri]);
-    assert_eq!(code, 6, "{error}");
+    joiner.start(&["--join", uri, "--http", "127.0.0.1:0"]);
+    let mut waiting = joiner.node.take().unwrap();
+    waiting.logs("waiting for the source");
     first.start(&[]);
-    let error = wait("the first peer to tell the genesis", || {
-        let (code, _, error) = joiner.run(&["node", "--join", uri, "--http", "127.0.0.1:0"]);
-        (code != 6).then_some(error)
-    });
+    assert_eq!(waiting.wait().code(), Some(3));
+    let error = waiting.log();
     assert!(error.contains("hamlet invite"), "{error}");
 
     invite(&joiner, &first);

@@ -1,4 +1,4 @@
-//! The first steps of `hamlet node --join`: gets the genesis from another peer, and creates the data folder.
+//! The first steps of `hamlet node --join` and `hamlet watch ADDRESS`: gets the genesis from another peer, and creates the data folder.
 
 use hamlet_node::{
     data::{Contact, Folder, SecretKey, genesis},
@@ -11,10 +11,21 @@ use std::{
     fs, io,
     net::{TcpListener, UdpSocket},
     path::Path,
+    pin::pin,
+    time::Duration,
 };
+use tokio::time::{Instant, sleep, timeout};
 
 /// How many ports are tried until one is free for both protocols.
 const ATTEMPTS: usize = 16;
+/// The pause between two rounds over the contacts doubles from the first to the longest.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// How long a contact may take before the log says that it is waited for, and how often the log repeats that.
+const SLOW: Duration = Duration::from_secs(2);
+const REMIND_EVERY: Duration = Duration::from_secs(60);
+/// A peer that turns a newcomer away this often takes no visitors; a busy or restarting one does so only for a moment.
+const REFUSALS: u32 = 6;
 
 #[derive(Serialize)]
 struct Configuration<'a> {
@@ -22,12 +33,26 @@ struct Configuration<'a> {
     join: [String; 1],
 }
 
+/// Makes the folder ready to run in the network of these peers, and waits for them if it needs their genesis.
+pub(super) async fn prepare(
+    folder: &Folder,
+    contacts: &[Contact],
+    listen: &[String],
+) -> Result<(), Failure> {
+    match folder.genesis().exists() {
+        true => follow(folder, contacts).await,
+        false if contacts.is_empty() => Ok(()),
+        false => make(folder, contacts, listen).await,
+    }
+}
+
 /// Gets the new genesis from one of these peers, if they belong to a recovered network that follows the folder's.
-pub(super) async fn follow(folder: &Folder, contacts: &[Contact]) -> Result<(), Failure> {
+async fn follow(folder: &Folder, contacts: &[Contact]) -> Result<(), Failure> {
     let old = folder.network()?;
     let known = |network| network == old.id() || old.genesis().follows.contains(&network);
     let elsewhere = |contact: &&Contact| contact.network.is_some_and(|network| !known(network));
-    let Some((new, _)) = ask(contacts.iter().filter(elsewhere)).await? else {
+    // The folder's node may be running, so its key is not used.
+    let Some((new, _)) = ask(contacts.iter().filter(elsewhere).collect(), None).await? else {
         return Ok(());
     };
     if !new.genesis().follows.contains(&old.id()) {
@@ -45,33 +70,85 @@ pub(super) async fn follow(folder: &Folder, contacts: &[Contact]) -> Result<(), 
     Ok(())
 }
 
-/// The network of the first of these peers that can be reached, and that peer; `None` if the list is empty.
+/// The network of the first of these peers that answers, and that peer; `None` if the list is empty. Waits while any of them is away.
 async fn ask<'a>(
-    contacts: impl Iterator<Item = &'a Contact>,
+    contacts: Vec<&'a Contact>,
+    key: Option<&SecretKey>,
 ) -> Result<Option<(Network, &'a Contact)>, Failure> {
-    let mut unreachable = None;
-    for contact in contacts {
-        match genesis_of(contact).await {
-            Ok(network) => return Ok(Some((network, contact))),
-            Err(failure) if failure.kind == Kind::Unreachable => unreachable = Some(failure),
-            Err(failure) => return Err(failure),
+    let mut waiting: Vec<(&Contact, u32)> = contacts.into_iter().map(|one| (one, 0)).collect();
+    let (mut pause, mut notice, mut failure) = (FIRST_PAUSE, Notice::default(), None);
+    while !waiting.is_empty() {
+        for (contact, refusals) in std::mem::take(&mut waiting) {
+            let error = match genesis_text(contact, key, &mut notice).await {
+                Ok(text) => return Ok(Some((network_of(contact, &text)?, contact))),
+                Err(error) => error,
+            };
+            match error.kind() {
+                io::ErrorKind::HostUnreachable | io::ErrorKind::TimedOut => {
+                    notice.give(contact, &error.to_string());
+                    waiting.push((contact, 0));
+                }
+                io::ErrorKind::ConnectionRefused if refusals < REFUSALS => {
+                    waiting.push((contact, refusals + 1));
+                }
+                _ => failure = Some(no_genesis(contact, &error)),
+            }
+        }
+        if !waiting.is_empty() {
+            sleep(pause).await;
+            pause = LONGEST_PAUSE.min(2 * pause);
         }
     }
-    unreachable.map_or(Ok(None), Err)
+    failure.map_or(Ok(None), Err)
 }
 
-async fn genesis_of(contact: &Contact) -> Result<Network, Failure> {
+/// When the log last said that a contact is waited for.
+#[derive(Default)]
+struct Notice(Option<Instant>);
+
+impl Notice {
+    fn give(&mut self, contact: &Contact, why: &str) {
+        if self.0.is_none_or(|at| at.elapsed() >= REMIND_EVERY) {
+            self.0 = Some(Instant::now());
+            tracing::warn!(
+                "waiting for the source or peer at {} ({why}); joining goes on once its node runs and is reachable. Press Ctrl-C to give up",
+                contact.address
+            );
+        }
+    }
+}
+
+async fn genesis_text(
+    contact: &Contact,
+    key: Option<&SecretKey>,
+    notice: &mut Notice,
+) -> io::Result<String> {
+    let Contact { peer, address, .. } = contact;
+    let mut asking = pin!(async {
+        match key {
+            Some(key) => introduction::ask_as(key.secret(), *peer, address).await,
+            None => introduction::ask(*peer, address).await,
+        }
+    });
+    if let Ok(answer) = timeout(SLOW, &mut asking).await {
+        return answer;
+    }
+    notice.give(contact, "no answer yet");
+    asking.await
+}
+
+fn no_genesis(contact: &Contact, error: &io::Error) -> Failure {
+    let text = format!(
+        "cannot get the genesis from peer {} at {} ({error}); check that the address is the current one, and that the network lets \
+         peers join (`hamlet network init`, or `hamlet network new --admit`)",
+        contact.peer, contact.address
+    );
+    Failure::new(Kind::Unreachable, text)
+}
+
+fn network_of(contact: &Contact, text: &str) -> Result<Network, Failure> {
     let address = &contact.address;
-    let text = introduction::ask(contact.peer, address).await;
-    let text = text.map_err(|error| {
-        let text = format!(
-            "cannot get the genesis from peer {} at {address} ({error}); check that its node is running and reachable, and that its \
-             network lets peers join (`hamlet network init`, or `hamlet network new --admit`)",
-            contact.peer
-        );
-        Failure::new(Kind::Unreachable, text)
-    })?;
-    let network = genesis::parse(Path::new(address), &text)?;
+    let network = genesis::parse(Path::new(address), text)?;
     if contact.network.is_some_and(|named| named != network.id()) {
         let text = format!(
             "the peer at {address} belongs to network {}, not to the one you named",
@@ -83,18 +160,18 @@ async fn genesis_of(contact: &Contact) -> Result<Network, Failure> {
 }
 
 /// Gets the genesis from one of these peers, and creates what is missing of the folder.
-pub(super) async fn make(
-    folder: &Folder,
-    contacts: &[Contact],
-    listen: &[String],
-) -> Result<(), Failure> {
-    let Some((network, contact)) = ask(contacts.iter()).await? else {
+async fn make(folder: &Folder, contacts: &[Contact], listen: &[String]) -> Result<(), Failure> {
+    let key = match folder.key().exists() {
+        true => SecretKey::read(&folder.key())?,
+        false => SecretKey::generate()?,
+    };
+    let Some((network, contact)) = ask(contacts.iter().collect(), Some(&key)).await? else {
         return Ok(());
     };
     tracing::info!(network = %network.id(), name = network.genesis().name, "joining");
     folder.create()?;
     if !folder.key().exists() {
-        SecretKey::generate()?.write(&folder.key())?;
+        key.write(&folder.key())?;
     }
     if !folder.config().exists() {
         let found = match listen.is_empty() {

@@ -14,8 +14,8 @@ use std::pin::pin;
 /// The peer relays its share of every stream in the network. Open http://127.0.0.1:8420/ in a browser to watch and to see the network, or
 /// play http://127.0.0.1:8420/live.ts in VLC or mpv. Other commands, such as `hamlet publish`, find the node by its data folder.
 ///
-/// To join a network for the first time, name one of its peers with --join: the data folder is created, with a key and the network's
-/// genesis, and the peer gets a place in a cluster.
+/// To join a network for the first time, give the stream's address to --join: the data folder is created, with a key and the network's
+/// genesis, and the peer gets a place in a cluster. If the source is away, the command waits for it.
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
     #[command(flatten)]
@@ -25,21 +25,18 @@ pub(super) struct Arguments {
 }
 
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
-    let mut file = arguments.folder.config()?;
-    logs::begin(log, &file);
+    logs::begin(log, &arguments.folder.config()?);
     let folder = arguments.folder.folder();
     let overrides = &arguments.overrides;
-    if folder.genesis().exists() {
-        join::follow(&folder, &overrides.join).await?;
-    } else if !overrides.join.is_empty() {
-        join::make(&folder, &overrides.join, &overrides.listen).await?;
-        file = arguments.folder.config()?;
-    }
-    let settings = Settings::resolve(&arguments.overrides, file);
     let mut interrupted = pin!(signals::interrupted());
     let failed = |error| Failure::new(Kind::Failed, error);
+    let start = async {
+        join::prepare(&folder, &overrides.join, &overrides.listen).await?;
+        let settings = Settings::resolve(overrides, arguments.folder.config()?);
+        Node::start(&folder, &settings).await
+    };
     let node = tokio::select! {
-        node = Node::start(&folder, &settings) => node?,
+        node = start => node?,
         interrupted = &mut interrupted => return interrupted.map_err(failed),
     };
     node.log_start();

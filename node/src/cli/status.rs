@@ -73,7 +73,10 @@ fn text(status: &Status) -> String {
         line("rejected", rejected.join(", "));
     }
     for stream in &status.streams {
-        line("stream", stream.uri.clone());
+        line(
+            "stream",
+            printable(stream.address.as_ref().unwrap_or(&stream.uri)),
+        );
         line("", role(stream));
         line(
             "",

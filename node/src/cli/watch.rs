@@ -3,17 +3,17 @@
 mod player;
 mod recording;
 
-use super::{folder::FolderArguments, logs, output, signals};
+use super::{folder::FolderArguments, join, logs, output, signals};
 use bytes::Bytes;
 use clap::Args;
 use futures::{Stream, StreamExt};
 use hamlet_node::{
-    config::LogSettings,
+    config::{LogSettings, parse_contact},
     control::{
         client::Client,
         segments::{Decoder, Head, Part},
     },
-    data::{Folder, FolderError},
+    data::{Contact, Folder, FolderError},
     failure::{Failure, Kind},
     node::Node,
     uri::StreamUri,
@@ -44,6 +44,7 @@ const NAMED: usize = 4;
 const EXAMPLES: &str = "\
 Examples:
   hamlet watch --play
+  hamlet watch --play hamlet:NETWORK/KEY@/ip4/192.0.2.1/udp/4711/quic-v1
   hamlet watch --record evening.ts
   hamlet watch --record evening.ts | ffplay -";
 
@@ -52,14 +53,16 @@ Examples:
 /// Uses the node that runs in the data folder; if it is not running, this command runs it. The output is exactly what the source published,
 /// from a point where a decoder can start; the log says which segments are missing, if any.
 ///
+/// With a stream's address it joins that network first, as `hamlet node --join` does, and waits if the source is away.
+///
 /// If the node stops, this command waits for it (--wait). It exits with 6 if the node was away at the end, and with 1 if the recording is
 /// incomplete.
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Arguments {
-    /// The stream: hamlet:NETWORK/KEY, as `hamlet status` shows it; not needed if the network has only one
-    #[arg(value_name = "URI")]
-    uri: Option<StreamUri>,
+    /// The stream: its address, or hamlet:NETWORK/KEY, as `hamlet status` shows it; not needed if the folder's network has only one
+    #[arg(value_name = "URI", value_parser = parse_stream)]
+    stream: Option<Named>,
     /// Write to this file instead of standard output, replacing it
     #[arg(long, short, value_name = "FILE", default_value = "-")]
     output: PathBuf,
@@ -83,6 +86,21 @@ pub(super) struct Arguments {
     json: Option<PathBuf>,
     #[command(flatten)]
     folder: FolderArguments,
+}
+
+/// A stream, and where its source is if the command line says so.
+#[derive(Clone, Debug)]
+struct Named {
+    uri: StreamUri,
+    source: Option<Contact>,
+}
+
+fn parse_stream(text: &str) -> Result<Named, String> {
+    let source = text.contains('@').then(|| parse_contact(text));
+    Ok(Named {
+        source: source.transpose()?,
+        uri: text.parse().map_err(|error| format!("{error}"))?,
+    })
 }
 
 /// The result of `hamlet watch`.
@@ -129,33 +147,49 @@ impl<E: Into<Failure>> From<E> for End {
 }
 
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
-    let file = arguments.folder.config()?;
-    logs::begin(log, &file);
+    logs::begin(log, &arguments.folder.config()?);
     let is_stdout = |path: &PathBuf| path.as_os_str() == "-";
     if is_stdout(&arguments.output) && arguments.json.as_ref().is_some_and(is_stdout) {
         let error = "the stream and the JSON cannot both go to standard output; name a file for one of them";
         return Err(Failure::new(Kind::Failed, error));
     }
     let folder = arguments.folder.folder();
-    let settings = arguments.folder.own_node_settings(file);
     let mut output = Output::open(arguments).await?;
-    let ended = match Node::start(&folder, &settings).await {
-        Ok(node) => {
+    let source = arguments
+        .stream
+        .as_ref()
+        .and_then(|named| named.source.clone());
+    let start = async {
+        join::prepare(&folder, source.as_slice(), &[]).await?;
+        let mut settings = arguments
+            .folder
+            .own_node_settings(arguments.folder.config()?);
+        settings.join.splice(..0, source.clone());
+        Node::start(&folder, &settings).await
+    };
+    let started = tokio::select! {
+        biased;
+        started = start => Some(started),
+        ended = arguments.until_end(std::future::pending()) => ended.map(|()| None)?,
+    };
+    let ended = match started {
+        None => Ok(()),
+        Some(Ok(node)) => {
             node.log_start();
             let watching = arguments.watch(&folder, &mut output, Duration::ZERO);
             let ended = arguments.until_end(watching).await;
             node.stop(&folder).await;
             ended
         }
-        Err(failure) if failure == FolderError::InUse(folder.path().to_owned()).into() => {
-            if let Some(uri) = arguments.uri {
+        Some(Err(failure)) if failure == FolderError::InUse(folder.path().to_owned()).into() => {
+            if let Some(uri) = arguments.uri() {
                 uri.find(&folder.network()?)?;
             }
             info!("watching through the node in {}", folder.path().display());
             let watching = arguments.watch(&folder, &mut output, arguments.patience());
             arguments.until_end(watching).await
         }
-        Err(failure) => return Err(failure),
+        Some(Err(failure)) => return Err(failure),
     };
     let away = output.waits;
     let (watched, recorded) = output.finish().await;
@@ -171,6 +205,10 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
 }
 
 impl Arguments {
+    fn uri(&self) -> Option<StreamUri> {
+        self.stream.as_ref().map(|named| named.uri)
+    }
+
     /// Watches until the stream or the time is over, or the user presses Ctrl-C.
     async fn until_end(
         &self,
@@ -213,7 +251,7 @@ impl Arguments {
     ) -> Result<(), End> {
         let mut client = Client::of_starting(folder).await?;
         loop {
-            let ended = match client.segments(self.uri).await {
+            let ended = match client.segments(self.uri()).await {
                 Ok(bytes) => {
                     if std::mem::take(&mut output.waits) {
                         info!("the node is back");
@@ -296,7 +334,7 @@ impl Arguments {
         let (Ok(status), Ok(peers)) = (client.status().await, client.peers().await) else {
             return "the node does not answer".to_owned();
         };
-        let uri = self.uri.map(|uri| uri.to_string());
+        let uri = self.uri().map(|uri| uri.to_string());
         let mut streams = status.streams.iter();
         let stream = streams.find(|stream| uri.as_ref().is_none_or(|uri| stream.uri == *uri));
         let says = stream.map_or("", |stream| &stream.says);

@@ -145,6 +145,9 @@ pub struct StreamStatus {
     pub says: String,
     /// Its URI.
     pub uri: String,
+    /// Its address, with which others join and watch; `None` in a closed network.
+    #[serde(default)]
+    pub address: Option<String>,
     /// The URL for players.
     pub player: String,
     /// Whether this peer publishes it.
@@ -221,6 +224,7 @@ impl Status {
                 state,
                 player: format!("{base}/live.ts?stream={source}"),
                 uri: uri.to_string(),
+                address: uri.address(network),
                 own: source == service.handle().id(),
                 max_bits_per_s: genesis.publishers[usize::from(number)].max_bits_per_s,
                 received: heard.is_some(),

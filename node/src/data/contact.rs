@@ -23,6 +23,9 @@ pub struct Contact {
 const FORMS: &str = "write KEY@MULTIADDRESS, for example 17…ab@/ip4/192.0.2.7/udp/4711/quic-v1, or the hamlet:NETWORK/KEY@MULTIADDRESS \
                      that `hamlet network init` printed";
 
+const NO_PLACE: &str = "this names a stream, but not where to reach it; ask for its whole address, hamlet:NETWORK/KEY@MULTIADDRESS, which \
+                        `hamlet status` and the page show at its source";
+
 impl FromStr for Contact {
     type Err = String;
 
@@ -45,6 +48,9 @@ impl FromStr for Contact {
                 peer: key.parse::<PeerId>().map_err(|error| error.to_string())?,
                 address: place.to_owned(),
             });
+        }
+        if network.is_some() && rest.parse::<PeerId>().is_ok() {
+            return Err(NO_PLACE.to_owned());
         }
         let mut place = rest.parse::<Multiaddr>().map_err(|_| FORMS)?;
         let Some(Protocol::P2p(name)) = place.pop() else {
@@ -89,6 +95,8 @@ mod tests {
             ..contact
         };
         assert_eq!(uri.to_string().parse(), Ok(uri));
+        let stream = format!("hamlet:{}/{peer}", Hash([9; 32]));
+        assert_eq!(stream.parse::<Contact>(), Err(NO_PLACE.to_owned()));
         for wrong in ["", "hamlet:", "hamlet:00/1", &address, "192.0.2.7:4711"] {
             let error = wrong.parse::<Contact>().unwrap_err();
             assert!(error.contains("KEY@MULTIADDRESS"), "{wrong}: {error}");

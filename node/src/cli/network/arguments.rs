@@ -8,6 +8,7 @@ use hamlet_node::{
 };
 use hamlet_overlay::network::{
     admission::MAX_BITS,
+    genesis::Parameters,
     lineage::{RULES, Rules},
 };
 use std::{
@@ -30,9 +31,9 @@ pub struct Basics {
     /// Port of the page, players and commands, on 127.0.0.1
     #[arg(long, default_value_t = 8420, value_name = "PORT")]
     pub http_port: u16,
-    /// Highest bit rate of a stream
-    #[arg(long, default_value = "4Mbit", value_name = "RATE")]
-    pub rate: Rate,
+    /// Highest bit rate of a stream [default: 20Mbit for `init`, 4Mbit for `new`]
+    #[arg(long, value_name = "RATE")]
+    pub rate: Option<Rate>,
     /// Version of the clusters' rules at the beginning; clusters move to newer ones by themselves. Choose 0 if versions of hamlet without this
     /// option take part
     #[arg(long, value_name = "VERSION", default_value_t = RULES, value_parser = clap::value_parser!(Rules).range(..=i64::from(RULES)))]
@@ -124,7 +125,7 @@ pub struct Tuning {
 
 /// Create a network with one peer, which others can join
 ///
-/// Writes the data folder of that peer, which publishes, and prints the command with which others join. Clusters split as the network
+/// Writes the data folder of that peer, which publishes, and prints the stream's address, with which others join. Clusters split as the network
 /// grows.
 #[derive(Args, Debug)]
 pub struct Init {
@@ -141,8 +142,10 @@ pub struct Init {
 
 /// Start a network anew after too many of its peers are gone
 ///
-/// A cluster that has lost its quorum for good cannot decide anything: streams may play on, but nobody can join or be replaced. Then
-/// run this on one of the peers that are left, best on the publisher's, while its node is running.
+/// A cluster that has lost its quorum for good cannot decide anything: its log and its topics stop, and its members cannot change. Video
+/// needs no quorum, so this does not help against missing video; see `hamlet doctor`.
+///
+/// Run this on one of the peers that are left, best on the publisher's, while its node is running.
 ///
 /// It puts a new genesis into the folder, for a network of this peer and the founders that it still reaches. (If operators add the peers of
 /// your network, it takes all peers that it reaches; otherwise the others join by themselves.) Restart the node to use it. Streams keep
@@ -160,7 +163,7 @@ pub struct Recover {
 }
 
 impl Init {
-    /// The same as a network of one founder.
+    /// The same as a network of one founder, but for its parameters.
     pub fn as_new(&self) -> New {
         New {
             basics: self.basics.clone(),
@@ -168,16 +171,19 @@ impl Init {
             hosts: vec![self.host],
             publishers: vec![Publisher {
                 peer: 0,
-                rate: None,
+                rate: Some(self.rate()),
             }],
             founders: Vec::new(),
             admit: self.admit,
-            tuning: Tuning {
-                // Newcomers get their places sooner.
-                epoch_ms: Some(2_000),
-                ..Tuning::default()
-            },
+            tuning: Tuning::default(),
         }
+    }
+
+    /// The highest rate of the stream.
+    pub fn rate(&self) -> Rate {
+        self.basics.rate.unwrap_or(Rate {
+            bits_per_s: Parameters::INIT_BITS_PER_S,
+        })
     }
 }
 

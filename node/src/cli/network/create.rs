@@ -3,6 +3,7 @@
 use super::arguments::{Admit, Init, New};
 use crate::cli::output;
 use hamlet_node::{
+    config::Rate,
     data::{Contact, Folder, SecretKey, genesis},
     failure::{Failure, Kind},
     uri::StreamUri,
@@ -20,6 +21,11 @@ use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
     path::{Path, PathBuf},
     time::Duration,
+};
+
+/// The highest rate of a stream that `network new` allows by default.
+const NEW_RATE: Rate = Rate {
+    bits_per_s: 4_000_000,
 };
 
 pub(super) fn wrong(error: impl fmt::Display) -> Failure {
@@ -104,12 +110,14 @@ pub(super) struct Created {
 impl New {
     pub(super) fn run(&self) -> Result<(), Failure> {
         let peers = self.peers()?;
-        let created = self.write(&peers, &self.network(&peers)?)?;
+        let network = self.network(&peers)?;
+        let created = self.write(&peers, &network)?;
         if let Some(path) = &self.basics.json {
             return output::json(path, &created);
         }
         let mut text = format!("network  {}\n", created.network);
-        for stream in &created.streams {
+        for uri in uris(&network) {
+            let stream = uri.address(&network).unwrap_or_else(|| uri.to_string());
             text += &format!("stream   {stream}\n");
         }
         text += &format!("genesis  {}\n", created.genesis.display());
@@ -146,6 +154,10 @@ impl New {
 
     /// The network of these founders and of those that have a key already.
     pub(super) fn network(&self, peers: &[Peer]) -> Result<Network, Failure> {
+        self.genesis(peers)?.found().map_err(wrong)
+    }
+
+    fn genesis(&self, peers: &[Peer]) -> Result<Genesis, Failure> {
         let publishers = self.publishers.iter().map(|publisher| {
             let peer = peers.get(publisher.peer).ok_or_else(|| {
                 wrong(format!(
@@ -156,7 +168,11 @@ impl New {
             })?;
             Ok(Publisher {
                 stream: peer.key.id(),
-                max_bits_per_s: publisher.rate.unwrap_or(self.basics.rate).bits_per_s,
+                max_bits_per_s: publisher
+                    .rate
+                    .or(self.basics.rate)
+                    .unwrap_or(NEW_RATE)
+                    .bits_per_s,
             })
         });
         let publishers = publishers.collect::<Result<Vec<_>, Failure>>()?;
@@ -179,7 +195,7 @@ impl New {
         if name.contains(char::is_control) {
             return Err(wrong("--name: write one line of plain text"));
         }
-        let genesis = Genesis {
+        Ok(Genesis {
             follows: Vec::new(),
             rules: self.basics.rules,
             admission: match self.admit {
@@ -195,8 +211,7 @@ impl New {
             seed: Hash(seed),
             founders,
             publishers,
-        };
-        genesis.found().map_err(wrong)
+        })
     }
 
     fn parameters(&self, founders: usize, publishers: &[Publisher]) -> Parameters {
@@ -274,9 +289,12 @@ impl New {
 
 /// The names of a network's streams.
 pub(super) fn streams(network: &Network) -> Vec<String> {
+    uris(network).map(|uri| uri.to_string()).collect()
+}
+
+fn uris(network: &Network) -> impl Iterator<Item = StreamUri> {
     let numbers = 0..network.genesis().publishers.len() as u16;
-    let uris = numbers.filter_map(|stream| StreamUri::of(network, stream));
-    uris.map(|uri| uri.to_string()).collect()
+    numbers.filter_map(|stream| StreamUri::of(network, stream))
 }
 
 /// Members of the largest cluster of a closed network: each cluster bears two faults, and there are more than four clusters only
@@ -299,6 +317,7 @@ struct Begun {
     network: String,
     stream: String,
     join: String,
+    max_bits_per_s: u64,
     folder: PathBuf,
     page: String,
     may_fail: MayFail,
@@ -310,7 +329,15 @@ impl Init {
         refuse_existing(&folder)?;
         let new = self.as_new();
         let peers = new.peers()?;
-        let network = new.network(&peers)?;
+        let (usual, rate) = (Parameters::for_init(), self.rate());
+        let genesis = Genesis {
+            parameters: Parameters {
+                total_bits_per_s: usual.total_bits_per_s.max(rate.bits_per_s),
+                ..usual
+            },
+            ..new.genesis(&peers)?
+        };
+        let network = genesis.found().map_err(wrong)?;
         let peer = &peers[0];
         peer.write(&folder, 0, &genesis::to_text(&network))?;
         let contact = Contact {
@@ -322,6 +349,7 @@ impl Init {
             network: network.id().to_string(),
             stream: streams(&network).swap_remove(0),
             join: contact.to_string(),
+            max_bits_per_s: rate.bits_per_s,
             folder: folder.path().to_owned(),
             page: peer.page(),
             may_fail: MayFail::of(&network),
@@ -337,14 +365,14 @@ impl Init {
         };
         let Begun {
             network,
-            stream,
             join,
             page,
             may_fail,
             ..
         } = begun;
         output::print(&format!(
-            "network  {network}\nstream   {stream}\nrun      hamlet node --folder {path}\npage     {page}\n\
+            "network  {network}\nstream   {join}\nrate     up to {rate} (--rate)\n\
+             run      hamlet node --folder {path}\npage     {page}\n\
              join     hamlet node --folder FOLDER --join {join}\nadmits   {admits}\nfaults   {may_fail}\n"
         ))
     }
