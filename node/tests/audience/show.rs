@@ -1,0 +1,247 @@
+//! A source and its viewers, run with the README's commands and default parameters.
+
+use crate::town::{Peer, Process, Town, ask, free_ports, run, wait};
+use hamlet_node::ingest::CLIP;
+use serde_json::Value;
+use std::{
+    cell::Cell,
+    fs,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    thread::sleep,
+    time::{Duration, Instant},
+};
+
+/// The rate of the built-in clip, which lasts 8 s.
+const CLIP_BYTES_PER_S: u64 = CLIP.len() as u64 / 8;
+/// How long players are measured, and the share of the stream that each has to play meanwhile.
+const MEASURED: Duration = Duration::from_secs(8);
+const ENOUGH: f64 = 0.9;
+
+/// Where commands run: on this host, or behind the words that enter a network namespace.
+#[derive(Clone, Default)]
+pub struct Host(pub Vec<String>);
+
+impl Host {
+    /// The same command on this host.
+    pub fn runs(&self, command: Command) -> Command {
+        let Some((first, rest)) = self.0.split_first() else {
+            return command;
+        };
+        let mut there = Command::new(first);
+        there.args(rest).arg(command.get_program());
+        there.args(command.get_args());
+        there.env_clear().stdin(Stdio::null());
+        let variables = command.get_envs();
+        there.envs(variables.filter_map(|(name, value)| Some((name, value?))));
+        there
+    }
+}
+
+/// A network made by `hamlet network init --admit open`.
+pub struct Show {
+    pub town: Town,
+    /// The address that `init` printed.
+    pub address: String,
+    source_host: Host,
+    viewers_host: Host,
+    viewers: Cell<usize>,
+}
+
+impl Show {
+    /// A network on the loopback address; nothing runs yet.
+    pub fn new() -> Show {
+        Show::across("127.0.0.1", Host::default(), Host::default())
+    }
+
+    /// A network whose source is on a host with this IP address, and whose viewers are on another.
+    pub fn across(ip: &str, source_host: Host, viewers_host: Host) -> Show {
+        let town = Town::at(free_ports(2), 1);
+        let mut command = town.hamlet(&["network", "init", "--host", ip, "--admit", "open"]);
+        command.arg(town.path("source"));
+        command.args(["--port", &town.port.to_string()]);
+        command.args(["--http-port", &town.http_port.to_string()]);
+        let (code, printed, error) = run(command);
+        assert_eq!(code, 0, "{error}");
+        let after = |word| {
+            printed
+                .split_whitespace()
+                .skip_while(|one| *one != word)
+                .nth(1)
+        };
+        let address = after("--join").unwrap().to_owned();
+        assert_eq!(after("stream"), Some(&*address), "{printed}");
+        assert!(printed.contains("20Mbit"), "{printed}");
+        Show {
+            town,
+            address,
+            source_host,
+            viewers_host,
+            viewers: Cell::new(0),
+        }
+    }
+
+    /// A command on the source's folder.
+    pub fn at_source(&self, words: &[&str]) -> Command {
+        (self.source_host).runs(Peer::new(&self.town, "source").on(words))
+    }
+
+    /// The status of the source's node.
+    pub fn status(&self) -> Value {
+        wait("the source's status", || ask(self.at_source(&["status"])))
+    }
+
+    /// Starts the source's node with these options.
+    pub fn source(&self, words: &[&str]) -> Process {
+        let command = self.at_source(&[&["node"], words].concat());
+        let node = self.town.start("source", command);
+        self.status();
+        node
+    }
+
+    /// Starts `hamlet publish` with these words.
+    pub fn publish(&self, words: &[&str]) -> Process {
+        let command = self.at_source(&[&["publish"], words].concat());
+        self.town.start("publish", command)
+    }
+
+    /// Starts the source's node and the clip, and waits until that is under way. Returns node and publisher.
+    pub fn begin(&self) -> (Process, Process) {
+        let both = (self.source(&[]), self.publish(&["--clip"]));
+        wait("the clip to be published", || {
+            (self.status()["streams"][0]["published"].as_u64()? > 4).then_some(())
+        });
+        both
+    }
+
+    /// Waits until the source's cluster has this many members.
+    pub fn wait_for_members(&self, members: usize) {
+        wait(&format!("{members} members"), || {
+            let shown = ask(self.at_source(&["cluster", "show"]))?;
+            (shown["members"].as_array()?.len() >= members).then_some(())
+        });
+    }
+
+    /// A viewer with a new folder, whose node starts with these further options.
+    pub fn viewer(&self, words: &[&str]) -> Viewer<'_> {
+        let name = format!("viewer-{}", self.viewers.replace(self.viewers.get() + 1));
+        let mut viewer = Viewer {
+            show: self,
+            file: self.town.path(&format!("{name}.ts")),
+            name,
+            started: Instant::now(),
+            player: None,
+            node: None,
+        };
+        viewer.start(words);
+        viewer
+    }
+
+    /// This many viewers, who join at once; each has got its first segment.
+    pub fn audience(&self, count: usize) -> Vec<Viewer<'_>> {
+        let mut viewers: Vec<Viewer> = (0..count).map(|_| self.viewer(&[])).collect();
+        first_segments(&mut viewers);
+        viewers
+    }
+}
+
+/// A node that was started with `--join`, and a player.
+pub struct Viewer<'a> {
+    show: &'a Show,
+    name: String,
+    file: PathBuf,
+    started: Instant,
+    player: Option<Process>,
+    pub node: Option<Process>,
+}
+
+impl Viewer<'_> {
+    /// A command on its folder.
+    pub fn on(&self, words: &[&str]) -> Command {
+        (self.show.viewers_host).runs(Peer::new(&self.show.town, &self.name).on(words))
+    }
+
+    /// Starts its node with the printed command, after killing the one before.
+    pub fn start(&mut self, words: &[&str]) {
+        self.vanish();
+        for stale in [&self.file, &self.control()] {
+            let _ = fs::remove_file(stale);
+        }
+        let join = [
+            "node",
+            "--join",
+            &self.show.address,
+            "--http",
+            "127.0.0.1:0",
+        ];
+        let command = self.on(&[&join, words].concat());
+        self.started = Instant::now();
+        self.node = Some(self.show.town.start(&self.name, command));
+    }
+
+    /// Its processes are killed, as when a laptop is shut.
+    pub fn vanish(&mut self) {
+        (self.player, self.node) = (None, None);
+    }
+
+    fn control(&self) -> PathBuf {
+        self.show.town.path(&self.name).join("control.json")
+    }
+
+    /// Opens the player if the node is ready for it; before that `hamlet watch` would run a node of its own.
+    fn open_player(&mut self) {
+        if self.player.is_none() && self.control().exists() {
+            let command = self.on(&["watch", "--output", self.file.to_str().unwrap()]);
+            self.player = Some(
+                self.show
+                    .town
+                    .start(&format!("{}-player", self.name), command),
+            );
+        }
+    }
+
+    /// The bytes that its player has got.
+    pub fn played(&self) -> u64 {
+        size(&self.file)
+    }
+}
+
+pub fn size(file: &Path) -> u64 {
+    fs::metadata(file).map_or(0, |about| about.len())
+}
+
+/// Opens the viewers' players. Returns the longest time from the start of a node to its player's first segment.
+pub fn first_segments(viewers: &mut [Viewer]) -> Duration {
+    let mut took = vec![None; viewers.len()];
+    wait("every viewer's first segment", || {
+        for (viewer, took) in viewers.iter_mut().zip(&mut took) {
+            viewer.open_player();
+            if viewer.played() > 0 {
+                took.get_or_insert(viewer.started.elapsed());
+            }
+        }
+        let longer = |longest: Duration, took: &Option<Duration>| Some(longest.max((*took)?));
+        took.iter().try_fold(Duration::ZERO, longer)
+    })
+}
+
+/// Checks that every viewer plays the clip from now on.
+#[track_caller]
+pub fn assert_all_play(viewers: &[Viewer]) {
+    assert_all_play_at(viewers, CLIP_BYTES_PER_S);
+}
+
+/// Checks that every viewer plays a stream of this rate from now on.
+#[track_caller]
+pub fn assert_all_play_at(viewers: &[Viewer], bytes_per_s: u64) {
+    let before: Vec<u64> = viewers.iter().map(Viewer::played).collect();
+    sleep(MEASURED);
+    let whole = (bytes_per_s * MEASURED.as_secs()) as f64;
+    let shares = viewers.iter().zip(before);
+    let shares = shares.map(|(viewer, before)| (viewer.played() - before) as f64 / whole);
+    let shares: Vec<f64> = shares.collect();
+    assert!(
+        shares.iter().all(|&share| share >= ENOUGH),
+        "played: {shares:.2?}"
+    );
+}
