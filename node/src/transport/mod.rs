@@ -99,7 +99,8 @@ pub enum TransportEvent {
     Forwarded(Vec<String>),
     /// The link with this peer, which is about to begin, was made so.
     Made(PeerId, Route),
-    /// A peer has connected that the driver did not ask for. It is disconnected soon unless the driver does.
+    /// A peer has connected that the driver did not ask for. It is announced a few more times, and then disconnected
+    /// unless the driver does.
     Visitor(PeerId),
     /// A frame came.
     Frame {

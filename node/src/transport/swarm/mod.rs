@@ -2,7 +2,7 @@
 //!
 //! - Peer ids are the peers' own Ed25519 keys, and connections are encrypted and authenticated by them.
 //! - Connections are taken only from, and made only to, peers that the driver asked for. Where visitors may come, the driver
-//!   is told of others, a few at a time. They are disconnected unless it soon asks for them, and can ask for the genesis
+//!   is told of others, up to 128 at a time. They are disconnected unless it soon asks for them, and can ask for the genesis
 //!   ([`introduction`]).
 //! - Of two peers the one with the lower key dials. The other waits a little, and dials too if nothing comes. It dials at once
 //!   where nothing can come: behind NAT, as a visitor, and while it has no connection at all. If both get through, the lower one

@@ -64,6 +64,8 @@ const REPORTS: usize = 64;
 /// The most visitors that wait to be asked for, and how long they may.
 const MAX_VISITORS: usize = 128;
 const VISIT: Duration = Duration::from_secs(5);
+/// How often the driver is told of a waiting visitor: it may have room by then.
+const KNOCK_EVERY: Duration = Duration::from_millis(250);
 
 /// How many peers have to be lost before a peer behind a router asks for its own address, how many it asks, and how often.
 const LOST: usize = 2;
@@ -77,6 +79,8 @@ struct Visit {
     dialed: bool,
     remote: Multiaddr,
     until: Instant,
+    /// When the driver is told of it again.
+    knock_at: Instant,
     /// The newest stream of each lane that it has opened meanwhile.
     streams: BTreeMap<Lane, Opened>,
 }
@@ -249,7 +253,11 @@ impl Task {
         loop {
             let due = self.neighbours.values().filter_map(Neighbour::due);
             let due = due
-                .chain(self.visitors.values().map(|visit| visit.until))
+                .chain(
+                    self.visitors
+                        .values()
+                        .map(|visit| visit.until.min(visit.knock_at)),
+                )
                 .chain(self.twin.due())
                 .min();
             let alarm = async {
@@ -284,7 +292,10 @@ impl Task {
                     self.tell(TransportEvent::Forwarded(addresses)).await;
                 }
                 Some(report) = self.reports.recv() => self.session_report(report).await,
-                () = alarm => self.attempt(),
+                () = alarm => {
+                    self.attempt();
+                    self.knock().await;
+                }
             }
         }
     }
@@ -403,6 +414,21 @@ impl Task {
             } else {
                 self.dial(peer);
             }
+        }
+    }
+
+    /// Tells the driver of the visitors whose turn it is.
+    async fn knock(&mut self) {
+        let now = Instant::now();
+        let mut due = Vec::new();
+        for (&peer, visit) in &mut self.visitors {
+            if visit.knock_at <= now {
+                visit.knock_at = now + KNOCK_EVERY;
+                due.push(peer);
+            }
+        }
+        for peer in due {
+            self.tell(TransportEvent::Visitor(peer)).await;
         }
     }
 
@@ -567,13 +593,14 @@ impl Task {
                     dialed: endpoint.is_dialer(),
                     remote: endpoint.get_remote_address().clone(),
                     until: Instant::now() + VISIT,
+                    knock_at: Instant::now(),
                     streams: BTreeMap::new(),
                 };
                 // A peer that connects again has given up the connection before.
                 if let Some(before) = self.visitors.insert(peer, visit) {
                     self.swarm.close_connection(before.connection);
                 }
-                self.tell(TransportEvent::Visitor(peer)).await;
+                self.knock().await;
             }
             // It has another kind of key, or was released while the connection was being made.
             _ => drop(self.swarm.close_connection(id)),
