@@ -179,8 +179,8 @@ function takeStatus(status) {
   page.status = status;
   if (!demo) history(focus).add(sample(status, stream));
   page.panel.show(status, stream, history(focus));
-  const { says, state, own, address } = status.streams[stream];
-  page.picture.says(says, state === 'live');
+  const { says, state, own, address, diagnosis } = status.streams[stream];
+  page.picture.says(says, state === 'live', diagnosis);
   page.map.focus(focus, status.links);
   const at = page.map.at.peers[focus];
   const slots = at && `slot${at.slots.length === 1 ? '' : 's'} ${at.slots.join(', ')}`;
@@ -191,7 +191,9 @@ function takeStatus(status) {
   byId('address').hidden = !address;
   if (address && byId('address-text').textContent !== address) byId('address-text').textContent = address;
   if (status.epochs.some(isPast)) redraw().catch(() => {});
-  if (byId('verdict').textContent !== says) byId('verdict').textContent = own ? `publishing; ${says}` : says;
+  const verdict = own && !diagnosis ? `publishing; ${says}` : says;
+  if (byId('verdict').textContent !== verdict) byId('verdict').textContent = verdict;
+  byId('verdict').title = diagnosis?.remedy ?? '';
   takeNeighbours(status);
 }
 
@@ -274,7 +276,7 @@ function tell(demo) {
     entry(html('span', { class: 'shard asked' }), 'requested shard'));
   const step = (...parts) => html('li', {}, ...parts);
   byId('story').replaceChildren(
-    step(html('b', {}, 'Encode.'), ` The source turns each segment of the video into ${n} shards, any ${k} of which restore it. Each shard goes to one slot: the same place in the circle of every cluster.`),
+    step(html('b', {}, 'Encode.'), ` The source turns each segment of the video into ${n} shards, any ${k} of which restore it. Each shard goes to one slot, which a member of every cluster holds.`),
     step(html('b', {}, 'Relay.'), ' The holder of the slot checks the shard and passes it on at once: to its own cluster, and to the same slot in the next clusters on each cycle.'),
     step(html('b', {}, 'Restore.'), ` The ring around a peer fills as shards arrive. With ${k} of them it has the segment; others replace what silent relays do not send.`));
   byId('foot').textContent = `Network ${page.network.id.slice(0, 16)}… Every segment is signed by its source and checked before it is played.`;

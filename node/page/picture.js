@@ -16,6 +16,7 @@ export class Picture {
   #url = null;
   #state = null;
   #says = '';
+  #diagnosed = false;
 
   constructor(byId) {
     this.video = byId('video');
@@ -66,6 +67,7 @@ export class Picture {
     this.#player = null;
     this.#state = null;
     this.#says = says;
+    this.#diagnosed = false;
     this.#show();
   }
 
@@ -75,9 +77,10 @@ export class Picture {
     this.#show();
   }
 
-  /** Takes what the node says of the stream. */
-  says(text, live) {
-    this.#says = live ? 'Waiting for the next keyframe …' : text;
+  /** Takes what the node says of the stream, and its diagnosis if it has one. */
+  says(text, live, diagnosis = null) {
+    this.#diagnosed = !live && diagnosis !== null;
+    this.#says = live ? 'Waiting for the next keyframe …' : diagnosis?.says ?? text;
     this.#show();
   }
 
@@ -99,6 +102,7 @@ export class Picture {
   /** Why there is no picture. */
   #missing(state) {
     if (state?.note) return state.note;
+    if (this.#diagnosed && state?.state !== 'unsupported') return this.#says;
     return state && OWN.has(state.state) && state.message ? state.message : this.#says;
   }
 

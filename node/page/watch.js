@@ -94,7 +94,7 @@ function showSound() {
 function show(state) {
   const plays = state.state === 'playing' || state.state === 'paused';
   if (Date.now() > noticeUntil) {
-    const text = plays ? '' : SENTENCES[state.state] || state.message || state.note || 'Waiting for the stream.';
+    const text = plays ? '' : (state.state === 'silent' && state.note) || SENTENCES[state.state] || state.message || state.note || 'Waiting for the stream.';
     const sentence = text && text[0].toUpperCase() + text.slice(1) + (/[.…]$/.test(text) ? '' : '.');
     if (says.textContent !== sentence) says.textContent = sentence;
   }

@@ -1,7 +1,10 @@
-//! Counts how long a peer takes to restore segments, and notes when it last published one.
+//! Counts how long a peer takes to restore segments, and notes when it last published, dropped or skipped one.
 
 use crate::driver::PeerHandle;
-use hamlet_overlay::{io::Event, network::view::StreamNumber};
+use hamlet_overlay::{
+    io::{Event, PublishError},
+    network::view::StreamNumber,
+};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{Arc, Mutex, PoisonError},
@@ -18,6 +21,7 @@ const NEWEST: usize = 64;
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
     streams: Arc<Mutex<BTreeMap<StreamNumber, Counted>>>,
+    over_rate: Arc<Mutex<Option<Instant>>>,
 }
 
 #[derive(Debug, Default)]
@@ -25,6 +29,7 @@ struct Counted {
     late: u64,
     newest: VecDeque<Duration>,
     published: Option<Instant>,
+    skipped: Option<Instant>,
 }
 
 impl Tally {
@@ -38,6 +43,12 @@ impl Tally {
                     Ok((_, Event::Restored { stream, after, .. })) => filled.note(stream, after),
                     Ok((_, Event::Published { stream, .. })) => {
                         filled.lock().entry(stream).or_default().published = Some(Instant::now());
+                    }
+                    Ok((_, Event::NotPublished(PublishError::OverRate { .. }))) => {
+                        *filled.over_rate() = Some(Instant::now());
+                    }
+                    Ok((_, Event::Skipped { stream, .. })) => {
+                        filled.lock().entry(stream).or_default().skipped = Some(Instant::now());
                     }
                     // Missed events are missing samples, no more.
                     Ok(_) | Err(RecvError::Lagged(_)) => {}
@@ -64,6 +75,22 @@ impl Tally {
     /// When the newest segment of a stream was published here, if one was.
     pub fn published(&self, stream: StreamNumber) -> Option<Instant> {
         self.lock().get(&stream)?.published
+    }
+
+    /// When a segment of a stream was last skipped because it did not come in time.
+    pub(crate) fn skipped(&self, stream: StreamNumber) -> Option<Instant> {
+        self.lock().get(&stream)?.skipped
+    }
+
+    /// When a segment of the own stream was last dropped because the stream exceeded its certified rate.
+    pub(crate) fn dropped(&self) -> Option<Instant> {
+        *self.over_rate()
+    }
+
+    fn over_rate(&self) -> std::sync::MutexGuard<'_, Option<Instant>> {
+        self.over_rate
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn note(&self, stream: StreamNumber, after: Duration) {

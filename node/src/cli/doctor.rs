@@ -2,9 +2,14 @@
 
 use super::folder::NodeArguments;
 use clap::Args;
+use futures::{StreamExt, future::join_all};
 use hamlet_node::{
     config::LogSettings,
-    control::{peers::Around, status::Status},
+    control::{
+        client::Client,
+        peers::Around,
+        status::{Reason, Status, StreamStatus},
+    },
     failure::{Failure, Kind},
     ingest::ffmpeg,
     transport::{
@@ -13,16 +18,21 @@ use hamlet_node::{
     },
 };
 use serde::Serialize;
-use std::{fmt::Write, path::Path, process::Command};
+use std::{fmt::Write, path::Path, pin::pin, process::Command, time::Duration};
+use tokio::time::timeout;
 
 /// Links of a peer in a large network.
 const LINKS: usize = 128;
 /// Peers that have to be connected before it means something that they see no common address.
 const WITNESSES: usize = 3;
+/// How long a stream that nobody plays is tried, and how many such streams are.
+const TRIAL: Duration = Duration::from_secs(3);
+const TRIED: usize = 4;
 
-/// Find out what keeps a running node from others, and what to do about it
+/// Find out why there is no video or no connection, and what to do about it
 ///
-/// It asks the node how others see it, and looks at this machine: the router in between, open files, the clock, ffmpeg.
+/// It asks the running node how its streams arrive and how others see it, and looks at this machine: NAT, open files, the clock, ffmpeg.
+/// A live stream that nobody plays here is tried for a moment.
 /// Exit status 1 if something needs attention.
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
@@ -62,9 +72,11 @@ impl Finding {
 
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
     let node = arguments.node.connect(log).await?;
+    try_streams(&node).await?;
     let (status, peers) = (node.status().await?, node.peers().await?);
     let findings: Vec<Finding> = [links(&status), router(&status), datagrams(&peers), files()]
         .into_iter()
+        .chain(status.streams.iter().map(video))
         .chain(troubles(&status))
         .chain(clock())
         .chain([ffmpeg().await])
@@ -77,6 +89,49 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             Kind::Failed,
             format!("{more} things need attention"),
         )),
+    }
+}
+
+/// Plays the live streams that the node only relays until their first segment comes: only then does it know whether it gets enough shards.
+async fn try_streams(node: &Client) -> Result<(), Failure> {
+    let status = node.status().await?;
+    let is_untried = |stream: &&StreamStatus| {
+        !stream.own && stream.reception.is_on_air() && stream.idle_ms.is_none()
+    };
+    let trials = status
+        .streams
+        .iter()
+        .filter(is_untried)
+        .take(TRIED)
+        .map(async |stream| {
+            if let Ok(segments) = node.segments(stream.uri.parse().ok()).await {
+                // The status tells how it went.
+                let _ = timeout(TRIAL, pin!(segments).next()).await;
+            }
+        });
+    join_all(trials).await;
+    Ok(())
+}
+
+fn video(stream: &StreamStatus) -> Finding {
+    let Some(diagnosis) = &stream.diagnosis else {
+        return Finding::fine(
+            "video",
+            if stream.own {
+                "published here"
+            } else {
+                &stream.says
+            },
+        );
+    };
+    // A node may run between two shows, and a source may be waiting for its first viewer.
+    let is_idle = match diagnosis.reason {
+        Reason::NotPublishing => stream.own || !stream.received,
+        reason => reason == Reason::NobodyConnected,
+    };
+    match is_idle {
+        true => Finding::fine("video", &diagnosis.says),
+        false => Finding::wrong("video", &diagnosis.says, &diagnosis.remedy),
     }
 }
 

@@ -4,6 +4,7 @@ mod bench;
 mod cluster;
 mod config;
 mod demo;
+mod diagnoses;
 mod doctor;
 mod evidence;
 mod flow;

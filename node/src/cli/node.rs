@@ -1,9 +1,10 @@
 //! `hamlet node`
 
-use super::{folder::FolderArguments, join, logs, signals};
+use super::{diagnoses, folder::FolderArguments, join, logs, signals};
 use clap::Args;
 use hamlet_node::{
     config::{LogSettings, Overrides, Settings},
+    control::status::{Reason, Status, StreamStatus},
     failure::{Failure, Kind},
     node::Node,
 };
@@ -24,6 +25,13 @@ pub(super) struct Arguments {
     overrides: Overrides,
 }
 
+/// Whether the node's log tells about a stream: `hamlet publish` does about its own, and one that nobody plays may pause.
+fn matters(stream: &StreamStatus) -> bool {
+    let pauses =
+        (stream.diagnosis.as_ref()).is_some_and(|found| found.reason == Reason::NotPublishing);
+    !stream.own && (stream.received || !pauses)
+}
+
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
     logs::begin(log, &arguments.folder.config()?);
     let folder = arguments.folder.folder();
@@ -40,7 +48,9 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         interrupted = &mut interrupted => return interrupted.map_err(failed),
     };
     node.log_start();
+    let status = async || Status::of(node.service(), "").await.ok();
     let interrupted = tokio::select! {
+        never = diagnoses::log(status, matters) => match never {},
         interrupted = &mut interrupted => interrupted,
         () = node.service().ended() => Ok(()),
     };

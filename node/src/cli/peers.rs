@@ -3,14 +3,14 @@
 use super::folder::NodeArguments;
 use clap::Args;
 use hamlet_node::{
-    config::LogSettings,
+    config::{LogSettings, printable},
     control::peers::Around,
     failure::Failure,
     transport::{Route, Way},
 };
 use std::fmt::Write;
 
-/// List the peers that a node knows: those in its own cluster and in the neighbouring ones
+/// List the peers that a node knows: those in its own cluster and in the neighbouring ones, and all that it exchanges video with
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
     #[command(flatten)]
@@ -52,7 +52,10 @@ fn text(peers: &[Around]) -> String {
                 Some(route) => made(route),
                 None => "connected".to_owned(),
             },
-            Some(false) => "not reachable".to_owned(),
+            Some(false) => match peer.addresses.first() {
+                Some(address) => format!("not reachable at {}", printable(address)),
+                None => "not reachable".to_owned(),
+            },
             None => "no connection needed".to_owned(),
         };
         // Writing into memory does not fail.

@@ -1,11 +1,11 @@
 //! `hamlet publish`
 
-use super::{folder::FolderArguments, link, logs, output, signals};
+use super::{diagnoses, folder::FolderArguments, link, logs, output, signals};
 use clap::Args;
 use futures::StreamExt;
 use hamlet_node::{
     config::{LogSettings, Overrides, Rate, Settings},
-    control::client::Client,
+    control::{client::Client, status::Status},
     data::{Folder, FolderError, SecretKey},
     failure::{Failure, Kind},
     ingest::{
@@ -24,8 +24,6 @@ use std::{
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-/// How often to check whether anybody receives the stream.
-const CHECK_RECEIVERS: Duration = Duration::from_secs(3);
 /// How often to look for a node that was stopped.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
@@ -97,15 +95,12 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         Ok(node) => {
             node.log_start();
             arguments.share(&folder).await?;
-            let links = async || {
-                let report = node.service().handle().status().await.ok()?.report;
-                Some((report.links_connected, report.links_wanted))
-            };
+            let status = async || Status::of(node.service(), "").await.ok();
             let published = tokio::select! {
                 published = node.publisher().publish(input, format, arguments.rate) => {
                     published.map(Some).map_err(Failure::from)
                 }
-                never = tell(links) => match never {},
+                never = diagnoses::log(status, |stream| stream.own) => match never {},
                 interrupted = signals::interrupted() => interrupted
                     .map(|()| None)
                     .map_err(|error| Failure::new(Kind::Failed, error)),
@@ -191,13 +186,10 @@ impl Arguments {
         let mut client = Client::of_starting(folder).await?;
         loop {
             info!("publishing through the node in {path}");
-            let links = async || {
-                let status = client.status().await.ok()?;
-                Some((status.links_connected, status.links_wanted))
-            };
+            let status = async || client.status().await.ok();
             let published = tokio::select! {
                 published = client.publish(input.clone(), format, self.rate) => published,
-                never = tell(links) => match never {},
+                never = diagnoses::log(status, |stream| stream.own) => match never {},
             };
             let failure = match published {
                 Err(failure) if failure.kind == Kind::Unreachable => failure,
@@ -252,29 +244,6 @@ fn certificate(folder: &Folder) -> Option<Rate> {
     Some(Rate {
         bits_per_s: certificate.max_bits_per_s,
     })
-}
-
-/// Logs when the stream begins or ceases to reach anybody; `links` tells how many peers are connected, and how many should be.
-async fn tell(links: impl AsyncFn() -> Option<(usize, usize)>) -> Infallible {
-    let mut told = None;
-    loop {
-        sleep(CHECK_RECEIVERS).await;
-        let Some((connected, wanted)) = links().await else {
-            continue;
-        };
-        if told.replace(connected > 0) == Some(connected > 0) {
-            continue;
-        }
-        match connected {
-            0 if wanted == 0 => {
-                warn!("nobody receives the stream: the network has no other peers yet")
-            }
-            0 => warn!(
-                "nobody receives the stream: none of {wanted} peers is connected; start the other peers' nodes"
-            ),
-            _ => info!("sending the stream to {connected} of {wanted} peers"),
-        }
-    }
 }
 
 fn finish(arguments: &Arguments, published: &Published) -> Result<(), Failure> {

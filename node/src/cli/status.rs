@@ -31,10 +31,10 @@ fn text(status: &Status) -> String {
     let network = &status.network;
     let name = printable(&network.name);
     line("network", format!("{} ({name})", network.id));
-    let peers = counted(network.peers, "peer");
+    let peers = counted(network.peers as u64, "peer");
     line(
         "",
-        format!("{peers} in {}", counted(network.clusters, "cluster")),
+        format!("{peers} in {}", counted(network.clusters as u64, "cluster")),
     );
     line(
         "peer",
@@ -78,6 +78,12 @@ fn text(status: &Status) -> String {
             printable(stream.address.as_ref().unwrap_or(&stream.uri)),
         );
         line("", role(stream));
+        if let Some(diagnosis) = &stream.diagnosis {
+            line("", diagnosis.to_string());
+        }
+        for text in reception(stream, network.parameters.k) {
+            line("", text);
+        }
         line(
             "",
             format!("play {} ({} playing)", stream.player, stream.players),
@@ -91,9 +97,6 @@ fn text(status: &Status) -> String {
                 stream.skipped
             );
             line("", received);
-        }
-        if let Some(why) = &stream.stopped {
-            line("", format!("ended for good: {why}"));
         }
     }
     text
@@ -128,7 +131,52 @@ fn role(stream: &StreamStatus) -> String {
     }
 }
 
-fn counted(count: usize, what: &str) -> String {
+/// What comes of a stream and from whom, and what is given.
+fn reception(stream: &StreamStatus, k: u8) -> Vec<String> {
+    let it = &stream.reception;
+    let ago = |ms: u64| format!("{:.1} s ago", ms as f64 / 1e3);
+    let rate = it.bits_per_s as f64 / 1e6;
+    let arrivals = [
+        (it.bits_per_s > 0).then(|| format!("{rate:.2} Mbit/s measured")),
+        (it.last_digest_ms).map(|ms| format!("last digest {}", ago(ms))),
+        (it.last_decoded_ms).map(|ms| format!("last segment decoded {}", ago(ms))),
+    ];
+    let mut lines = vec![
+        arrivals
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join(", "),
+    ];
+    if !stream.own {
+        lines.push(format!(
+            "gets {} shards from its cluster and {} from {}; needs {k}",
+            it.cluster_shards,
+            it.subscribed_shards,
+            counted(it.providers, "provider")
+        ));
+        let source = if it.source_connected {
+            "connected"
+        } else {
+            "not connected"
+        };
+        lines.push(format!(
+            "offered by {}; the source is {source}",
+            counted(it.offers, "peer")
+        ));
+    }
+    if it.subscribers > 0 {
+        lines.push(format!(
+            "gives {} to {}",
+            counted(it.granted_shards, "shard"),
+            counted(it.subscribers, "subscriber")
+        ));
+    }
+    lines.retain(|line| !line.is_empty());
+    lines
+}
+
+fn counted(count: u64, what: &str) -> String {
     let ending = if count == 1 { "" } else { "s" };
     format!("{count} {what}{ending}")
 }

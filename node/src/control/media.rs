@@ -4,13 +4,14 @@ use super::{
     api::{Refused, bad_request, with_status},
     guard::{TokenInAddress, takes_tickets},
     segments,
+    status::{Reason, diagnosis::diagnose},
 };
 use crate::{
     data::Ticket,
     driver::Stopped,
     failure::{Failure, Kind},
     playback::{
-        browser::{About, NoPart, Place},
+        browser::{self, About, NoPart, Place},
         ts_body,
     },
     service::Service,
@@ -241,8 +242,20 @@ async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Re
         .into_iter()
         .flat_map(|it| it.ticket.terms.hosts);
     let others = hosts.filter(|host| !host.is(service.handle().id()));
+    let mut about = browser.about(publisher.max_bits_per_s);
+    if about.says.is_none() && about.state != browser::State::Playing {
+        let diagnosis = diagnose(&service, &service.handle().status().await?, chosen.stream).await;
+        // The state says that a stream has paused, and a source needs no peers to show its own.
+        let explains = |reason| match reason {
+            Reason::NotPublishing => about.state != browser::State::Silent,
+            reason => !matches!(reason, Reason::NobodyConnected | Reason::SlowUplink),
+        };
+        about.says = diagnosis
+            .filter(|found| explains(found.reason))
+            .map(|found| found.says);
+    }
     let description = Description {
-        about: browser.about(publisher.max_bits_per_s),
+        about,
         newest_unix_ms: browser.newest_unix_ms(),
         other_nodes: others.map(|host| host.site).collect(),
     };

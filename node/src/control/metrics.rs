@@ -1,6 +1,8 @@
 //! The metrics of a node for Prometheus: its own, collected when they are asked for, and those of libp2p.
 
-use super::status::{Halted, Status, StreamState, StreamStatus, standstill::members_up};
+use super::status::{
+    Halted, Reason, Reception, Status, StreamState, StreamStatus, standstill::members_up,
+};
 use crate::{
     driver::{AgreementStatus, Stopped},
     service::Service,
@@ -387,6 +389,57 @@ impl Facts {
             None,
             rows,
         )?;
+        let rows = streams.iter().flat_map(|stream| {
+            let found = stream.diagnosis.as_ref().map(|found| found.reason);
+            Reason::ALL.map(|reason| {
+                let mut labels = label(&stream.uri);
+                labels.push(("reason", name(&reason)));
+                (labels, f64::from(found == Some(reason)))
+            })
+        });
+        let help = "1 for the reason why a stream does not play here, or does not leave its source";
+        sheet.gauges("stream_diagnosis", help, None, rows)?;
+        for (name, help, value) in [
+            (
+                "stream_bits_per_second",
+                "Measured rate of a stream; 0 if it is unknown",
+                (|r| r.bits_per_s) as fn(&Reception) -> u64,
+            ),
+            (
+                "cluster_shards",
+                "Shards of each segment that this peer counts on from its cluster",
+                |r| r.cluster_shards,
+            ),
+            (
+                "subscribed_shards",
+                "Shards of each segment that this peer has subscribed to",
+                |r| r.subscribed_shards,
+            ),
+            ("providers", "Peers that this one is subscribed at", |r| {
+                r.providers
+            }),
+            ("offers", "Connected peers that have the stream now", |r| {
+                r.offers
+            }),
+            ("subscribers", "Peers that are subscribed here", |r| {
+                r.subscribers
+            }),
+            (
+                "granted_shards",
+                "Shards of each segment that this peer sends to its subscribers",
+                |r| r.granted_shards,
+            ),
+            (
+                "source_connected",
+                "1 while the stream's source is connected",
+                |r| r.source_connected.into(),
+            ),
+        ] {
+            let rows = streams
+                .iter()
+                .map(|stream| (label(&stream.uri), value(&stream.reception) as f64));
+            sheet.gauges(name, help, None, rows)?;
+        }
         let seconds = |ms: Option<u64>| ms.map(|ms| ms as f64 / 1e3);
         let mut gauge = |name, help, unit, value: &dyn Fn(&StreamStatus) -> Option<f64>| {
             let rows = streams.iter();
@@ -399,6 +452,14 @@ impl Facts {
         })?;
         let help = "Time from the source's cut of a segment until its delivery, by the clocks of both machines";
         gauge("delay", help, Some(Unit::Seconds), &|s| seconds(s.delay_ms))?;
+        let help = "Time since the newest digest came";
+        gauge("last_digest", help, Some(Unit::Seconds), &|s| {
+            seconds(s.reception.last_digest_ms)
+        })?;
+        let help = "Time since the newest segment was decoded";
+        gauge("last_decoded", help, Some(Unit::Seconds), &|s| {
+            seconds(s.reception.last_decoded_ms)
+        })?;
         let help = "Segments restored that wait for an earlier one";
         gauge("buffered_segments", help, None, &|s| {
             Some(s.buffered as f64)

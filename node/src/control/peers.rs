@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 pub struct Around {
     /// Its key, in hexadecimal.
     pub peer: String,
-    /// Its cluster; `None` if it is looking for one.
+    /// Its cluster; `None` if it is in none of the clusters around.
     pub cluster: Option<u64>,
     /// Whether it is in this peer's cluster.
     pub fellow: bool,
@@ -40,6 +40,7 @@ pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Aroun
         let met = status.met.iter().find(|(one, _)| *one == peer);
         let addresses = met.map(|(_, addresses)| addresses);
         let addresses = addresses.or(network.founder(peer).map(|founder| &founder.addresses));
+        let addresses = addresses.or(status.addresses.get(&peer));
         Around {
             peer: peer.to_string(),
             cluster: around.cluster_of(peer).map(|cluster| cluster.id),

@@ -1,7 +1,9 @@
 //! The status of a node.
 
+pub(super) mod diagnosis;
 pub(super) mod standstill;
 
+pub use diagnosis::{Diagnosis, Reason, Reception};
 pub use standstill::{Halted, Standstill};
 
 use crate::{
@@ -12,6 +14,7 @@ use crate::{
     transport::{Way, swarm::REMEDY},
     uri::StreamUri,
 };
+use diagnosis::{STALLED, diagnose};
 use hamlet_overlay::{
     base::identity::PeerId,
     context::report::StreamReport,
@@ -22,9 +25,6 @@ use hamlet_overlay::{
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
-
-/// A stream without a segment for this long has stalled.
-const STALLED: Duration = Duration::from_millis(2_500);
 
 /// The status of a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -109,7 +109,7 @@ pub enum StreamState {
     Relayed,
     /// No peer is connected yet.
     Connecting,
-    /// None of its segments has come.
+    /// It has not played yet, and no segments come.
     Unheard,
     /// Segments come, but none yet where a decoder can start.
     WaitingForKeyframe,
@@ -143,6 +143,12 @@ pub struct StreamStatus {
     pub state: StreamState,
     /// The same for people, with what it is waiting for.
     pub says: String,
+    /// Why it does not play here, or does not leave this node if it is published here.
+    #[serde(default)]
+    pub diagnosis: Option<Diagnosis>,
+    /// How this peer receives it, and what it gives.
+    #[serde(default)]
+    pub reception: Reception,
     /// Its URI.
     pub uri: String,
     /// Its address, with which others join and watch; `None` in a closed network.
@@ -202,6 +208,11 @@ impl Status {
         let running = Duration::from_millis(status.running_ms);
         let standstill = standstill::all(service, &status.report, &agreement, running);
         let twin = status.transport.twin.as_ref();
+        let mut findings = Vec::new();
+        for stream in (0..=StreamNumber::MAX).take(genesis.publishers.len()) {
+            let diagnosis = diagnose(service, &status, stream).await;
+            findings.push((diagnosis, Reception::of(&status, stream)));
+        }
         let report = status.report;
         let stream = |number: StreamNumber, source: PeerId| {
             let counted = report.streams.get(&number).cloned().unwrap_or_default();
@@ -213,14 +224,19 @@ impl Status {
                 network: network.id(),
                 stream: source,
             };
+            let (diagnosis, reception) = findings[usize::from(number)].clone();
             let waiting = Waiting {
+                for_keyframe: (diagnosis.as_ref())
+                    .is_some_and(|found| found.reason == Reason::NoKeyframe),
                 connected: report.links_connected,
                 wanted: report.links_wanted,
                 idle,
             };
             let state = state(&counted, heard, &waiting);
             StreamStatus {
-                says: waiting.says(state, &counted),
+                says: waiting.says(state, diagnosis.as_ref()),
+                diagnosis,
+                reception,
                 state,
                 player: format!("{base}/live.ts?stream={source}"),
                 uri: uri.to_string(),
@@ -340,42 +356,31 @@ fn state(counted: &StreamReport, heard: Option<&Heard>, waiting: &Waiting) -> St
             StreamState::Live
         }
         Some(Heard { playable: true, .. }) => StreamState::Stalled,
-        Some(_) if counted.newest.is_some() => StreamState::WaitingForKeyframe,
+        Some(_) if waiting.for_keyframe => StreamState::WaitingForKeyframe,
         Some(_) if waiting.connected == 0 && waiting.wanted > 0 => StreamState::Connecting,
         Some(_) => StreamState::Unheard,
     }
 }
 
 struct Waiting {
+    for_keyframe: bool,
     connected: usize,
     wanted: usize,
     idle: Option<Duration>,
 }
 
 impl Waiting {
-    fn says(&self, state: StreamState, counted: &StreamReport) -> String {
-        let Waiting {
-            connected, wanted, ..
-        } = self;
-        let links = format!("{connected} of {wanted} peers connected");
-        match state {
-            StreamState::Relayed => format!("relayed, not played here; {links}"),
-            StreamState::Connecting => format!("{links}; waiting for the first"),
-            StreamState::Unheard => format!("{links}; the stream has not begun"),
-            StreamState::WaitingForKeyframe => format!("{links}; waiting for a keyframe"),
-            StreamState::Live => format!("live; {links}"),
-            StreamState::Stalled => {
-                let idle = self.idle.unwrap_or_default().as_secs();
-                format!("{links}; nothing received for {idle} s")
-            }
-            StreamState::Ended => {
-                let why = counted
-                    .stopped
-                    .as_deref()
-                    .unwrap_or("its source broke the rules");
-                format!("ended for good: {why}")
-            }
-        }
+    fn says(&self, state: StreamState, diagnosis: Option<&Diagnosis>) -> String {
+        let says = match (diagnosis, state) {
+            (Some(diagnosis), _) => &diagnosis.says,
+            (None, StreamState::Relayed) => "relayed, not played here",
+            (None, StreamState::Live) => "live",
+            (None, _) => "waiting for the next segment",
+        };
+        format!(
+            "{says}; {} of {} peers connected",
+            self.connected, self.wanted
+        )
     }
 }
 
@@ -385,10 +390,10 @@ mod tests {
     use StreamState::*;
 
     #[test]
-    fn a_stream_says_what_it_waits_for() {
-        let check = |newest, playable: Option<bool>, connected, idle_s: f64, expected, says| {
+    fn the_state_follows_what_is_played() {
+        let state = |playable: Option<bool>, connected, idle_s: Option<f64>| {
             let counted = StreamReport {
-                newest,
+                newest: Some(7),
                 ..StreamReport::default()
             };
             let heard = playable.map(|playable| Heard {
@@ -396,20 +401,18 @@ mod tests {
                 ..Heard::default()
             });
             let waiting = Waiting {
+                for_keyframe: idle_s.is_some(),
                 connected,
                 wanted: 31,
-                idle: Some(Duration::from_secs_f64(idle_s)),
+                idle: idle_s.map(Duration::from_secs_f64),
             };
-            let state = state(&counted, heard.as_ref(), &waiting);
-            assert_eq!(state, expected);
-            let text = waiting.says(state, &counted);
-            assert!(text.contains(says), "{text}");
+            state(&counted, heard.as_ref(), &waiting)
         };
-        check(None, None, 3, 0.0, Relayed, "3 of 31 peers connected");
-        check(None, Some(false), 0, 0.0, Connecting, "0 of 31");
-        check(None, Some(false), 3, 0.0, Unheard, "has not begun");
-        check(Some(7), Some(false), 3, 0.0, WaitingForKeyframe, "keyframe");
-        check(Some(7), Some(true), 31, 0.02, Live, "live");
-        check(Some(7), Some(true), 31, 9.1, Stalled, "9 s");
+        assert_eq!(state(None, 3, None), Relayed);
+        assert_eq!(state(Some(false), 0, None), Connecting);
+        assert_eq!(state(Some(false), 3, None), Unheard);
+        assert_eq!(state(Some(false), 3, Some(0.02)), WaitingForKeyframe);
+        assert_eq!(state(Some(true), 31, Some(0.02)), Live);
+        assert_eq!(state(Some(true), 31, Some(9.1)), Stalled);
     }
 }

@@ -7,6 +7,7 @@
 mod outage;
 mod run;
 pub mod shard_trace;
+mod uplink;
 
 pub use run::{
     AgreementStatus, KnownEvidence, LinkStatus, PeerHandle, PeerStatus, PublishError, Stopped,

@@ -4,6 +4,7 @@ use super::{
     Clock, Fault, Made, Opened, Origin,
     outage::Outage,
     shard_trace::{ShardEvent, ShardTrace},
+    uplink::{SAMPLE_EVERY, Uplink},
 };
 use crate::{
     journal::{Done, Job, Met, Worker},
@@ -32,6 +33,7 @@ use hamlet_overlay::{
         evidence::Evidence,
         view::{self, SegmentNumber, StreamNumber},
     },
+    stream::Reception,
     topic::{self, Ledger},
 };
 use serde::Serialize;
@@ -43,7 +45,7 @@ use std::{
 };
 use tokio::{
     sync::{broadcast, mpsc, oneshot, watch},
-    time::{Sleep, interval, sleep_until},
+    time::{MissedTickBehavior, Sleep, interval, sleep_until},
 };
 
 /// The peer has stopped.
@@ -75,6 +77,9 @@ pub struct PeerStatus {
     pub listening: Vec<String>,
     /// The links that it wants.
     pub links: Vec<LinkStatus>,
+    /// The addresses that it was told for these peers.
+    #[serde(skip)]
+    pub(crate) addresses: BTreeMap<PeerId, Vec<String>>,
     /// How those that are connected were made.
     #[serde(skip)]
     pub routes: BTreeMap<PeerId, Route>,
@@ -93,6 +98,12 @@ pub struct PeerStatus {
     /// The connected peers that understand learning.
     #[serde(skip)]
     pub learners: Vec<PeerId>,
+    /// How it receives each stream.
+    #[serde(skip)]
+    pub(crate) receptions: BTreeMap<StreamNumber, Reception>,
+    /// Whether it has had more to send than its connections carry for some seconds.
+    #[serde(skip)]
+    pub(crate) is_uplink_too_slow: bool,
     /// How long it has been running, in milliseconds.
     pub running_ms: u64,
     /// Counters of the protocol.
@@ -333,6 +344,8 @@ const MAIL: usize = 128;
 const TELL_TOPICS: Duration = Duration::from_millis(200);
 /// How often the peers around are remembered.
 const LOOK_AROUND: Duration = Duration::from_secs(5);
+/// With more addresses than this, those of peers that are not wanted are forgotten.
+const MAX_ADDRESSED: usize = 2048;
 /// Frames handled before what they caused is sent and requests get their turn.
 const FRAMES_AT_ONCE: usize = 64;
 /// A journal that fails within this time after it came back has hardly recovered.
@@ -352,6 +365,8 @@ pub(super) fn spawn<T: Transport>(origin: Origin, made: Made, transport: T) -> P
         shard_events: tap.weak(),
     };
     let driver = Driver {
+        addresses: origin.config.contacts.iter().cloned().collect(),
+        uplink: Uplink::default(),
         made,
         transport,
         clock,
@@ -400,7 +415,10 @@ struct Driver<T> {
     wanted: BTreeSet<PeerId>,
     /// Those of them that are connected.
     connected: BTreeSet<PeerId>,
-    /// How their links were made.
+    /// Where peers can be reached, as the peer last said.
+    addresses: BTreeMap<PeerId, Vec<String>>,
+    uplink: Uplink,
+    /// How the links were made.
     routes: BTreeMap<PeerId, Route>,
     readers: BTreeMap<StreamNumber, broadcast::Sender<Arc<Segment>>>,
     /// Takes what others say about learning.
@@ -432,6 +450,8 @@ impl<T: Transport> Driver<T> {
         self.drain(self.clock.now());
         self.transport.flush();
         let mut look_around = interval(LOOK_AROUND);
+        let mut sample = interval(SAMPLE_EVERY);
+        sample.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let end = loop {
             tokio::select! {
                 event = self.transport.next() => match event {
@@ -445,6 +465,7 @@ impl<T: Transport> Driver<T> {
                 Some(done) = next_done(&mut self.made.worker) => self.carried_out(done),
                 opened = end_of(&mut self.outage) => self.begin_anew(opened),
                 _ = look_around.tick() => self.look_around(),
+                _ = sample.tick() => self.uplink.sample(&self.transport.report()),
                 request = requests.recv() => match request {
                     Some(Request::Shutdown(done)) => break End::Farewell(Some(done)),
                     Some(Request::Kill) => break End::Silence,
@@ -559,14 +580,24 @@ impl<T: Transport> Driver<T> {
         let Made {
             peer, peer_cache, ..
         } = &self.made;
-        let links = peer.view().links(self.origin.me);
-        let links = links.into_iter().map(|peer| LinkStatus {
+        let mut wanted = self.wanted.clone();
+        wanted.extend(peer.view().links(self.origin.me));
+        let addresses = wanted
+            .iter()
+            .filter_map(|peer| Some((*peer, self.addresses.get(peer)?.clone())));
+        let streams =
+            (0..=StreamNumber::MAX).take(self.origin.config.network.genesis().publishers.len());
+        let receptions = streams.filter_map(|stream| Some((stream, peer.reception(stream)?)));
+        let links = wanted.iter().map(|&peer| LinkStatus {
             peer,
             connected: self.connected.contains(&peer),
         });
         PeerStatus {
             peer: self.origin.me.to_string(),
             links: links.collect(),
+            addresses: addresses.collect(),
+            receptions: receptions.collect(),
+            is_uplink_too_slow: self.uplink.is_too_slow(),
             routes: self.routes.clone(),
             around: peer.view().newest().clone(),
             places: peer.state().map(|state| state.places()),
@@ -770,8 +801,8 @@ impl<T: Transport> Driver<T> {
         let mut unread = None;
         while let Some(output) = self.made.peer.poll() {
             match output {
-                Output::Card(card) => self.transport.learn(card.peer, &card.addresses),
-                Output::Addresses(peer, addresses) => self.transport.learn(peer, &addresses),
+                Output::Card(card) => self.learn(card.peer, card.addresses.clone()),
+                Output::Addresses(peer, addresses) => self.learn(peer, addresses),
                 Output::Connect(peer) => {
                     self.wanted.insert(peer);
                     match self.is_expected_by(peer) {
@@ -831,6 +862,14 @@ impl<T: Transport> Driver<T> {
             self.readers.remove(&stream);
             self.input(Input::Unsubscribe(stream));
         }
+    }
+
+    fn learn(&mut self, peer: PeerId, addresses: Vec<String>) {
+        self.transport.learn(peer, &addresses);
+        if self.addresses.len() >= MAX_ADDRESSED {
+            self.addresses.retain(|peer, _| self.wanted.contains(peer));
+        }
+        self.addresses.insert(peer, addresses);
     }
 
     /// Whether another peer knows from the clusters' members that it needs a connection with this one.

@@ -8,6 +8,7 @@
 
 pub mod browser;
 pub mod hls;
+mod meter;
 pub mod mp4;
 mod player;
 mod wanted;
@@ -24,6 +25,7 @@ use crate::driver::{PeerHandle, Stopped};
 use browser::Browser;
 use hamlet_overlay::{io::Segment, network::view::StreamNumber};
 use hls::Hls;
+use meter::{Meter, Reading};
 use player::{Channel, Window};
 use std::{
     collections::BTreeMap,
@@ -59,11 +61,16 @@ struct Stream {
     segments: Channel<Segment>,
     heard: std::sync::Mutex<Heard>,
     wanted: Wanted,
+    meter: std::sync::Mutex<Meter>,
     browser: OnceLock<Arc<Browser>>,
     hls: OnceLock<Arc<Hls>>,
 }
 
 impl Stream {
+    fn meter(&self) -> std::sync::MutexGuard<'_, Meter> {
+        self.meter.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn heard(&self) -> std::sync::MutexGuard<'_, Heard> {
         // Nothing that holds the lock can leave it half changed.
         self.heard.lock().unwrap_or_else(PoisonError::into_inner)
@@ -119,6 +126,11 @@ impl Playback {
         heard.collect()
     }
 
+    /// How long and at what rate a stream is received, if it is.
+    pub(crate) async fn reading(&self, stream: StreamNumber) -> Option<Reading> {
+        Some(self.streams.lock().await.get(&stream)?.meter().read())
+    }
+
     async fn stream(&self, number: StreamNumber) -> Result<Arc<Stream>, Stopped> {
         let mut streams = self.streams.lock().await;
         if let Some(stream) = streams.get(&number) {
@@ -130,6 +142,7 @@ impl Playback {
             segments: Channel::default(),
             heard: Default::default(),
             wanted: Wanted::new(Instant::now()),
+            meter: Meter::start().into(),
             browser: OnceLock::new(),
             hls: OnceLock::new(),
         });
@@ -162,6 +175,7 @@ async fn fill(
             segment = segments.recv() => match segment {
                 Ok(segment) => {
                     stream.heard().note(&segment);
+                    stream.meter().note(segment.cut_unix_ms, segment.payload.len());
                     stream.segments.send_modify(|window| window.push(segment, Instant::now()));
                 }
                 // The next segment's number shows players what is missing.

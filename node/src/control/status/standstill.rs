@@ -117,7 +117,7 @@ fn of_agreement(status: &AgreementStatus, me: PeerId, running: Duration) -> Opti
         Part::Member | Part::Joining if up < standing.quorum && running > BEGINNING => {
             let quorum = standing.quorum;
             Some(format!(
-                "{up} of {all} members of the cluster are up, and {quorum} have to be; start the others (see `hamlet cluster show`)"
+                "{up} of {all} members of the cluster are up, and {quorum} have to be; video does not depend on that, but the cluster's log and topics wait for the others (see `hamlet cluster show`)"
             ))
         }
         Part::Member | Part::Joining | Part::Outside => None,

@@ -1,0 +1,68 @@
+//! Measures a stream as it is played.
+
+use std::time::{Duration, Instant};
+
+/// The rate is the mean over this much of the stream, so that keyframes hardly matter.
+const WINDOW_MS: u64 = 8_000;
+
+/// Measures by the source's clock, so that a backlog does not count as a high rate.
+#[derive(Debug)]
+pub(super) struct Meter {
+    begun: Instant,
+    /// When the window began, in milliseconds since 1970, and the bytes that were cut since.
+    window: Option<(u64, u64)>,
+    bits_per_s: u64,
+}
+
+/// The state of a [`Meter`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reading {
+    /// How long the stream has been received.
+    pub received_for: Duration,
+    /// Its rate in the last whole window; 0 before that.
+    pub bits_per_s: u64,
+}
+
+impl Meter {
+    pub fn start() -> Meter {
+        Meter {
+            begun: Instant::now(),
+            window: None,
+            bits_per_s: 0,
+        }
+    }
+
+    /// Counts the next segment.
+    pub fn note(&mut self, cut_unix_ms: u64, bytes: usize) {
+        let window = self.window.filter(|(from, _)| *from <= cut_unix_ms);
+        let window = window.map(|(from, before)| (from, before + bytes as u64));
+        self.window = Some(match window {
+            Some((from, bytes)) if cut_unix_ms - from >= WINDOW_MS => {
+                self.bits_per_s = bytes.saturating_mul(8_000) / (cut_unix_ms - from);
+                (cut_unix_ms, 0)
+            }
+            window => window.unwrap_or((cut_unix_ms, 0)),
+        });
+    }
+
+    pub fn read(&self) -> Reading {
+        Reading {
+            received_for: self.begun.elapsed(),
+            bits_per_s: self.bits_per_s,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rate_does_not_depend_on_the_length_of_segments() {
+        for ms in [100, 250, 1_000] {
+            let mut meter = Meter::start();
+            (0..100).for_each(|number| meter.note(number * ms, ms as usize * 125));
+            assert_eq!(meter.read().bits_per_s, 1_000_000);
+        }
+    }
+}
