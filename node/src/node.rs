@@ -148,7 +148,10 @@ impl Node {
             publishers: network.genesis().publishers.clone(),
             signer: Ed25519Signer::from_secret(&key.secret()),
             site: site(settings, &listener),
-            room: room(settings, &network),
+            room: Room {
+                viewers: settings.viewers,
+                bits_per_s: config.upload_bits_per_s,
+            },
         })?);
         let handle = driver::start(config).await?;
         log_events(&handle, network.genesis().admission == Admission::Closed);
@@ -256,17 +259,6 @@ fn site(settings: &Settings, listener: &TcpListener) -> Option<Origin> {
         }
     };
     site.parse().ok()
-}
-
-/// What viewers by link may take: other peers are owed about one and a half times the streams.
-fn room(settings: &Settings, network: &Network) -> Room {
-    let rates = network.genesis().publishers.iter();
-    let owed = rates.map(|source| (source.max_bits_per_s / 2).saturating_mul(3));
-    let limit = settings.upload_limit.map(|limit| limit.bits_per_s);
-    Room {
-        viewers: settings.viewers,
-        bits_per_s: limit.map(|limit| owed.fold(limit, u64::saturating_sub)),
-    }
 }
 
 async fn listen(address: SocketAddr) -> Result<TcpListener, Failure> {

@@ -3,6 +3,7 @@
 //! A stream's source may name other nodes in its tickets, if these offer seats. Any other node signs for its own seats only.
 
 mod notices;
+mod rates;
 mod seats;
 mod talk;
 
@@ -21,6 +22,7 @@ use hamlet_overlay::{
     network::{genesis::Publisher, view::StreamNumber},
 };
 use notices::Notice;
+use rates::Rates;
 use seats::Seats;
 use std::{
     cmp::Reverse,
@@ -51,7 +53,7 @@ pub struct Setup {
     pub signer: Ed25519Signer,
     /// The node's web address, if it is known.
     pub site: Option<Origin>,
-    /// What viewers may take. With a number of viewers the node offers its seats to sources.
+    /// What viewers may take, before the upload for other peers is subtracted. With a number of viewers the node offers its seats to sources.
     pub room: Room,
 }
 
@@ -67,6 +69,7 @@ struct State {
     /// Of tickets that have not ended yet.
     notices: BTreeMap<(StreamNumber, u64), Notice>,
     seats: Seats,
+    rates: Rates,
     /// Of linked nodes.
     offers: BTreeMap<PeerId, Offer>,
 }
@@ -185,13 +188,13 @@ impl Tickets {
             .or(Some(USUAL_SEATS));
         let room = Room {
             viewers,
-            ..self.setup.room
+            ..self.room()
         };
-        let own = Host::new(
-            self.me(),
-            room.seats(source.max_bits_per_s),
-            site.to_string(),
-        );
+        let share = self
+            .state()
+            .rates
+            .share(wanted.stream, source.max_bits_per_s);
+        let own = Host::new(self.me(), room.seats(share.planned), site.to_string());
         let mut offers = self.state().offers.clone();
         // A page from HTTPS cannot use others.
         offers.retain(|_, offer| {
@@ -217,17 +220,23 @@ impl Tickets {
 
     /// What this node offers to a peer, if that is a source.
     fn offer_to(&self, peer: PeerId) -> Option<Offer> {
-        let Setup {
-            publishers,
-            site,
-            room,
-            ..
-        } = &self.setup;
-        let source = publishers.iter().find(|source| source.stream == peer)?;
+        let mut sources = (0..=StreamNumber::MAX).zip(&self.setup.publishers);
+        let (stream, source) = sources.find(|(_, source)| source.stream == peer)?;
+        let room = self.room();
+        let share = self.state().rates.share(stream, source.max_bits_per_s);
         Some(Offer {
-            site: site.clone()?,
-            seats: room.viewers.map(|_| room.seats(source.max_bits_per_s))?,
+            site: self.setup.site.clone()?,
+            seats: room.viewers.map(|_| room.seats(share.planned))?,
         })
+    }
+
+    /// What is left for viewers at the streams' present rates.
+    fn room(&self) -> Room {
+        let (room, owed) = (self.setup.room, self.state().rates.owed());
+        Room {
+            bits_per_s: room.bits_per_s.map(|limit| limit.saturating_sub(owed)),
+            ..room
+        }
     }
 
     /// Takes a ticket back for good, and tells the other nodes in it.
@@ -348,9 +357,14 @@ impl Tickets {
     pub fn seat(&self, ticket: &Ticket, player: u64) -> Result<Viewer, Refusal> {
         let host = ticket.host(self.me()).ok_or(Refusal::Foreign)?;
         let source = self.source(ticket.terms.stream).ok_or(Refusal::Foreign)?;
-        let (viewer, rate) = ((ticket.name(), player), source.max_bits_per_s);
-        let seats = &mut self.state().seats;
-        seats.take(viewer, host.seats, rate, self.setup.room, Instant::now())?;
+        let (viewer, room) = ((ticket.name(), player), self.room());
+        let mut state = self.state();
+        let share = state
+            .rates
+            .share(ticket.terms.stream, source.max_bits_per_s);
+        state
+            .seats
+            .take(viewer, host.seats, share, room, Instant::now())?;
         Ok(viewer)
     }
 

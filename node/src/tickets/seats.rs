@@ -1,6 +1,6 @@
 //! Who watches at this node, and how much each may take.
 
-use super::Refusal;
+use super::{Refusal, rates::Share};
 use hamlet_overlay::network::view::StreamNumber;
 use std::{
     collections::BTreeMap,
@@ -38,30 +38,38 @@ pub struct Seats(BTreeMap<Viewer, Seat>);
 
 struct Seat {
     heard: Instant,
-    /// The highest rate of its stream.
-    bits_per_s: u64,
-    /// When what it has taken would be over at that rate. Several viewers under one number run ahead of the clock.
+    share: Share,
+    /// When what it has taken would be over at the allowed rate. Several viewers under one number run ahead of the clock.
     busy_until: Instant,
 }
 
 impl Seats {
-    /// Gives a viewer one of its ticket's `seats`, or lets it keep the one that it has.
+    /// Gives a viewer one of its ticket's `seats`, or lets it keep the one that it has. If the stream's rate has risen so far
+    /// that the viewers exceed the upload by a quarter, some lose their seats, so that the others play on.
     pub fn take(
         &mut self,
         viewer: Viewer,
         seats: u16,
-        bits_per_s: u64,
+        share: Share,
         room: Room,
         now: Instant,
     ) -> Result<(), Refusal> {
         if let Some(seat) = self.0.get_mut(&viewer) {
-            seat.heard = now;
+            let has_risen = share.planned > seat.share.planned;
+            (seat.heard, seat.share) = (now, share);
+            let Some(most) = room.bits_per_s.filter(|_| has_risen) else {
+                return Ok(());
+            };
+            self.count(now);
+            if self.upload() > most.saturating_add(most / 4) {
+                self.0.remove(&viewer);
+                return Err(Refusal::Full);
+            }
             return Ok(());
         }
         let all = self.count(now);
         let of_ticket = self.0.range((viewer.0, 0)..=(viewer.0, u64::MAX)).count();
-        let upload = self.0.values().map(|seat| seat.bits_per_s);
-        let upload = upload.fold(bits_per_s, u64::saturating_add);
+        let upload = self.upload().saturating_add(share.planned);
         if of_ticket >= seats.into()
             || room.viewers.is_some_and(|most| all >= most.into())
             || room.bits_per_s.is_some_and(|most| upload > most)
@@ -72,7 +80,7 @@ impl Seats {
             viewer,
             Seat {
                 heard: now,
-                bits_per_s,
+                share,
                 busy_until: now,
             },
         );
@@ -87,9 +95,15 @@ impl Seats {
             .filter(|seat| seat.busy_until <= now + BURST);
         let seat = seat.ok_or(Refusal::Shared)?;
         // Streams may exceed their rate by a tenth.
-        let seconds = bytes as f64 * 8.0 / (1.1 * seat.bits_per_s.max(1) as f64);
+        let seconds = bytes as f64 * 8.0 / (1.1 * seat.share.allowed.max(1) as f64);
         seat.busy_until = seat.busy_until.max(now) + Duration::from_secs_f64(seconds);
         Ok(())
+    }
+
+    /// The upload that all of them are expected to take.
+    fn upload(&self) -> u64 {
+        let each = self.0.values().map(|seat| seat.share.planned);
+        each.fold(0, u64::saturating_add)
     }
 
     /// How many are taken.
@@ -103,6 +117,33 @@ impl Seats {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn share(bits_per_s: u64) -> Share {
+        Share {
+            planned: bits_per_s,
+            allowed: bits_per_s,
+        }
+    }
+
+    #[test]
+    fn a_rising_rate_costs_seats() {
+        let (mut seats, now) = (Seats::default(), Instant::now());
+        let room = Room {
+            viewers: None,
+            bits_per_s: Some(10_000),
+        };
+        let mut seated = |rate| {
+            let take = |number: &u64| {
+                seats
+                    .take(((0, 0), *number), 20, share(rate), room, now)
+                    .is_ok()
+            };
+            (0..20).filter(take).count()
+        };
+        assert_eq!([1_000, 1_200].map(&mut seated), [10, 10]);
+        seated(5_000);
+        assert_eq!(seated(5_000), 2);
+    }
 
     #[test]
     fn ticket_node_and_upload_each_bound_the_viewers() {
@@ -121,7 +162,7 @@ mod tests {
             );
             let mut take = |number: u64, now| {
                 seats
-                    .take(((0, number % 2), number), 3, 1_000, room, now)
+                    .take(((0, number % 2), number), 3, share(1_000), room, now)
                     .is_ok()
             };
             assert_eq!(
@@ -138,7 +179,9 @@ mod tests {
             let (mut seats, begun, viewer) = (Seats::default(), Instant::now(), ((0, 0), 0));
             let always = (0..600).all(|second| {
                 let now = begun + Duration::from_secs(second);
-                seats.take(viewer, 1, 8_000, Room::default(), now).unwrap();
+                seats
+                    .take(viewer, 1, share(8_000), Room::default(), now)
+                    .unwrap();
                 (0..viewers).all(|_| seats.charge(viewer, 1_000, now).is_ok())
             });
             assert_eq!(always, served);

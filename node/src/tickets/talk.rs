@@ -20,7 +20,7 @@ enum Message {
 }
 
 impl Tickets {
-    /// Talks with linked nodes until the peer stops.
+    /// Talks with linked nodes, and follows the rates of the streams, until the peer stops.
     pub async fn talk(self: Arc<Self>, handle: PeerHandle) -> Result<(), Stopped> {
         let mut mail = handle.listen(Channel::Tickets).await?;
         let send = |to: Vec<PeerId>, message: Message| {
@@ -35,6 +35,9 @@ impl Tickets {
             tokio::select! {
                 _ = looks.tick() => {
                     let before = std::mem::replace(&mut linked, handle.listeners().await?);
+                    for (stream, reception) in handle.status().await?.receptions {
+                        self.state().rates.measure(stream, reception.bits_per_s);
+                    }
                     looked += 1;
                     muted.clear();
                     self.state().offers.retain(|node, _| linked.contains(node));

@@ -1,6 +1,7 @@
 //! Real viewers come and go at a real source, and every one of them plays.
 
 mod first_minute;
+mod reasons;
 mod show;
 #[path = "../tools/mod.rs"]
 mod tools;

@@ -1,0 +1,72 @@
+//! The rates of streams, by which viewer limits are planned. A certificate only bounds a rate: it may allow thirty times what
+//! is sent.
+
+use hamlet_overlay::network::view::StreamNumber;
+use std::collections::BTreeMap;
+
+/// What is assumed of a stream that was not measured yet, in bits per second.
+const ASSUMED: u64 = 1_000_000;
+/// What a viewer may always take if the certificate allows it, so that a sudden rise of the rate cuts nobody off.
+const ALWAYS_ALLOWED: u64 = 4_000_000;
+/// With each measurement a peak fades by one part in this many: by half in 44 measurements.
+const FADING: u64 = 64;
+
+/// The rate of a stream for one viewer, in bits per second.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Share {
+    /// What it is expected to take.
+    pub planned: u64,
+    /// Above this it counts as several viewers.
+    pub allowed: u64,
+}
+
+/// The recent peaks of the measured rates.
+#[derive(Default)]
+pub struct Rates(BTreeMap<StreamNumber, u64>);
+
+impl Rates {
+    /// Takes a measurement; 0 if nothing of the stream comes.
+    pub fn measure(&mut self, stream: StreamNumber, bits_per_s: u64) {
+        let peak = self.0.entry(stream).or_default();
+        *peak = bits_per_s.max(*peak - peak.div_ceil(FADING));
+        if bits_per_s == 0 && *peak < ASSUMED {
+            self.0.remove(&stream);
+        }
+    }
+
+    /// The share of a viewer of a stream with this certified rate.
+    pub fn share(&self, stream: StreamNumber, certified: u64) -> Share {
+        let planned = self.0.get(&stream).copied().unwrap_or(ASSUMED);
+        Share {
+            planned: planned.min(certified),
+            allowed: (planned.saturating_mul(2).max(ALWAYS_ALLOWED)).min(certified),
+        }
+    }
+
+    /// The upload that other peers are owed: about one and a half times the streams.
+    pub fn owed(&self) -> u64 {
+        let owed = self.0.values().map(|rate| (rate / 2).saturating_mul(3));
+        owed.fold(0, u64::saturating_add)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plans_follow_a_rise_at_once_and_a_fall_slowly() {
+        let mut rates = Rates::default();
+        let planned = |rates: &Rates| rates.share(0, 20_000_000).planned;
+        assert_eq!((planned(&rates), rates.owed()), (ASSUMED, 0));
+        assert_eq!(rates.share(0, 1_000).allowed, 1_000);
+        rates.measure(0, 6_000_000);
+        assert_eq!((planned(&rates), rates.owed()), (6_000_000, 9_000_000));
+        rates.measure(0, 600_000);
+        assert!(planned(&rates) > 5_000_000);
+        (0..200).for_each(|_| rates.measure(0, 600_000));
+        assert_eq!(planned(&rates), 600_000);
+        rates.measure(0, 0);
+        assert_eq!((planned(&rates), rates.owed()), (ASSUMED, 0));
+    }
+}

@@ -1,0 +1,104 @@
+//! Commands name the real reason for no video, and plan by the real rate.
+
+use crate::{
+    beside_others,
+    show::{Show, Viewer, first_segments},
+    town::{ask, run, wait},
+};
+use serde_json::Value;
+use std::process::Command;
+
+/// Waits until the node behind this `hamlet status` gives a reason; `Null` for none.
+fn wait_for_reason(status: impl Fn() -> Command, reason: impl Into<Value>) {
+    let reason = reason.into();
+    wait(&format!("the reason {reason}"), || {
+        (ask(status())?["streams"][0]["diagnosis"]["reason"] == reason).then_some(())
+    });
+}
+
+/// Checks that `doctor` and `status` say this at a viewer, and that the doctor fails.
+fn assert_says(viewer: &Viewer, reason: &str, text: &str) {
+    wait_for_reason(|| viewer.on(&["status"]), reason);
+    let (code, findings, _) = run(viewer.on(&["doctor"]));
+    let is_it = |line: &str| line.starts_with("!! video") && line.contains(text);
+    assert!(code == 1 && findings.lines().any(is_it), "{findings}");
+    let (_, status, _) = run(viewer.on(&["status"]));
+    assert!(status.contains(text), "{status}");
+}
+
+#[test]
+fn a_viewer_is_told_what_became_of_the_source() {
+    let _turn = beside_others();
+    let show = Show::new();
+    let (node, publisher) = show.begin();
+    publisher.logs("no peer is connected");
+    let viewers = show.audience(1);
+    publisher.logs("sending the stream to 1 of");
+    wait_for_reason(|| viewers[0].on(&["status"]), Value::Null);
+    let (_, findings, _) = run(viewers[0].on(&["doctor"]));
+    assert!(findings.contains("ok video"), "{findings}");
+
+    publisher.stop();
+    assert_says(
+        &viewers[0],
+        "not_publishing",
+        "the source is not publishing",
+    );
+    node.stop();
+    assert_says(&viewers[0], "no_peer", "no peer is reachable");
+    viewers[0]
+        .node
+        .as_ref()
+        .unwrap()
+        .logs("no peer is reachable");
+
+    let _source = show.begin();
+    let before = viewers[0].played();
+    wait("the video to return", || {
+        (viewers[0].played() > before).then_some(())
+    });
+}
+
+#[test]
+fn a_source_with_too_little_upload_is_the_reason() {
+    let _turn = beside_others();
+    let show = Show::new();
+    let _node = show.source(&["--upload-limit", "200kbit"]);
+    let _publisher = show.publish(&["--clip"]);
+    let viewer = show.viewer(&["--play", &show.address]);
+    wait("the doctor to blame the upload", || {
+        let (code, findings, _) = run(viewer.on(&["doctor"]));
+        let blames =
+            findings.contains("no upload to spare") || findings.contains("too few of their shards");
+        (code == 1 && blames).then_some(())
+    });
+}
+
+#[test]
+fn peers_outside_the_cluster_are_listed_with_their_addresses() {
+    let _turn = beside_others();
+    let show = Show::new();
+    let _source = show.begin();
+    let mut watcher = [show.viewer(&["--watch-only"])];
+    first_segments(&mut watcher);
+    let peers = ask(show.at_source(&["peers"])).unwrap();
+    let peer = &peers[0];
+    assert!(
+        peer["cluster"].is_null() && peer["connected"] == true,
+        "{peers}"
+    );
+    assert!(peer["addresses"][0].is_string(), "{peers}");
+}
+
+#[test]
+fn viewer_limits_follow_the_measured_rate() {
+    let _turn = beside_others();
+    let show = Show::new();
+    let _node = show.source(&["--upload-limit", "20Mbit", "--viewers", "100"]);
+    let seats = || ask(show.at_source(&["link"]))?["nodes"][0]["seats"].as_u64();
+    assert_eq!(seats(), Some(20));
+    let _publisher = show.publish(&["--clip", "--rate", "2Mbit"]);
+    wait("fewer seats", || {
+        seats().filter(|seats| (6..=9).contains(seats))
+    });
+}
