@@ -238,9 +238,11 @@ async fn visitors_are_told_the_genesis() {
             .unwrap();
         let mut open = config(1, any_port(kind), &[], kind);
         open.visitors = Some("genesis".into());
-        let open = Swarm::start(open).await.unwrap();
+        let mut open = Swarm::start(open).await.unwrap();
         let told = introduction::ask(id(1), &open.listening()[0]).await;
         assert_eq!(told.unwrap(), "genesis");
+        let heard = open.try_next();
+        assert!(heard.is_none(), "asking is no visit: {heard:?}");
         // Neither somebody else in its place, nor one who takes no visitors.
         for (peer, swarm) in [(2, &open), (1, &closed)] {
             let told = introduction::ask(id(peer), &swarm.listening()[0]).await;

@@ -27,7 +27,7 @@ use crate::transport::{
 use futures::StreamExt;
 use hamlet_overlay::{base::identity::PeerId, message::Version};
 use libp2p::{
-    Multiaddr, Swarm,
+    Multiaddr, StreamProtocol, Swarm,
     core::ConnectedPoint,
     identify,
     metrics::{Metrics, Recorder},
@@ -64,6 +64,9 @@ const REPORTS: usize = 64;
 /// The most visitors that wait to be asked for, and how long they may.
 const MAX_VISITORS: usize = 128;
 const VISIT: Duration = Duration::from_secs(5);
+/// The driver is told of a visitor once that shows that it runs a peer of this network, and does not just ask for the genesis;
+/// after this time if it shows nothing.
+const UNIDENTIFIED: Duration = Duration::from_secs(1);
 /// How often the driver is told of a waiting visitor: it may have room by then.
 const KNOCK_EVERY: Duration = Duration::from_millis(250);
 
@@ -79,7 +82,7 @@ struct Visit {
     dialed: bool,
     remote: Multiaddr,
     until: Instant,
-    /// When the driver is told of it again.
+    /// When the driver is next told of it.
     knock_at: Instant,
     /// The newest stream of each lane that it has opened meanwhile.
     streams: BTreeMap<Lane, Opened>,
@@ -549,6 +552,7 @@ impl Task {
                 info,
                 ..
             })) => {
+                self.identified(&peer_id, &info.protocols);
                 // Nobody answers at the port of a protocol with which this peer only dials.
                 let seen = kind(&info.observed_addr);
                 let listens = self.listens.iter().any(|(kind, _)| *kind == seen);
@@ -593,18 +597,30 @@ impl Task {
                     dialed: endpoint.is_dialer(),
                     remote: endpoint.get_remote_address().clone(),
                     until: Instant::now() + VISIT,
-                    knock_at: Instant::now(),
+                    knock_at: Instant::now() + UNIDENTIFIED,
                     streams: BTreeMap::new(),
                 };
                 // A peer that connects again has given up the connection before.
                 if let Some(before) = self.visitors.insert(peer, visit) {
                     self.swarm.close_connection(before.connection);
                 }
-                self.knock().await;
             }
             // It has another kind of key, or was released while the connection was being made.
             _ => drop(self.swarm.close_connection(id)),
         }
+    }
+
+    /// A connected peer says which protocols it speaks. If it is a visitor, they decide whether the driver hears of it.
+    fn identified(&mut self, name: &libp2p::PeerId, spoken: &[StreamProtocol]) {
+        let visit = identity::from_libp2p(name).and_then(|peer| self.visitors.get_mut(&peer));
+        let Some(visit) = visit.filter(|visit| visit.streams.is_empty()) else {
+            return;
+        };
+        let mut ours = self.protocols.iter().flat_map(|(_, names)| names);
+        visit.knock_at = match ours.any(|name| spoken.contains(name)) {
+            true => Instant::now(),
+            false => visit.until,
+        };
     }
 
     /// Takes note of a connection with a wanted peer.
@@ -746,6 +762,9 @@ impl Task {
     /// Gives a stream to the session that it belongs to, which it may begin.
     async fn opened(&mut self, opened: Opened) {
         if let Some(visit) = self.visitors.get_mut(&opened.peer) {
+            if visit.streams.is_empty() {
+                visit.knock_at = Instant::now();
+            }
             visit.streams.insert(opened.lane, opened);
             return;
         }
