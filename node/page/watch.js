@@ -17,6 +17,9 @@ const SENTENCES = {
   unsupported: 'This browser cannot play the format of this stream; try another browser, or tell whoever gave you the link.',
 };
 
+/** States for which the node may know the reason. */
+const STARVED = new Set(['waiting', 'stalled', 'silent']);
+
 const ticket = location.hash.slice(1);
 // A corrected address in the same tab is another link.
 addEventListener('hashchange', () => location.reload());
@@ -94,7 +97,7 @@ function showSound() {
 function show(state) {
   const plays = state.state === 'playing' || state.state === 'paused';
   if (Date.now() > noticeUntil) {
-    const text = plays ? '' : (state.state === 'silent' && state.note) || SENTENCES[state.state] || state.message || state.note || 'Waiting for the stream.';
+    const text = plays ? '' : (STARVED.has(state.state) && state.note) || SENTENCES[state.state] || state.message || state.note || 'Waiting for the stream.';
     const sentence = text && text[0].toUpperCase() + text.slice(1) + (/[.…]$/.test(text) ? '' : '.');
     if (says.textContent !== sentence) says.textContent = sentence;
   }

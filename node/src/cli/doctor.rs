@@ -32,7 +32,7 @@ const TRIED: usize = 4;
 /// Find out why there is no video or no connection, and what to do about it
 ///
 /// It asks the running node how its streams arrive and how others see it, and looks at this machine: NAT, open files, the clock, ffmpeg.
-/// A live stream that nobody plays here is tried for a moment.
+/// A stream that nobody plays here is tried for a moment.
 /// Exit status 1 if something needs attention.
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
@@ -92,11 +92,17 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     }
 }
 
-/// Plays the live streams that the node only relays until their first segment comes: only then does it know whether it gets enough shards.
+/// Whether the node is there for this stream. One of a closed network may run for topics or learning alone.
+fn is_viewer(stream: &StreamStatus) -> bool {
+    !stream.own && (stream.received || stream.address.is_some())
+}
+
+/// Plays streams that have not played here, until their first segment comes: only then does the node know whether it gets enough shards.
 async fn try_streams(node: &Client) -> Result<(), Failure> {
     let status = node.status().await?;
     let is_untried = |stream: &&StreamStatus| {
-        !stream.own && stream.reception.is_on_air() && stream.idle_ms.is_none()
+        stream.idle_ms.is_none()
+            && (is_viewer(stream) || !stream.own && stream.reception.is_on_air())
     };
     let trials = status
         .streams
@@ -124,9 +130,9 @@ fn video(stream: &StreamStatus) -> Finding {
             },
         );
     };
-    // A node may run between two shows, and a source may be waiting for its first viewer.
+    // A source may be between two shows, or waiting for its first viewer.
     let is_idle = match diagnosis.reason {
-        Reason::NotPublishing => stream.own || !stream.received,
+        Reason::NotPublishing => !is_viewer(stream),
         reason => reason == Reason::NobodyConnected,
     };
     match is_idle {

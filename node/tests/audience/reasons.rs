@@ -75,6 +75,22 @@ fn a_source_with_too_little_upload_is_the_reason() {
 }
 
 #[test]
+fn the_doctor_tries_a_stream_that_nobody_plays() {
+    let _turn = beside_others();
+    let show = Show::new();
+    let _node = show.source(&[]);
+    let viewer = show.viewer(&["--watch-only"]);
+    let wait_for = |text: &str| {
+        wait(text, || {
+            run(viewer.on(&["doctor"])).1.contains(text).then_some(())
+        });
+    };
+    wait_for("!! video    the stream has not begun");
+    let _publisher = show.publish(&["--clip"]);
+    wait_for("ok video    live");
+}
+
+#[test]
 fn peers_outside_the_cluster_are_listed_with_their_addresses() {
     let _turn = beside_others();
     let show = Show::new();

@@ -147,6 +147,8 @@ struct Symptoms {
     connected: usize,
     /// Whether a connection with the source is wanted.
     wants_source: bool,
+    /// Whether the peer has a place in a cluster.
+    is_member: bool,
     /// How long the stream has been played here, if it is; and whether a decoder could start.
     played_for: Option<Duration>,
     playable: bool,
@@ -183,6 +185,7 @@ pub(in crate::control) async fn diagnose(
             .links
             .iter()
             .any(|link| link.peer == publisher.stream),
+        is_member: status.around.own.place(service.handle().id()).is_some(),
         played_for: reading.map(|reading| reading.received_for),
         played_bits_per_s: reading.map_or(0, |reading| reading.bits_per_s),
         skips: tally
@@ -226,11 +229,15 @@ impl Symptoms {
         if self.connected == 0 {
             return Reason::NoPeer.because(
                 "no peer is reachable, so the source is away or this machine is cut off",
-                "this node waits for it; check that the source's node runs, and that nothing blocks UDP and TCP",
+                "this node keeps trying, so check that the source's node runs and that nothing blocks UDP and TCP",
             );
         }
         if !reception.is_on_air() {
-            return self.off_air();
+            // A guest hears of segments only once it has asked for them.
+            let would_hear = self.is_member || self.played_for >= Some(STALLED);
+            return self
+                .off_air()
+                .filter(|found| would_hear || found.reason == Reason::SourceAway);
         }
         // A node that only relays decodes nothing.
         let played_for = self.played_for?;
@@ -272,7 +279,7 @@ impl Symptoms {
                 "the source is not publishing, or is away",
             ),
         };
-        let remedy = "this node waits for it; `hamlet status` at the source says more";
+        let remedy = "this node waits for it";
         reason.because(format!("{since}: {why}"), remedy)
     }
 
@@ -348,6 +355,10 @@ mod tests {
         (it.reception.last_digest_ms, it.reception.offers) = (Some(9_000), 2);
         assert_eq!(reason(&it), Some(NoUpload));
         it.reception.offers = 0;
+        assert_eq!(reason(&it), Some(NotPublishing));
+        it.played_for = None;
+        assert_eq!(reason(&it), None);
+        it.is_member = true;
         assert_eq!(reason(&it), Some(NotPublishing));
         it.reception.source_connected = false;
         assert_eq!(reason(&it), Some(SourceAway));
