@@ -515,6 +515,7 @@ impl Task {
                 peer_id,
                 connection_id,
                 cause,
+                num_established,
                 ..
             } => {
                 add(&self.inbox.counters.connections_closed, 1);
@@ -523,7 +524,9 @@ impl Task {
                 };
                 tracing::debug!(%peer, cause = cause.map(tracing::field::display), "a connection is closed");
                 self.twin.suspect();
-                self.outside.forget(peer);
+                if num_established == 0 {
+                    self.outside.forget(peer);
+                }
                 self.closed(peer, connection_id).await;
             }
             SwarmEvent::OutgoingConnectionError {
@@ -550,9 +553,9 @@ impl Task {
             SwarmEvent::Behaviour(BehaviourEvent::Identify(identify::Event::Received {
                 peer_id,
                 info,
-                ..
+                connection_id,
             })) => {
-                self.identified(&peer_id, &info.protocols);
+                self.identified(connection_id, &info.protocols);
                 // Nobody answers at the port of a protocol with which this peer only dials.
                 let seen = kind(&info.observed_addr);
                 let listens = self.listens.iter().any(|(kind, _)| *kind == seen);
@@ -611,8 +614,11 @@ impl Task {
     }
 
     /// A connected peer says which protocols it speaks. If it is a visitor, they decide whether the driver hears of it.
-    fn identified(&mut self, name: &libp2p::PeerId, spoken: &[StreamProtocol]) {
-        let visit = identity::from_libp2p(name).and_then(|peer| self.visitors.get_mut(&peer));
+    fn identified(&mut self, id: ConnectionId, spoken: &[StreamProtocol]) {
+        let visit = self
+            .visitors
+            .values_mut()
+            .find(|visit| visit.connection == id);
         let Some(visit) = visit.filter(|visit| visit.streams.is_empty()) else {
             return;
         };
