@@ -372,7 +372,10 @@ struct Waiting {
 impl Waiting {
     fn says(&self, state: StreamState, diagnosis: Option<&Diagnosis>) -> String {
         let says = match (diagnosis, state) {
-            (Some(diagnosis), _) => &diagnosis.says,
+            (Some(diagnosis), StreamState::Relayed) => {
+                &format!("not played here; {}", diagnosis.says)
+            }
+            (Some(diagnosis), _) => diagnosis.says.as_str(),
             (None, StreamState::Relayed) => "relayed, not played here",
             (None, StreamState::Live) => "live",
             (None, _) => "waiting for the next segment",
