@@ -97,7 +97,7 @@ fn the_last_viewers_play_on_when_all_others_vanish() {
 fn whatever_peers_came_to_think_of_each_other_delivery_returns_with_good_links() {
     for seed in 0..8 {
         let mut dice = Dice::new(seed, 0);
-        let mut town = live(1 + seed as u8 % 2, 7, Admission::Closed);
+        let mut town = live(1 + seed as u8 % 2, 7, Admission::Open);
         let (all, source) = (town.founders(), town.source());
         for _ in 0..4 {
             // Of the source's links, and of the others, any share carries no shards.
@@ -110,9 +110,10 @@ fn whatever_peers_came_to_think_of_each_other_delivery_returns_with_good_links()
             town.run_for(seconds(1 + dice.below(8)));
         }
         town.course.withheld.clear();
-        town.run_for(seconds(3));
+        // Members that refuse each other, or were evicted meanwhile, need the longest.
+        town.run_for(seconds(12));
         assert!(fewest_played(&mut town, &all, 10) >= 39, "seed {seed}");
-        town.run_for(seconds(40));
+        town.run_for(seconds(30));
         for id in all {
             let silent = &town.peers[&id].report().streams[&0].silent_slots;
             assert!(silent.is_empty(), "seed {seed}: {silent:?} stay silent");

@@ -6,7 +6,8 @@
 //! * **probes**: a subscriber that has sent no shard lately is asked for one that it got. If it answers, it *gives*.
 //! * **grants**: subscribers that give come first, the oldest first: each gets its [`share`] before any gets more.
 //!   Newcomers and peers that only watch get what is left, from a viewer at most one stream together, and peers that
-//!   do not answer probes half of that. If these are members of the clusters around, they get nothing.
+//!   do not answer probes half of that. If these are members of the clusters around, or were evicted for
+//!   free-riding, they get nothing. Nor does a member that this peer refuses, or that is accused.
 //!
 //! So fresh keys displace nobody who gives, and a key that does not give keeps nothing that a giver asks for. A probe
 //! shows only that a subscriber gives to this peer.
@@ -47,7 +48,7 @@ const CHANGES_PER_S: u64 = 32;
 
 /// A subscriber is probed when it has sent no shard for this long.
 const PROBE_AFTER: Duration = Duration::from_secs(20);
-/// How long a probe may take. Each one in vain doubles the time until the next, four times at most.
+/// How long a probe may take. Each one in vain doubles the time until the next, three times at most.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The peers that want offers from this one.
@@ -70,7 +71,9 @@ struct Subscriber {
     /// Whether it ever asked for slots.
     has_asked: bool,
     changes: Bucket,
+    /// When it may be probed next, and how often it was since it last sent a shard.
     probe_at: Time,
+    probed: u8,
 }
 
 /// How many more slots a subscriber would get.
@@ -211,6 +214,7 @@ impl Stream {
             from: known.filter(|_| !had.is_empty()).map_or(next, |k| k.from),
             has_asked: known.is_some_and(|known| known.has_asked) || !wanted.slots.is_empty(),
             changes,
+            probed: known.map_or(0, |known| known.probed),
             probe_at: known.map_or(now, |known| known.probe_at),
         };
         self.subscribers.all.insert(from, subscriber);
@@ -263,18 +267,25 @@ impl Stream {
         let (now, peer, table) = (context.now, context.links.peer(link), context.newest());
         let state = self.links.get(link).copied().unwrap_or_default();
         let unwelcome = self.refused.union(self.accused);
-        if !table.slots_of(link).intersection(unwelcome).is_empty()
-            || context.free_riders.contains(peer, now)
-        {
+        if !table.slots_of(link).intersection(unwelcome).is_empty() {
             return Rank::Refused;
         }
+        // It may have been evicted for an uplink that has recovered since.
+        let was_evicted = context.free_riders.contains(peer, now);
         match (state.gives(now), state.probes) {
+            (true, _) if was_evicted => Rank::Watches,
             (true, _) => Rank::Gives,
-            _ if context.only_watches(link) => Rank::Watches,
+            _ if context.only_watches(link) && !was_evicted => Rank::Watches,
             (false, 0..=1) => Rank::Untested,
-            _ if context.has_duties(link) => Rank::Refused,
+            _ if self.must_prove(context, link) => Rank::Refused,
             _ => Rank::Takes,
         }
+    }
+
+    /// Whether a link gets no more than one slot until it has given: a member with duties, or an evicted free rider.
+    fn must_prove(&self, context: &PeerContext, link: LinkId) -> bool {
+        let peer = context.links.peer(link);
+        context.has_duties(link) || context.free_riders.contains(peer, context.now)
     }
 
     /// How many shards of each segment this peer grants.
@@ -307,8 +318,7 @@ impl Stream {
         let claim = |&(_, link): &(Time, LinkId)| {
             let Subscription { slots, sole, .. } = self.subscribers.all[&link].granted;
             let rank = self.rank(context, link);
-            // Members have duties, by which most of them have shown already that they give.
-            let on_trial = rank == Rank::Untested && context.has_duties(link);
+            let on_trial = rank == Rank::Untested && self.must_prove(context, link);
             let slots = if on_trial { 1 } else { slots.len().into() };
             Claim { rank, slots, sole }
         };
@@ -349,7 +359,7 @@ impl Stream {
             let of_share = usize::from(share(self.k).saturating_sub(granted.len()));
             let spare = match self.rank(context, link) {
                 Rank::Gives => room.free.max(room.shares.min(of_share)),
-                Rank::Untested if context.has_duties(link) => usize::from(granted.is_empty()),
+                Rank::Untested if self.must_prove(context, link) => usize::from(granted.is_empty()),
                 Rank::Untested | Rank::Watches => room.leftover,
                 Rank::Takes => room.for_takers,
                 Rank::Refused => 0,
@@ -401,7 +411,8 @@ impl Stream {
     fn probe(&mut self, context: &mut PeerContext, link: LinkId) {
         let now = context.now;
         let delivered = self.link(link).delivered;
-        if delivered.is_some_and(|at| now < at + PROBE_AFTER) || context.only_watches(link) {
+        let is_excused = context.only_watches(link) && !self.must_prove(context, link);
+        if delivered.is_some_and(|at| now < at + PROBE_AFTER) || is_excused {
             return;
         }
         let granted = self.subscribers.all.get(&link).map(|one| one.granted.slots);
@@ -410,7 +421,12 @@ impl Stream {
             let shard = got.intersection(segment.have).iter().next()?;
             Some((segment.number, shard))
         });
-        let Some((number, shard)) = got else { return };
+        let Some((number, shard)) = got else {
+            // It is tried again, since without a shard it could never answer.
+            let probes = &mut self.link(link).probes;
+            *probes = (*probes).min(1);
+            return;
+        };
         self.segment(context, number)
             .exchange(link)
             .asked
@@ -425,10 +441,12 @@ impl Stream {
             },
         );
         let probes = &mut self.link(link).probes;
-        let timeout = PROBE_TIMEOUT * (1 << (*probes).min(4));
+        let is_first = *probes == 0;
         *probes = probes.saturating_add(1);
         if let Some(one) = self.subscribers.all.get_mut(&link) {
-            one.probe_at = now + timeout;
+            one.probed *= u8::from(!is_first);
+            one.probe_at = now + PROBE_TIMEOUT * (1 << one.probed.min(3));
+            one.probed = one.probed.saturating_add(1);
         }
     }
 

@@ -302,8 +302,10 @@ impl Stream {
     pub(super) fn review_providers(&mut self, context: &mut PeerContext) {
         let counted = self.counted_slots(context);
         let receives = self.watching && self.stopped.is_none() && !self.is_source(context);
+        // A closed network serves its members only.
+        let is_admitted = context.may_visit || context.newest().is_member(context.me);
         let ablated = context.ablated.lacks(Mechanism::PullFromNeighbours);
-        self.providers.wanted = match receives && !ablated {
+        self.providers.wanted = match receives && is_admitted && !ablated {
             true => self.shortfall(counted),
             false => 0,
         };
@@ -312,7 +314,7 @@ impl Stream {
         }
         let all = &mut self.providers.all;
         all.retain(|&link, _| context.links.connected(link));
-        if !receives {
+        if !receives || !is_admitted {
             all.values_mut().for_each(|one| one.keep(SlotSet::EMPTY));
         }
         self.judge_providers(context);
