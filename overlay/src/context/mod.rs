@@ -6,6 +6,7 @@ pub(crate) mod links;
 pub mod report;
 pub mod segment_ops;
 pub(crate) mod slot_table;
+mod upload;
 
 use crate::{
     base::{
@@ -23,6 +24,7 @@ use crate::{
         report::Report,
         segment_ops::SegmentOps,
         slot_table::SlotTable,
+        upload::Upload,
     },
     io::{Class, Event, Output, Refusal},
     message::{Message, Notice},
@@ -64,9 +66,7 @@ pub(crate) struct PeerContext {
     pub admitted: BTreeMap<PeerId, bool>,
     /// Whether this peer only watches.
     pub watches: bool,
-    /// The most that it may upload, and the measured rate of all streams together, in bits per second.
-    pub upload_limit: Option<u64>,
-    pub bits_per_s: u64,
+    pub upload: Upload,
     /// Peers without a place that this peer's cluster serves.
     guests: Vec<PeerId>,
     guests_changed: bool,
@@ -106,8 +106,7 @@ impl PeerContext {
             mesh: Vec::new(),
             admitted: BTreeMap::new(),
             watches: false,
-            upload_limit: None,
-            bits_per_s: 0,
+            upload: Upload::default(),
             guests: Vec::new(),
             guests_changed: false,
             free_riders: FreeRiders::default(),
@@ -289,7 +288,7 @@ impl PeerContext {
         stream: Option<StreamNumber>,
         segment: SegmentNumber,
     ) {
-        *self.report.sent_bytes.entry(class).or_default() += (frame.len() * to.len()) as u64;
+        self.count_sent(class, frame.len() * to.len());
         self.outputs.push_back(Output::Send {
             to,
             frame,
@@ -299,10 +298,15 @@ impl PeerContext {
         });
     }
 
+    fn count_sent(&mut self, class: Class, bytes: usize) {
+        *self.report.sent_bytes.entry(class).or_default() += bytes as u64;
+        self.upload.sent(class, bytes as u64);
+    }
+
     /// Emits a step of agreement, and counts the bytes that it sends.
     pub fn agreement(&mut self, step: Step) {
         if let Step::Send { to, frame, class } = &step {
-            *self.report.sent_bytes.entry(*class).or_default() += (frame.len() * to.len()) as u64;
+            self.count_sent(*class, frame.len() * to.len());
         }
         self.outputs.push_back(Output::Agreement(step));
     }

@@ -15,7 +15,7 @@ use crate::{
     cluster::order::{self, Order},
     context::PeerContext,
     io::Refusal,
-    message::{Message, SUBSCRIPTIONS},
+    message::Message,
 };
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,22 +149,22 @@ impl Join {
         Ok(())
     }
 
-    /// The peers to which the own cluster pushes streams besides its members: new members, and the first of those that
-    /// visit this one, except free riders.
+    /// The peers to which the own cluster pushes streams besides its members: the first of its new members and of
+    /// those that visit this one, except free riders.
     pub(super) fn guests(&self, context: &PeerContext) -> Vec<PeerId> {
         let Some(home) = self.home.as_deref().filter(|home| home.is_member()) else {
             return Vec::new();
         };
-        let may_subscribe = |peer: &PeerId| {
-            let link = context.links.find(*peer);
-            link.is_some_and(|link| context.links.understands(link, SUBSCRIPTIONS))
-        };
-        let visiting = self.visitors.guests.oldest_first().into_iter();
-        let visiting = visiting.filter(|peer| !home.members().contains(peer));
-        let (mut guests, mut old): (Vec<PeerId>, Vec<PeerId>) = visiting.partition(may_subscribe);
-        guests.truncate(home.size() / MEMBERS_PER_GUEST);
-        old.truncate(home.size().max(OLD_GUESTS));
-        guests.extend(old.into_iter().chain(home.new_members()));
+        let may_subscribe = |peer: &PeerId| context.admitted.contains_key(peer);
+        let new: Vec<PeerId> = home.new_members().collect();
+        let relays = home.size().saturating_sub(new.len());
+        let mut visiting = self.visitors.guests.oldest_first();
+        visiting.retain(|peer| !home.members().contains(peer));
+        let all = new.iter().copied().chain(visiting);
+        let (mut guests, mut others): (Vec<PeerId>, Vec<PeerId>) = all.partition(may_subscribe);
+        guests.truncate(relays / MEMBERS_PER_GUEST);
+        others.truncate(new.len() + relays.max(OLD_GUESTS));
+        guests.extend(others);
         guests.sort_unstable();
         guests.dedup();
         guests.retain(|guest| !context.free_riders.contains(*guest, context.now));

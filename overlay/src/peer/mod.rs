@@ -110,7 +110,7 @@ impl Peer {
     /// Keeps subscriptions within this upload, in bits per second. If the streams' measured rates exceed it, the peer
     /// asks its cluster for fewer slots.
     pub fn limit_upload(&mut self, bits_per_s: Option<u64>) {
-        self.context.upload_limit = bits_per_s;
+        self.context.upload.limit = bits_per_s;
     }
 
     /// How it receives a stream and passes it on; `None` if there is no such stream.

@@ -1,4 +1,4 @@
-//! The measured rate of a stream, and the part of this peer's upload that its duties take.
+//! The measured rate of a stream.
 
 use crate::{
     base::time::{Duration, Time},
@@ -7,8 +7,6 @@ use crate::{
 
 /// Means are taken over about this many segments.
 const SEGMENTS: u64 = 32;
-/// Duties change at once when members come or go, so their mean is shorter.
-const DUTY_SEGMENTS: usize = 4;
 /// A stream without a segment for this long has no rate.
 const PAUSE: Duration = Duration::from_secs(10);
 
@@ -19,9 +17,6 @@ pub(super) struct Rate {
     segments: u64,
     last: Option<Time>,
     segment_bytes: u64,
-    /// The shards sent by duty since then, and their mean for a segment, times [`DUTY_SEGMENTS`].
-    sent: usize,
-    duty: usize,
 }
 
 impl Rate {
@@ -30,18 +25,7 @@ impl Rate {
         self.segments = SEGMENTS.min(self.segments + 1);
         let before = self.segment_bytes * (self.segments - 1);
         self.segment_bytes = (before + u64::from(bytes)) / self.segments;
-        self.duty = self.duty - self.duty.div_ceil(DUTY_SEGMENTS) + std::mem::take(&mut self.sent);
         self.last = Some(now);
-    }
-
-    /// This many shards were sent by duty.
-    pub fn note_duty(&mut self, shards: usize) {
-        self.sent += shards;
-    }
-
-    /// The shards that this peer sends of each segment by duty.
-    pub fn duty(&self) -> usize {
-        self.duty / DUTY_SEGMENTS
     }
 
     /// When the newest segment began.

@@ -61,7 +61,7 @@ impl Stream {
                 rotation.owes_fellow((number, shard), parity, (slots, &wants), refused)
             };
             let to: Vec<LinkId> = table.fellows.iter().copied().filter(owed).collect();
-            self.give_owed(context, number, shard, &to, false);
+            self.give(context, number, shard, &to, Class::Live, false);
         }
     }
 
@@ -91,24 +91,11 @@ impl Stream {
             slot,
             &table.across[usize::from(slot)],
         );
-        self.give_owed(context, number, shard, &eager, true);
-    }
-
-    /// Sends a shard by duty.
-    pub(super) fn give_owed(
-        &mut self,
-        context: &mut PeerContext,
-        number: SegmentNumber,
-        shard: u8,
-        to: &[LinkId],
-        proven: bool,
-    ) {
-        let sent = self.give(context, number, shard, to, Class::Live, proven);
-        self.rate.note_duty(sent);
+        self.give(context, number, shard, &eager, Class::Live, true);
     }
 
     /// Sends a shard to those of the links that are connected and lack it; with its proof, if that is wanted. Returns
-    /// how many these are.
+    /// the bytes that were sent.
     pub(super) fn give(
         &mut self,
         context: &mut PeerContext,
@@ -162,8 +149,9 @@ impl Stream {
         for &link in &lacking {
             segment.has_mut(link).insert(shard);
         }
+        let sent = lacking.len() * bytes.len();
         context.send(&lacking, &message, bytes, class, number);
-        lacking.len()
+        sent
     }
 
     /// Sends the list of leaves, which has just become known, to the fellows that it is owed to.

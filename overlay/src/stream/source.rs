@@ -11,7 +11,7 @@ use crate::{
     context::{
         PeerContext, ablation::Mechanism, links::LinkId, segment_ops, slot_table::SlotTable,
     },
-    io::{Cut, Event, PublishError},
+    io::{Class, Cut, Event, PublishError},
     network::view::SegmentNumber,
 };
 
@@ -137,7 +137,7 @@ impl Stream {
             let mut copies = usize::from(shard < self.k || faults);
             match table.holder(slot) {
                 Some(relay) if context.links.connected(relay) && !silent.contains(slot) => {
-                    self.give_owed(context, number, shard, &[relay], true);
+                    self.give(context, number, shard, &[relay], Class::Live, true);
                     copies += usize::from(doubtful.contains(slot)) * (2 - copies);
                 }
                 // A source is no relay of its own stream, so its own slots have only neighbours.
@@ -155,7 +155,7 @@ impl Stream {
                 .filter(|&link| context.links.connected(link))
                 .take(copies)
                 .collect();
-            self.give_owed(context, number, shard, &second, true);
+            self.give(context, number, shard, &second, Class::Live, true);
         }
     }
 

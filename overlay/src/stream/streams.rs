@@ -48,7 +48,8 @@ impl Streams {
             .all
             .iter()
             .map(|stream| stream.rate.bits_per_s(context));
-        context.bits_per_s = rates.sum();
+        context.upload.streams = rates.sum();
+        context.upload.sample(context.now);
         for stream in &mut self.all {
             stream.act(context);
         }
@@ -93,7 +94,7 @@ impl Streams {
 
     /// Whether the streams are known to need more than this peer may upload.
     pub fn exceed_upload(&self, context: &PeerContext) -> bool {
-        context.upload_limit.is_some_and(|limit| {
+        context.upload.limit.is_some_and(|limit| {
             let settled = self.all.iter().filter(|stream| stream.rate.is_settled());
             limit < settled.map(|stream| stream.rate.bits_per_s(context)).sum()
         })

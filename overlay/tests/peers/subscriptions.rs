@@ -142,8 +142,8 @@ fn keys_that_give_nothing_take_the_stream_from_nobody_who_gives() {
 
 #[test]
 fn the_source_grants_within_its_upload_limit() {
-    // The stream has 640 kbit/s, and a fifth of the limit stays free.
-    for (limit, streams) in [(Some(1_700_000), 2), (None, 3), (Some(4_900_000), 6)] {
+    // The stream has 640 kbit/s, and a quarter of the limit stays free.
+    for (limit, streams) in [(Some(2_000_000), 2), (None, 3), (Some(5_600_000), 6)] {
         let mut town = stalled();
         let source = town.source();
         town.peers.get_mut(&source).unwrap().limit_upload(limit);

@@ -1,12 +1,12 @@
 //! The provider's side: a peer grants subscriptions within its upload, first to those who give.
 //!
-//! * **capacity**: with an upload limit a peer grants what its duties leave of four fifths of that limit; a viewer at
-//!   most [`LIMITED`] times the stream. Without a limit a viewer grants [`VIEWER`] times the stream, and the source up
-//!   to three and a half times.
+//! * **capacity**: with an upload limit the source grants what duties and control traffic leave of three quarters of it,
+//!   a viewer what they leave of two thirds, so that each segment's shards have left well before the next one. Without
+//!   a limit a viewer grants three times the stream, the source two to three and a half times.
 //! * **probes**: a subscriber that has sent no shard lately is asked for one that it got. If it answers, it *gives*.
 //! * **grants**: subscribers that give come first, the oldest first: each gets its [`share`] before any gets more.
 //!   Newcomers and peers that only watch get what is left, from a viewer at most one stream together, and peers that
-//!   do not answer probes half of that. If these are members of the clusters around, or were evicted for
+//!   do not answer probes one share of that. If these are members of the clusters around, or were evicted for
 //!   free-riding, they get nothing. Nor does a member that this peer refuses, or that is accused.
 //!
 //! So fresh keys displace nobody who gives, and a key that does not give keeps nothing that a giver asks for. A probe
@@ -28,15 +28,14 @@ use crate::{
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
-/// How many times the stream a viewer grants without an upload limit, and at most with one.
+/// How many times the stream a viewer grants at most.
 const VIEWER: usize = 3;
-const LIMITED: usize = 4;
 /// How many halves of the stream the source grants without an upload limit. With lists and requests the most makes four
 /// streams.
 const SOURCE_MAX: usize = 7;
 const SOURCE_MIN: usize = 4;
-/// Between these it keeps duties and grants together under this many.
-const SOURCE_TOTAL: usize = 12;
+/// Between these it keeps its whole upload under this many streams.
+const SOURCE_TOTAL: u64 = 7;
 
 /// The most peers that get offers from a viewer, and from the source.
 const MAX_SUBSCRIBERS: usize = 32;
@@ -58,6 +57,8 @@ pub(in crate::stream) struct Subscribers {
     /// The segment that offers describe.
     pub(super) timing: Option<Timing>,
     room: Room,
+    /// How many slots were granted last.
+    dealt: usize,
 }
 
 struct Subscriber {
@@ -106,9 +107,26 @@ struct Claim {
     sole: bool,
 }
 
-/// Divides `capacity` among claims, which are in the order of their seniority. Those that do not give get `leftover`
-/// at most. Returns each one's part, and the room that is left.
-fn divide(claims: &[Claim], capacity: usize, share: usize, leftover: usize) -> (Vec<usize>, Room) {
+/// The slots that a peer has to give away.
+#[derive(Clone, Copy)]
+struct Budget {
+    capacity: usize,
+    /// What each subscriber that gives gets before any gets more.
+    share: usize,
+    /// The most for all that do not give, and of that for those that only take.
+    leftover: usize,
+    for_takers: usize,
+}
+
+/// Divides a budget among claims, which are in the order of their seniority. Returns each one's part, and the room
+/// that is left.
+fn divide(claims: &[Claim], budget: Budget) -> (Vec<usize>, Room) {
+    let Budget {
+        capacity,
+        share,
+        leftover,
+        for_takers,
+    } = budget;
     let mut parts = vec![0; claims.len()];
     let mut deal = |budget: usize, most: usize, whom: &dyn Fn(&Claim) -> bool| {
         let mut left = budget;
@@ -133,7 +151,7 @@ fn divide(claims: &[Claim], capacity: usize, share: usize, leftover: usize) -> (
     left = left.min(free);
     left -= deal(left, usize::MAX, &|one| one.rank == Rank::Untested);
     left -= deal(left, usize::MAX, &|one| one.rank == Rank::Watches);
-    let mut for_takers = left.min(leftover / 2);
+    let mut for_takers = left.min(for_takers);
     for_takers -= deal(for_takers, usize::MAX, &|one| one.rank == Rank::Takes);
     let room = Room {
         shares,
@@ -288,19 +306,24 @@ impl Stream {
         context.has_duties(link) || context.free_riders.contains(peer, context.now)
     }
 
+    /// The most slots for one subscriber. A key that is untested gets few, except from the source: it may know nobody else.
+    fn most_for(&self, context: &PeerContext, link: LinkId, rank: Rank) -> usize {
+        match rank {
+            Rank::Untested if self.must_prove(context, link) => 1,
+            Rank::Untested if !self.is_source(context) => share(self.k).into(),
+            _ => usize::MAX,
+        }
+    }
+
     /// How many shards of each segment this peer grants.
     pub(super) fn capacity(&self, context: &PeerContext) -> usize {
-        let (k, duty) = (usize::from(self.k), self.rate.duty());
-        let limit = context.upload_limit.filter(|_| context.bits_per_s > 0);
-        let within = limit.map(|limit| {
-            let shards = u128::from(limit) * k as u128 * 4 / 5 / u128::from(context.bits_per_s);
-            usize::try_from(shards).map_or(usize::MAX, |shards| shards.saturating_sub(duty))
-        });
-        match (within, self.is_source(context)) {
-            (Some(within), true) => within.min(MAX_AT_SOURCE * k),
-            (Some(within), false) => within.min(LIMITED * k),
+        let (k, upload) = (usize::from(self.k), &context.upload);
+        let within = |rate| upload.shards_within(rate, self.k);
+        match (upload.limit, self.is_source(context)) {
+            (Some(limit), true) => within(limit / 4 * 3).min(MAX_AT_SOURCE * k),
+            (Some(limit), false) => within(limit / 3 * 2).min(VIEWER * k),
             (None, true) => {
-                let left = (SOURCE_TOTAL * k / 2).saturating_sub(duty);
+                let left = within(upload.streams.saturating_mul(SOURCE_TOTAL));
                 left.clamp(SOURCE_MIN * k / 2, SOURCE_MAX * k / 2)
             }
             (None, false) => VIEWER * k,
@@ -318,18 +341,27 @@ impl Stream {
         let claim = |&(_, link): &(Time, LinkId)| {
             let Subscription { slots, sole, .. } = self.subscribers.all[&link].granted;
             let rank = self.rank(context, link);
-            let on_trial = rank == Rank::Untested && self.must_prove(context, link);
-            let slots = if on_trial { 1 } else { slots.len().into() };
+            let slots = usize::from(slots.len()).min(self.most_for(context, link, rank));
             Claim { rank, slots, sole }
         };
         let claims: Vec<Claim> = order.iter().map(claim).collect();
+        // The load varies a little all the time, and is no reason to take slots away then.
         let capacity = self.capacity(context);
-        let leftover = match self.is_source(context) {
-            true => capacity,
-            false => (self.k + reserve_max(self.k)).into(),
+        let capacity = capacity.max(self.subscribers.dealt.min(capacity + capacity / 8));
+        let share = usize::from(share(self.k));
+        let (leftover, for_takers) = match self.is_source(context) {
+            true => (capacity, capacity / 2),
+            false => ((self.k + reserve_max(self.k)).into(), share),
         };
-        let (parts, room) = divide(&claims, capacity, share(self.k).into(), leftover);
-        self.subscribers.room = room;
+        let budget = Budget {
+            capacity,
+            share,
+            leftover,
+            for_takers,
+        };
+        let (parts, room) = divide(&claims, budget);
+        (self.subscribers.room, self.subscribers.dealt) =
+            (room, parts.iter().sum::<usize>().min(capacity));
         let mut cut = Vec::new();
         for (((_, link), part), claim) in order.into_iter().zip(parts).zip(claims) {
             let Some(one) = self.subscribers.all.get_mut(&link) else {
@@ -337,7 +369,8 @@ impl Stream {
             };
             let (slots, part) = (one.granted.slots, part as u8);
             // Otherwise many keys with a shard each would get more lists than shards.
-            one.sends_list = one.granted.list && (claim.rank == Rank::Gives || part > 1);
+            one.sends_list =
+                one.granted.list && (claim.rank == Rank::Gives || usize::from(part) >= share);
             if part < slots.len() {
                 let had = asker.filter(|(asker, _)| *asker == link);
                 let kept = had.map_or(slots, |(_, had)| had.intersection(slots));
@@ -357,13 +390,15 @@ impl Stream {
         for (link, one) in to.iter().filter_map(|link| Some((*link, all.get(link)?))) {
             let granted = one.granted.slots;
             let of_share = usize::from(share(self.k).saturating_sub(granted.len()));
-            let spare = match self.rank(context, link) {
+            let rank = self.rank(context, link);
+            let most = self.most_for(context, link, rank);
+            let spare = match rank {
                 Rank::Gives => room.free.max(room.shares.min(of_share)),
-                Rank::Untested if self.must_prove(context, link) => usize::from(granted.is_empty()),
                 Rank::Untested | Rank::Watches => room.leftover,
                 Rank::Takes => room.for_takers,
                 Rank::Refused => 0,
             };
+            let spare = spare.min(most.saturating_sub(granted.len().into()));
             let mut offer = ShardOffer {
                 stream: self.number,
                 serial: one.granted.serial,
@@ -423,8 +458,10 @@ impl Stream {
         });
         let Some((number, shard)) = got else {
             // It is tried again, since without a shard it could never answer.
-            let probes = &mut self.link(link).probes;
-            *probes = (*probes).min(1);
+            if self.must_prove(context, link) {
+                let probes = &mut self.link(link).probes;
+                *probes = (*probes).min(1);
+            }
             return;
         };
         self.segment(context, number)
@@ -480,7 +517,8 @@ impl Stream {
             self.give_list(context, number, &lists);
         }
         for (shard, to) in shards {
-            self.give(context, number, shard, &to, Class::Live, false);
+            let sent = self.give(context, number, shard, &to, Class::Live, false);
+            context.upload.provided(sent as u64);
         }
     }
 }
@@ -489,6 +527,15 @@ impl Stream {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    fn budget(capacity: usize) -> Budget {
+        Budget {
+            capacity,
+            share: 4,
+            leftover: 18,
+            for_takers: 4,
+        }
+    }
 
     fn claim(rank: Rank, slots: usize) -> Claim {
         let sole = false;
@@ -504,7 +551,7 @@ mod tests {
     #[test]
     fn every_giver_gets_its_share_before_any_gets_more() {
         let claims = [18, 18, 4, 4].map(|slots| claim(Rank::Gives, slots));
-        assert_eq!(divide(&claims, 32, 4, 18).0, [18, 6, 4, 4]);
+        assert_eq!(divide(&claims, budget(32)).0, [18, 6, 4, 4]);
     }
 
     #[test]
@@ -514,7 +561,7 @@ mod tests {
             sole: true,
             ..claim(Rank::Gives, 16)
         });
-        let (parts, _) = divide(&claims, 64, 4, 64);
+        let (parts, _) = divide(&claims, budget(64));
         assert_eq!((parts[30], parts.iter().sum()), (16, 64));
     }
 
@@ -525,9 +572,9 @@ mod tests {
             others in claims(&[Rank::Untested, Rank::Watches, Rank::Takes, Rank::Refused]),
             capacity in 0usize..100,
         ) {
-            let (alone, _) = divide(&givers, capacity, 4, 18);
+            let (alone, _) = divide(&givers, budget(capacity));
             // They were even there first.
-            let (parts, _) = divide(&[&others[..], &givers].concat(), capacity, 4, 18);
+            let (parts, _) = divide(&[&others[..], &givers].concat(), budget(capacity));
             let (of_others, of_givers) = parts.split_at(others.len());
             prop_assert_eq!(of_givers, alone);
             prop_assert!(of_others.iter().sum::<usize>() <= 18);

@@ -55,14 +55,17 @@ impl Stream {
         if count == 0 || context.shares_slots(link) {
             return count;
         }
-        let (requested, burst) = match self.rank(context, link) {
-            Rank::Gives => (&mut self.requested.by_givers, BURST),
-            Rank::Untested | Rank::Watches => (&mut self.requested.by_others, BURST),
-            // They leave most of it to newcomers.
-            Rank::Takes => (&mut self.requested.by_others, 1),
-            Rank::Refused => return 0,
+        let requested = match self.rank(context, link) {
+            Rank::Gives => &mut self.requested.by_givers,
+            Rank::Untested | Rank::Watches => &mut self.requested.by_others,
+            // They get nothing that a newcomer may be waiting for.
+            Rank::Takes if self.requested.by_others == 0 => {
+                self.requested.by_others = share(self.k).into();
+                return 1;
+            }
+            Rank::Takes | Rank::Refused => return 0,
         };
-        let left = (burst * usize::from(self.k)).saturating_sub(*requested);
+        let left = (BURST * usize::from(self.k)).saturating_sub(*requested);
         // A provider's probe is always answered.
         let probe = usize::from(!self.providers.slots_at(link).is_empty());
         let count = usize::from(count).min(left.max(probe));

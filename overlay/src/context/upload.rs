@@ -1,0 +1,55 @@
+//! A peer's upload: its limit, and how much of it is taken before subscriptions get any.
+
+use crate::{
+    base::time::{Duration, Time},
+    message::Class,
+};
+
+/// The load is sampled this often, and smoothed over about [`SAMPLES`] of these.
+const SAMPLE: Duration = Duration::from_millis(500);
+const SAMPLES: u64 = 4;
+
+/// All rates are in bits per second.
+#[derive(Default)]
+pub(crate) struct Upload {
+    /// The most that the peer may send.
+    pub limit: Option<u64>,
+    /// The measured rate of all streams together.
+    pub streams: u64,
+    /// The rate of duties and control traffic: of everything that does not queue behind subscribed shards.
+    load: u64,
+    /// The bytes of these since the last sample, and its time.
+    bytes: u64,
+    sampled: Time,
+}
+
+impl Upload {
+    /// Counts bytes that are sent.
+    pub fn sent(&mut self, class: Class, bytes: u64) {
+        if class <= Class::Live {
+            self.bytes += bytes;
+        }
+    }
+
+    /// This many of the bytes that were just sent are subscribed shards.
+    pub fn provided(&mut self, bytes: u64) {
+        self.bytes = self.bytes.saturating_sub(bytes);
+    }
+
+    /// Takes a sample of the load, if it is time.
+    pub fn sample(&mut self, now: Time) {
+        let passed = now.since(self.sampled);
+        if passed >= SAMPLE {
+            let rate = std::mem::take(&mut self.bytes) * 8_000 / passed.as_millis() as u64;
+            self.load = (self.load * (SAMPLES - 1) + rate) / SAMPLES;
+            self.sampled = now;
+        }
+    }
+
+    /// How many shards of each segment fit into what the load leaves of a rate, if `k` make a segment.
+    pub fn shards_within(&self, rate: u64, k: u8) -> usize {
+        let left = u128::from(rate.saturating_sub(self.load)) * u128::from(k);
+        let shards = left.checked_div(self.streams.into());
+        shards.map_or(usize::MAX, |shards| shards.try_into().unwrap_or(usize::MAX))
+    }
+}
