@@ -48,7 +48,10 @@ impl Agreement {
             let outcome = match output {
                 Output::Write(write) => Outcome::Step(Step::Write(write)),
                 Output::Check(name, check) => Outcome::Step(Step::Check(name, check)),
-                Output::Send(to, parcel) => Outcome::Step(send(to, &parcel)),
+                Output::Send(to, parcel) => {
+                    let is_for_outsiders = self.are_outsiders(&to);
+                    Outcome::Step(send(to, &parcel, is_for_outsiders))
+                }
                 Output::WakeAt(time) => {
                     self.wake_at = time;
                     continue;
@@ -101,6 +104,14 @@ impl Agreement {
         }
     }
 
+    /// Whether none of these peers is a member in the newest epoch or the one before.
+    fn are_outsiders(&self, peers: &[PeerId]) -> bool {
+        let before = self.epochs.chain().last_transition();
+        let was_member = |peer| before.is_some_and(|(before, _)| before.position(peer).is_some());
+        let is_known = |&peer: &PeerId| self.members().contains(&peer) || was_member(peer);
+        !peers.iter().any(is_known)
+    }
+
     fn log_went_on(&mut self) {
         self.changed = true;
         self.beacon.look();
@@ -121,7 +132,7 @@ impl Agreement {
     }
 }
 
-fn send(to: Vec<PeerId>, parcel: &Parcel) -> Step {
+fn send(to: Vec<PeerId>, parcel: &Parcel, is_for_outsiders: bool) -> Step {
     use consensus::Message::{Block, Piece, Snapshot, Tail};
     let (message, body, backlog) = match parcel {
         Parcel::Agreement(epoch, message) => {
@@ -133,7 +144,12 @@ fn send(to: Vec<PeerId>, parcel: &Parcel) -> Step {
             )
         }
         Parcel::Transfer(transfer) => {
-            let backlog = matches!(transfer, Transfer::Pieces(..) | Transfer::Piece(..));
+            let backlog = match transfer {
+                Transfer::Pieces(..) | Transfer::Piece(..) => true,
+                // Any fresh key may ask for all epochs since the founding, and must not hold up streams with that.
+                Transfer::Transitions(_) | Transfer::Leap(..) => is_for_outsiders,
+                _ => false,
+            };
             (Message::Transfer, transfer.encode(), backlog)
         }
     };

@@ -17,7 +17,7 @@ pub(crate) struct Upload {
     /// The measured rate of all streams together.
     pub streams: u64,
     /// The rate of duties and control traffic: of everything that does not queue behind subscribed shards.
-    load: u64,
+    pub load: u64,
     /// The bytes of these since the last sample, and its time.
     bytes: u64,
     sampled: Time,
@@ -46,10 +46,9 @@ impl Upload {
         }
     }
 
-    /// How many shards of each segment fit into what the load leaves of a rate, if `k` make a segment.
-    pub fn shards_within(&self, rate: u64, k: u8) -> usize {
-        let left = u128::from(rate.saturating_sub(self.load)) * u128::from(k);
-        let shards = left.checked_div(self.streams.into());
+    /// How many shards of each segment fit into a rate, if `k` make a segment.
+    pub fn shards_in(&self, rate: u64, k: u8) -> usize {
+        let shards = (u128::from(rate) * u128::from(k)).checked_div(self.streams.into());
         shards.map_or(usize::MAX, |shards| shards.try_into().unwrap_or(usize::MAX))
     }
 }

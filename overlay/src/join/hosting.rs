@@ -4,7 +4,7 @@
 //!   to one guest per four members, those that came first; the others subscribe. Of peers that only watch, or have
 //!   waited for ten minutes, it takes one per eight members. It serves no free rider for ten minutes.
 //! - A visitor connects → tell it the cluster's epoch, and end its visit after 30 s. If there are too many, the oldest
-//!   makes room, though not for a key that was here before.
+//!   makes room: after 1 s for a new key, after 10 s for one that was here before.
 
 use super::Join;
 use crate::{
@@ -25,6 +25,8 @@ const MAX_VISITORS: usize = 64;
 const VISIT: Duration = Duration::from_secs(30);
 /// A visitor has this long to be referred to others before it has to make room.
 const SHORTEST_VISIT: Duration = Duration::from_secs(1);
+/// The same if the one that comes was here before.
+const SHORT_VISIT: Duration = Duration::from_secs(10);
 /// The most former visitors that are remembered.
 const MAX_FORMER: usize = 4096;
 
@@ -80,8 +82,11 @@ impl Visitors {
     fn let_in(&mut self, peer: PeerId, now: Time) -> bool {
         if self.passing.len() >= MAX_VISITORS {
             let oldest = self.passing.iter().map(|(peer, came)| (*came, *peer)).min();
-            let oldest = oldest.filter(|(came, _)| *came + SHORTEST_VISIT <= now);
-            let Some((_, oldest)) = oldest.filter(|_| !self.former.contains(&peer)) else {
+            let least = match self.former.contains(&peer) {
+                true => SHORT_VISIT,
+                false => SHORTEST_VISIT,
+            };
+            let Some((_, oldest)) = oldest.filter(|(came, _)| *came + least <= now) else {
                 return false;
             };
             self.passing.remove(&oldest);
@@ -312,6 +317,16 @@ mod tests {
             };
             assert_eq!(served(&guests), all, "{time:?}");
         }
+    }
+
+    #[test]
+    fn visitors_make_room_for_new_keys_first_and_for_everybody_in_time() {
+        let mut visitors = Visitors::default();
+        let mut come = |number, time| visitors.let_in(peer(number), second(time));
+        assert!((0..MAX_VISITORS as u8).all(|number| come(number, 0)));
+        assert!(!come(200, 0) && come(200, 1));
+        assert!(!come(0, 9) && come(0, 10));
+        assert_eq!(visitors.all().count(), MAX_VISITORS);
     }
 
     #[test]

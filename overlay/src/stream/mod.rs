@@ -200,7 +200,7 @@ impl Stream {
             subscribers: Subscribers::default(),
             review_at: Time::ZERO,
             requested: Requested::default(),
-            rate: Rate::default(),
+            rate: Rate::new(parameters.segment()),
             decoded_at: None,
             refused: SlotSet::EMPTY,
             refusers: SlotSet::EMPTY,

@@ -1,47 +1,94 @@
 //! The measured rate of a stream.
 
-use crate::{
-    base::time::{Duration, Time},
-    context::PeerContext,
+use crate::base::{
+    digest::Header,
+    time::{Duration, Time},
 };
 
 /// Means are taken over about this many segments.
 const SEGMENTS: u64 = 32;
 /// A stream without a segment for this long has no rate.
 const PAUSE: Duration = Duration::from_secs(10);
+/// A segment lasts at most this many times longer or shorter than the network's parameters say; else the source has
+/// paused, or its clock has jumped.
+const SPREAD: u32 = 8;
 
 /// Running means over the segments of a stream.
-#[derive(Default)]
 pub(super) struct Rate {
-    /// How many segments were measured, up to [`SEGMENTS`], and when the last one began.
+    nominal: Duration,
+    /// How many segments were measured, up to [`SEGMENTS`].
     segments: u64,
-    last: Option<Time>,
-    segment_bytes: u64,
+    /// When the last one began here, and when it was cut by the source's clock.
+    last: Option<(Time, u64)>,
+    bytes: u64,
+    interval: Duration,
 }
 
 impl Rate {
-    /// A newer segment of this length has begun.
-    pub fn note_segment(&mut self, bytes: u32, now: Time) {
+    /// Of a stream whose segments should last this long.
+    pub fn new(nominal: Duration) -> Rate {
+        Rate {
+            nominal,
+            segments: 0,
+            last: None,
+            bytes: 0,
+            interval: nominal,
+        }
+    }
+
+    /// A newer segment has begun.
+    pub fn note_segment(&mut self, header: &Header, now: Time) {
+        let before = self.last.replace((now, header.cut_unix_ms));
+        let lasted = before.map(|(_, cut)| header.cut_unix_ms.saturating_sub(cut));
+        let lasted = Duration::from_millis(lasted.unwrap_or(0));
+        let is_sane = (self.nominal / SPREAD..=self.nominal * SPREAD).contains(&lasted);
+        let lasted = if is_sane { lasted } else { self.interval };
         self.segments = SEGMENTS.min(self.segments + 1);
-        let before = self.segment_bytes * (self.segments - 1);
-        self.segment_bytes = (before + u64::from(bytes)) / self.segments;
-        self.last = Some(now);
+        let count = self.segments;
+        self.bytes = (self.bytes * (count - 1) + u64::from(header.length)) / count;
+        self.interval = (self.interval * (count as u32 - 1) + lasted) / count as u32;
     }
 
     /// When the newest segment began.
     pub fn last(&self) -> Option<Time> {
-        self.last
+        self.last.map(|(at, _)| at)
     }
 
-    /// Whether so many segments were measured that a key frame among them changes little.
+    /// How long to expect between two segments: no less than the network's parameters say.
+    pub fn interval(&self) -> Duration {
+        self.interval.max(self.nominal)
+    }
+
+    /// Whether so many segments were measured that a keyframe among them changes little.
     pub fn is_settled(&self) -> bool {
         self.segments == SEGMENTS
     }
 
     /// The stream's rate; 0 during a pause.
-    pub fn bits_per_s(&self, context: &PeerContext) -> u64 {
-        let goes_on = self.last.is_some_and(|last| context.now < last + PAUSE);
-        let segment_ms = u64::from(context.view.parameters.segment_ms);
-        u64::from(goes_on) * self.segment_bytes * 8_000 / segment_ms
+    pub fn bits_per_s(&self, now: Time) -> u64 {
+        let goes_on = self.last().is_some_and(|last| now < last + PAUSE);
+        u64::from(goes_on) * self.bytes * 8_000_000 / (self.interval.as_micros() as u64).max(1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::digest::tests::signed;
+
+    #[test]
+    fn the_rate_follows_the_length_of_segments_and_ignores_pauses() {
+        let mut rate = Rate::new(Duration::from_millis(250));
+        let mut header = signed(0).header;
+        header.length = 50_000;
+        let mut now = Time::ZERO;
+        for number in 0..200 {
+            let ms = if number == 190 { 60_000 } else { 400 };
+            header.cut_unix_ms += ms;
+            now += Duration::from_millis(ms);
+            rate.note_segment(&header, now);
+        }
+        assert_eq!(rate.bits_per_s(now) / 10_000, 100);
+        assert_eq!(rate.bits_per_s(now + PAUSE), 0);
     }
 }

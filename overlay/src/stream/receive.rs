@@ -324,7 +324,7 @@ impl Stream {
         if newest.is_none_or(|newest| number > newest) {
             self.newest = Some(number);
             self.parity = header.parity;
-            self.rate.note_segment(header.length, context.now);
+            self.rate.note_segment(&header, context.now);
             self.refill_allowances(context, number);
             // The segments in between were missed altogether; they are requested like any others.
             if let Some(newest) =

@@ -47,7 +47,7 @@ impl Streams {
         let rates = self
             .all
             .iter()
-            .map(|stream| stream.rate.bits_per_s(context));
+            .map(|stream| stream.rate.bits_per_s(context.now));
         context.upload.streams = rates.sum();
         context.upload.sample(context.now);
         for stream in &mut self.all {
@@ -96,7 +96,10 @@ impl Streams {
     pub fn exceed_upload(&self, context: &PeerContext) -> bool {
         context.upload.limit.is_some_and(|limit| {
             let settled = self.all.iter().filter(|stream| stream.rate.is_settled());
-            limit < settled.map(|stream| stream.rate.bits_per_s(context)).sum()
+            limit
+                < settled
+                    .map(|stream| stream.rate.bits_per_s(context.now))
+                    .sum()
         })
     }
 

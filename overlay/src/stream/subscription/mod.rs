@@ -115,7 +115,7 @@ impl Stream {
         let source = context.links.find(self.source);
         let counted = self.counted_slots(context).len();
         Reception {
-            bits_per_s: self.rate.bits_per_s(context),
+            bits_per_s: self.rate.bits_per_s(context.now),
             last_digest: self.rate.last().map(|at| now.since(at)),
             last_decoded: self.decoded_at.map(|at| now.since(at)),
             cluster_shards: counted.min(self.k + self.relay_health.wants().extra),

@@ -318,9 +318,13 @@ impl Stream {
     /// How many shards of each segment this peer grants.
     pub(super) fn capacity(&self, context: &PeerContext) -> usize {
         let (k, upload) = (usize::from(self.k), &context.upload);
-        let within = |rate| upload.shards_within(rate, self.k);
+        let within = |rate: u64| upload.shards_in(rate.saturating_sub(upload.load), self.k);
         match (upload.limit, self.is_source(context)) {
-            (Some(limit), true) => within(limit / 4 * 3).min(MAX_AT_SOURCE * k),
+            (Some(limit), true) => {
+                // Whatever others make it send, some peers have to get the stream.
+                let least = upload.shards_in(limit / 4, self.k).min(SOURCE_MIN * k / 2);
+                within(limit / 4 * 3).clamp(least, MAX_AT_SOURCE * k)
+            }
             (Some(limit), false) => within(limit / 3 * 2).min(VIEWER * k),
             (None, true) => {
                 let left = within(upload.streams.saturating_mul(SOURCE_TOTAL));

@@ -223,8 +223,7 @@ impl Stream {
     /// Whether this peer's cluster sends it shards.
     pub(in crate::stream) fn is_served(&self, context: &PeerContext) -> bool {
         let served_at = self.providers.served_at;
-        served_at > Time::ZERO
-            && context.now < served_at + context.view.parameters.segment() * UNSERVED
+        served_at > Time::ZERO && context.now < served_at + self.rate.interval() * UNSERVED
     }
 
     /// The slots whose shards this peer counts on from its cluster.
@@ -352,7 +351,7 @@ impl Stream {
             }
         }
         // Without shards no segment begins here, but offers tell that the stream goes on.
-        let ahead = |(.., timing): (_, _, &Timing)| Some(timing.segment) > self.newest;
+        let ahead = |(.., timing): (_, _, &Timing)| timing.segment.checked_sub(1) > self.newest;
         let goes_on = providers.offers(now).any(ahead);
         let mut failed = Vec::new();
         for (&link, one) in providers
