@@ -11,7 +11,7 @@ macro_rules! presets {
 }
 
 /// Name, what it shows, and the text of the file.
-const PRESETS: [(&str, &str, &str); 23] = presets! {
+const PRESETS: [(&str, &str, &str); 26] = presets! {
     "no-faults": "what the network costs when nobody lies",
     "silent": "30 % take everything and give nothing; with --byzantine 0.1, 10 %",
     "adversaries": "a cell of the table of adversaries; choose it by --behavior and --byzantine",
@@ -28,6 +28,9 @@ const PRESETS: [(&str, &str, &str); 23] = presets! {
     "dynamic-rest": "clusters agree on their members, and nobody comes or goes",
     "dynamic": "clusters agree on their members while peers crash and others come; choose how many by --churn-per-minute",
     "dynamic-silent": "the same with 20 % who give nothing, neither shards nor votes; --byzantine 0.3 for more",
+    "claim": "30 % neither relay nor vote while viewers come and go, until no cluster has a quorum",
+    "crowd": "300 viewers arrive within 45 s at a source that is alone",
+    "next-show": "95 % of the audience vanish, and a minute later a new audience arrives",
     "free-riders": "a crowd arrives of which half subscribes everywhere and gives nothing",
     "sybil-flood": "as many Byzantine peers as honest ones arrive in mid-show, and take a fresh key every 5 s",
     "hard-times": "honest peers whose disks, machines and links fail; shows who loses a place for it",
