@@ -43,6 +43,8 @@ use std::{
 const MAX_REFUSED_SENDERS: usize = 256;
 /// A peer that was heard within this time is alive: members send something every second.
 const ALIVE: Duration = Duration::from_secs(3);
+/// A peer that passes a stream on, or has just connected, was heard within this time.
+const ACTIVE: Duration = Duration::from_millis(1500);
 
 pub(crate) struct PeerContext {
     /// The time of the present input.
@@ -158,6 +160,12 @@ impl PeerContext {
     pub fn is_admitted(&self, link: LinkId) -> bool {
         let peer = self.links.peer(link);
         self.admitted.contains_key(&peer) || self.view.newest().cluster_of(peer).is_some()
+    }
+
+    /// Whether anything has come from a peer in the last moments. A peer that has crashed seems connected for longer.
+    pub fn is_active(&self, peer: PeerId) -> bool {
+        let heard = self.links.heard(peer);
+        heard.is_some_and(|heard| self.now < heard + ACTIVE)
     }
 
     /// Whether the peer of a link has said that it passes nothing on.

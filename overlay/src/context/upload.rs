@@ -16,32 +16,43 @@ pub(crate) struct Upload {
     pub limit: Option<u64>,
     /// The measured rate of all streams together.
     pub streams: u64,
-    /// The rate of duties and control traffic: of everything that does not queue behind subscribed shards.
-    pub load: u64,
-    /// The bytes of these since the last sample, and its time.
-    bytes: u64,
+    /// Duties and control traffic: everything that does not queue behind subscribed shards.
+    pub urgent: Load,
+    /// Answers to requests, and everything else that does.
+    pub deferred: Load,
     sampled: Time,
+}
+
+/// The rate of some traffic.
+#[derive(Default)]
+pub(crate) struct Load {
+    pub rate: u64,
+    /// Its bytes since the last sample.
+    bytes: u64,
 }
 
 impl Upload {
     /// Counts bytes that are sent.
     pub fn sent(&mut self, class: Class, bytes: u64) {
-        if class <= Class::Live {
-            self.bytes += bytes;
+        match class <= Class::Live {
+            true => self.urgent.bytes += bytes,
+            false => self.deferred.bytes += bytes,
         }
     }
 
     /// This many of the bytes that were just sent are subscribed shards.
     pub fn provided(&mut self, bytes: u64) {
-        self.bytes = self.bytes.saturating_sub(bytes);
+        self.urgent.bytes = self.urgent.bytes.saturating_sub(bytes);
     }
 
     /// Takes a sample of the load, if it is time.
     pub fn sample(&mut self, now: Time) {
         let passed = now.since(self.sampled);
         if passed >= SAMPLE {
-            let rate = std::mem::take(&mut self.bytes) * 8_000 / passed.as_millis() as u64;
-            self.load = (self.load * (SAMPLES - 1) + rate) / SAMPLES;
+            for load in [&mut self.urgent, &mut self.deferred] {
+                let rate = std::mem::take(&mut load.bytes) * 8_000 / passed.as_millis() as u64;
+                load.rate = (load.rate * (SAMPLES - 1) + rate) / SAMPLES;
+            }
             self.sampled = now;
         }
     }

@@ -31,6 +31,8 @@ const MAX_DIALS: usize = 32;
 /// A receiver that lacks providers asks for peers after this time, and after twice as long each time, up to
 /// [`CURIOUS`].
 const ASK_AFTER: Duration = Duration::from_millis(500);
+/// The same up to this time for a receiver that misses a stream which goes on.
+const STARVING: Duration = Duration::from_secs(2);
 /// How often a receiver that has enough asks for [`FEW`] more.
 const CURIOUS: Duration = Duration::from_secs(16);
 const FEW: u8 = 2;
@@ -160,7 +162,7 @@ impl Peer {
         allowed.then_some(()).ok_or(Refusal::TooManyRequests)
     }
 
-    /// The linked peers that pass streams on, in another order each time.
+    /// The linked peers that pass streams on: active ones first, and in another order each time.
     fn relays(&mut self) -> Vec<PeerId> {
         self.mesh.turn += 1;
         let all = self.context.admitted.iter();
@@ -168,7 +170,8 @@ impl Peer {
             .filter(|(_, watches)| !**watches)
             .map(|(peer, _)| *peer)
             .collect();
-        all.sort_by_key(|peer| self.mesh.shuffled(self.context.me, *peer));
+        let (context, mesh) = (&self.context, &self.mesh);
+        all.sort_by_cached_key(|&peer| (!context.is_active(peer), mesh.shuffled(context.me, peer)));
         all
     }
 
@@ -179,7 +182,9 @@ impl Peer {
         let mut others = self.relays();
         // Everybody knows the sources, and they have enough to do.
         others.retain(|peer| *peer != from && self.context.view.stream(*peer).is_none());
-        let gives = |peer: &&PeerId| self.streams.gives(&self.context, **peer);
+        let gives = |&&peer: &&PeerId| {
+            self.context.is_active(peer) && self.streams.gives(&self.context, peer)
+        };
         let givers = others.iter().filter(gives).take(count.div_ceil(2));
         let mut named: Vec<PeerId> = givers.copied().collect();
         others.retain(|peer| !named.contains(peer));
@@ -269,9 +274,11 @@ impl Peer {
         else {
             return;
         };
+        let backoff = ASK_AFTER * (1 << mesh.asked.min(8));
         let (count, pause) = match appetite {
             Appetite::Curious => (FEW, CURIOUS),
-            _ => (MAX_REFERRED, ASK_AFTER * (1 << mesh.asked.min(8))),
+            Appetite::Starving => (MAX_REFERRED, backoff.min(STARVING)),
+            _ => (MAX_REFERRED, backoff),
         };
         mesh.asked = mesh
             .asked

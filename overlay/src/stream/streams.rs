@@ -103,12 +103,12 @@ impl Streams {
         })
     }
 
-    /// How much this peer needs further peers, and the sources of the streams in which it starves.
+    /// How much this peer needs further peers, and the sources of the streams of which it decodes nothing.
     pub fn appetite(&self, context: &PeerContext) -> (Appetite, Vec<PeerId>) {
         let all = self.all.iter();
         let all = all.map(|stream| (stream.appetite(context), stream.source));
         let most = all.clone().map(|(appetite, _)| appetite).max();
-        let starving = all.filter(|(appetite, _)| *appetite == Appetite::Starving);
+        let starving = all.filter(|(appetite, _)| *appetite >= Appetite::Dark);
         let sources = starving.map(|(_, source)| source).collect();
         (most.unwrap_or(Appetite::None), sources)
     }

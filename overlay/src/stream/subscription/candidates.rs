@@ -30,7 +30,9 @@ pub(crate) enum Appetite {
     Curious,
     /// It lacks subscriptions, or a choice.
     Short,
-    /// It decodes nothing either: its peers are cut off, or the source is not publishing.
+    /// It decodes nothing and gets no offers: its peers are cut off, or the source is not publishing.
+    Dark,
+    /// It decodes nothing, though the stream goes on.
     Starving,
 }
 
@@ -41,7 +43,8 @@ impl Stream {
         let few = providers.offers(now).count() < CANDIDATES / 2;
         match providers.wanted {
             0 => Appetite::None,
-            _ if starves => Appetite::Starving,
+            _ if starves && providers.any_offer(now) => Appetite::Starving,
+            _ if starves => Appetite::Dark,
             _ if few || providers.is_short() => Appetite::Short,
             _ => Appetite::Curious,
         }
@@ -70,6 +73,7 @@ impl Stream {
             let tried = self.links.get(link).and_then(|state| state.tried);
             let distance = peer.0[0] ^ context.me.0[0];
             (
+                !context.is_active(peer),
                 tried,
                 peer != self.source,
                 table.is_member(peer),

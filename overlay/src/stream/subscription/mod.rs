@@ -8,8 +8,9 @@
 //! | --- | --- |
 //! | [`offer`] | which shards does a peer have, and how early? |
 //! | [`candidates`] | from which peers does a receiver want offers? |
-//! | [`receiver`] | which slots does it subscribe to, and where? |
-//! | [`provider`] | whom does a peer serve within its upload? |
+//! | [`receiver`] | how many slots does it need, and do its providers deliver? |
+//! | [`choice`] | which slots does it take from whom? |
+//! | [`provider`], [`grants`] | whom does a peer serve within its upload? |
 //! | [`requests`] | how much may peers request that have no slots beside its own? |
 //!
 //! # Why no loop starves its peers
@@ -20,6 +21,8 @@
 //! shortest delays from the source.
 
 mod candidates;
+mod choice;
+mod grants;
 mod offer;
 mod provider;
 mod receiver;

@@ -4,7 +4,7 @@
 //!   regularly, and when it had decoded the segment and so had all shards. Times count back from the moment of sending,
 //!   so a receiver learns by its own clock when each shard would have reached it.
 
-use super::provider::Rank;
+use super::grants::Rank;
 use crate::{
     base::{
         set::{ShardSet, SlotSet},

@@ -2,7 +2,7 @@
 //!
 //! * **capacity**: with an upload limit the source grants what duties and control traffic leave of three quarters of it,
 //!   a viewer what they leave of two thirds, so that each segment's shards have left well before the next one. Without
-//!   a limit a viewer grants three times the stream, the source two to three and a half times.
+//!   a limit a viewer grants three times the stream, the source one and a half to three and a half times.
 //! * **probes**: a subscriber that has sent no shard lately is asked for one that it got. If it answers, it *gives*.
 //! * **grants**: subscribers that give come first, the oldest first: each gets its [`share`] before any gets more.
 //!   Newcomers and peers that only watch get what is left, from a viewer at most one stream together, and peers that
@@ -12,7 +12,12 @@
 //! So fresh keys displace nobody who gives, and a key that does not give keeps nothing that a giver asks for. A probe
 //! shows only that a subscriber gives to this peer.
 
-use super::{LEASE, offer::Timing, share};
+use super::{
+    LEASE,
+    grants::{Budget, Claim, Rank, Room, divide},
+    offer::Timing,
+    share,
+};
 use crate::{
     base::{
         bucket::Bucket,
@@ -33,7 +38,7 @@ const VIEWER: usize = 3;
 /// How many halves of the stream the source grants without an upload limit. With lists and requests the most makes four
 /// streams.
 const SOURCE_MAX: usize = 7;
-const SOURCE_MIN: usize = 4;
+const SOURCE_MIN: usize = 3;
 /// Between these it keeps its whole upload under this many streams.
 const SOURCE_TOTAL: u64 = 7;
 
@@ -75,91 +80,6 @@ struct Subscriber {
     /// When it may be probed next, and how often it was since it last sent a shard.
     probe_at: Time,
     probed: u8,
-}
-
-/// How many more slots a subscriber would get.
-#[derive(Clone, Copy, Default)]
-struct Room {
-    /// One that gives: up to its share, and beyond it.
-    shares: usize,
-    free: usize,
-    /// One that is untested or only watches, and one that only takes.
-    leftover: usize,
-    for_takers: usize,
-}
-
-/// A subscriber's standing, the best first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
-    Gives,
-    Untested,
-    Watches,
-    Takes,
-    Refused,
-}
-
-/// A subscriber's claim on the upload.
-#[derive(Clone, Copy, Debug)]
-struct Claim {
-    rank: Rank,
-    slots: usize,
-    /// Whether it has no other provider, so that a part of its claim is of no use to it.
-    sole: bool,
-}
-
-/// The slots that a peer has to give away.
-#[derive(Clone, Copy)]
-struct Budget {
-    capacity: usize,
-    /// What each subscriber that gives gets before any gets more.
-    share: usize,
-    /// The most for all that do not give, and of that for those that only take.
-    leftover: usize,
-    for_takers: usize,
-}
-
-/// Divides a budget among claims, which are in the order of their seniority. Returns each one's part, and the room
-/// that is left.
-fn divide(claims: &[Claim], budget: Budget) -> (Vec<usize>, Room) {
-    let Budget {
-        capacity,
-        share,
-        leftover,
-        for_takers,
-    } = budget;
-    let mut parts = vec![0; claims.len()];
-    let mut deal = |budget: usize, most: usize, whom: &dyn Fn(&Claim) -> bool| {
-        let mut left = budget;
-        for (claim, part) in claims.iter().zip(&mut parts).filter(|(one, _)| whom(one)) {
-            let more = claim.slots.min(most).saturating_sub(*part).min(left);
-            *part += more;
-            left -= more;
-        }
-        budget - left
-    };
-    let gives = |claim: &Claim| claim.rank == Rank::Gives;
-    // Half is always there for those who pass the stream on, whoever claims to have no other provider.
-    let first = deal(capacity / 2, share, &|one| gives(one) && !one.sole);
-    let mut free = capacity - first;
-    free -= deal(free, usize::MAX, &|one| gives(one) && one.sole);
-    free -= deal(free, share, &gives);
-    let shares = free.max(capacity / 2 - first);
-    free -= deal(free, usize::MAX, &gives);
-    // A newcomer needs a shard before it can show that it gives.
-    let mut left = free.min(leftover).max(capacity.min(1));
-    left -= deal(left, 1, &|one| one.rank == Rank::Untested);
-    left = left.min(free);
-    left -= deal(left, usize::MAX, &|one| one.rank == Rank::Untested);
-    left -= deal(left, usize::MAX, &|one| one.rank == Rank::Watches);
-    let mut for_takers = left.min(for_takers);
-    for_takers -= deal(for_takers, usize::MAX, &|one| one.rank == Rank::Takes);
-    let room = Room {
-        shares,
-        free,
-        leftover: left,
-        for_takers,
-    };
-    (parts, room)
 }
 
 impl Subscribers {
@@ -318,16 +238,17 @@ impl Stream {
     /// How many shards of each segment this peer grants.
     pub(super) fn capacity(&self, context: &PeerContext) -> usize {
         let (k, upload) = (usize::from(self.k), &context.upload);
-        let within = |rate: u64| upload.shards_in(rate.saturating_sub(upload.load), self.k);
+        let within = |rate: u64| upload.shards_in(rate.saturating_sub(upload.urgent.rate), self.k);
         match (upload.limit, self.is_source(context)) {
             (Some(limit), true) => {
                 // Whatever others make it send, some peers have to get the stream.
-                let least = upload.shards_in(limit / 4, self.k).min(SOURCE_MIN * k / 2);
+                let least = upload.shards_in(limit / 4, self.k).min(2 * k);
                 within(limit / 4 * 3).clamp(least, MAX_AT_SOURCE * k)
             }
             (Some(limit), false) => within(limit / 3 * 2).min(VIEWER * k),
             (None, true) => {
-                let left = within(upload.streams.saturating_mul(SOURCE_TOTAL));
+                let left = upload.streams.saturating_mul(SOURCE_TOTAL);
+                let left = within(left.saturating_sub(upload.deferred.rate));
                 left.clamp(SOURCE_MIN * k / 2, SOURCE_MAX * k / 2)
             }
             (None, false) => VIEWER * k,
@@ -523,69 +444,6 @@ impl Stream {
         for (shard, to) in shards {
             let sent = self.give(context, number, shard, &to, Class::Live, false);
             context.upload.provided(sent as u64);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-
-    fn budget(capacity: usize) -> Budget {
-        Budget {
-            capacity,
-            share: 4,
-            leftover: 18,
-            for_takers: 4,
-        }
-    }
-
-    fn claim(rank: Rank, slots: usize) -> Claim {
-        let sole = false;
-        Claim { rank, slots, sole }
-    }
-
-    fn claims(ranks: &'static [Rank]) -> impl Strategy<Value = Vec<Claim>> {
-        let one = (proptest::sample::select(ranks), 1usize..=18, any::<bool>());
-        let one = one.prop_map(|(rank, slots, sole)| Claim { rank, slots, sole });
-        proptest::collection::vec(one, 0..40)
-    }
-
-    #[test]
-    fn every_giver_gets_its_share_before_any_gets_more() {
-        let claims = [18, 18, 4, 4].map(|slots| claim(Rank::Gives, slots));
-        assert_eq!(divide(&claims, budget(32)).0, [18, 6, 4, 4]);
-    }
-
-    #[test]
-    fn a_viewer_without_another_provider_gets_all_that_it_needs() {
-        let mut claims = vec![claim(Rank::Gives, 4); 30];
-        claims.push(Claim {
-            sole: true,
-            ..claim(Rank::Gives, 16)
-        });
-        let (parts, _) = divide(&claims, budget(64));
-        assert_eq!((parts[30], parts.iter().sum()), (16, 64));
-    }
-
-    proptest! {
-        #[test]
-        fn those_who_do_not_give_take_nothing_from_those_who_do(
-            givers in claims(&[Rank::Gives]),
-            others in claims(&[Rank::Untested, Rank::Watches, Rank::Takes, Rank::Refused]),
-            capacity in 0usize..100,
-        ) {
-            let (alone, _) = divide(&givers, budget(capacity));
-            // They were even there first.
-            let (parts, _) = divide(&[&others[..], &givers].concat(), budget(capacity));
-            let (of_others, of_givers) = parts.split_at(others.len());
-            prop_assert_eq!(of_givers, alone);
-            prop_assert!(of_others.iter().sum::<usize>() <= 18);
-            prop_assert!(parts.iter().sum::<usize>() <= capacity + 1);
-            for (claim, part) in others.iter().zip(of_others) {
-                prop_assert!(*part <= claim.slots && (claim.rank != Rank::Refused || *part == 0));
-            }
         }
     }
 }

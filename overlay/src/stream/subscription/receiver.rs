@@ -1,15 +1,11 @@
-//! The receiver's side: it subscribes to as many slots as its cluster lacks, where their shards come earliest.
+//! The receiver's side: it subscribes to as many slots as its cluster lacks, and judges its providers.
 //!
 //! * **shortfall**: a receiver counts on fewer than `k + reserve + k/8` slots, or on none because its cluster has sent
 //!   nothing for [`UNSERVED`] segments' time → it subscribes to as many further slots as are missing, `k + k/8` at most.
-//! * **choice of providers**: it takes the earliest offers, at most a [`share`] from one provider while it has a choice.
-//!   Providers that have delivered go before others; the source, and providers that failed lately, come last.
-//! * **improvement**: an offer is clearly earlier than its latest shard → it subscribes there too. Of more
-//!   subscriptions than it needs it gives up those whose shards come last.
 //! * **failure**: a provider misses two segments in a row, or a quarter of them → the receiver subscribes elsewhere,
 //!   and avoids that provider for a time that doubles with each failure, up to 32 s.
 
-use super::{LEASE, offer::Timing, share};
+use super::{LEASE, offer::Timing};
 use crate::{
     base::{
         set::{MAX_SLOTS, ShardSet, SlotSet},
@@ -37,13 +33,11 @@ const FIRST_WAIT: Duration = Duration::from_secs(3);
 /// A provider has this long after a segment began to deliver its shards.
 const DEADLINE: Duration = Duration::from_millis(500);
 /// It has this long to answer a subscription, or to send anything while the stream goes on.
-const TIMEOUT: Duration = Duration::from_millis(1000);
+pub(super) const TIMEOUT: Duration = Duration::from_millis(1000);
 /// Shards of slots that were given up are accepted for this long.
 const IN_FLIGHT: Duration = Duration::from_secs(4);
-/// An offer has to be this much earlier than the latest shard to be tried, in microseconds.
-const EARLIER_US: i64 = 50_000;
-/// An offer counts as this much later while its provider has not delivered, in microseconds.
-const UNPROVEN_US: i64 = 100_000;
+/// A provider carries the list of leaves until another one is this much earlier, in microseconds.
+const CARRIER_US: i64 = 50_000;
 /// After a segment had to be repaired, no subscription is left to the cluster for this long.
 const HOLD: Duration = Duration::from_secs(2);
 
@@ -55,7 +49,7 @@ pub(in crate::stream) struct Providers {
     slots: SlotSet,
     /// How many subscriptions the receiver wants, and since when it has found too few.
     pub(super) wanted: u8,
-    short_since: Option<Time>,
+    pub(super) short_since: Option<Time>,
     /// When the cluster last sent a shard that it owed.
     served_at: Time,
     /// Until when it does not count on its cluster, because it has lost its place there.
@@ -64,8 +58,8 @@ pub(in crate::stream) struct Providers {
     judged: Option<SegmentNumber>,
     /// When it next replaces a candidate, tries an earlier offer, or leaves slots to the cluster.
     pub(super) replace_at: Time,
-    improve_at: Time,
-    release_at: Time,
+    pub(super) improve_at: Time,
+    pub(super) release_at: Time,
 }
 
 pub(super) struct Provider {
@@ -74,9 +68,9 @@ pub(super) struct Provider {
     pub slots: SlotSet,
     /// Those that it has granted, and those of which shards have come since.
     granted: SlotSet,
-    seen: SlotSet,
+    pub(super) seen: SlotSet,
     /// How long after its segment began the shard of each slot comes, smoothed, in microseconds.
-    delays: [u32; MAX_SLOTS as usize],
+    pub(super) delays: [u32; MAX_SLOTS as usize],
     /// The subscription that it was told last, and when.
     told: Option<(Subscription, Time)>,
     /// Whether it has answered that.
@@ -84,7 +78,7 @@ pub(super) struct Provider {
     timing: Option<Timing>,
     pub spare: u8,
     /// Until when it is not asked for more than it has to spare.
-    full_until: Time,
+    pub(super) full_until: Time,
     /// One bit for each segment, the last one first: whether it missed a shard.
     missed: u16,
     /// When it last delivered, or was first asked to.
@@ -114,7 +108,7 @@ impl Provider {
         self.timing.as_ref().filter(|timing| timing.is_fresh(now))
     }
 
-    fn add(&mut self, slot: u8, now: Time) {
+    pub(super) fn add(&mut self, slot: u8, now: Time) {
         if self.slots.is_empty() {
             (self.heard, self.missed) = (now, 0);
         }
@@ -122,7 +116,7 @@ impl Provider {
         self.spare = self.spare.saturating_sub(1);
     }
 
-    fn keep(&mut self, slots: SlotSet) {
+    pub(super) fn keep(&mut self, slots: SlotSet) {
         self.slots = self.slots.intersection(slots);
         self.granted = self.granted.intersection(slots);
         self.seen = self.seen.intersection(slots);
@@ -149,7 +143,7 @@ impl Providers {
         }
     }
 
-    fn count(&mut self) {
+    pub(super) fn count(&mut self) {
         let slots = self.all.values().map(|one| one.slots);
         self.slots = slots.fold(SlotSet::EMPTY, SlotSet::union);
     }
@@ -208,15 +202,6 @@ impl Providers {
             one.heard = now;
         }
     }
-}
-
-/// A slot that a provider offers.
-#[derive(Clone, Copy)]
-struct Choice {
-    link: LinkId,
-    slot: u8,
-    /// When its shard of segment 0 would have come if segments were equally long, in microseconds.
-    at_us: i64,
 }
 
 impl Stream {
@@ -378,200 +363,6 @@ impl Stream {
         }
     }
 
-    /// The subscriptions of which shards have come: their delays, providers and slots, the earliest first.
-    fn by_delay(&self) -> Vec<(u32, LinkId, u8)> {
-        let all = self.providers.all.iter().flat_map(|(&link, one)| {
-            let seen = one.seen.iter();
-            seen.map(move |slot| (one.delays[usize::from(slot)], link, slot))
-        });
-        let mut all: Vec<_> = all.collect();
-        all.sort_unstable();
-        all
-    }
-
-    /// Gives up subscriptions that are not needed, those whose shards come last.
-    fn trim(&mut self, context: &PeerContext, counted: SlotSet) {
-        let most = self.k + reserve_max(self.k);
-        let wanted = self.providers.wanted;
-        // Whether the cluster delivers on its own shows only without these subscriptions, so they go a few at a time.
-        let mut releases = match self.providers.release_at <= context.now {
-            true => share(self.k),
-            false => 0,
-        };
-        let (mut kept, mut surplus, mut gone) = (SlotSet::EMPTY, Vec::new(), Vec::new());
-        for (_, link, slot) in self.by_delay() {
-            if kept.contains(slot) || kept.len() >= most {
-                gone.push((link, slot));
-            } else if counted.contains(slot) || kept.without(counted).len() >= wanted {
-                surplus.push((link, slot));
-                kept.insert(slot);
-            } else {
-                kept.insert(slot);
-            }
-        }
-        while let Some(last) = surplus.pop().filter(|_| releases > 0) {
-            gone.push(last);
-            releases -= 1;
-        }
-        for (link, slot) in gone {
-            if let Some(one) = self.providers.all.get_mut(&link) {
-                one.keep(one.slots.without(SlotSet::one(slot)));
-            }
-        }
-        self.providers.count();
-    }
-
-    /// All slots that candidates offer.
-    fn choices(&self, context: &PeerContext) -> Vec<Choice> {
-        let length_us = context.view.parameters.segment().as_micros() as i64;
-        let mut choices = Vec::new();
-        for (link, _, timing) in self.providers.offers(context.now) {
-            // Receivers take different ones of equal slots, so that together they have them all.
-            let first = context.me.0[link % 32] % self.n;
-            for slot in (0..self.n).map(|step| (first + step) % self.n) {
-                let Some(at) = timing.of_slot(slot) else {
-                    continue;
-                };
-                let since_zero = (timing.segment as i64).saturating_mul(length_us);
-                let at_us = (at.as_micros() as i64).saturating_sub(since_zero);
-                choices.push(Choice { link, slot, at_us });
-            }
-        }
-        choices
-    }
-
-    fn avoids(&self, link: LinkId, now: Time) -> bool {
-        self.links
-            .get(link)
-            .is_some_and(|state| now < state.avoid_until)
-    }
-
-    /// The choices in the order in which to rely on them.
-    fn best_choices(&self, context: &PeerContext) -> Vec<Choice> {
-        let now = context.now;
-        let mut choices = self.choices(context);
-        choices.sort_by_cached_key(|choice| {
-            let gives = self
-                .links
-                .get(choice.link)
-                .is_some_and(|one| one.gives(now));
-            let is_source = context.links.peer(choice.link) == self.source;
-            let doubt = if gives { 0 } else { UNPROVEN_US };
-            (
-                self.avoids(choice.link, now),
-                is_source,
-                choice.at_us.saturating_add(doubt),
-            )
-        });
-        choices
-    }
-
-    /// Whether only the source offers anything. Its shards need no reserve.
-    fn has_source_only(&self, context: &PeerContext) -> bool {
-        let mut offers = self.providers.offers(context.now);
-        offers.all(|(link, ..)| context.links.peer(link) == self.source)
-    }
-
-    /// Whether to subscribe at a link. A peer whose cluster delivers leaves the source's upload to others, unless it
-    /// finds too few other providers.
-    pub(super) fn may_load(&self, context: &PeerContext, link: LinkId, counted: SlotSet) -> bool {
-        context.links.peer(link) != self.source
-            || counted.len() * 2 < self.k
-            || self
-                .providers
-                .short_since
-                .is_some_and(|since| since + TIMEOUT <= context.now)
-    }
-
-    /// Subscribes to the slots that are missing.
-    fn fill(&mut self, context: &PeerContext, counted: SlotSet) {
-        let now = context.now;
-        let wanted = match self.has_source_only(context) {
-            true => self
-                .providers
-                .wanted
-                .min(self.k.saturating_sub(counted.len())),
-            false => self.providers.wanted,
-        };
-        let mut taken = self.providers.slots.without(counted);
-        if taken.len() < wanted {
-            let (share, mut choices) = (share(self.k), self.best_choices(context));
-            choices.retain(|one| self.may_load(context, one.link, counted));
-            // What providers have to spare, a share of each and then all; what they may take from others for this peer;
-            // and last those that failed.
-            let passes = [
-                (share, true, false),
-                (self.n, true, false),
-                (share, false, false),
-                (self.n, true, true),
-            ];
-            for (most, is_spare, any) in passes {
-                for &Choice { link, slot, .. } in &choices {
-                    let is_new = !taken.union(counted).contains(slot);
-                    let may = is_new && taken.len() < wanted && (any || !self.avoids(link, now));
-                    let Some(one) = self.providers.all.get_mut(&link).filter(|_| may) else {
-                        continue;
-                    };
-                    let has_room = match is_spare {
-                        true => one.spare > 0,
-                        false => one.full_until <= now,
-                    };
-                    if has_room && one.slots.len() < most {
-                        one.add(slot, now);
-                        taken.insert(slot);
-                    }
-                }
-            }
-            self.providers.count();
-        }
-        let since = self.providers.short_since.or(Some(now));
-        self.providers.short_since = since.filter(|_| taken.len() < wanted);
-    }
-
-    /// Tries offers that are clearly earlier than the latest shards.
-    fn improve(&mut self, context: &PeerContext, counted: SlotSet) {
-        let (now, length) = (context.now, context.view.parameters.segment());
-        let is_settled = self.providers.all.values().all(|one| one.seen == one.slots);
-        if now < self.providers.improve_at || !is_settled {
-            return;
-        }
-        self.providers.improve_at = now + length * 4;
-        let mut mine = self.by_delay();
-        let delay = |choice: Choice| {
-            let number = self.providers.all.get(&choice.link)?.timing(now)?.segment;
-            let begun_us = self.window.get(&number)?.first_seen.as_micros() as i64;
-            let since_zero = (number as i64).saturating_mul(length.as_micros() as i64);
-            Some((choice.at_us + since_zero - begun_us, choice))
-        };
-        let choices = self.choices(context).into_iter();
-        let choices = choices.filter(|one| !counted.contains(one.slot));
-        let choices = choices.filter(|one| !self.avoids(one.link, now));
-        let choices = choices.filter(|one| self.may_load(context, one.link, counted));
-        let mut choices: Vec<(i64, Choice)> = choices.filter_map(delay).collect();
-        choices.sort_by_key(|(delay, _)| *delay);
-        let mut tried = SlotSet::EMPTY;
-        for (delay, Choice { link, slot, .. }) in choices {
-            // It would replace the same slot elsewhere, or else the latest.
-            let same = mine.iter().position(|&(.., other)| other == slot);
-            let Some(place) = same.or(mine.len().checked_sub(1)) else {
-                break;
-            };
-            let Some(one) = self.providers.all.get_mut(&link) else {
-                continue;
-            };
-            let is_earlier = delay + EARLIER_US < i64::from(mine[place].0);
-            let matters = place * 2 >= mine.len();
-            let has_room = one.spare > 0 && one.slots.len() < share(self.k);
-            let is_new = !one.slots.union(tried).contains(slot);
-            if is_earlier && matters && has_room && is_new && tried.len() < reserve_max(self.k) {
-                one.add(slot, now);
-                tried.insert(slot);
-                mine.remove(place);
-            }
-        }
-        self.providers.count();
-    }
-
     /// Tells candidates the subscriptions that have changed or have to be renewed.
     fn tell_providers(&mut self, context: &mut PeerContext, counted: SlotSet) {
         let now = context.now;
@@ -591,7 +382,7 @@ impl Stream {
                     .min();
                 let carries = one.told.is_some_and(|(told, _)| told.list);
                 let first = i64::from(first.unwrap_or(u32::MAX));
-                (first - if carries { EARLIER_US } else { 0 }, link)
+                (first - if carries { CARRIER_US } else { 0 }, link)
             })
             .collect();
         carriers.sort_unstable();
@@ -635,44 +426,6 @@ impl Stream {
                 self.join_at_provider(context, link);
             }
         }
-    }
-
-    /// Up to `need` of the `missing` shards of a segment to request from candidates, and a link for each.
-    pub(in crate::stream) fn choose_offered(
-        &self,
-        context: &PeerContext,
-        segment: &Segment,
-        mut missing: ShardSet,
-        need: u8,
-    ) -> Vec<(u8, LinkId)> {
-        let mut chosen: Vec<(u8, LinkId)> = Vec::new();
-        if need == 0 || self.providers.all.is_empty() {
-            return chosen;
-        }
-        let mut choices = self.best_choices(context);
-        // A provider that is late with its own shards most likely has no others.
-        let is_late = |link: LinkId| {
-            let mut expected = segment.arrivals.expected.iter();
-            expected
-                .any(|&(of, shards)| of == link && !shards.without(segment.at_hand()).is_empty())
-        };
-        choices.sort_by_cached_key(|one| (is_late(one.link), self.unanswered(one.link).min(2)));
-        for most in [reserve_max(self.k), self.k] {
-            for &Choice { link, slot, .. } in &choices {
-                let shard = segment.rotation.shard(slot);
-                let asked = || chosen.iter().filter(|(_, of)| *of == link).count();
-                if chosen.len() < need.into()
-                    && missing.contains(shard)
-                    && !segment.asked(link, shard)
-                    && asked() < most.into()
-                    && self.may_ask(context, link)
-                {
-                    missing.remove(shard);
-                    chosen.push((shard, link));
-                }
-            }
-        }
-        chosen
     }
 }
 

@@ -4,7 +4,7 @@
 //! * **request budget**: peers that give may request what subscriptions leave of the capacity, all others a quarter of
 //!   the stream. Each group may take [`BURST`] segments at once, which is what a newcomer needs to begin.
 
-use super::{provider::Rank, share};
+use super::{grants::Rank, share};
 use crate::{
     context::{PeerContext, links::LinkId},
     network::view::SegmentNumber,
