@@ -28,6 +28,8 @@ const REVIEW_EVERY: Duration = Duration::from_millis(500);
 /// How long a referred peer has to connect and be of use, hole punching included; and the most that may at once.
 const DIAL: Duration = Duration::from_secs(8);
 const MAX_DIALS: usize = 32;
+/// The most of these that one peer may have named. The peer that was asked last is heard even if others named enough.
+const MAX_OF_ONE: usize = 12;
 /// A receiver that lacks providers asks for peers after this time, and after twice as long each time, up to
 /// [`CURIOUS`].
 const ASK_AFTER: Duration = Duration::from_millis(500);
@@ -51,8 +53,10 @@ pub(super) struct Mesh {
     papers: Option<(Credential, AddressRecord)>,
     /// The linked peers that have shown theirs.
     known: BTreeMap<PeerId, Known>,
-    /// Peers with which a link is wanted on trial, and until when.
-    dials: BTreeMap<PeerId, Time>,
+    /// Peers with which a link is wanted on trial, until when, and who named them.
+    dials: BTreeMap<PeerId, (Time, PeerId)>,
+    /// The peer that was last asked for others.
+    referrer: Option<PeerId>,
     review_at: Time,
     /// When it next asks for peers, and connects to the source; and how often it has since it last had enough.
     ask_at: Time,
@@ -211,14 +215,19 @@ impl Peer {
         let now = self.context.now;
         for record in records {
             let is_linked = self.mesh.known.contains_key(&record.peer);
-            if record.peer == self.context.me || is_linked || self.mesh.dials.len() >= MAX_DIALS {
+            let Mesh {
+                dials, referrer, ..
+            } = &self.mesh;
+            let has_room = (dials.len() < MAX_DIALS || *referrer == Some(from))
+                && dials.values().filter(|(_, by)| *by == from).count() < MAX_OF_ONE;
+            if record.peer == self.context.me || is_linked || !has_room {
                 continue;
             }
             if !record.is_valid(self.context.network(), &*self.context.verifier) {
                 return Err(Refusal::Mismatch);
             }
             self.learn_addresses(&record);
-            self.mesh.dials.insert(record.peer, now + DIAL);
+            self.mesh.dials.insert(record.peer, (now + DIAL, from));
         }
         self.keep_mesh_links();
         Ok(())
@@ -231,9 +240,10 @@ impl Peer {
             return;
         }
         self.mesh.review_at = now + REVIEW_EVERY;
-        self.mesh.dials.retain(|_, until| now < *until);
+        self.mesh.dials.retain(|_, (until, _)| now < *until);
         for (_, culprit, _) in self.pool.known().filter(|(.., until)| now < *until) {
             self.context.admitted.remove(&culprit);
+            self.mesh.known.remove(&culprit);
         }
         let (appetite, sources) = self.streams.appetite(&self.context);
         self.dial_sources(&sources);
@@ -249,8 +259,11 @@ impl Peer {
         } else if mesh.source_at <= now || mesh.known.len() < LONELY {
             mesh.source_at = now + SOURCE_EVERY.min(DIAL * (1 << mesh.starved.min(8)));
             mesh.starved = mesh.starved.saturating_add(1);
-            mesh.dials
-                .extend(sources.iter().map(|source| (*source, now + DIAL)));
+            mesh.dials.extend(
+                sources
+                    .iter()
+                    .map(|source| (*source, (now + DIAL, self.context.me))),
+            );
         }
     }
 
@@ -283,6 +296,7 @@ impl Peer {
         mesh.asked = mesh
             .asked
             .saturating_add(u32::from(appetite > Appetite::Curious));
+        mesh.referrer = Some(asked);
         mesh.ask_at = now + pause.min(CURIOUS);
         self.context
             .tell(&[asked], &Message::FindPeers { count }, Bytes::new());

@@ -193,8 +193,7 @@ impl Stream {
         let slot = rotation.slot(shard);
         let source = || table.mine.contains(slot) && context.links.peer(from) == self.source;
         let owed = table.relays(from, slot) || source();
-        let state = self.links.get(from);
-        let subscribed = state.is_some_and(|state| state.subscribed.0.contains(slot));
+        let subscribed = self.is_subscribed(from, slot, context.now);
         // Members of earlier versions stand in for silent slots unasked.
         let substituted = || {
             let told = self.told_of(table);

@@ -3,9 +3,10 @@
 use crate::town::{Town, seconds};
 use hamlet_consensus::test_kit::Dice;
 use hamlet_overlay::{
-    base::identity::PeerId,
+    base::{identity::PeerId, time::Duration},
     cluster::Part,
     io::Input,
+    message::{Message, ShardOffer},
     network::{admission::Admission, genesis::Parameters, lineage::RULES},
     stream::Reception,
 };
@@ -138,6 +139,35 @@ fn keys_that_give_nothing_take_the_stream_from_nobody_who_gives() {
     let late = viewer(&mut town, 9);
     town.run_for(seconds(5));
     assert!(fewest_played(&mut town, &[late], 5) >= 19);
+}
+
+#[test]
+fn a_peer_that_offers_everything_and_grants_nothing_keeps_nobody_waiting() {
+    let mut town = stalled();
+    let byzantine = town.stranger(1);
+    let source = town.source();
+    town.input(byzantine, Input::Contact(source));
+    town.run_for(seconds(1));
+    let victim = viewer(&mut town, 2);
+    town.run_for(Duration::from_millis(200));
+    town.course.withheld.insert((source, victim));
+    town.run_for(seconds(3));
+    assert!(town.is_wanted(victim, byzantine));
+    // From now on only the offers below come from there.
+    town.course.cut.insert((byzantine, victim));
+    town.course.withheld.clear();
+    for _ in 0..400 {
+        for serial in 0..=u8::MAX {
+            let mut offer = ShardOffer::default();
+            (offer.serial, offer.spare) = (serial, u8::MAX);
+            (offer.segment, offer.decoded_ms) = (town.newest(), Some(5_000));
+            let (from, frame) = (byzantine, Message::ShardOffer(offer).frame());
+            town.input(victim, Input::Frame { from, frame });
+        }
+        town.run_for(Duration::from_millis(20));
+    }
+    assert!(reception(&town, victim).subscribed_shards >= 16);
+    assert!(town.course.played[&victim].len() >= 12);
 }
 
 #[test]

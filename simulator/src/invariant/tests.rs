@@ -12,7 +12,7 @@ use hamlet_overlay::{
     io::{Class, Segment},
     message::{Message, Notice, ShardWants, Subscription},
     peer::Sizes,
-    stream::duty::{LAST_TRIAL, rotation},
+    stream::duty::{LAST_TRIAL, Rotation, rotation},
 };
 
 /// A truth of four clusters in which segment 0 was published.

@@ -195,9 +195,9 @@ impl Stream {
         });
         let yields = |&(other, is_idle, _): &_| other > rank || is_idle && other == rank;
         let goes = others.clone().filter(yields).max();
-        // A newcomer has had no chance to give yet.
+        // A newcomer has had no chance to give yet, and a watch-only peer never has.
         let idle = || others.filter(|&(_, is_idle, _)| is_idle).max();
-        let goes = goes.or_else(|| idle().filter(|_| rank == Rank::Untested));
+        let goes = goes.or_else(|| idle().filter(|_| rank <= Rank::Watches));
         goes.is_some_and(|(.., other)| self.subscribers.all.remove(&other).is_some())
     }
 

@@ -34,8 +34,8 @@ const FIRST_WAIT: Duration = Duration::from_secs(3);
 const DEADLINE: Duration = Duration::from_millis(500);
 /// It has this long to answer a subscription, or to send anything while the stream goes on.
 pub(super) const TIMEOUT: Duration = Duration::from_millis(1000);
-/// Shards of slots that were given up are accepted for this long.
-const IN_FLIGHT: Duration = Duration::from_secs(4);
+/// Shards of slots that were given up are accepted for at least this long.
+const IN_FLIGHT: Duration = Duration::from_secs(1);
 /// A provider carries the list of leaves until another one is this much earlier, in microseconds.
 const CARRIER_US: i64 = 50_000;
 /// After a segment had to be repaired, no subscription is left to the cluster for this long.
@@ -77,7 +77,7 @@ pub(super) struct Provider {
     answered: bool,
     timing: Option<Timing>,
     pub spare: u8,
-    /// Until when it is not asked for more than it has to spare.
+    /// Until when it is not asked for more, because it denied slots.
     pub(super) full_until: Time,
     /// One bit for each segment, the last one first: whether it missed a shard.
     missed: u16,
@@ -205,6 +205,12 @@ impl Providers {
 }
 
 impl Stream {
+    /// Whether a link may send the shards of a slot by subscription.
+    pub(in crate::stream) fn is_subscribed(&self, link: LinkId, slot: u8, now: Time) -> bool {
+        let told = self.links.get(link).map(|state| state.subscribed);
+        told.is_some_and(|(slots, at)| slots.contains(slot) && now < at + LEASE)
+    }
+
     /// Whether this peer's cluster sends it shards.
     pub(in crate::stream) fn is_served(&self, context: &PeerContext) -> bool {
         let served_at = self.providers.served_at;
@@ -267,7 +273,9 @@ impl Stream {
                 self.providers.short_since.get_or_insert(now);
             }
             one.keep(offer.granted);
-            (one.granted, one.spare, one.answered) = (one.slots, offer.spare, true);
+            (one.granted, one.answered) = (one.slots, true);
+            // Otherwise one that offers much and grants nothing would be chosen again and again.
+            one.spare = if now < one.full_until { 0 } else { offer.spare };
             if let Some((told, _)) = &mut one.told {
                 told.slots = told.slots.intersection(offer.granted);
             }
@@ -406,14 +414,14 @@ impl Stream {
                 _ => {}
             }
             one.told = Some((wanted, now));
-            changes.push((link, wanted));
+            changes.push((link, wanted, before.slots));
         }
-        for (link, wanted) in changes {
+        for (link, wanted, before) in changes {
             let state = self.link(link);
             if state.subscribed.1 + IN_FLIGHT <= now {
                 state.subscribed.0 = SlotSet::EMPTY;
             }
-            state.subscribed = (state.subscribed.0.union(wanted.slots), now);
+            state.subscribed = (state.subscribed.0.union(before).union(wanted.slots), now);
             let message = Message::Subscribe(wanted);
             context.send(
                 &[link],

@@ -7,7 +7,7 @@
 use super::{grants::Rank, share};
 use crate::{
     context::{PeerContext, links::LinkId},
-    network::view::SegmentNumber,
+    network::{admission::Admission, view::SegmentNumber},
     stream::Stream,
 };
 
@@ -55,6 +55,10 @@ impl Stream {
         if count == 0 || context.shares_slots(link) {
             return count;
         }
+        let is_open = context.view.founding.admitted().policy == Admission::Open;
+        if !is_open && !context.is_admitted(link) && !context.newest().guests.contains(&link) {
+            return 0;
+        }
         let requested = match self.rank(context, link) {
             Rank::Gives => &mut self.requested.by_givers,
             Rank::Untested | Rank::Watches => &mut self.requested.by_others,
@@ -66,7 +70,7 @@ impl Stream {
             Rank::Takes | Rank::Refused => return 0,
         };
         let left = (BURST * usize::from(self.k)).saturating_sub(*requested);
-        // A provider's probe is always answered.
+        // A provider's probe must not fail for an empty budget.
         let probe = usize::from(!self.providers.slots_at(link).is_empty());
         let count = usize::from(count).min(left.max(probe));
         *requested += count;
