@@ -16,7 +16,7 @@ use crate::{
     uri::StreamUri,
 };
 use hamlet_overlay::{
-    base::identity::{Ed25519Signer, PeerId},
+    base::identity::{Ed25519Signer, Ed25519Verifier, PeerId},
     cluster::Agreed,
     io::Event,
     network::{
@@ -38,7 +38,21 @@ async fn credential(
 ) -> Result<Credential, Failure> {
     let founder = network.cluster_of(me).is_some();
     match (&network.genesis().admission, invitation) {
-        (_, Some(invitation)) => Ok(invitation.into()),
+        (_, Some(invitation)) => {
+            let credential = invitation.into();
+            let admitted = network.admitted();
+            let needs_it = matches!(admitted.policy, Admission::Invitation { .. });
+            match needs_it && !admitted.admits(me, &credential, &Ed25519Verifier) {
+                true => Err(Failure::new(
+                    Kind::Configuration,
+                    format!(
+                        "the invitation was made for another key or network. Ask a publisher to run `hamlet invite {me}`, \
+                         then set invitation = \"…\" in hamlet.toml"
+                    ),
+                )),
+                false => Ok(credential),
+            }
+        }
         (Admission::Invitation { .. }, None) if !founder => Err(Failure::new(
             Kind::Configuration,
             format!(
@@ -314,7 +328,10 @@ fn log_events(handle: &PeerHandle, closed: bool) {
                         "this peer has been removed from its cluster; operators can add it again with `hamlet member add`"
                     ),
                     false if !had_place => {
-                        info!(epoch, "this peer has no place yet, and asks for one")
+                        info!(
+                            epoch,
+                            "this peer is a guest; unless it only watches, it asks for a place"
+                        )
                     }
                     false => info!(
                         epoch,

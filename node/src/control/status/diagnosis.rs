@@ -246,7 +246,7 @@ impl Symptoms {
             let remedy = "have the encoder send one every second";
             return Reason::NoKeyframe.because("waiting for a keyframe", remedy);
         }
-        if !is_recent(reception.last_decoded_ms) {
+        if self.skips || !is_recent(reception.last_decoded_ms) {
             return self.starved().filter(|_| played_for >= STALLED);
         }
         // The source drops what exceeds the certified rate by a tenth; a stream that is padded to that rate is no fault.
@@ -293,7 +293,7 @@ impl Symptoms {
         if shards < k {
             return Reason::NoUpload.because(
                 format!("peers have the stream but no upload to spare: they give {shards} of the {k} shards that a segment needs"),
-                "this node keeps asking; it helps if the source or others raise --upload-limit, or if this peer relays too",
+                "this node keeps asking; it helps if the source or others raise --upload-limit, and if all viewers relay",
             );
         }
         Reason::TooFewShards.because(
@@ -335,6 +335,8 @@ mod tests {
         let mut it = healthy();
         let reason = |it: &Symptoms| it.at_viewer().map(|found| found.reason);
         assert_eq!(reason(&it), None);
+        let skips = true;
+        assert_eq!(reason(&Symptoms { skips, ..healthy() }), Some(TooFewShards));
         it.played_bits_per_s = 1_090_000;
         assert_eq!(reason(&it), Some(OverRate));
         (it.playable, it.reception.last_decoded_ms) = (false, None);
