@@ -167,7 +167,7 @@ impl Join {
         visiting.retain(|peer| !home.members().contains(peer));
         let all = new.iter().copied().chain(visiting);
         let (mut guests, mut others): (Vec<PeerId>, Vec<PeerId>) = all.partition(may_subscribe);
-        guests.truncate(relays / MEMBERS_PER_GUEST);
+        guests.truncate(relays.div_ceil(MEMBERS_PER_GUEST));
         others.truncate(new.len() + relays.max(OLD_GUESTS));
         guests.extend(others);
         guests.sort_unstable();

@@ -1,6 +1,6 @@
 //! One segment within the window: which shards came, from whom, and what was sent and requested.
 
-use super::{duty::Rotation, link::Ask, subscription::Arrivals};
+use super::{duty::Rotation, link::Ask};
 use crate::{
     base::{
         coding::Coder,
@@ -34,6 +34,19 @@ pub(crate) struct Exchange {
     pub told: ShardSet,
 }
 
+/// When a peer had the shards of a segment.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Arrivals {
+    /// The slots that it gets regularly, and when the shard of each was verified.
+    pub early: Vec<(u8, Time)>,
+    /// When it decoded the segment.
+    pub decoded: Option<Time>,
+    /// The shards that it counted on from each provider when the segment began.
+    pub expected: Vec<(LinkId, ShardSet)>,
+    /// The shards that came by subscription, with their senders and times.
+    pub came: Vec<(LinkId, u8, Time)>,
+}
+
 /// One segment within the window.
 pub(crate) struct Segment {
     pub number: SegmentNumber,
@@ -57,7 +70,7 @@ pub(crate) struct Segment {
     exchanges: Vec<(LinkId, Exchange)>,
     pub asks: BTreeMap<u8, Ask>,
     /// When its shards came, for subscriptions and offers.
-    pub(super) arrivals: Arrivals,
+    pub arrivals: Arrivals,
     /// The open request for the list of leaves.
     pub list_ask: Option<Ask>,
     /// How many rounds of requests there were.

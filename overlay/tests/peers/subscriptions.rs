@@ -172,8 +172,8 @@ fn a_peer_that_offers_everything_and_grants_nothing_keeps_nobody_waiting() {
 
 #[test]
 fn the_source_grants_within_its_upload_limit() {
-    // The stream has 640 kbit/s, and a quarter of the limit stays free.
-    for (limit, streams) in [(Some(2_000_000), 2), (None, 3), (Some(5_600_000), 6)] {
+    // The stream has 640 kbit/s, a quarter of the limit stays free, and control traffic takes some.
+    for (limit, streams) in [(Some(2_400_000), 2), (None, 3), (Some(6_000_000), 6)] {
         let mut town = stalled();
         let source = town.source();
         town.peers.get_mut(&source).unwrap().limit_upload(limit);

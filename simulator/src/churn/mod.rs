@@ -5,13 +5,15 @@ mod plan;
 mod trace;
 
 pub use phases::{Group, Phase};
-pub(crate) use plan::{Begun, absences};
+pub(crate) use plan::Begun;
 pub use trace::{Session, TraceError};
 
 use crate::{
-    span::MAX_S,
+    span::{MAX_S, Stretch},
+    targets::Cast,
     wrong::{self, Wrong},
 };
+use hamlet_overlay::base::time::Time;
 use serde::{Deserialize, Serialize};
 
 /// When and how peers leave. The source stays.
@@ -101,6 +103,20 @@ pub enum Sessions {
         #[serde(skip)]
         read: Vec<Session>,
     },
+}
+
+/// Per peer, when it is away in a world that ends at `end`: in the order of time, apart from one another.
+pub(crate) fn absences(
+    churn: &Churn,
+    cast: &Cast,
+    byzantine: &[bool],
+    end: Time,
+    begun: Begun,
+) -> Vec<Vec<Stretch>> {
+    match churn.phases.is_empty() {
+        true => plan::by_one_law(&churn.sessions, cast, end, begun),
+        false => phases::absences(churn, cast, byzantine, end),
+    }
 }
 
 impl Sessions {

@@ -274,7 +274,7 @@ mod tests {
         let byzantine: Vec<bool> = (0..BYZANTINE.end)
             .map(|peer| BYZANTINE.contains(&peer))
             .collect();
-        let plan = plan::absences(
+        let plan = crate::churn::absences(
             &churn,
             &cast,
             &byzantine,

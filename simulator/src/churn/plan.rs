@@ -1,6 +1,6 @@
 //! From a law of sessions to the times at which each peer is away.
 
-use super::{Churn, Session, Sessions, phases};
+use super::{Session, Sessions};
 use crate::{
     random::{Purpose, Randomness},
     span::{self, Stretch},
@@ -17,21 +17,7 @@ pub(crate) enum Begun {
     Memoryless,
 }
 
-/// Per peer, when it is away in a world that ends at `end`: in the order of time, apart from one another.
-pub(crate) fn absences(
-    churn: &Churn,
-    cast: &Cast,
-    byzantine: &[bool],
-    end: Time,
-    begun: Begun,
-) -> Vec<Vec<Stretch>> {
-    match churn.phases.is_empty() {
-        true => by_one_law(&churn.sessions, cast, end, begun),
-        false => phases::absences(churn, cast, byzantine, end),
-    }
-}
-
-/// The same where one law holds for all peers, all the time.
+/// Per peer, when it is away in a world that ends at `end`, where one law holds for all peers, all the time.
 pub(super) fn by_one_law(
     sessions: &Sessions,
     cast: &Cast,
@@ -156,7 +142,7 @@ fn between(sessions: &[Session]) -> Vec<Stretch> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::churn::trace;
+    use crate::churn::{Churn, absences, trace};
     use hamlet_overlay::base::time::Duration;
 
     fn plan(sessions: Sessions, seconds: u64) -> Vec<Vec<Stretch>> {

@@ -29,7 +29,7 @@ mod receiver;
 mod requests;
 
 pub(crate) use candidates::Appetite;
-pub(super) use {offer::Arrivals, provider::Subscribers, receiver::Providers, requests::Requested};
+pub(super) use {provider::Subscribers, receiver::Providers, requests::Requested};
 
 use super::{Stream, shard_wants::reserve_max};
 use crate::{

@@ -13,7 +13,10 @@ use crate::{
     context::{PeerContext, links::LinkId},
     message::ShardOffer,
     network::view::SegmentNumber,
-    stream::{Stream, segment::Segment},
+    stream::{
+        Stream,
+        segment::{Arrivals, Segment},
+    },
 };
 
 /// All peers describe the same segments, so that their offers can be compared.
@@ -24,19 +27,6 @@ const OVERDUE: u32 = 6;
 const STALE: u32 = 10;
 /// A peer that has not decoded a segment after this time offers the shards that it has.
 const UNDECODED: Duration = Duration::from_millis(300);
-
-/// When a peer had the shards of a segment.
-#[derive(Clone, Debug, Default)]
-pub(in crate::stream) struct Arrivals {
-    /// The slots that it gets regularly, and when the shard of each was verified.
-    pub early: Vec<(u8, Time)>,
-    /// When it decoded the segment.
-    pub decoded: Option<Time>,
-    /// The shards that it counted on from each provider when the segment began.
-    pub expected: Vec<(LinkId, ShardSet)>,
-    /// The shards that came by subscription, with their senders and times.
-    pub came: Vec<(LinkId, u8, Time)>,
-}
 
 /// When the shards of one segment were at hand, by this peer's clock: here, or at a provider plus the way from there.
 #[derive(Clone, Debug)]
