@@ -138,7 +138,8 @@ impl Stream {
     /// Subscribes to the slots that are missing.
     pub(super) fn fill(&mut self, context: &PeerContext, counted: SlotSet) {
         let now = context.now;
-        let wanted = match self.has_source_only(context) {
+        let is_sole = self.has_source_only(context);
+        let wanted = match is_sole {
             true => self
                 .providers
                 .wanted
@@ -151,10 +152,11 @@ impl Stream {
             choices.retain(|one| self.may_load(context, one.link, counted));
             // What providers have to spare, a share of each and then all; what they may take from others for this peer;
             // and last those that failed.
+            let claim = if is_sole { self.k } else { share };
             let passes = [
                 (share, true, false),
                 (self.n, true, false),
-                (share, false, false),
+                (claim, false, false),
                 (self.n, true, true),
             ];
             for (most, is_spare, any) in passes {

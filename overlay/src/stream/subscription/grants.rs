@@ -61,12 +61,13 @@ pub(super) fn divide(claims: &[Claim], budget: Budget) -> (Vec<usize>, Room) {
         budget - left
     };
     let gives = |claim: &Claim| claim.rank == Rank::Gives;
-    // Half is always there for those who pass the stream on, whoever claims to have no other provider.
-    let first = deal(capacity / 2, share, &|one| gives(one) && !one.sole);
+    // Half is there for those who pass the stream on, whoever claims to have no other provider, if a stream is left.
+    let shared = (capacity / 2).min(capacity.saturating_sub(4 * share));
+    let first = deal(shared, share, &|one| gives(one) && !one.sole);
     let mut free = capacity - first;
     free -= deal(free, usize::MAX, &|one| gives(one) && one.sole);
     free -= deal(free, share, &gives);
-    let shares = free.max(capacity / 2 - first);
+    let shares = free.max(shared - first);
     free -= deal(free, usize::MAX, &gives);
     // A newcomer needs a shard before it can show that it gives.
     let mut left = free.min(leftover).max(capacity.min(1));
@@ -125,6 +126,7 @@ mod tests {
         });
         let (parts, _) = divide(&claims, budget(64));
         assert_eq!((parts[30], parts.iter().sum()), (16, 64));
+        assert_eq!(divide(&claims, budget(24)).0[30], 16);
     }
 
     proptest! {

@@ -267,6 +267,8 @@ impl Stream {
             let Subscription { slots, sole, .. } = self.subscribers.all[&link].granted;
             let rank = self.rank(context, link);
             let slots = usize::from(slots.len()).min(self.most_for(context, link, rank));
+            // Whoever has a viewer as its provider may have the source as well.
+            let sole = sole && self.is_source(context);
             Claim { rank, slots, sole }
         };
         let claims: Vec<Claim> = order.iter().map(claim).collect();
