@@ -4,7 +4,7 @@
 //! 2. shards that peers offer, if it has [subscriptions](super::subscription);
 //! 3. any other shard, from its *substitute*: the next slot that is not silent. All members that lack the shard ask the
 //!    same substitute, so that only one has to fetch it;
-//! 4. shards for which it is the substitute itself, or which fellows requested from it in vain: from the holders of its
+//! 4. shards for which it is the substitute itself, or which members requested from it in vain: from the holders of its
 //!    slots in neighbouring clusters. A cluster with fewer than `k` working relays lives on these.
 //!
 //! A peer answers a request as soon as it has the shard, so the receiver repeats it only when it is overdue.
