@@ -8,12 +8,13 @@ use crate::{
     message::{Channel, Version},
     network::{
         evidence::{Evidence, Kind},
+        roster::Roster,
         view::{SegmentNumber, StreamNumber},
     },
 };
 use bytes::Bytes;
 use hamlet_consensus::{check::Verdict, reconfiguration::Tag};
-use std::{fmt, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
 /// An event for a peer to handle.
 #[derive(Clone, Debug)]
@@ -201,6 +202,8 @@ pub enum Event {
     },
     /// News from the agreement of the peer's cluster.
     Agreed(Agreed),
+    /// This peer has taken up the term of this roster.
+    Term(Arc<Roster>),
 }
 
 /// The reason why a stream ended for good.
@@ -233,9 +236,9 @@ impl fmt::Display for StopReason {
 /// The reason why a segment was not published.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PublishError {
-    /// The genesis does not list this peer.
+    /// The genesis or the roster does not list this peer.
     #[error(
-        "this peer has no publisher's certificate; the genesis must list its key under publishers"
+        "this peer has no publisher's certificate; the genesis must list its key under publishers, or the network's owner add it"
     )]
     NotAPublisher,
     /// The stream exceeds its certified rate.

@@ -3,6 +3,7 @@
 use crate::{
     base::{
         digest::{Hashes, SignedHeader},
+        hash::Hash,
         set::{MAX_SLOTS, ShardSet, SlotSet},
         wire::{self, Frame, Malformed},
     },
@@ -13,6 +14,7 @@ use crate::{
             pool::{MAX_OFFERED, Short},
         },
         location::LocationClaim,
+        roster::{Term, roll::Call},
         view::{EpochName, SegmentNumber, StreamNumber},
     },
 };
@@ -33,8 +35,10 @@ pub const ADDRESSES: Version = 4;
 pub const CHANNELS: Version = 5;
 /// The first version with subscriptions and referrals.
 pub const SUBSCRIPTIONS: Version = 6;
+/// The first version with roll calls and rosters.
+pub const TERMS: Version = 7;
 /// The newest version of the messages.
-pub const VERSION: Version = 6;
+pub const VERSION: Version = 7;
 
 /// The longest body of a message about learning: a model of 65,536 parameters, and a little around it.
 pub const MAX_LEARNING_BYTES: usize = (1 << 18) + 256;
@@ -42,6 +46,9 @@ pub const MAX_LEARNING_BYTES: usize = (1 << 18) + 256;
 pub const MAX_NOTICES: usize = 64;
 /// The most peers in one referral.
 pub(crate) const MAX_REFERRED: u8 = 8;
+/// The most answers to a roll call in one message, and the longest one in bytes.
+pub(crate) const MAX_ANSWERS: usize = 64;
+const MAX_ANSWER_BYTES: usize = 512;
 /// The longest [`AddressRecord`](crate::network::address_record::AddressRecord), in bytes.
 pub(crate) const MAX_RECORD_BYTES: usize = 1024;
 
@@ -165,6 +172,23 @@ pub enum Message {
     Subscribe(Subscription),
     /// Tells a subscriber which shards the sender has and grants.
     ShardOffer(ShardOffer),
+    /// The owner calls the roll.
+    RollCall(Call),
+    /// Answers on their way to the owner. The frame's body is a list of
+    /// [`Answer`](crate::network::roster::roll::Answer)s.
+    Answers {
+        /// The time that their call names.
+        call: u64,
+    },
+    /// The sender is in this term from now on.
+    Term(Term),
+    /// Asks for the receiver's roster.
+    RosterRequest {
+        /// The hash of the sender's roster, if it has one.
+        base: Option<Hash>,
+    },
+    /// The answer to [`Message::RosterRequest`]. The frame's body is the roster, or its difference from the base.
+    Roster,
 }
 
 /// A standing request for the shards of some slots. Without slots it asks for offers only.
@@ -391,6 +415,11 @@ impl Message {
             | Message::Referral
             | Message::Subscribe(_)
             | Message::ShardOffer(_) => SUBSCRIPTIONS,
+            Message::RollCall(_)
+            | Message::Answers { .. }
+            | Message::Term(_)
+            | Message::RosterRequest { .. }
+            | Message::Roster => TERMS,
             _ => FIRST_VERSION,
         }
     }
@@ -425,6 +454,11 @@ impl Message {
             | Message::Evidence(_)
             | Message::Location { .. }
             | Message::Proofs(_)
+            | Message::RollCall(_)
+            | Message::Answers { .. }
+            | Message::Term(_)
+            | Message::RosterRequest { .. }
+            | Message::Roster
             | Message::Prove(_) => None,
         }
     }
@@ -456,7 +490,9 @@ impl Message {
             | Message::Lineage
             | Message::Addresses
             | Message::Channel(_)
+            | Message::Roster
             | Message::Batch => !body.is_empty(),
+            Message::Answers { .. } => (1..=MAX_ANSWERS * MAX_ANSWER_BYTES).contains(&body.len()),
             Message::Hello { .. } => (1..=MAX_RECORD_BYTES).contains(&body.len()),
             Message::Referral => {
                 (1..=usize::from(MAX_REFERRED) * MAX_RECORD_BYTES).contains(&body.len())
@@ -483,6 +519,9 @@ impl Message {
             | Message::FindPeers { .. }
             | Message::Subscribe(_)
             | Message::EpochRequest { .. }
+            | Message::RollCall(_)
+            | Message::Term(_)
+            | Message::RosterRequest { .. }
             | Message::Walks { .. } => body.is_empty(),
         };
         if shaped {

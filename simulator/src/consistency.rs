@@ -1,6 +1,13 @@
 //! All honest peers must agree on this: one log for a cluster, and one membership for an epoch of it.
 
-use hamlet_overlay::{base::identity::PeerId, cluster::entry::Entry, network::view::Cluster};
+use hamlet_overlay::{
+    base::identity::PeerId,
+    cluster::entry::Entry,
+    network::{
+        roster::{Reason, Term},
+        view::Cluster,
+    },
+};
 use std::{
     collections::{BTreeMap, btree_map},
     sync::Arc,
@@ -9,19 +16,22 @@ use std::{
 /// Something that an honest peer holds to be so.
 #[derive(Clone, Debug)]
 pub(crate) enum Fact {
-    /// An entry of a cluster's log.
-    Entry(u64, Entry),
+    /// An entry of a cluster's log, after the short name of the term and the cluster's number.
+    Entry((u64, u64), Entry),
     /// The members of a cluster in an epoch, and their slots.
     Members(Arc<Cluster>),
+    /// A term has begun, for this reason.
+    Term(Term, Reason),
 }
 
 /// The facts known so far.
 #[derive(Default)]
 pub(crate) struct Consistency {
-    /// Per cluster and number, the entry of the log.
-    entries: BTreeMap<(u64, u64), Entry>,
-    /// Per cluster and number, its epoch.
-    epochs: BTreeMap<(u64, u64), Arc<Cluster>>,
+    /// Per term, cluster and number, the entry of the log.
+    entries: BTreeMap<((u64, u64), u64), Entry>,
+    /// Per term, cluster and number, its epoch.
+    epochs: BTreeMap<((u64, u64), u64), Arc<Cluster>>,
+    terms: BTreeMap<Term, Reason>,
 }
 
 impl Consistency {
@@ -42,13 +52,15 @@ impl Consistency {
                     btree_map::Entry::Occupied(known) => {
                         let known = known.get();
                         Err(format!(
-                            "cluster {cluster}: {known:?}, and {entry:?} at {by:?}"
+                            "cluster {}: {known:?}, and {entry:?} at {by:?}",
+                            cluster.1
                         ))
                     }
                 }
             }
+            Fact::Term(term, reason) => Ok(self.terms.insert(*term, *reason).is_none()),
             Fact::Members(cluster) => {
-                let place = (cluster.id, cluster.epoch);
+                let place = ((cluster.term(), cluster.id), cluster.epoch);
                 let known = self.epochs.entry(place);
                 let known = match known {
                     btree_map::Entry::Vacant(vacant) => {
@@ -68,9 +80,18 @@ impl Consistency {
         }
     }
 
-    /// The newest epoch of every cluster that anybody knows, in the order of their numbers.
+    /// How many terms began for each reason.
+    pub fn terms(&self) -> BTreeMap<Reason, u64> {
+        let mut terms = BTreeMap::new();
+        for reason in self.terms.values() {
+            *terms.entry(*reason).or_default() += 1;
+        }
+        terms
+    }
+
+    /// The newest epoch of every cluster that anybody knows, term by term in the order of their numbers.
     pub fn newest(&self) -> Vec<Arc<Cluster>> {
-        let mut newest: BTreeMap<u64, &Arc<Cluster>> = BTreeMap::new();
+        let mut newest: BTreeMap<(u64, u64), &Arc<Cluster>> = BTreeMap::new();
         for (&(cluster, _), epoch) in &self.epochs {
             newest.insert(cluster, epoch);
         }
@@ -95,7 +116,7 @@ mod tests {
             height,
             act,
         };
-        Fact::Entry(7, entry)
+        Fact::Entry((0, 7), entry)
     }
 
     fn epoch(number: u64, members: &[u8]) -> Fact {

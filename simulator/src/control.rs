@@ -80,6 +80,8 @@ fn kind(frame: &Frame, of_commands: &mut dyn FnMut(Kind, u64)) -> Kind {
         Message::Addresses => "addresses",
         Message::Hello { .. } | Message::FindPeers { .. } | Message::Referral => "mesh",
         Message::Evidence(_) | Message::Proofs(_) | Message::Prove(_) => "evidence",
+        Message::RollCall(_) | Message::Answers { .. } => "roll_call",
+        Message::Term(_) | Message::RosterRequest { .. } | Message::Roster => "roster",
         Message::Location { .. } => "tenure",
         Message::Shard { .. }
         | Message::ProvenShard { .. }

@@ -315,6 +315,11 @@ pub fn message(bytes: &[u8]) {
         | Message::Referral
         | Message::Subscribe(_)
         | Message::ShardOffer(_)
+        | Message::RollCall(_)
+        | Message::Answers { .. }
+        | Message::Term(_)
+        | Message::RosterRequest { .. }
+        | Message::Roster
         | Message::Offer { .. } => {}
     }
 }

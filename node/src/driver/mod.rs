@@ -41,6 +41,7 @@ use hamlet_overlay::{
         evidence::Evidence,
         genesis::Network,
         lineage::RULES,
+        roster::Roster,
         view::{SegmentNumber, View},
     },
     peer::{Peer, Setup},
@@ -358,9 +359,20 @@ fn founders_to_ask(network: &Network, me: PeerId) -> impl Iterator<Item = PeerId
     turned.filter(move |_| open).map(|founder| founder.id)
 }
 
+/// The network in the term that the journal holds.
+fn network_of(config: &DriverConfig, opened: Option<&Opened>) -> Result<Network, JournalError> {
+    let stored = opened.and_then(|(journal, content)| Some((journal, content.roster.as_ref()?)));
+    let Some((journal, bytes)) = stored else {
+        return Ok(Network::clone(&config.network));
+    };
+    let roster = Roster::decode(bytes).ok();
+    let network = roster.and_then(|roster| config.network.in_term(roster, &Ed25519Verifier));
+    network.ok_or_else(|| journal.damaged("its roster is not signed by the network's owner"))
+}
+
 /// A peer's first view of the network: of its founding cluster, or of the one where it has or looks for a place.
 fn view_of(config: &DriverConfig, me: PeerId, opened: Option<&Opened>) -> Result<View, StartError> {
-    let network = &config.network;
+    let network = &network_of(config, opened)?;
     let home = opened.and_then(|(_, content)| content.home.as_ref());
     let cluster = match (home, View::founding(network, me), config.cluster) {
         (
@@ -378,12 +390,12 @@ fn view_of(config: &DriverConfig, me: PeerId, opened: Option<&Opened>) -> Result
             *cluster
         }
         (None, Some(view), _) => return Ok(view),
-        (None, None, Some(cluster)) => cluster,
+        (None, None, Some(cluster)) if network.roster().is_none() => cluster,
         // Any cluster will do; this spreads newcomers over the founders.
-        (None, None, None) if network.genesis().admission != Admission::Closed => {
+        (None, None, _) if network.genesis().admission != Admission::Closed => {
             u64::from(me.0[0]) % network.clusters().len() as u64
         }
-        (None, None, None) => {
+        (None, None, _) => {
             return Err(StartError::NotAFounder {
                 peer: me,
                 network: network.id(),

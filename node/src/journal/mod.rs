@@ -90,6 +90,8 @@ pub struct Content {
     pub evidence: Vec<(u64, Vec<u8>)>,
     /// Peers that were met.
     pub met: Met,
+    /// The roster of the peer's term, unless it is in that of the genesis.
+    pub roster: Option<Vec<u8>>,
 }
 
 /// A peer's records of its cluster's agreement, in a file of its own.
@@ -161,6 +163,11 @@ impl Journal {
         }
     }
 
+    /// The error for damage that its reader has found.
+    pub(crate) fn damaged(&self, why: &str) -> JournalError {
+        damaged(&self.path, &why)
+    }
+
     /// Reads everything that is stored.
     pub fn load(&mut self) -> Result<Content, JournalError> {
         let checked = catch_unwind(AssertUnwindSafe(|| self.database.check_integrity()));
@@ -180,6 +187,7 @@ impl Journal {
             home,
             evidence,
             met,
+            roster,
         } = read.map_err(|error| match error {
             Unreadable::Database(error) => failed(&self.path, error.into()),
             error => damaged(&self.path, &error),
@@ -202,6 +210,7 @@ impl Journal {
             forgetful: forgot.is_some(),
             evidence,
             met,
+            roster,
         })
     }
 
@@ -221,6 +230,14 @@ impl Journal {
     pub fn settle(&mut self, home: Home) -> Result<(), JournalError> {
         let nonce = self.random_nonce()?;
         self.waiting.push(Entry::Settle(home, nonce));
+        self.sync()
+    }
+
+    /// Stores the roster of a term, and forgets all clusters of the term before. On disk when this returns. If `lost`, the peer
+    /// does not know what it may have said in this term.
+    pub(crate) fn begin_term(&mut self, roster: Vec<u8>, lost: bool) -> Result<(), JournalError> {
+        let nonce = lost.then(|| self.random_nonce()).transpose()?;
+        self.waiting.push(Entry::Term(roster, nonce));
         self.sync()
     }
 

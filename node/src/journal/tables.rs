@@ -31,6 +31,9 @@ const EVIDENCE: TableDefinition<'_, u64, (u64, &[u8])> = TableDefinition::new("e
 /// Peers that were met, and where they can be reached.
 const MET: TableDefinition<'_, (), &[u8]> = TableDefinition::new("met");
 
+/// The roster of the term that the peer is in.
+const ROSTER: TableDefinition<'_, (), &[u8]> = TableDefinition::new("roster");
+
 /// Peers that were met, and where they can be reached.
 pub type Met = Vec<(PeerId, Vec<String>)>;
 
@@ -67,6 +70,7 @@ pub(super) struct Tables {
     pub home: Option<Home>,
     pub evidence: Vec<(u64, Vec<u8>)>,
     pub met: Met,
+    pub roster: Option<Vec<u8>>,
 }
 
 /// All that is there.
@@ -110,6 +114,7 @@ pub(super) fn read(database: &Database) -> Result<Tables, Unreadable> {
             (unix_ms, bytes.to_vec())
         })?,
         met: met.unwrap_or_default(),
+        roster: only(ROSTER)?,
     })
 }
 
@@ -159,6 +164,7 @@ const MAX_EVIDENCE: u64 = 256;
 pub(super) enum Entry {
     Settle(Home, Nonce),
     Part(Home),
+    Term(Vec<u8>, Option<Nonce>),
     Store(Write),
     Keep(u64, Vec<u8>),
     Meet(Vec<u8>),
@@ -182,6 +188,15 @@ fn put_home(to: &WriteTransaction, home: &Home) -> Result<(), redb::Error> {
     Ok(())
 }
 
+fn forget_cluster(to: &WriteTransaction, next: &mut Next) -> Result<(), redb::Error> {
+    for table in [OPENINGS, LINKS] {
+        to.open_table(table)?.retain(|_, _| false)?;
+    }
+    to.open_table(RECORDS)?.retain(|_, _| false)?;
+    *next = Next::default();
+    Ok(())
+}
+
 /// Puts one thing into a transaction.
 pub(super) fn put(to: &WriteTransaction, entry: Entry, next: &mut Next) -> Result<(), redb::Error> {
     let drop_records = |epoch: Tag| -> Result<(), redb::Error> {
@@ -191,13 +206,19 @@ pub(super) fn put(to: &WriteTransaction, entry: Entry, next: &mut Next) -> Resul
     };
     match entry {
         Entry::Settle(home, nonce) => {
-            for table in [OPENINGS, LINKS] {
-                to.open_table(table)?.retain(|_, _| false)?;
-            }
-            to.open_table(RECORDS)?.retain(|_, _| false)?;
+            forget_cluster(to, next)?;
             put_home(to, &home)?;
             to.open_table(LOST)?.insert((), &nonce[..])?;
-            *next = Next::default();
+        }
+        Entry::Term(roster, nonce) => {
+            forget_cluster(to, next)?;
+            for table in [HOME, LINEAGE, LOST] {
+                to.open_table(table)?.remove(())?;
+            }
+            if let Some(nonce) = nonce {
+                to.open_table(LOST)?.insert((), &nonce[..])?;
+            }
+            to.open_table(ROSTER)?.insert((), &roster[..])?;
         }
         Entry::Part(home) => put_home(to, &home)?,
         Entry::Store(Write::Link(link)) => {

@@ -159,6 +159,7 @@ fn write(journal: &mut Journal, step: Step) -> Result<(), JournalError> {
             let unix_ms = since.map_or(0, |since| since.as_millis() as u64);
             journal.keep(unix_ms, evidence.encode())
         }
+        Step::Term { roster, lost } => journal.begin_term(roster.into(), lost),
         // They are for others.
         Step::Send { .. } | Step::Check(..) => Ok(()),
     }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 pub use hamlet_consensus::hash::{Hash, hex, unhex};
 
 /// For each domain the key derived from its string. Deriving it every time would double the cost of small hashes.
-static KEYS: LazyLock<[[u8; 32]; 24]> =
+static KEYS: LazyLock<[[u8; 32]; 25]> =
     LazyLock::new(|| Domain::ALL.map(|domain| blake3::derive_key(domain.context(), &[])));
 
 /// The purpose of a hash. The strings are part of the protocol: changing one changes the network.
@@ -59,10 +59,12 @@ pub enum Domain {
     TopicNode,
     /// What a member or a producer wrote last, and the id of a producer.
     TopicWrite,
+    /// The roster of a term, and its seed.
+    Roster,
 }
 
 impl Domain {
-    const ALL: [Domain; 24] = [
+    const ALL: [Domain; 25] = [
         Domain::Network,
         Domain::Founding,
         Domain::Cluster,
@@ -87,6 +89,7 @@ impl Domain {
         Domain::TopicLeaf,
         Domain::TopicNode,
         Domain::TopicWrite,
+        Domain::Roster,
     ];
 
     /// The context string that keys the hash.
@@ -116,6 +119,7 @@ impl Domain {
             Domain::TopicLeaf => "hamlet v1 topic leaf",
             Domain::TopicNode => "hamlet v1 topic node",
             Domain::TopicWrite => "hamlet v1 topic write",
+            Domain::Roster => "hamlet v1 roster",
         }
     }
 

@@ -14,6 +14,7 @@ use crate::{
         lineage::{Lineage, Rules},
     },
 };
+use bytes::Bytes;
 use hamlet_consensus::{
     Model, Settings,
     beacon::SecretKey,
@@ -101,6 +102,14 @@ pub enum Step {
     /// Check these signatures, on any thread, and hand back [`Input::Checked`](crate::io::Input::Checked) with the same
     /// name.
     Check(Option<Tag>, Check),
+    /// A term begins: in one transaction, store its roster and forget all clusters, those that were left included. Start
+    /// again with the network [in this term](crate::network::genesis::Network::in_term).
+    Term {
+        /// The [encoded](crate::network::roster::Roster::encode) roster.
+        roster: Bytes,
+        /// Whether the peer's store counts as lost, as after [`Step::Settle`]. If not, it does not any more.
+        lost: bool,
+    },
 }
 
 /// News of the cluster and of this peer's part in it.

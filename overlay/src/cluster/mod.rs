@@ -103,6 +103,9 @@ const MAX_AID: u32 = 8 << 20;
 pub(crate) struct Agreement {
     me: PeerId,
     network: crate::base::hash::Hash,
+    /// The hash that commands name, and the short name of the term.
+    scope: crate::base::hash::Hash,
+    term: u64,
     signer: Arc<dyn Signer>,
     epochs: EpochManager<ClusterState>,
     numbers: Numbers,
@@ -239,6 +242,8 @@ impl Agreement {
         let mut agreement = Box::new(Agreement {
             me: signer.id(),
             network: network.id(),
+            scope: network.scope(),
+            term: network.term_tag(),
             numbers,
             lineage: lineage.clone(),
             signer,
@@ -333,7 +338,7 @@ impl Agreement {
         // Greater than all earlier numbers, even if statements from before a crash are not executed yet.
         let heard = self.state().map_or(0, |state| state.last_said_by(self.me));
         self.said = self.unix_now().max(heard + 1).max(self.said + 1);
-        let (network, signer) = (self.network, &*self.signer);
+        let (network, signer) = (self.scope, &*self.signer);
         Order::Said(Box::new(Said::sign(
             network,
             signer,

@@ -32,6 +32,8 @@ pub(super) struct Stall {
     ask_at: Time,
     /// How many clusters were asked.
     asked: usize,
+    /// Until when it expects the owner to end a standstill with a new term.
+    owner_up_until: Time,
 }
 
 impl Default for Stall {
@@ -42,6 +44,7 @@ impl Default for Stall {
             announced: BTreeMap::new(),
             ask_at: Time::ZERO,
             asked: 0,
+            owner_up_until: Time::ZERO,
         }
     }
 }
@@ -93,19 +96,24 @@ impl Agreement {
         self.stall.starves = starves && self.is_member();
     }
 
+    /// Until this time a standstill is no reason to walk: the network's owner is up, and will begin a term.
+    pub fn count_on_owner(&mut self, until: Time) {
+        self.stall.owner_up_until = until;
+    }
+
     /// When this member starts to look for another cluster.
     fn stands_still_at(&self) -> Time {
         if (self.has_dissolved() || self.stall.starves) && self.may_visit() {
             return Time::ZERO;
         }
         match self.may_visit() {
-            true => self.stalls_at(),
+            true => self.stalls_at().max(self.stall.owner_up_until),
             false => Time::NEVER,
         }
     }
 
     /// When the cluster counts as stalled, unless it decides something before.
-    pub(super) fn stalls_at(&self) -> Time {
+    pub fn stalls_at(&self) -> Time {
         let since = self.stall.waits;
         let bound = self.epochs.newest().terms().model.bound();
         let patience = PATIENCE + bound.unwrap_or_default() * 8;

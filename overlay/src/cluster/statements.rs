@@ -15,7 +15,10 @@ use crate::{
         wire::encode,
     },
     message::Message,
-    network::{lineage::Rules, location::LocationClaim},
+    network::{
+        lineage::{Rules, TERMS},
+        location::LocationClaim,
+    },
 };
 use hamlet_consensus::reconfiguration;
 
@@ -95,7 +98,7 @@ impl Agreement {
         // clock: a captured cluster's could be so far ahead that no greater number is left.
         let number = self.unix_now().max(last.saturating_add(1));
         let epoch = self.epochs.newest().number();
-        let (network, signer) = (self.network, &*self.signer);
+        let (network, signer) = (self.scope, &*self.signer);
         let claim = LocationClaim::sign(network, signer, self.cluster, epoch, number);
         self.statements.location = Ordered::new(self.log_height(), self.now + LOCATION_AGAIN);
         self.propose(self.now, &Order::Location(Box::new(claim)));
@@ -127,7 +130,9 @@ impl Agreement {
 
     /// When it has to state that its program can execute newer rules than the log knows.
     pub(super) fn rules_at(&self) -> Time {
-        let state = self.state().filter(|_| self.numbers.rules > 0);
+        let state = self
+            .state()
+            .filter(|_| self.numbers.rules > 0 && self.executes != TERMS);
         match state.is_some_and(|state| state.executable_by(self.me) < self.executes) {
             true => self.statements.rules.again_at(self.log_height()),
             false => Time::NEVER,

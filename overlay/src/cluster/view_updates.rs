@@ -187,7 +187,10 @@ impl Agreement {
     /// A cluster in the epoch of this config, and the first segments that it governs.
     fn in_epoch(&self, cluster: u64, config: &EpochConfig, n: u8) -> Option<(Arc<Cluster>, First)> {
         let context = Context::of(config, self.numbers)?;
-        Some((Arc::new(context.deal(cluster, config, n)), context.first))
+        Some((
+            Arc::new(context.deal(cluster, config, n).in_term(self.term)),
+            context.first,
+        ))
     }
 
     /// The cards of peers around that are no founders.

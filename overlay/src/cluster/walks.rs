@@ -58,7 +58,7 @@ impl Agreement {
 
     /// This peer's claim to an offered place, if it wants one.
     pub fn claim(&self, cluster: u64, epoch: u64) -> Option<Order> {
-        let claim = || Claim::sign(self.network, &*self.signer, cluster, epoch);
+        let claim = || Claim::sign(self.scope, &*self.signer, cluster, epoch);
         (self.wants_walk()).then(|| Order::Claim(Box::new(claim())))
     }
 
@@ -118,7 +118,7 @@ impl Agreement {
         let Papers {
             card, credential, ..
         } = self.walking.papers.clone()?;
-        let (network, signer) = (self.network, &*self.signer);
+        let (network, signer) = (self.scope, &*self.signer);
         let ask = Ask::sign(network, signer, card, credential, cluster, epoch);
         Some(Order::Ask(Box::new(ask)))
     }

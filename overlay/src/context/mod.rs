@@ -388,6 +388,14 @@ impl PeerContext {
         self.refuse(self.links.peer(from), why);
     }
 
+    /// The peer that the next output wants a link with, if it does.
+    pub fn next_connect(&self) -> Option<PeerId> {
+        match self.outputs.front()? {
+            Output::Connect(peer) => Some(*peer),
+            _ => None,
+        }
+    }
+
     /// The next output. Gathered notices go last, together.
     pub fn poll(&mut self) -> Option<Output> {
         if self.outputs.is_empty() {

@@ -10,6 +10,7 @@ mod hosting;
 mod lineages;
 mod moving;
 mod newcomer;
+mod term;
 
 use crate::{
     base::{
@@ -24,7 +25,10 @@ use crate::{
 };
 use bytes::Bytes;
 use delivery_monitor::DeliveryMonitor;
-use hamlet_consensus::{reconfiguration::Stored, replica::StartError};
+use hamlet_consensus::{
+    reconfiguration::{Stored, Tag},
+    replica::StartError,
+};
 use hosting::Visitors;
 use lineages::Lineages;
 use moving::{Call, Departing};
@@ -78,7 +82,8 @@ impl Phase {
     /// | | `Idle` | it loses its place and may not ask for another |
     /// | `Leaving` | `Idle`, `Guest` | the cluster does without it |
     ///
-    /// A peer that must not say anything more becomes `Idle`, whatever its phase.
+    /// A peer that must not say anything more becomes `Idle`, whatever its phase. With a new term it begins anew, as a
+    /// `Member` or `Searching`.
     pub fn next(self) -> &'static [Phase] {
         match self {
             Phase::Idle => &[Phase::Searching, Phase::Joining],
@@ -103,6 +108,8 @@ impl Phase {
 pub(crate) struct Join {
     /// The cluster where it has its place or waits for one. Without it the peer takes no part in anything.
     pub home: Option<Box<Agreement>>,
+    /// How often it has had another one.
+    homes: u64,
     /// The settings and records with which it takes part in any other cluster.
     start: Option<Start>,
     contacts: Contacts,
@@ -148,6 +155,18 @@ impl Join {
             ..start
         });
         Ok(())
+    }
+
+    /// Follows another cluster from now on.
+    fn replace_home(&mut self, home: Option<Box<Agreement>>) {
+        self.home = home;
+        self.homes += 1;
+    }
+
+    /// The name of the home's checks that belong to no epoch. Each home numbers its checks anew, so a verdict that is
+    /// still under way for the one before must not count for it.
+    fn name_of_checks(&self) -> Option<Tag> {
+        self.homes.checked_sub(1).map(|before| !before)
     }
 
     /// Takes no part in agreement any more.
@@ -282,6 +301,7 @@ impl Join {
 
     /// Does what came of the own cluster's agreement.
     pub fn carry_out(&mut self, context: &mut PeerContext) {
+        let name = self.name_of_checks();
         let Some(home) = &mut self.home else { return };
         if let Some(rules) = home.outdated() {
             context.event(Event::Agreed(Agreed::Outdated(rules)));
@@ -289,6 +309,9 @@ impl Join {
         }
         while let Some(outcome) = home.poll() {
             match outcome {
+                Outcome::Step(Step::Check(None, check)) => {
+                    context.agreement(Step::Check(name, check));
+                }
                 Outcome::Step(step) => context.agreement(step),
                 Outcome::Event(event) => {
                     if matches!(event, Agreed::PutOut(_)) && home.was_member() {
@@ -346,6 +369,7 @@ impl Join {
         // A peer that turns to another cluster is served where it was until it knows who is there now.
         let is_behind = self.waiting.is_behind(home.epoch(), context.now);
         let changes = match is_behind {
+            _ if context.view.coming().is_some() => Vec::new(),
             true => {
                 home.look_again();
                 Vec::new()
@@ -359,8 +383,11 @@ impl Join {
 
     /// Lets these changes of the view govern, and wants links with all peers that agreement and visits need.
     fn follow(&self, context: &mut PeerContext, changes: Vec<Change>) {
-        let (contacts, guests) = (self.links(), self.guests(context));
-        context.set_guests(guests);
+        let contacts = self.links();
+        // Until a new term governs the streams, the old cluster serves its guests.
+        if context.view.coming().is_none() {
+            context.set_guests(self.guests(context));
+        }
         let same = contacts == context.contacts && !context.guests_changed();
         if !changes.is_empty() || !same {
             context.contacts = contacts;

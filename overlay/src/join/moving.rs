@@ -275,7 +275,7 @@ impl Join {
         let lineage = call.agreement.lineage().clone();
         self.settle(context, call.cluster, lineage, call.links);
         // It takes part from the first epoch in which it cannot have voted.
-        self.home = Some(call.agreement);
+        self.replace_home(Some(call.agreement));
     }
 
     /// Makes the driver begin a journal for another cluster.
@@ -355,6 +355,11 @@ impl Join {
                 return departing.agreement.checked(now, name, verdict);
             }
         }
+        let name = match name {
+            name if name == self.name_of_checks() => None,
+            Some(epoch) => Some(epoch),
+            None => return,
+        };
         if let Some(home) = &mut self.home {
             home.checked(now, name, verdict);
         }

@@ -86,6 +86,11 @@ impl Contacts {
         self.known.truncate(MAX_KNOWN);
     }
 
+    /// Forgets the clusters that contacts announced.
+    pub fn forget_clusters(&mut self) {
+        self.elsewhere.clear();
+    }
+
     /// Lets contacts be asked again that have rested.
     pub fn end_rest(&mut self, now: Time) {
         self.resting.retain(|_, until| now < *until);
@@ -268,7 +273,7 @@ impl Join {
             self.waiting.begin(now);
             self.waiting.on_announce(epoch, now);
             self.settle(context, cluster, lineage, Vec::new());
-            self.home = Some(home);
+            self.replace_home(Some(home));
         }
         Ok(())
     }

@@ -17,7 +17,10 @@ use serde::{Deserialize, Serialize};
 /// A version of the rules that members of clusters execute. The genesis sets the first, and clusters raise it together.
 pub type Rules = u16;
 /// The newest rules that this program can execute.
-pub const RULES: Rules = 1;
+pub const RULES: Rules = 2;
+/// The first rules under which a genesis has an [owner](super::genesis::Network::owner). Clusters execute them as they do
+/// rules 1, so no cluster moves up to them: that would only shut out older programs.
+pub const TERMS: Rules = 2;
 
 /// The last generation under rules 0. It keeps numbers far below the limit of a `u64`.
 const MAX_GENERATION: u32 = 32;

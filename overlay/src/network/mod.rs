@@ -24,6 +24,8 @@ pub mod lineage;
 pub mod location;
 pub mod partner;
 pub mod position;
+mod publisher;
+pub mod roster;
 pub mod slots;
 pub mod view;
 pub mod walk;

@@ -27,6 +27,8 @@ pub struct Cluster {
     slots: Vec<u8>,
     /// The places of members with uplink relief.
     relieved: Set64,
+    /// The short name of its term.
+    term: u64,
 }
 
 /// How many slots each member may still hold. All hold equally many, give or take one; members with uplink relief hold
@@ -98,6 +100,20 @@ impl Cluster {
         (self.id, self.epoch)
     }
 
+    /// The short name of its term: see [`Network::term_tag`](super::genesis::Network::term_tag).
+    pub fn term(&self) -> u64 {
+        self.term
+    }
+
+    pub(crate) fn in_term(self, term: u64) -> Cluster {
+        Cluster { term, ..self }
+    }
+
+    /// Its name in shard wants. The numbers begin anew with each term, so a few bits of the term stand above the epoch's.
+    pub(crate) fn wire_name(&self) -> EpochName {
+        (self.id, self.epoch ^ (self.term & 0xffff) << 16)
+    }
+
     /// Deals the `n` slots of a cluster to its members by its beacon: every member holds one before any holds a second.
     pub fn deal(id: u64, epoch: u64, mut members: Vec<PeerId>, beacon: Hash, n: u8) -> Cluster {
         members.sort_unstable();
@@ -117,6 +133,7 @@ impl Cluster {
             members,
             slots,
             relieved: Set64::EMPTY,
+            term: 0,
         }
     }
 
@@ -173,6 +190,7 @@ impl Cluster {
             members,
             slots: slots.to_vec(),
             relieved,
+            term: 0,
         })
     }
 

@@ -51,6 +51,11 @@ impl Addresses {
             .unwrap_or(record)
     }
 
+    /// When the record of a peer came that is kept.
+    pub fn came_at(&self, peer: PeerId) -> Option<Time> {
+        self.kept.get(&peer).map(|(at, _)| *at)
+    }
+
     /// Takes the check of a record from a link's allowance.
     pub fn allow_check(&mut self, from: PeerId, now: Time) -> Result<(), Refusal> {
         let link = self.links.entry(from);

@@ -56,6 +56,10 @@ impl Peer {
         if !self.pool.may_bring(from, self.context.now) {
             return Err(Refusal::TooManyRequests);
         }
+        // The sender may have checked it under another roster.
+        if self.context.view.founding.owner().is_some() && !evidence.shows_admission(self.laws()) {
+            return Err(Refusal::NotOwed);
+        }
         if !evidence.convicts(self.laws()) {
             self.pool.distrust(from);
             return Err(Refusal::Mismatch);
@@ -72,7 +76,14 @@ impl Peer {
     }
 
     /// This peer has found evidence itself, in its cluster or in a source's signatures.
-    pub(super) fn find(&mut self, evidence: Evidence) {
+    pub(super) fn find(&mut self, mut evidence: Evidence) {
+        // A roster admits its members for one term, and the log has no credentials of them.
+        if let Evidence::Votes(proof) = &mut evidence
+            && self.context.view.founding.roster().is_some()
+            && let Some(credential) = self.mesh.credential_of(proof.votes.culprit)
+        {
+            proof.credential = credential;
+        }
         if !self.is_known(&evidence) {
             self.keep(evidence);
         }
@@ -158,7 +169,8 @@ impl Peer {
         let Some(home) = &mut self.join.home else {
             return;
         };
-        self.pool.move_to(home.cluster());
+        self.pool
+            .move_to(home.cluster() ^ self.context.view.founding.term_tag());
         if self.pool.due() > now {
             return;
         }

@@ -58,6 +58,14 @@ struct Kept {
 }
 
 impl Locations {
+    /// No claims, for a new term. The peer's own numbers go on.
+    pub fn after(before: &Locations) -> Locations {
+        Locations {
+            mine: before.mine,
+            ..Locations::default()
+        }
+    }
+
     /// When something is to be done.
     pub fn due(&self) -> Time {
         self.due.unwrap_or(Time::NEVER)
@@ -129,12 +137,12 @@ impl Peer {
         if !link.take(1, now) {
             return Err(Refusal::TooManyRequests);
         }
-        let (network, verifier) = (self.context.network(), &*self.context.verifier);
+        let (scope, verifier) = (self.context.view.founding.scope(), &*self.context.verifier);
         let admitted = self.context.view.founding.admitted();
         if !admitted.admits(claim.peer, &credential, verifier) {
             return Err(Refusal::NotOwed);
         }
-        if !claim.is_signed(network, verifier) {
+        if !claim.is_signed(scope, verifier) {
             // No honest peer passes on a claim that it has not checked.
             self.pool.distrust(from);
             return Err(Refusal::Mismatch);

@@ -68,6 +68,7 @@ pub(super) struct Mesh {
 }
 
 struct Known {
+    credential: Credential,
     record: AddressRecord,
     allowance: Bucket,
 }
@@ -76,6 +77,16 @@ impl Mesh {
     /// When it needs attention.
     pub fn due(&self) -> Time {
         self.papers.as_ref().map_or(Time::NEVER, |_| self.review_at)
+    }
+
+    /// This peer's own credential and addresses.
+    pub fn papers(&self) -> Option<&(Credential, AddressRecord)> {
+        self.papers.as_ref()
+    }
+
+    /// The credential that a linked peer has shown.
+    pub fn credential_of(&self, peer: PeerId) -> Option<Credential> {
+        self.known.get(&peer).map(|known| known.credential)
     }
 
     /// A link is gone.
@@ -142,7 +153,14 @@ impl Peer {
             (mesh.ask_at, mesh.asked) = (self.context.now, 0);
             mesh.review_at = self.context.now;
         }
-        mesh.known.insert(from, Known { record, allowance });
+        mesh.known.insert(
+            from,
+            Known {
+                credential: *credential,
+                record,
+                allowance,
+            },
+        );
         self.context.admitted.insert(from, watches);
         self.streams.review_soon(&self.context);
         Ok(())
@@ -151,6 +169,7 @@ impl Peer {
     fn is_convicted(&self, peer: PeerId) -> bool {
         let mut known = self.pool.known();
         known.any(|(_, culprit, until)| culprit == peer && self.context.now < until)
+            || self.context.view.founding.excludes(peer)
     }
 
     fn learn_addresses(&mut self, record: &AddressRecord) {
@@ -245,9 +264,22 @@ impl Peer {
             self.context.admitted.remove(&culprit);
             self.mesh.known.remove(&culprit);
         }
+        let network = &self.context.view.founding;
+        self.context
+            .admitted
+            .retain(|peer, _| !network.excludes(*peer));
+        self.mesh.known.retain(|peer, _| !network.excludes(*peer));
         let (appetite, sources) = self.streams.appetite(&self.context);
         self.dial_sources(&sources);
         self.ask_for_peers(appetite, &sources);
+        self.keep_mesh_links();
+    }
+
+    /// Wants a link with a peer for a few seconds.
+    pub(super) fn dial(&mut self, peer: PeerId) {
+        self.mesh
+            .dials
+            .insert(peer, (self.context.now + DIAL, self.context.me));
         self.keep_mesh_links();
     }
 

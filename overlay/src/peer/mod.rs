@@ -5,6 +5,7 @@ mod evidence;
 mod locations;
 mod mesh;
 mod receiving;
+mod terms;
 
 pub use crate::{join::Phase, push::Sizes};
 
@@ -34,6 +35,7 @@ use hamlet_consensus::{reconfiguration::Way, replica::StartError};
 use locations::Locations;
 use mesh::Mesh;
 use std::sync::Arc;
+use terms::Terms;
 
 /// The inputs with which a peer starts.
 pub struct Setup {
@@ -60,6 +62,7 @@ pub struct Peer {
     locations: Locations,
     addresses: Addresses,
     mesh: Mesh,
+    terms: Terms,
     wake_at: Time,
     wake_wanted: bool,
 }
@@ -83,6 +86,7 @@ impl Peer {
             locations: Locations::default(),
             addresses: Addresses::default(),
             mesh: Mesh::default(),
+            terms: Terms::default(),
             wake_at: Time::NEVER,
             wake_wanted: false,
         }
@@ -146,6 +150,7 @@ impl Peer {
         self.join.begin(&self.context, start)?;
         if let Some(papers) = &start.papers {
             self.begin_mesh(papers);
+            self.begin_terms();
         }
         self.set_wake();
         Ok(())
@@ -276,6 +281,9 @@ impl Peer {
         }
         self.streams.follow_view(&mut self.context);
         self.take_found();
+        if self.context.view.founding.owner().is_some() {
+            self.attend_to_terms();
+        }
         self.act();
         self.take_found();
         for peer in std::mem::take(&mut self.context.released) {
@@ -286,10 +294,10 @@ impl Peer {
 
     /// Does what agreement in the own cluster, and the way to a place, need now.
     fn act(&mut self) {
+        let owner_up_until = self.owner_up_until();
         let (context, streams, join) = (&mut self.context, &mut self.streams, &mut self.join);
-        if join.home.is_none() {
-            return;
-        }
+        let Some(home) = &mut join.home else { return };
+        home.count_on_owner(owner_up_until);
         join.go_on_departing(context, streams);
         streams.follow_view(context);
         join.follow_calls(context);
@@ -319,6 +327,7 @@ impl Peer {
         self.locations.disconnected(peer);
         self.addresses.disconnected(peer);
         self.mesh.disconnected(peer);
+        self.terms.disconnected(peer);
         self.context.admitted.remove(&peer);
         self.join.forget(peer);
     }
@@ -331,6 +340,13 @@ impl Peer {
 
     /// The next output; `None` until the next input.
     pub fn poll(&mut self) -> Option<Output> {
+        if let Some(addresses) = self
+            .context
+            .next_connect()
+            .and_then(|peer| self.addresses_for(peer))
+        {
+            return Some(addresses);
+        }
         match self.context.poll() {
             None if std::mem::take(&mut self.wake_wanted) => Some(Output::WakeAt(self.wake_at)),
             output => output,
@@ -341,6 +357,8 @@ impl Peer {
         let mut next = (self.streams.next_wake())
             .min(self.context.view.settles_at())
             .min(self.mesh.due())
+            .min(self.terms.due())
+            .min(self.switches_at())
             .min(self.join.due());
         if self.join.home.is_some() {
             next = next.min(self.pool.due()).min(self.locations.due());
@@ -371,8 +389,10 @@ impl Peer {
         }
         self.streams.link_changed(context, link, connected);
         if connected {
-            join.connected(context, peer);
+            self.announce_term_to(&[peer]);
+            self.join.connected(&mut self.context, peer);
             self.say_hello(peer);
+            self.repeat_call(peer);
             self.offer_evidence(peer);
             self.introduce(peer);
         } else {

@@ -53,6 +53,12 @@ impl Peer {
             Message::FindPeers { count } => self.on_find_peers(from, count),
             Message::Referral => self.on_referral(from, &body),
             Message::Evidence(evidence) => self.on_evidence(from, *evidence),
+            Message::RollCall(call) => self.on_call(from, call),
+            Message::Answers { call } => self.on_answers(from, call, &body),
+            Message::Term(term) => self.on_term(from, term),
+            Message::RosterRequest { base } => self.on_roster_request(from, base),
+            Message::Roster => self.on_roster(from, &body),
+            Message::Location { .. } if !self.shares_term(from) => Ok(()),
             Message::Location { claim, credential } => self.on_location(from, *claim, credential),
             Message::Proofs(names) => {
                 self.on_proofs(from, names);
@@ -60,14 +66,15 @@ impl Peer {
             }
             Message::Prove(names) => self.on_prove(from, &names),
             Message::Learning => {
-                context.output(Output::Learning(from, body));
+                self.context.output(Output::Learning(from, body));
                 Ok(())
             }
             Message::Channel(channel) => {
-                context.output(Output::Channel(channel, from, body));
+                self.context.output(Output::Channel(channel, from, body));
                 Ok(())
             }
             Message::Addresses => self.on_addresses(from, &body),
+            _ if !self.shares_term(from) => Ok(()),
             message => self.receive_of_clusters(from, message, &body),
         };
         if outcome == Err(Refusal::Mismatch)

@@ -115,6 +115,8 @@ pub(crate) struct Stream {
     source: PeerId,
     n: u8,
     k: u8,
+    /// The certified rate, which is 0 once the publisher is removed, and the largest segment at that rate.
+    max_bits_per_s: u64,
     max_segment_bytes: usize,
     /// How many shards a link may request before it has delivered anything: all links together suffice for a newcomer
     /// to catch up, so each may request more where there are few.
@@ -186,6 +188,7 @@ impl Stream {
             source: publisher.stream,
             n: parameters.n,
             k: parameters.k,
+            max_bits_per_s: publisher.max_bits_per_s,
             max_segment_bytes: parameters.max_segment_bytes(publisher.max_bits_per_s),
             first_allowance: link::first_allowance(view),
             window: Window::default(),
@@ -225,6 +228,15 @@ impl Stream {
             stopped: None,
             wake: Time::NEVER,
             report: StreamReport::default(),
+        }
+    }
+
+    /// Goes on at the certified rate of a new stream of the same source.
+    fn take_rate_of(&mut self, fresh: Stream) {
+        if self.max_bits_per_s != fresh.max_bits_per_s {
+            (self.max_bits_per_s, self.max_segment_bytes) =
+                (fresh.max_bits_per_s, fresh.max_segment_bytes);
+            (self.bucket, self.own.bucket) = (fresh.bucket, fresh.own.bucket);
         }
     }
 
@@ -388,6 +400,11 @@ impl Stream {
             self.relay_health = self
                 .relay_health
                 .dealt_anew(|slot| old.slot_held_by(new.holder(slot)?));
+            if new.epoch.own.term() != old.epoch.own.term() {
+                self.own.learn_anew();
+                self.relay_health.learn_anew();
+                self.providers.hold(context.now);
+            }
             let distrusted = (0..context.links.len()).filter(|&link| self.distrusts(link));
             let slots = distrusted.map(|link| new.slots_of(link));
             let slots = slots.fold(SlotSet::EMPTY, SlotSet::union);

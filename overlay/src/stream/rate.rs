@@ -64,10 +64,15 @@ impl Rate {
         self.segments == SEGMENTS
     }
 
+    /// Whether segments come.
+    pub fn is_live(&self, now: Time) -> bool {
+        self.last().is_some_and(|last| now < last + PAUSE)
+    }
+
     /// The stream's rate; 0 during a pause.
     pub fn bits_per_s(&self, now: Time) -> u64 {
-        let goes_on = self.last().is_some_and(|last| now < last + PAUSE);
-        u64::from(goes_on) * self.bytes * 8_000_000 / (self.interval.as_micros() as u64).max(1)
+        u64::from(self.is_live(now)) * self.bytes * 8_000_000
+            / (self.interval.as_micros() as u64).max(1)
     }
 }
 

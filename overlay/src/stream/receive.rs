@@ -39,6 +39,15 @@ struct Given {
     subscribed: bool,
 }
 
+/// The refusal of something that is too large for the certified rate. Where an owner can change that rate, an honest
+/// sender may know another one.
+fn too_large(context: &PeerContext, otherwise: Refusal) -> Refusal {
+    match context.view.founding.owner() {
+        Some(_) => Refusal::OverRate,
+        None => otherwise,
+    }
+}
+
 impl Stream {
     pub fn on_shard(
         &mut self,
@@ -184,8 +193,11 @@ impl Stream {
         shard: u8,
         len: usize,
     ) -> Result<Given, Refusal> {
-        if shard >= self.n || len > context.coder.shard_len(self.max_segment_bytes) {
+        if shard >= self.n {
             return Err(Refusal::Malformed);
+        }
+        if len > context.coder.shard_len(self.max_segment_bytes) {
+            return Err(too_large(context, Refusal::Malformed));
         }
         // A segment that has not begun is judged as if it had; only accepted shards begin one.
         let known = self.window.get(&number);
@@ -277,8 +289,13 @@ impl Stream {
             };
         }
         let length = header.length as usize;
-        let fits =
-            (1..=self.max_segment_bytes).contains(&length) && header.parity <= self.n - self.k;
+        if self.max_bits_per_s == 0 {
+            return Err(Refusal::UnlistedPublisher);
+        }
+        if length > self.max_segment_bytes {
+            return Err(too_large(context, Refusal::Mismatch));
+        }
+        let fits = length > 0 && header.parity <= self.n - self.k;
         if !fits || !claim.verify(self.source, context.network(), &*context.verifier) {
             return Err(Refusal::Mismatch);
         }

@@ -105,6 +105,11 @@ impl RelayHealth {
         anew
     }
 
+    /// Most relays are new: the receiver goes back to a newcomer's defaults.
+    pub fn learn_anew(&mut self) {
+        self.judged = 0;
+    }
+
     /// Records that a slot delivered a shard, in time or not.
     pub fn gave(&mut self, slot: u8, now: Time) {
         if let Some(record) = self.slots.get_mut(usize::from(slot)) {
@@ -248,7 +253,7 @@ impl Stream {
 
     /// The wants that fellows were told for segments of this table, if any.
     pub(super) fn told_of(&self, table: &SlotTable) -> Option<ShardWants> {
-        let own = table.epoch.own.name();
+        let own = table.epoch.own.wire_name();
         let told = self
             .told
             .filter(|told| told.epoch == own)

@@ -20,7 +20,7 @@ impl Stream {
     pub(super) fn wants_notice(&self, context: &PeerContext, wants: ShardWants) -> Notice {
         Notice::ShardWants {
             stream: self.number,
-            epoch: context.newest_table().epoch.own.name(),
+            epoch: context.newest_table().epoch.own.wire_name(),
             wants,
         }
     }
@@ -58,7 +58,7 @@ impl Stream {
             _ => {}
         }
         self.told = Some(Told {
-            epoch: table.epoch.own.name(),
+            epoch: table.epoch.own.wire_name(),
             wants,
             at: context.now,
         });
@@ -132,7 +132,7 @@ impl Stream {
     /// A link's wants for segments of this table. The slots that it calls silent are those of one epoch. For another
     /// epoch it has no complaints yet, except that a source relays nothing of its own stream.
     pub(super) fn wants_of(&self, link: LinkId, table: &SlotTable) -> Option<ShardWants> {
-        let epoch = table.epoch.own.name();
+        let epoch = table.epoch.own.wire_name();
         let wants = self.wants.get(link).filter(|_| !self.distrusts(link))?;
         let exact = wants.iter().flatten().find(|(named, _)| *named == epoch);
         let other = || {

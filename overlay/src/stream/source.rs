@@ -23,7 +23,7 @@ pub(super) struct Source {
     first: SegmentNumber,
     next: SegmentNumber,
     previous: Option<Hash>,
-    bucket: Bucket,
+    pub bucket: Bucket,
 }
 
 impl Source {
@@ -34,6 +34,16 @@ impl Source {
             previous: None,
             bucket,
         }
+    }
+
+    /// The first segment number that it has not used.
+    pub fn next(&self) -> SegmentNumber {
+        self.next
+    }
+
+    /// Its relays are new, and nobody knows yet which of them deliver.
+    pub fn learn_anew(&mut self) {
+        self.first = self.next;
     }
 }
 
@@ -47,13 +57,16 @@ impl Stream {
         if self.stopped.is_some() {
             return Err(PublishError::Stopped);
         }
+        if self.max_bits_per_s == 0 {
+            return Err(PublishError::NotAPublisher);
+        }
         if !(1..=self.max_segment_bytes).contains(&length) {
             return Err(PublishError::Size {
                 limit: self.max_segment_bytes,
             });
         }
         if !self.own.bucket.take(length as u64, context.now) {
-            let max_bits_per_s = context.view.publishers[usize::from(self.number)].max_bits_per_s;
+            let max_bits_per_s = self.max_bits_per_s;
             return Err(PublishError::OverRate { max_bits_per_s });
         }
         let number = self.own.next;

@@ -2,11 +2,15 @@
 
 use super::{Appetite, REMEMBERED, Reception, Sizes, Stream};
 use crate::{
-    base::{digest::Claim, identity::PeerId, time::Time},
+    base::{
+        digest::Claim,
+        identity::PeerId,
+        time::{Duration, Time},
+    },
     cluster::order::MAX_HEADS,
     context::{PeerContext, links::LinkId, report::StreamReport, slot_table::SlotTable},
     io::Refusal,
-    network::view::{SegmentNumber, StreamNumber},
+    network::view::{First, SegmentNumber, StreamNumber},
 };
 use std::sync::Arc;
 
@@ -15,6 +19,8 @@ pub(crate) struct Streams {
     all: Vec<Stream>,
     /// The slots that they follow.
     table: Arc<SlotTable>,
+    /// The first segment number that this peer had not used when it started, or when a stream was last replaced.
+    publish_from: SegmentNumber,
 }
 
 impl Streams {
@@ -26,6 +32,7 @@ impl Streams {
                 .map(|number| Stream::new(number, &context.view, publish_from))
                 .collect(),
             table: context.newest_table(),
+            publish_from,
         }
     }
 
@@ -83,6 +90,60 @@ impl Streams {
                 stream.follow_epoch(context, &old);
             }
         }
+    }
+
+    /// Follows the publishers of a new term.
+    pub fn follow_publishers(&mut self, context: &mut PeerContext) {
+        let used = self.all.iter().map(|stream| stream.own.next());
+        self.publish_from = used.fold(self.publish_from, SegmentNumber::max);
+        for (number, publisher) in (0..).zip(context.view.publishers.clone()) {
+            let fresh = Stream::new(number, &context.view, self.publish_from);
+            match self.all.get_mut(usize::from(number)) {
+                Some(stream) if stream.source == publisher.stream => stream.take_rate_of(fresh),
+                // An owner that was restored from a backup has given the number to another key.
+                Some(stream) => {
+                    if std::mem::replace(stream, fresh).watching {
+                        stream.subscribe(context);
+                    }
+                }
+                None => self.all.push(fresh),
+            }
+        }
+    }
+
+    /// The streams of which segments come, a bit for each.
+    pub fn live(&self, context: &PeerContext) -> u64 {
+        let live = self
+            .all
+            .iter()
+            .filter(|stream| stream.rate.is_live(context.now));
+        live.fold(0, |all, stream| all | 1 << stream.number)
+    }
+
+    /// The segments that live streams will have come to after this time.
+    pub fn segments_after(&self, context: &PeerContext, time: Duration) -> First {
+        let live = self
+            .all
+            .iter()
+            .filter(|stream| stream.rate.is_live(context.now));
+        let after = |stream: &Stream| {
+            let more = time
+                .as_millis()
+                .div_ceil(stream.rate.interval().as_millis());
+            Some((stream.number, stream.newest? + more as u64))
+        };
+        live.filter_map(after).collect()
+    }
+
+    /// Whether a stream has come to within `ahead` segments of the one that is named for it.
+    pub fn is_near(&self, first: &First, ahead: u64) -> bool {
+        first.iter().any(|(&number, &first)| {
+            let newest = self
+                .all
+                .get(usize::from(number))
+                .and_then(|stream| stream.newest);
+            newest.is_some_and(|newest| newest + ahead >= first)
+        })
     }
 
     /// Asks neighbouring clusters whether streams go on of which nothing comes.

@@ -2,12 +2,16 @@
 
 use super::BORN_UNIX_MS;
 use crate::{
+    base::identity::Verifier,
     cluster::{Papers, Start, Step, order::Nonce},
     network::{
         evidence::Evidence,
+        genesis::Network,
         lineage::{Lineage, RULES},
+        roster::Roster,
     },
 };
+use bytes::Bytes;
 use hamlet_consensus::{
     Settings,
     beacon::SecretKey,
@@ -21,6 +25,8 @@ use std::collections::BTreeMap;
 pub struct PeerDisk {
     /// Evidence that was kept.
     pub evidence: Vec<Evidence>,
+    /// The roster of the term that it is in.
+    roster: Option<Bytes>,
     stores: Stores,
     /// Whether everything was lost, and no epoch has begun since.
     is_lost: bool,
@@ -40,6 +46,16 @@ impl PeerDisk {
                 *self = PeerDisk {
                     home: Some(lineage),
                     left,
+                    nonce: self.nonce,
+                    roster: self.roster.take(),
+                    evidence: std::mem::take(&mut self.evidence),
+                    ..PeerDisk::default()
+                };
+            }
+            Step::Term { roster, lost } => {
+                *self = PeerDisk {
+                    roster: Some(roster),
+                    is_lost: lost,
                     nonce: self.nonce,
                     evidence: std::mem::take(&mut self.evidence),
                     ..PeerDisk::default()
@@ -75,6 +91,14 @@ impl PeerDisk {
     /// How the cluster came about where the peer has or looks for its place, if that is not where it began.
     pub fn home(&self) -> Option<&Lineage> {
         self.home.as_ref()
+    }
+
+    /// The network of a genesis in the term that is stored.
+    pub fn network(&self, genesis: &Network, verifier: &dyn Verifier) -> Option<Network> {
+        match &self.roster {
+            Some(bytes) => genesis.in_term(Roster::decode(bytes).ok()?, verifier),
+            None => Some(genesis.clone()),
+        }
     }
 
     /// How a peer with this disk takes part in agreement.

@@ -123,11 +123,16 @@ impl<C: Course> World<C> {
         signer: Box<dyn Signer>,
         publish_from: SegmentNumber,
     ) -> Option<Setup> {
-        let home = self.disks.get(&id).and_then(PeerDisk::home);
-        let view = match (home, self.waits_at.get(&id)) {
-            (Some(home), _) => View::on_the_way(&self.network, home),
-            (None, Some(cluster)) => View::outside(&self.network, *cluster),
-            (None, None) => View::founding(&self.network, id),
+        let disk = self.disks.get(&id);
+        let network = match disk {
+            Some(disk) => disk.network(&self.network, &*self.verifier)?,
+            None => Network::clone(&self.network),
+        };
+        let view = match (disk.and_then(PeerDisk::home), self.waits_at.get(&id)) {
+            (Some(home), _) => View::on_the_way(&network, home),
+            (None, _) if network.roster().is_some() => View::at_start(&network, signer.id()),
+            (None, Some(cluster)) => View::outside(&network, *cluster),
+            (None, None) => View::founding(&network, id),
         };
         Some(Setup {
             view: view?,

@@ -32,8 +32,8 @@ fn rules_rise_once_a_quorum_of_every_cluster_around_can_execute_them() {
     });
     let [here, there] = [0, 1].map(|number| town.cluster(number));
     town.run_for(seconds(5));
-    upgrade(&mut town, &here, 2);
-    upgrade(&mut town, &there[..2], 2);
+    upgrade(&mut town, &here, 3);
+    upgrade(&mut town, &there[..2], 3);
     town.run_for(seconds(20));
     let all = [&here[..], &there].concat();
     assert_eq!(
@@ -41,16 +41,16 @@ fn rules_rise_once_a_quorum_of_every_cluster_around_can_execute_them() {
         [Some(1); 8],
         "two of four are no quorum"
     );
-    upgrade(&mut town, &there[2..3], 2);
+    upgrade(&mut town, &there[2..3], 3);
     town.run_for(seconds(20));
-    assert_eq!(rules(&town, &all[..7]), [Some(2); 7]);
+    assert_eq!(rules(&town, &all[..7]), [Some(3); 7]);
     // The last one is put out of action until its program is replaced.
     let last = there[3];
-    assert!(town.course.agreed[&last].contains(&Agreed::Outdated(2)));
+    assert!(town.course.agreed[&last].contains(&Agreed::Outdated(3)));
     assert_eq!(rules(&town, &[last]), [None]);
-    upgrade(&mut town, &[last], 2);
+    upgrade(&mut town, &[last], 3);
     town.run_for(seconds(20));
-    assert_eq!(rules(&town, &[last]), [Some(2)]);
+    assert_eq!(rules(&town, &[last]), [Some(3)]);
     assert_eq!(town.peers[&last].standing().unwrap().part, Part::Member);
 }
 

@@ -7,13 +7,13 @@ use hamlet_overlay::{
     cluster::Part,
     io::Input,
     message::{Message, ShardOffer},
-    network::{admission::Admission, genesis::Parameters, lineage::RULES},
+    network::{admission::Admission, genesis::Parameters},
     stream::Reception,
 };
 
 /// Clusters of founders with the parameters of `hamlet network init`, and a source that publishes.
 fn live(clusters: u8, size: u8, admission: Admission) -> Town {
-    let mut town = Town::under(RULES, clusters, size, admission, |parameters| {
+    let mut town = Town::under(1, clusters, size, admission, |parameters| {
         *parameters = Parameters {
             g_max: if clusters > 1 { size } else { 32 },
             ..Parameters::for_init()

@@ -1,7 +1,7 @@
 //! Peers that take and do not give as they should: nothing, to some only, late, or what is spoilt.
 
 use super::{Behaviour, Place};
-use hamlet_consensus::Message as Saying;
+use hamlet_consensus::{Message as Saying, wire};
 use hamlet_overlay::{
     base::{
         identity::PeerId,
@@ -11,7 +11,7 @@ use hamlet_overlay::{
     cluster::Step,
     io::{Class, Input, Output},
     message::{Message, Proof},
-    network::view::SegmentNumber,
+    network::{roster::roll::Answer, view::SegmentNumber},
 };
 use std::collections::VecDeque;
 
@@ -143,12 +143,30 @@ fn spoil(frame: &Frame) -> Frame {
     message.frame_with(body.into())
 }
 
-/// Votes for nothing, proposes nothing and helps nobody in agreement; but beats and asks, so that nobody puts it out.
+/// Votes for nothing, proposes nothing and helps nobody in agreement; but beats and asks, so that nobody puts it out. In a
+/// roll call it drops the answers of honest peers, and it sends nobody a roster.
 #[derive(Clone, Copy, Debug)]
 pub struct Mute;
 
 impl Behaviour for Mute {
-    fn output(&mut self, _at: &Place, output: Output, outputs: &mut Vec<Output>) {
+    fn output(&mut self, at: &Place, mut output: Output, outputs: &mut Vec<Output>) {
+        if let Output::Send {
+            frame,
+            stream: None,
+            class: Class::Control | Class::Backlog,
+            ..
+        } = &mut output
+        {
+            match Message::decode(frame) {
+                Ok((Message::Roster, _)) => return,
+                Ok((message @ Message::Answers { .. }, body)) => {
+                    let mut answers: Vec<Answer> = wire::decode(&body).unwrap_or_default();
+                    answers.retain(|answer| at.collusion.is_one_of_us(answer.peer()));
+                    *frame = message.frame_with(wire::encode(&answers).into());
+                }
+                _ => {}
+            }
+        }
         if let Output::Agreement(Step::Send { frame, .. }) = &output
             && let Ok((Message::Agreement { .. }, body)) = Message::decode(frame)
             && !Saying::decode(&body).is_ok_and(|saying| asks(&saying))

@@ -21,7 +21,10 @@ use fixedbitset::FixedBitSet;
 use hamlet_overlay::{
     base::{hash::Hash, time::Time},
     io::{Class, Refusal},
-    network::view::{Cluster, StreamNumber},
+    network::{
+        roster::Reason,
+        view::{Cluster, StreamNumber},
+    },
 };
 use peers::Presence;
 use serde::Serialize;
@@ -129,6 +132,9 @@ pub struct Figures {
     /// where membership is fixed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deciding_place_ratio: Option<f64>,
+    /// How many terms began for each reason, where the network has an owner.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub terms: BTreeMap<Reason, u64>,
     /// Slots of honest peers that honest fellow members call silent in the end, over all such slots: on these nobody
     /// counts, since their holders are too slow or links fail. Sources, who are no relays of their own streams, are left out.
     pub honest_called_silent_ratio: f64,
@@ -209,6 +215,7 @@ pub(crate) struct Account<'a> {
     pub clusters: Vec<Arc<Cluster>>,
     /// The share of honest peers with a place, where membership is dynamic.
     pub placed_ratio: Option<f64>,
+    pub terms: BTreeMap<Reason, u64>,
     pub evicted: Evicted,
     /// When half of the Byzantine founders had been put out, if that happened.
     pub half_out: Option<Time>,
@@ -353,6 +360,7 @@ impl Account<'_> {
             over_bound_cluster_share: census.over_bound_cluster_share(),
             stalled_cluster_share: census.stalled_cluster_share(),
             deciding_place_ratio: census.deciding_place_ratio(),
+            terms: self.terms.clone(),
             honest_called_silent_ratio: self.blame.honest(),
             byzantine_called_silent_ratio: self.blame.byzantine(),
             stopped_ratio: proof.stopped_ratio,

@@ -73,7 +73,9 @@ impl Region {
             return;
         }
         let newest = actor.view().newest().clone();
-        let places = actor.places(newest.own.id);
+        // Streams follow a new term a little later than agreement does.
+        let is_in_term = newest.own.term() == actor.view().founding.term_tag();
+        let places = actor.places(newest.own.id).filter(|_| is_in_term);
         let Some(agreeing) = &mut actor.agreeing else {
             return;
         };
@@ -113,6 +115,7 @@ impl Region {
         let Some((cluster, part)) = actor.place() else {
             return;
         };
+        let name = (actor.view().founding.term_tag(), cluster);
         let says_farewell = actor
             .agreeing
             .as_ref()
@@ -123,7 +126,7 @@ impl Region {
                 // Nobody is told of an entry that is made beside what somebody said.
                 let left = self.actor(peer).departures().into_iter();
                 let left = left.filter(|_| !truth.byzantine[peer]);
-                let left = left.map(|entry| (now, peer as u32, Fact::Entry(cluster, entry)));
+                let left = left.map(|entry| (now, peer as u32, Fact::Entry(name, entry)));
                 self.facts.extend(left);
             }
             Agreed::PutOut(_) => {
@@ -133,7 +136,7 @@ impl Region {
             }
             _ if truth.byzantine[peer] => {}
             Agreed::Entry(entry) => {
-                let fact = Fact::Entry(cluster, entry);
+                let fact = Fact::Entry(name, entry);
                 self.facts.push((now, peer as u32, fact));
             }
             Agreed::Proved(culprit) if is_honest(truth, culprit) => {
@@ -205,7 +208,7 @@ impl Region {
 impl World {
     /// Notes who is put out that is there, if a log says so.
     pub(super) fn note_put_out(&mut self, time: Time, fact: &Fact) {
-        let Fact::Entry(cluster, entry) = fact else {
+        let Fact::Entry((_, cluster), entry) = fact else {
             return;
         };
         let Act::Leaves { peer, why } = entry.act else {

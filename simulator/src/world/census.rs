@@ -22,8 +22,8 @@ const HEARD_WITHIN: Duration = Duration::from_secs(5);
 pub(super) struct Observer {
     /// Per peer, when it sends no votes at all.
     mute: Vec<Option<Stretch>>,
-    /// Per cluster in which a decision is due: the height of its log, and since when it has waited there.
-    waiting: BTreeMap<u64, (Height, Time)>,
+    /// Per term and cluster in which a decision is due: the height of its log, and since when it has waited there.
+    waiting: BTreeMap<(u64, u64), (Height, Time)>,
 }
 
 impl Observer {
@@ -90,13 +90,25 @@ impl World {
     fn census_of_agreement(&mut self, now: Time) -> Census {
         let truth = &self.truth;
         let mut there = vec![false; truth.directory.len()];
-        let mut clusters: BTreeMap<u64, Vec<Member>> = BTreeMap::new();
+        let mut clusters: BTreeMap<(u64, u64), Vec<Member>> = BTreeMap::new();
+        // While a roster spreads, only the clusters of the term that most peers are in count.
+        let mut terms: BTreeMap<u64, usize> = BTreeMap::new();
+        for actor in self.actors().filter(|actor| !actor.is_away()) {
+            *terms.entry(actor.view().founding.term_tag()).or_default() += 1;
+        }
+        let term = terms
+            .into_iter()
+            .max_by_key(|(_, peers)| *peers)
+            .map(|(term, _)| term);
         for actor in self.actors().filter(|actor| !actor.is_away()) {
             there[actor.me as usize] = true;
+            if Some(actor.view().founding.term_tag()) != term {
+                continue;
+            }
             let status = actor.peer().standing();
             if let Some(status) = status.filter(|status| status.part != Part::Outside) {
                 clusters
-                    .entry(status.cluster)
+                    .entry((actor.view().founding.term_tag(), status.cluster))
                     .or_default()
                     .push(Member { actor, status });
             }

@@ -217,11 +217,20 @@ impl World {
             return self.truth.last_membership().clusters().to_vec();
         }
         let there = self.actors().filter(|actor| !actor.is_away());
-        let places = there.filter_map(Actor::place);
-        let members = places.filter(|(_, part)| *part == Part::Member);
-        let held: BTreeSet<u64> = members.map(|(cluster, _)| cluster).collect();
+        let members =
+            there.filter(|actor| actor.place().is_some_and(|(_, part)| part == Part::Member));
+        let members: Vec<&Actor> = members.collect();
+        // Of several terms that of the streams counts; most peers are in it.
+        let mut terms: BTreeMap<u64, usize> = BTreeMap::new();
+        for actor in &members {
+            *terms.entry(actor.view().newest().own.term()).or_default() += 1;
+        }
+        let term = terms.into_iter().max_by_key(|(_, peers)| *peers);
+        let term = term.map(|(term, _)| term);
+        let places = members.into_iter().filter_map(Actor::place);
+        let held: BTreeSet<u64> = places.map(|(cluster, _)| cluster).collect();
         let mut clusters = self.consistency.newest();
-        clusters.retain(|cluster| held.contains(&cluster.id));
+        clusters.retain(|cluster| Some(cluster.term()) == term && held.contains(&cluster.id));
         clusters
     }
 
@@ -318,6 +327,7 @@ impl World {
             blame,
             clusters: self.clusters(),
             placed_ratio: self.placed_ratio(),
+            terms: self.consistency.terms(),
             evicted: self.evicted(),
             half_out: self.half_out(),
             course: &self.course,

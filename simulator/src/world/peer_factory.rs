@@ -24,6 +24,14 @@ use hamlet_overlay::{
 };
 use std::sync::Arc;
 
+/// The addresses of a peer behind NAT.
+const ADDRESSES: [&str; 4] = [
+    "/ip4/203.0.113.100/udp/47110/quic-v1",
+    "/ip4/203.0.113.100/tcp/47110",
+    "/ip4/192.168.178.20/udp/47110/quic-v1",
+    "/ip4/192.168.178.20/tcp/47110",
+];
+
 /// The keys of all peers, from which each can be started again.
 pub(super) struct Keys {
     kind: Kind,
@@ -149,6 +157,9 @@ impl PeerFactory {
         disk: &PeerDisk,
     ) -> Result<Peer, StartError> {
         let (id, secret) = self.keys.all[peer];
+        let network = &disk
+            .network(network, &*self.verifier)
+            .ok_or(StartError::NotAMember)?;
         // Whichever founders a newcomer asks: they are spread like this over everybody who comes, as the node does it.
         let asked = u64::from(id.0[0]) % network.clusters().len() as u64;
         let view = match (disk.home(), self.view(network, peer, id)) {
@@ -158,7 +169,11 @@ impl PeerFactory {
         };
         let signer = self.keys.signer(peer);
         let beacon = SecretKey::derive(&secret, network.id());
-        let somewhere = vec!["somewhere".to_owned()];
+        // Rosters carry everybody's addresses, so there they are as long as real ones.
+        let somewhere = match network.owner() {
+            Some(_) => ADDRESSES.map(String::from).to_vec(),
+            None => vec!["somewhere".to_owned()],
+        };
         let papers = Papers {
             card: Card::sign(network.id(), &*signer, &beacon, somewhere, BORN_UNIX_MS),
             credential: Credential::Key,

@@ -2,6 +2,7 @@
 
 use super::{MAX_VIOLATIONS_KEPT, region::Region};
 use crate::{
+    consistency::Fact,
     ground_truth::Truth,
     invariant::{Step, Violation},
 };
@@ -12,6 +13,10 @@ impl Region {
     pub fn hear(&mut self, truth: &Truth, peer: usize, event: io::Event) {
         match event {
             io::Event::Agreed(agreed) => self.agreed(truth, peer, agreed),
+            io::Event::Term(roster) => {
+                let fact = Fact::Term(roster.term(), roster.reason());
+                self.facts.push((self.now, peer as u32, fact));
+            }
             io::Event::Published { stream, segment } => {
                 self.note_published(truth, stream, segment);
             }

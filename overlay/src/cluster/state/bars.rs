@@ -74,9 +74,11 @@ impl ClusterState {
         bars.map(|(id, bar)| (*id, bar))
     }
 
-    /// Whether a key is barred.
+    /// Whether a key is barred: by the log, or by the roster of the term.
     pub fn is_barred(&self, peer: PeerId) -> bool {
+        let roster = self.constants.roster.as_ref();
         self.bars().any(|(_, bar)| bar.culprit == peer)
+            || roster.is_some_and(|roster| roster.excludes(peer))
     }
 
     /// Whether evidence would change nothing: it is known, or its culprit is barred.

@@ -75,7 +75,7 @@ impl ClusterState {
         let enough = known.len() + faults >= members.len();
         let faults = faults.min(known.len().saturating_sub(1) / 2);
         let name = Domain::Beacon.hash(&[
-            &self.constants.network.0,
+            &self.constants.scope.0,
             &cluster.to_le_bytes(),
             &epoch.to_le_bytes(),
         ]);

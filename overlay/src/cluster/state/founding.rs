@@ -39,9 +39,11 @@ impl ClusterState {
         let number = cluster.id as usize;
         let constants = Arc::new(Constants {
             network: network.id(),
+            scope: network.scope(),
+            roster: network.roster().cloned(),
             verifier,
             parameters: *network.parameters(),
-            publishers: network.genesis().publishers.clone(),
+            publishers: network.publishers().to_vec(),
             admitted: network.admitted().clone(),
             numbers: network.numbers(),
         });

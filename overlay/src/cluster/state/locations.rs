@@ -90,7 +90,7 @@ impl ClusterState {
         if !stays {
             self.moves(&said)?;
         }
-        if !said.is_signed(self.constants.network, &*self.constants.verifier) {
+        if !said.is_signed(self.constants.scope, &*self.constants.verifier) {
             return Err(Void::Stranger);
         }
         let locations = &mut self.shared.locations;

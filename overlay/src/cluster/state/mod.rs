@@ -61,6 +61,7 @@ use crate::{
         genesis::{Parameters, Publisher},
         lineage::{Numbers, Rules},
         position::Position,
+        roster::Roster,
         view::First,
     },
     topic::Ledger,
@@ -106,6 +107,9 @@ pub struct ClusterState {
 /// Values that never change.
 pub(super) struct Constants {
     pub network: Hash,
+    /// The hash that commands name, and the roster of the term.
+    pub scope: Hash,
+    pub roster: Option<Arc<Roster>>,
     pub verifier: Arc<dyn Verifier>,
     pub parameters: Parameters,
     pub publishers: Vec<Publisher>,
@@ -286,7 +290,7 @@ impl ClusterState {
         if said.epoch != epoch && (one_epoch || said.epoch.checked_add(1) != Some(epoch)) {
             return Err(Void::Stale);
         }
-        if !said.is_signed(self.constants.network, cluster, &*self.constants.verifier) {
+        if !said.is_signed(self.constants.scope, cluster, &*self.constants.verifier) {
             return Err(Void::Stranger);
         }
         if !self.shared.statement_numbers.take(said.by, said.number) {

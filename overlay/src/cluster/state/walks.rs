@@ -219,7 +219,7 @@ impl ClusterState {
         }
         self.check_admission(&ask)?;
         let walk = Walk {
-            id: Walk::name(self.constants.network, self.shared.cluster, epoch, peer),
+            id: Walk::name(self.constants.scope, self.shared.cluster, epoch, peer),
             card: ask.card,
             credential: ask.credential,
             left: self.walk_length(),
@@ -234,7 +234,7 @@ impl ClusterState {
     /// Whether a request is for this cluster, from a peer that the network admits.
     fn check_admission(&self, ask: &Ask) -> Result<(), Void> {
         let (network, verifier) = (self.constants.network, &*self.constants.verifier);
-        if !ask.is_signed(network, self.shared.cluster, verifier) {
+        if !ask.is_signed(self.constants.scope, self.shared.cluster, verifier) {
             return Err(Void::Stranger);
         }
         if !(self.constants.admitted).admits(ask.card.peer, &ask.credential, verifier) {
@@ -354,8 +354,8 @@ impl ClusterState {
         if offer.claimed {
             return Err(Void::Already);
         }
-        let (network, verifier) = (self.constants.network, &*self.constants.verifier);
-        if !claim.is_signed(network, self.shared.cluster, verifier) {
+        let (scope, verifier) = (self.constants.scope, &*self.constants.verifier);
+        if !claim.is_signed(scope, self.shared.cluster, verifier) {
             return Err(Void::Stranger);
         }
         offer.claimed = true;

@@ -87,7 +87,7 @@ impl fmt::Display for Kind {
     }
 }
 
-/// The facts that evidence is checked against: all of them follow from the genesis.
+/// The facts that evidence is checked against: all of them follow from the genesis and the roster.
 #[derive(Clone, Copy)]
 pub struct Laws<'a> {
     /// The network.
@@ -105,7 +105,7 @@ impl<'a> Laws<'a> {
     pub fn of(network: &'a Network, verifier: &'a dyn Verifier) -> Laws<'a> {
         Laws {
             network: network.id(),
-            publishers: &network.genesis().publishers,
+            publishers: network.publishers(),
             admitted: network.admitted(),
             verifier,
         }

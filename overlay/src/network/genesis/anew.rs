@@ -5,21 +5,18 @@
 //! signed nothing in the new network yet, and is gone once that has begun.
 
 use super::{Founder, Genesis, MAX_FOLLOWED, Network};
-use crate::{
-    base::{hash::Hash, identity::PeerId},
-    network::lineage::RULES,
-};
+use crate::base::{hash::Hash, identity::PeerId};
 
 impl Network {
-    /// The genesis of a successor of this network, under the newest rules. It keeps the name, the parameters, the
-    /// admission rule and the publishers that are among the founders.
+    /// The genesis of a successor of this network, under rules 1 at least. It keeps the name, the parameters, the
+    /// admission rule and the publishers that are among the founders. It has an owner only if this network has.
     pub fn anew(&self, mut founders: Vec<Founder>, seed: Hash) -> Genesis {
         let old = self.genesis();
         founders.sort_by_key(|founder| founder.id);
         founders.dedup_by_key(|founder| founder.id);
         let is_founder = |peer: &PeerId| founders.binary_search_by_key(peer, |one| one.id).is_ok();
-        let mut publishers = old.publishers.clone();
-        publishers.retain(|publisher| is_founder(&publisher.stream));
+        let mut publishers = self.publishers().to_vec();
+        publishers.retain(|one| is_founder(&one.stream) && one.max_bits_per_s > 0);
         let followed = std::iter::once(self.id()).chain(old.follows.iter().copied());
         // The remaining peers may be so few that their clusters begin below the old minimum.
         let clusters = founders.len().div_ceil(old.parameters.g_max.into()).max(1);
@@ -34,7 +31,7 @@ impl Network {
             publishers,
             admission: old.admission.clone(),
             follows: followed.take(MAX_FOLLOWED).collect(),
-            rules: RULES,
+            rules: old.rules.max(1),
         }
     }
 }

@@ -6,7 +6,9 @@
 mod anew;
 mod network;
 mod parameters;
+mod term;
 
+pub use super::publisher::{MAX_PUBLISHERS, Publisher};
 pub use hamlet_consensus::Model;
 pub use network::Network;
 pub(crate) use network::name_of;
@@ -30,8 +32,6 @@ use std::{collections::BTreeSet, sync::Arc};
 
 /// The most founders that a genesis may list.
 pub const MAX_FOUNDERS: usize = 100_000;
-/// The most publishers that a genesis may list.
-pub const MAX_PUBLISHERS: usize = 64;
 /// The most networks that a genesis may follow.
 pub const MAX_FOLLOWED: usize = 4;
 /// The longest name of a network, in bytes.
@@ -49,16 +49,6 @@ pub struct Founder {
     pub id: PeerId,
     /// Its addresses. Their notation is up to the driver.
     pub addresses: Vec<String>,
-}
-
-/// The certificate of a publisher: who may publish, and how much.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Publisher {
-    /// The source's key, which names its stream.
-    pub stream: PeerId,
-    /// The stream's certified rate, in bits per second. Relays drop anything beyond it.
-    pub max_bits_per_s: u64,
 }
 
 /// The definition of a network.
@@ -153,6 +143,36 @@ pub enum GenesisError {
     },
 }
 
+/// Deals peers to `count` clusters, and these to the cycles, by a network's identity and a seed.
+fn deal(
+    (id, seed): (Hash, Hash),
+    parameters: &Parameters,
+    mut peers: Vec<PeerId>,
+    count: usize,
+) -> (Vec<Cluster>, Vec<Vec<usize>>) {
+    let mut random = generator(Domain::Founding, &[&id.0, &seed.0]);
+    let mut dealt: Vec<Vec<PeerId>> = vec![Vec::new(); count];
+    shuffle(&mut peers, &mut random);
+    for (place, peer) in peers.into_iter().enumerate() {
+        dealt[place % count].push(peer);
+    }
+    let clusters = (0u64..)
+        .zip(dealt)
+        .map(|(number, members)| {
+            let beacon = Domain::Beacon.hash(&[&id.0, &seed.0, &number.to_le_bytes()]);
+            Cluster::deal(number, 0, members, beacon, parameters.n)
+        })
+        .collect();
+    let cycles = (0..parameters.h)
+        .map(|_| {
+            let mut cycle: Vec<usize> = (0..count).collect();
+            shuffle(&mut cycle, &mut random);
+            cycle
+        })
+        .collect();
+    (clusters, cycles)
+}
+
 impl Genesis {
     /// The identity of the network that this genesis defines.
     pub fn network_id(&self) -> Hash {
@@ -170,30 +190,13 @@ impl Genesis {
         let Parameters { k, n, .. } = self.parameters;
         let coder = Coder::new(k, n)
             .map_err(|_| GenesisError::Parameters("k must be at least 1 and less than n"))?;
-        let mut random = generator(Domain::Founding, &[&id.0, &self.seed.0]);
-        let count = self.cluster_count();
-        let mut dealt: Vec<Vec<PeerId>> = vec![Vec::new(); count];
-        let mut order: Vec<PeerId> = self.founders.iter().map(|founder| founder.id).collect();
-        shuffle(&mut order, &mut random);
-        for (place, peer) in order.into_iter().enumerate() {
-            dealt[place % count].push(peer);
-        }
-        let clusters = dealt
-            .into_iter()
-            .enumerate()
-            .map(|(number, members)| {
-                let beacon =
-                    Domain::Beacon.hash(&[&id.0, &self.seed.0, &(number as u64).to_le_bytes()]);
-                Cluster::deal(number as u64, 0, members, beacon, self.parameters.n)
-            })
-            .collect();
-        let cycles = (0..self.parameters.h)
-            .map(|_| {
-                let mut cycle: Vec<usize> = (0..count).collect();
-                shuffle(&mut cycle, &mut random);
-                cycle
-            })
-            .collect();
+        let order = self.founders.iter().map(|founder| founder.id).collect();
+        let (clusters, cycles) = deal(
+            (id, self.seed),
+            &self.parameters,
+            order,
+            self.cluster_count(),
+        );
         let founders = self.founders.iter().map(|founder| founder.id);
         let admitted = Admitted {
             network: id,
@@ -206,8 +209,9 @@ impl Genesis {
             admitted: Arc::new(admitted),
             genesis: Arc::new(self),
             coder,
-            clusters,
-            cycles,
+            clusters: clusters.into(),
+            cycles: cycles.into(),
+            roster: None,
         })
     }
 

@@ -11,12 +11,15 @@ use crate::{
         admission::Admitted,
         cycle::Place,
         lineage::{Lineage, Numbers},
+        roster::Roster,
         slots::Cluster,
     },
 };
 use std::{collections::BTreeSet, sync::Arc};
 
-/// A checked genesis with everything that follows from it. Clones share it.
+/// A checked genesis with everything that follows from it, or from the roster of a later term. Clones share it.
+///
+/// In a later term *founding clusters* are those with which that term began.
 #[derive(Clone, Debug)]
 pub struct Network {
     pub(super) id: Hash,
@@ -26,6 +29,7 @@ pub struct Network {
     pub(super) clusters: Arc<[Cluster]>,
     /// For each cycle, the clusters in order.
     pub(super) cycles: Arc<[Vec<usize>]>,
+    pub(super) roster: Option<Arc<Roster>>,
 }
 
 impl Network {
@@ -59,7 +63,7 @@ impl Network {
     /// Whether an uplink of this rate can carry all streams at their highest rates. A member uploads about as much as
     /// it receives.
     pub fn is_borne_by(&self, bits_per_s: u64) -> bool {
-        let rates = self.genesis.publishers.iter();
+        let rates = self.publishers().iter();
         let all = rates.fold(0, |sum: u64, one| sum.saturating_add(one.max_bits_per_s));
         bits_per_s >= all
     }

@@ -64,7 +64,7 @@ pub struct View {
     pub coder: Coder,
     /// The certificates of the publishers; a stream's number is its place.
     pub publishers: Vec<Publisher>,
-    /// The network as its genesis defines it.
+    /// The network as its genesis defines it, or the roster of the term that the peer is in.
     pub founding: Network,
     /// The beacon that rotates shards over slots. The network has only one, since equal slots of all clusters carry the
     /// same shard.
@@ -74,6 +74,8 @@ pub struct View {
     /// The origin of that cluster.
     pub(crate) lineage: Lineage,
     timeline: Timeline,
+    /// The neighbourhood in a new term, until its first segments are near.
+    coming: Option<(First, Epoch)>,
 }
 
 impl View {
@@ -111,16 +113,52 @@ impl View {
             network: network.id(),
             parameters: genesis.parameters,
             coder: network.coder().clone(),
-            publishers: genesis.publishers.clone(),
+            publishers: network.publishers().to_vec(),
             founding: network.clone(),
             rotation_beacon: Domain::Beacon.hash(&[&network.id().0, &genesis.seed.0]),
             home,
             lineage,
+            coming: None,
             timeline: Timeline::new(Epoch {
                 own: Arc::new(own.clone()),
                 neighbours: neighbours.iter().map(arc).collect(),
             }),
         }
+    }
+
+    /// The view of any peer at the start of a term: in its cluster if it has a place, else beside one that its key draws.
+    pub fn at_start(network: &Network, peer: PeerId) -> Option<View> {
+        let drawn = u64::from(peer.0[0]) % network.clusters().len() as u64;
+        View::founding(network, peer).or_else(|| View::outside(network, drawn))
+    }
+
+    /// Moves on to the term of this network. It governs nothing until its change is [taken](View::take_coming) and
+    /// begun, but its links are wanted at once.
+    pub(crate) fn enter(&mut self, network: Network, me: PeerId, first: First) {
+        let Some(next) = View::at_start(&network, me) else {
+            return;
+        };
+        // An owner that was restored from a backup may have forgotten publishers.
+        let forgotten = self.publishers.iter().skip(next.publishers.len());
+        let forgotten = forgotten.map(|old| Publisher {
+            max_bits_per_s: 0,
+            ..*old
+        });
+        self.publishers = next.publishers.iter().copied().chain(forgotten).collect();
+        self.coming = Some((first, (**next.newest()).clone()));
+        (self.founding, self.home, self.lineage) = (network, next.home, next.lineage);
+    }
+
+    /// The first segments of a term that governs nothing yet, if there is one.
+    pub(crate) fn coming(&self) -> Option<&First> {
+        self.coming.as_ref().map(|(first, _)| first)
+    }
+
+    /// The change to that term.
+    pub(crate) fn take_coming(&mut self) -> Option<Change> {
+        let (first, epoch) = self.coming.take()?;
+        let next = Next::Neighbourhood(epoch);
+        Some(Change { first, next })
     }
 
     /// The epoch that governs a segment.
@@ -170,7 +208,8 @@ impl View {
     /// around a source, the source itself.
     pub fn links(&self, me: PeerId) -> Vec<PeerId> {
         let mut links = Vec::new();
-        for epoch in self.epochs() {
+        let coming = self.coming.iter().map(|(_, epoch)| epoch);
+        for epoch in self.epochs().map(Arc::as_ref).chain(coming) {
             let mine = epoch.own.slots_of(me);
             links.extend_from_slice(epoch.own.members());
             for neighbour in &epoch.neighbours {

@@ -66,6 +66,8 @@ impl Epoch {
     fn apply(&mut self, next: &Next) {
         match next {
             Next::Neighbourhood(epoch) => *self = epoch.clone(),
+            // A change in one term is none of the clusters with the same numbers in another.
+            Next::Comes(cluster) | Next::Cluster(cluster) if cluster.term() != self.own.term() => {}
             Next::Comes(cluster) => {
                 let neighbours = &mut self.neighbours;
                 let place = neighbours.partition_point(|one| one.id < cluster.id);

@@ -196,6 +196,11 @@ impl Providers {
         self.placeless_until = now + LEASE;
     }
 
+    /// The receiver is about to have another cluster: it keeps its subscriptions until it knows what that delivers.
+    pub fn hold(&mut self, now: Time) {
+        self.release_at = now + HOLD * 2;
+    }
+
     /// A shard has come by subscription.
     pub fn heard(&mut self, link: LinkId, now: Time) {
         if let Some(one) = self.all.get_mut(&link) {

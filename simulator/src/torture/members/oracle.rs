@@ -39,7 +39,7 @@ impl Oracle {
     ) {
         match agreed {
             Agreed::Entry(entry) => {
-                let fact = Fact::Entry(cluster, entry.clone());
+                let fact = Fact::Entry((0, cluster), entry.clone());
                 self.commands += u64::from(self.holds(by, &fact));
                 if let Act::Barred { peer, .. } = entry.act
                     && honest(peer)

@@ -1,0 +1,83 @@
+//! Rules of terms that tests break one at a time, to show that their schedules notice.
+
+/// A rule that is broken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Mutant {
+    /// A roster counts whoever signed it.
+    UnsignedRoster,
+    /// A roster's content is not checked against the hash that the owner signed.
+    UncheckedMembers,
+    /// A peer takes up any term other than its own, also an earlier one.
+    EarlierTerm,
+    /// Commands and location claims do not name their term.
+    UnboundStatements,
+    /// Clusters of different terms with equal members have equal epochs.
+    UnboundEpochs,
+    /// Messages about clusters count whichever term their sender is in.
+    MixedTerms,
+    /// A peer votes in a term that is not on its disk.
+    UnstoredTerm,
+    /// A peer that lost its store votes under any roster that names it.
+    VoteAfterLoss,
+    /// The owner counts terms on from the last one that it stored, whatever its clock shows.
+    ClocklessTerms,
+    /// A roll call counts whoever signed it.
+    UnsignedCall,
+    /// An answer counts whoever signed it, and for whichever roll call.
+    UnsignedAnswer,
+    /// Peers that the network does not admit may answer.
+    UnadmittedAnswer,
+    /// Bans and bars do not keep a key out.
+    IgnoreBans,
+    /// Every alarm begins a term.
+    UnlimitedTerms,
+    /// A term may last for ten minutes, however short the one before was.
+    LongTerms,
+}
+
+#[cfg(feature = "test-kit")]
+thread_local!(static BROKEN: std::cell::Cell<Option<Mutant>> = const { std::cell::Cell::new(None) });
+
+#[cfg(feature = "test-kit")]
+impl Mutant {
+    /// All of them.
+    pub const ALL: &[Mutant] = &[
+        Mutant::UnsignedRoster,
+        Mutant::UncheckedMembers,
+        Mutant::EarlierTerm,
+        Mutant::UnboundStatements,
+        Mutant::UnboundEpochs,
+        Mutant::MixedTerms,
+        Mutant::UnstoredTerm,
+        Mutant::VoteAfterLoss,
+        Mutant::ClocklessTerms,
+        Mutant::UnsignedCall,
+        Mutant::UnsignedAnswer,
+        Mutant::UnadmittedAnswer,
+        Mutant::IgnoreBans,
+        Mutant::UnlimitedTerms,
+        Mutant::LongTerms,
+    ];
+
+    /// Breaks the rule on this thread while something runs.
+    pub fn during<T>(self, run: impl FnOnce() -> T) -> T {
+        BROKEN.set(Some(self));
+        let result = run();
+        BROKEN.set(None);
+        result
+    }
+
+    /// Whether the rule is broken now.
+    pub fn is_on(self) -> bool {
+        BROKEN.get() == Some(self)
+    }
+}
+
+#[cfg(not(feature = "test-kit"))]
+impl Mutant {
+    /// Never: only tests break rules.
+    pub const fn is_on(self) -> bool {
+        false
+    }
+}

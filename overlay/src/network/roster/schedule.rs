@@ -1,0 +1,85 @@
+//! When the owner begins a term.
+//!
+//! Nobody can prove an alarm, so their rate is limited instead: at the highest rate terms do no harm.
+//!
+//! Byzantine peers could still raise alarms until a deal suits them, and then keep quiet. So a term lasts at most a
+//! quarter longer than the one before, and a deal that they like holds for little longer than one that they end.
+use super::{Mutant, Reason};
+use crate::base::time::Duration;
+
+/// The shortest term that the owner's operator did not end. The roll is called this often.
+pub const SHORTEST: Duration = Duration::from_secs(15);
+/// The longest term while the owner is up.
+pub const LONGEST: Duration = Duration::from_secs(600);
+/// The shortest term that a stall ends: with many Byzantine peers some cluster stalls after nearly every deal.
+const STALLED: Duration = Duration::from_secs(60);
+/// Guests begin a term once they are one in this many peers.
+const GUESTS: usize = 16;
+
+/// The result of a roll call.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Tally {
+    /// The peers that answered, and the owner.
+    pub present: usize,
+    /// Those of them that have no place.
+    pub guests: usize,
+    /// Those whose cluster decides nothing, or that have waited long for a place.
+    pub stalled: usize,
+    /// The members with which the term began.
+    pub members: usize,
+    /// Whether a stream has begun in this term.
+    pub has_show_begun: bool,
+}
+
+/// How long the present term may last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Schedule {
+    longest: Duration,
+}
+
+impl Default for Schedule {
+    fn default() -> Schedule {
+        Schedule { longest: LONGEST }
+    }
+}
+
+impl Tally {
+    /// Whether under half as many peers are there as the term began with.
+    pub(crate) fn has_halved(&self) -> bool {
+        self.present * 2 < self.members
+    }
+}
+
+impl Schedule {
+    /// How long the term may last.
+    pub fn longest(&self) -> Duration {
+        self.longest
+    }
+
+    /// The reason to end a term of this age, if there is one.
+    pub fn reason(&self, age: Duration, tally: &Tally) -> Option<Reason> {
+        let has_lasted = |least| age >= least || Mutant::UnlimitedTerms.is_on();
+        match () {
+            () if !has_lasted(SHORTEST) => None,
+            () if tally.has_show_begun => Some(Reason::Show),
+            () if tally.has_halved() => Some(Reason::Departures),
+            () if tally.guests * GUESTS >= tally.present.max(1) => Some(Reason::Guests),
+            () if tally.stalled > 0 && has_lasted(STALLED) => Some(Reason::Stall),
+            () => (age >= self.longest).then_some(Reason::Expiry),
+        }
+    }
+
+    /// The schedule of a term with this many clusters, which began for this reason after a term of this age.
+    #[must_use]
+    pub fn next(self, reason: Reason, age: Duration, clusters: usize) -> Schedule {
+        let longest = match reason {
+            // With one cluster all deals are equal.
+            _ if clusters <= 1 || Mutant::LongTerms.is_on() => LONGEST,
+            // No viewer chose the time.
+            Reason::Show | Reason::Amendment => self.longest,
+            _ => (age.min(self.longest) * 5 / 4).clamp(SHORTEST, LONGEST),
+        };
+        Schedule { longest }
+    }
+}

@@ -1,0 +1,146 @@
+//! Terms: how a peer takes up a [roster](crate::network::roster), in a network that has an owner.
+//!
+//! - **term start**: a roster of a greater term arrives → store it, stop voting in the old cluster, and begin in the new
+//!   one. Connect to the new cluster members and neighbours at once, but relay as before until the segments that the
+//!   roster names. Old links stay for as long as those of any replaced epoch.
+//! - **term fencing**: a linked peer is in another term → ignore what it says about clusters.
+//!
+//! | module | question |
+//! | --- | --- |
+//! | [`roll`] | how do roll calls reach everybody, and answers the owner? |
+//! | [`owner`] | when does the owner call the roll, and whom does it list? |
+//! | [`spread`] | how does a roster reach everybody? |
+mod owner;
+mod roll;
+mod spread;
+
+use super::{Locations, Peer};
+use crate::{
+    base::{
+        identity::PeerId,
+        time::{Duration, Time},
+    },
+    io::{Event, Output},
+    network::{genesis::Network, roster::Term},
+};
+use owner::Owner;
+use roll::Roll;
+use spread::Spread;
+use std::collections::BTreeSet;
+
+/// A term governs a stream this long after the owner signed its roster: enough to spread that, and for hole punching.
+const LEAD: Duration = Duration::from_secs(5);
+/// Receivers tell their new cluster what they want this many segments before it has to deliver.
+const TELL_AHEAD: u64 = 4;
+/// A peer's own address record counts as newer than the roster if it came after this long before that.
+const ROLL_AND_SPREAD: Duration = Duration::from_secs(10);
+
+/// A peer's part in the terms of its network.
+#[derive(Default)]
+pub(super) struct Terms {
+    roll: Roll,
+    spread: Spread,
+    owner: Option<Owner>,
+    /// When this peer took up its term.
+    since: Time,
+    /// The members of the roster whose addresses the driver was told.
+    told: BTreeSet<PeerId>,
+}
+
+impl Terms {
+    /// When something is to be done.
+    pub fn due(&self) -> Time {
+        let owner = self.owner.as_ref().map_or(Time::NEVER, Owner::due);
+        self.roll.due().min(self.spread.due()).min(owner)
+    }
+
+    /// A link is gone.
+    pub fn disconnected(&mut self, peer: PeerId) {
+        self.spread.disconnected(peer);
+    }
+}
+
+impl Peer {
+    /// The term that this peer is in; `None` for that of the genesis.
+    fn term(&self) -> Option<Term> {
+        self.context
+            .view
+            .founding
+            .roster()
+            .map(|roster| roster.term())
+    }
+
+    /// Takes part in roll calls from now on, if the network has an owner.
+    pub(super) fn begin_terms(&mut self) {
+        let (owner, now) = (self.context.view.founding.owner(), self.context.now);
+        self.terms.since = now;
+        match owner {
+            Some(owner) if owner == self.context.me => self.terms.owner = Some(Owner::new(now)),
+            Some(_) => self.terms.roll.begin(now),
+            None => {}
+        }
+    }
+
+    /// Does what is due about terms.
+    pub(super) fn attend_to_terms(&mut self) {
+        if self.terms.due() <= self.context.now {
+            self.attend_to_roll();
+            self.ask_for_roster();
+        }
+        self.act_as_owner();
+        let context = &mut self.context;
+        if let Some(first) = context.view.coming() {
+            let is_near = first.is_empty() || self.streams.is_near(first, TELL_AHEAD);
+            if is_near || self.terms.since + LEAD <= context.now {
+                self.switch_streams();
+            }
+        }
+    }
+
+    /// When the streams switch to the present term at the latest, if they have not yet.
+    pub(super) fn switches_at(&self) -> Time {
+        let coming = self.context.view.coming();
+        coming.map_or(Time::NEVER, |_| self.terms.since + LEAD)
+    }
+
+    /// Lets the present term govern the streams from the segments that its roster names.
+    fn switch_streams(&mut self) {
+        if let Some(change) = self.context.view.take_coming() {
+            self.context.change_view(vec![change]);
+            self.streams.follow_view(&mut self.context);
+            self.join.look_again();
+        }
+    }
+
+    /// Takes up the term of this network.
+    fn enter_term(&mut self, network: Network) {
+        let Some(roster) = network.roster().cloned() else {
+            return;
+        };
+        self.switch_streams();
+        self.terms
+            .spread
+            .replace(self.context.view.founding.roster().cloned());
+        self.terms.since = self.context.now;
+        self.terms.told.clear();
+        self.context
+            .view
+            .enter(network, self.context.me, roster.head.first.clone());
+        self.streams.follow_publishers(&mut self.context);
+        self.locations = Locations::after(&self.locations);
+        self.announce_term();
+        self.context.event(Event::Term(roster.clone()));
+        self.join.begin_term(&mut self.context, &roster);
+        self.context.follow_view();
+        self.streams.follow_view(&mut self.context);
+    }
+
+    /// The addresses that the driver needs before it connects to a member of the roster.
+    pub(super) fn addresses_for(&mut self, peer: PeerId) -> Option<Output> {
+        let member = self.context.view.founding.roster()?.member(peer)?;
+        let has_moved = (self.addresses.came_at(peer))
+            .is_some_and(|at| at + ROLL_AND_SPREAD > self.terms.since);
+        let is_news = !has_moved && !member.addresses.is_empty() && self.terms.told.insert(peer);
+        is_news.then(|| Output::Addresses(peer, member.addresses.clone()))
+    }
+}

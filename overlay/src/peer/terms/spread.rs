@@ -1,0 +1,260 @@
+//! How a roster reaches everybody.
+//!
+//! - **term announcement**: a link begins, or a term → tell the link the owner's signature under it.
+//! - **roster request**: links announce a greater term → ask one of them for its roster, and two more whenever none
+//!   answers in time. The owner is asked last, and for a whole roster only after a second.
+use super::Peer;
+use crate::{
+    base::{
+        bucket::Bucket,
+        hash::Hash,
+        identity::PeerId,
+        time::{Duration, Time},
+        wire::{MAX_FRAME_BYTES, encode},
+    },
+    io::{Class, Refusal},
+    message::Message,
+    network::{
+        roster::{Mutant, Roster, Term, Transfer},
+        view::SegmentNumber,
+    },
+};
+use bytes::Bytes;
+use std::{collections::BTreeMap, sync::Arc};
+
+/// How long a link has to send the difference between two rosters, and a whole one.
+const TIMEOUT: Duration = Duration::from_millis(300);
+const WHOLE_TIMEOUT: Duration = Duration::from_secs(1);
+/// A link is asked again after this time, and answered again after half of it.
+const AGAIN: Duration = Duration::from_secs(4);
+/// How many announcements of a link are checked in a second, and at once.
+const CHECKS_PER_S: u64 = 2;
+const CHECKS: u64 = 16;
+/// How many differences a peer sends in a second, and at once. Many ask the owner; most of them soon find another peer.
+const DIFFERENCES_PER_S: u64 = 4;
+const DIFFERENCES: u64 = 12;
+/// How many bytes of whole rosters it sends in a second. A large difference counts as several of this size.
+const BYTES_PER_S: u64 = 64 << 10;
+
+/// The terms of links, and the rosters that this peer asks for and sends.
+pub(super) struct Spread {
+    links: BTreeMap<PeerId, Link>,
+    /// The greatest term that the owner is known to have signed, and since when one above this peer's is known.
+    newest: Option<Term>,
+    behind_since: Option<Time>,
+    ask_at: Time,
+    /// The roster before the present one.
+    before: Option<Arc<Roster>>,
+    /// The present roster on the wire, once it was asked for: as the difference from that one, and whole.
+    difference: Option<Bytes>,
+    whole: Option<Bytes>,
+    differences: Bucket,
+    bytes: Bucket,
+}
+
+struct Link {
+    /// The term that it announced last. A false one harms nobody else.
+    term: Option<Term>,
+    checks: Bucket,
+    /// When it may be asked again, and how many requests it has not answered.
+    ask_at: Time,
+    unanswered: u8,
+    /// When it may be answered again.
+    answer_at: Time,
+}
+
+impl Default for Spread {
+    fn default() -> Spread {
+        Spread {
+            links: BTreeMap::new(),
+            newest: None,
+            behind_since: None,
+            ask_at: Time::NEVER,
+            before: None,
+            difference: None,
+            whole: None,
+            differences: Bucket::new(DIFFERENCES_PER_S, DIFFERENCES),
+            bytes: Bucket::new(BYTES_PER_S, MAX_FRAME_BYTES as u64),
+        }
+    }
+}
+
+impl Spread {
+    pub fn due(&self) -> Time {
+        self.ask_at
+    }
+
+    pub fn disconnected(&mut self, peer: PeerId) {
+        self.links.remove(&peer);
+    }
+
+    /// A new roster replaces this one.
+    pub fn replace(&mut self, before: Option<Arc<Roster>>) {
+        (self.before, self.difference, self.whole) = (before, None, None);
+        (self.behind_since, self.ask_at) = (None, Time::ZERO);
+        for link in self.links.values_mut() {
+            (link.ask_at, link.answer_at) = (Time::ZERO, Time::ZERO);
+        }
+    }
+
+    fn link(&mut self, peer: PeerId) -> &mut Link {
+        self.links.entry(peer).or_insert_with(|| Link {
+            term: None,
+            checks: Bucket::new(CHECKS_PER_S, CHECKS),
+            ask_at: Time::ZERO,
+            unanswered: 0,
+            answer_at: Time::ZERO,
+        })
+    }
+}
+
+/// Whether a peer in the second term takes up the first.
+fn follows(term: Option<Term>, own: Option<Term>) -> bool {
+    let (term, own) = (term.map(|term| term.rank()), own.map(|own| own.rank()));
+    term > own || (term.is_some() && term != own && Mutant::EarlierTerm.is_on())
+}
+
+impl Peer {
+    /// Whether a linked peer is in the same term, as far as it has said.
+    pub(in crate::peer) fn shares_term(&self, peer: PeerId) -> bool {
+        let its = self
+            .terms
+            .spread
+            .links
+            .get(&peer)
+            .and_then(|link| link.term);
+        its.map(|term| term.rank()) == self.term().map(|term| term.rank())
+            || Mutant::MixedTerms.is_on()
+    }
+
+    pub(super) fn announce_term(&mut self) {
+        let links = self.context.links.understanding(crate::message::TERMS);
+        self.announce_term_to(&links);
+    }
+
+    pub(in crate::peer) fn announce_term_to(&mut self, peers: &[PeerId]) {
+        if let Some(term) = self.term() {
+            self.context.tell(peers, &Message::Term(term), Bytes::new());
+        }
+    }
+
+    /// A linked peer tells its term.
+    pub(in crate::peer) fn on_term(&mut self, from: PeerId, term: Term) -> Result<(), Refusal> {
+        let (context, own) = (&self.context, self.term());
+        let owner = context.view.founding.owner().ok_or(Refusal::NotOwed)?;
+        let spread = &mut self.terms.spread;
+        let is_checked = spread.newest == Some(term) || !follows(Some(term), own);
+        let link = spread.link(from);
+        link.term = None;
+        if !is_checked && !link.checks.take(1, context.now) {
+            return Err(Refusal::TooManyRequests);
+        }
+        if !is_checked && !term.is_signed(context.network(), owner, &*context.verifier) {
+            return Err(Refusal::Mismatch);
+        }
+        link.term = Some(term);
+        if follows(Some(term), own) {
+            spread.newest = spread.newest.max(Some(term));
+            if spread.ask_at == Time::NEVER {
+                spread.ask_at = context.now;
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks links in a greater term for their roster, if it is time.
+    pub(super) fn ask_for_roster(&mut self) {
+        let (now, own) = (self.context.now, self.term());
+        let (owner, spread) = (self.context.view.founding.owner(), &mut self.terms.spread);
+        if now < spread.ask_at {
+            return;
+        }
+        let mut ahead: Vec<(&PeerId, &mut Link)> = spread.links.iter_mut().collect();
+        ahead.retain(|(_, link)| follows(link.term, own));
+        if ahead.is_empty() {
+            (spread.ask_at, spread.behind_since) = (Time::NEVER, None);
+            return;
+        }
+        let since = *spread.behind_since.get_or_insert(now);
+        let spares_owner = own.is_none() && now < since + WHOLE_TIMEOUT;
+        ahead.retain(|(peer, link)| link.ask_at <= now && !(spares_owner && Some(**peer) == owner));
+        let me = self.context.me;
+        ahead.sort_by_key(|(peer, link)| {
+            (link.unanswered, Some(**peer) == owner, peer.0[0] ^ me.0[0])
+        });
+        ahead.truncate(if since == now { 1 } else { 2 });
+        let mut asked = Vec::new();
+        for (peer, link) in ahead {
+            (link.ask_at, link.unanswered) = (now + AGAIN, link.unanswered.saturating_add(1));
+            asked.push(*peer);
+        }
+        let is_whole = own.is_none() && !asked.is_empty();
+        spread.ask_at = now + if is_whole { WHOLE_TIMEOUT } else { TIMEOUT };
+        let base = own.map(|own| own.roster);
+        self.context
+            .tell(&asked, &Message::RosterRequest { base }, Bytes::new());
+    }
+
+    /// A linked peer asks for this peer's roster; it has the one with the hash `base`.
+    pub(in crate::peer) fn on_roster_request(
+        &mut self,
+        from: PeerId,
+        base: Option<Hash>,
+    ) -> Result<(), Refusal> {
+        let context = &mut self.context;
+        // A roster has everybody's addresses.
+        let to = context
+            .links
+            .find(from)
+            .filter(|link| context.is_admitted(*link));
+        let (to, roster) = to
+            .zip(context.view.founding.roster())
+            .ok_or(Refusal::NotOwed)?;
+        let (now, spread) = (context.now, &mut self.terms.spread);
+        if now < spread.link(from).answer_at {
+            return Err(Refusal::TooManyRequests);
+        }
+        let before = spread
+            .before
+            .as_deref()
+            .filter(|before| Some(before.term().roster) == base);
+        let (body, budget, unit) = match before {
+            Some(_) => (&mut spread.difference, &mut spread.differences, BYTES_PER_S),
+            None => (&mut spread.whole, &mut spread.bytes, 1),
+        };
+        let body = body
+            .get_or_insert_with(|| encode(&Transfer::of(roster, before)).into())
+            .clone();
+        let most = if unit > 1 { DIFFERENCES } else { u64::MAX };
+        // The other peer is not to blame, and asks elsewhere.
+        if budget.take((body.len() as u64).div_ceil(unit).min(most), now) {
+            spread.link(from).answer_at = now + AGAIN / 2;
+            context.send(
+                &[to],
+                &Message::Roster,
+                body,
+                Class::Backlog,
+                SegmentNumber::MAX,
+            );
+        }
+        Ok(())
+    }
+
+    /// A linked peer sends a roster.
+    pub(in crate::peer) fn on_roster(&mut self, from: PeerId, body: &[u8]) -> Result<(), Refusal> {
+        let link = self.terms.spread.links.get_mut(&from);
+        let link = link
+            .filter(|link| link.unanswered > 0)
+            .ok_or(Refusal::NotOwed)?;
+        link.unanswered -= 1;
+        let transfer = Transfer::decode(body).map_err(|_| Refusal::Malformed)?;
+        if !follows(Some(transfer.term()), self.term()) {
+            return Err(Refusal::Duplicate);
+        }
+        let network = &self.context.view.founding;
+        let roster = transfer.apply(network.roster().map(Arc::as_ref));
+        let network = network.in_term(roster, &*self.context.verifier);
+        self.enter_term(network.ok_or(Refusal::Mismatch)?);
+        Ok(())
+    }
+}
