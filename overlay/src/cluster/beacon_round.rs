@@ -57,7 +57,9 @@ impl Agreement {
         let Some(state) = self.state() else { return };
         let (epoch, registered) = (state.epoch(), state.is_registered(self.me));
         let turn = state.beacon_turn(self.me);
-        if !registered {
+        if !registered && now < self.quiet_until() {
+            self.beacon.due = self.quiet_until();
+        } else if !registered {
             if self.beacon.shown.again_at(height) <= now {
                 self.beacon.shown = Ordered::new(height, now + AGAIN);
                 let key = self.beacon.secret.register(self.network, self.me);

@@ -36,7 +36,7 @@ impl Agreement {
         }
         self.report_at = self.now + LOOK_EVERY;
         let height = self.log_height();
-        if self.reported.again_at(height) > self.now {
+        if self.reported.again_at(height).max(self.quiet_until()) > self.now {
             return;
         }
         let me = self.me;

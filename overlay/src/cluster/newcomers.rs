@@ -84,6 +84,9 @@ impl Agreement {
             return Err(Refusal::TooManyRequests);
         }
         self.newcomers.submissions.insert(from, now);
+        if matches!(order, Order::Ask(_)) && now < self.quiet_until() {
+            return Ok(());
+        }
         // Otherwise anybody could fill the log in the name of members, and each of them would pass it on.
         if !self.state().is_some_and(|state| state.has_effect(&order)) {
             return Ok(());

@@ -34,6 +34,8 @@ pub(super) struct Stall {
     asked: usize,
     /// Until when it expects the owner to end a standstill with a new term.
     owner_up_until: Time,
+    /// Until when the term is so young that the next one may well come before an epoch could.
+    quiet_until: Time,
 }
 
 impl Default for Stall {
@@ -45,6 +47,7 @@ impl Default for Stall {
             ask_at: Time::ZERO,
             asked: 0,
             owner_up_until: Time::ZERO,
+            quiet_until: Time::ZERO,
         }
     }
 }
@@ -96,9 +99,15 @@ impl Agreement {
         self.stall.starves = starves && self.is_member();
     }
 
-    /// Until this time a standstill is no reason to walk: the network's owner is up, and will begin a term.
-    pub fn count_on_owner(&mut self, until: Time) {
-        self.stall.owner_up_until = until;
+    /// Until `up_until` a standstill is no reason to walk: the network's owner is up, and will begin a term. Until
+    /// `quiet_until` nothing is done for the next epoch either.
+    pub fn count_on_owner(&mut self, up_until: Time, quiet_until: Time) {
+        (self.stall.owner_up_until, self.stall.quiet_until) = (up_until, quiet_until);
+    }
+
+    /// Until when members register no keys for the beacon, report no free riders and submit no walk requests.
+    pub fn quiet_until(&self) -> Time {
+        self.stall.quiet_until
     }
 
     /// When this member starts to look for another cluster.

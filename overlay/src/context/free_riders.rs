@@ -1,4 +1,4 @@
-//! Peers that were evicted from this cluster for free-riding. For a while it does not serve them as guests, and if one
+//! Peers that were evicted from this cluster for free-riding, or gave nothing until a term ended. For a while it does not serve them as guests, and if one
 //! returns as a member, it has to deliver first. Otherwise it could go on watching for nothing.
 
 use crate::base::{
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// They are remembered for this long.
 const MEMORY: Duration = Duration::from_secs(600);
 /// The most peers that are remembered.
-const MAX: usize = 64;
+const MAX: usize = 512;
 
 /// Peers and when they were evicted.
 #[derive(Default)]

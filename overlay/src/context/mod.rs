@@ -162,6 +162,12 @@ impl PeerContext {
         self.admitted.contains_key(&peer) || self.view.newest().cluster_of(peer).is_some()
     }
 
+    /// Whether the roster of the term gives the peer of a link a place, in whichever cluster.
+    pub fn is_listed(&self, link: LinkId) -> bool {
+        let roster = self.view.founding.roster();
+        roster.is_some_and(|roster| roster.member(self.links.peer(link)).is_some())
+    }
+
     /// Whether anything has come from a peer in the last moments. A peer that has crashed seems connected for longer.
     pub fn is_active(&self, peer: PeerId) -> bool {
         let heard = self.links.heard(peer);
@@ -173,7 +179,7 @@ impl PeerContext {
         self.admitted.get(&self.links.peer(link)) == Some(&true)
     }
 
-    /// A fellow was just evicted for free-riding. One that had crashed delivered nothing either, but is no free rider.
+    /// A cluster member was just evicted for free-riding, or gave nothing in a term. One that had crashed delivered nothing either, but is no free rider.
     pub fn note_withholder(&mut self, peer: PeerId) {
         let heard = self.links.heard(peer);
         if heard.is_some_and(|heard| self.now < heard + ALIVE) {

@@ -79,8 +79,8 @@ impl Visitors {
     }
 
     /// Lets a visitor in, if there is room. Peers without a place come again and again, and must not keep out newcomers.
-    fn let_in(&mut self, peer: PeerId, now: Time) -> bool {
-        if self.passing.len() >= MAX_VISITORS {
+    fn let_in(&mut self, peer: PeerId, most: usize, now: Time) -> bool {
+        if self.passing.len() >= most {
             let oldest = self.passing.iter().map(|(peer, came)| (*came, *peer)).min();
             let least = match self.former.contains(&peer) {
                 true => SHORT_VISIT,
@@ -109,7 +109,10 @@ impl Visitors {
 impl Join {
     /// A peer has connected without being wanted.
     pub fn on_visitor(&mut self, context: &mut PeerContext, peer: PeerId) {
-        if context.links.find(peer).is_none() && self.visitors.let_in(peer, context.now) {
+        // The whole audience knows the address of the owner.
+        let is_owner = context.view.founding.owner() == Some(context.me);
+        let most = MAX_VISITORS << u8::from(is_owner);
+        if context.links.find(peer).is_none() && self.visitors.let_in(peer, most, context.now) {
             self.follow_contacts(context);
         }
     }
@@ -322,7 +325,7 @@ mod tests {
     #[test]
     fn visitors_make_room_for_new_keys_first_and_for_everybody_in_time() {
         let mut visitors = Visitors::default();
-        let mut come = |number, time| visitors.let_in(peer(number), second(time));
+        let mut come = |number, time| visitors.let_in(peer(number), MAX_VISITORS, second(time));
         assert!((0..MAX_VISITORS as u8).all(|number| come(number, 0)));
         assert!(!come(200, 0) && come(200, 1));
         assert!(!come(0, 9) && come(0, 10));

@@ -356,7 +356,12 @@ impl Join {
         }
         waiting.ask_at = now + ASK_EVERY;
         let is_news = std::mem::replace(&mut waiting.epoch, home.epoch()) != home.epoch();
-        waiting.asked = if is_news { 1 } else { waiting.asked + 1 };
+        let is_quiet = now < home.quiet_until();
+        waiting.asked = if is_news || is_quiet {
+            1
+        } else {
+            waiting.asked + 1
+        };
         // Ask others each time: some may not do it.
         let first = waiting.questions as usize * ASKED;
         let turns = first..first + ASKED.min(members.len());
@@ -365,7 +370,7 @@ impl Join {
         let before = std::mem::replace(&mut waiting.missed, missed);
         waiting.starves = waiting.questions > TOO_EARLY && missed >= before + MISSED;
         let in_vain = waiting.starves || waiting.asked > PATIENCE;
-        if !watches {
+        if !watches && !is_quiet {
             context.tell(&asked, &Message::SubmitForMe, body);
         }
         if in_vain {

@@ -34,6 +34,7 @@ use addresses::Addresses;
 use hamlet_consensus::{reconfiguration::Way, replica::StartError};
 use locations::Locations;
 use mesh::Mesh;
+use receiving::Concerns;
 use std::sync::Arc;
 use terms::Terms;
 
@@ -229,8 +230,8 @@ impl Peer {
             Input::Visitor(peer) => join.on_visitor(context, peer),
             Input::Frame { from, frame } => {
                 context.report.received_bytes += frame.len() as u64;
-                if let Err(why) = self.receive(from, &frame) {
-                    self.context.refuse(from, why);
+                if self.receive(from, &frame) == Concerns::Streams && self.is_undisturbed() {
+                    return self.wake_by(self.streams.next_wake());
                 }
             }
             Input::Publish(cut) => {
@@ -292,12 +293,19 @@ impl Peer {
         self.set_wake();
     }
 
+    /// Whether nothing but streams needs attention after a frame of theirs, as nearly always. A peer in the mesh is woken
+    /// often enough for all else.
+    fn is_undisturbed(&self) -> bool {
+        let context = &self.context;
+        self.mesh.due() < Time::NEVER && context.found.is_empty() && context.view.coming().is_none()
+    }
+
     /// Does what agreement in the own cluster, and the way to a place, need now.
     fn act(&mut self) {
-        let owner_up_until = self.owner_up_until();
+        let (owner_up_until, quiet_until) = (self.owner_up_until(), self.quiet_until());
         let (context, streams, join) = (&mut self.context, &mut self.streams, &mut self.join);
         let Some(home) = &mut join.home else { return };
-        home.count_on_owner(owner_up_until);
+        home.count_on_owner(owner_up_until, quiet_until);
         join.go_on_departing(context, streams);
         streams.follow_view(context);
         join.follow_calls(context);
@@ -363,6 +371,10 @@ impl Peer {
         if self.join.home.is_some() {
             next = next.min(self.pool.due()).min(self.locations.due());
         }
+        self.wake_by(next);
+    }
+
+    fn wake_by(&mut self, next: Time) {
         // Waking too early is harmless, and requesting a new time after every input would cost more.
         if next < self.wake_at {
             self.wake_at = next;

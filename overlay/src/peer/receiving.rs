@@ -10,13 +10,45 @@ use crate::{
 };
 use bytes::Bytes;
 
+/// The parts of a peer that a frame may have changed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Concerns {
+    Streams,
+    All,
+}
+
 impl Peer {
-    pub(super) fn receive(&mut self, from: PeerId, frame: &Frame) -> Result<(), Refusal> {
+    pub(super) fn receive(&mut self, from: PeerId, frame: &Frame) -> Concerns {
+        let mut concerns = Concerns::All;
+        let outcome = self.decode(from, frame).and_then(|(link, message, body)| {
+            if message.stream().is_some() || matches!(message, Message::Notices(_)) {
+                concerns = Concerns::Streams;
+            }
+            self.dispatch(from, link, message, body)
+        });
+        if let Err(why) = outcome {
+            self.context.refuse(from, why);
+        }
+        concerns
+    }
+
+    fn decode(&mut self, from: PeerId, frame: &Frame) -> Result<(LinkId, Message, Bytes), Refusal> {
         let context = &mut self.context;
         let link = context.links.find(from).ok_or(Refusal::Stranger)?;
         context.links.hear(link, context.now);
         let message = context.ops.message(frame);
         let (message, body) = message.map_err(|_| Refusal::Malformed)?;
+        Ok((link, message, body))
+    }
+
+    fn dispatch(
+        &mut self,
+        from: PeerId,
+        link: LinkId,
+        message: Message,
+        body: Bytes,
+    ) -> Result<(), Refusal> {
+        let context = &mut self.context;
         let stream = message.stream();
         let streams = &mut self.streams;
         let outcome = match message {

@@ -30,7 +30,10 @@
 
 use super::Stream;
 use crate::{
-    base::time::{Duration, Time},
+    base::{
+        set::SlotSet,
+        time::{Duration, Time},
+    },
     cluster::order::REMEMBERED,
     context::{PeerContext, links::LinkId, slot_table::SlotTable},
     network::view::SegmentNumber,
@@ -174,6 +177,26 @@ impl Stream {
         self.refused = (0..self.n).filter(refused).collect();
     }
 
+    /// Remembers the members of a term's last cluster that took and gave nothing. Terms may follow each other faster than
+    /// clusters evict anybody.
+    pub(super) fn note_free_riders(&self, context: &mut PeerContext, old: &SlotTable) {
+        for &link in &old.fellows {
+            let record = self.links.get(link).map(|state| state.contribution);
+            if record.is_some_and(|record| record.is_refused() && record.gave == 0) {
+                context.note_withholder(context.links.peer(link));
+            }
+        }
+    }
+
+    /// The slots of members that are known as free riders.
+    pub(super) fn slots_of_free_riders(&self, table: &SlotTable) -> SlotSet {
+        let is_one = |slot: &u8| {
+            let state = table.holder(*slot).and_then(|link| self.links.get(link));
+            state.is_some_and(|state| state.contribution.is_free_rider)
+        };
+        (0..self.n).filter(is_one).collect()
+    }
+
     /// Starts new members with an empty record, and forgets former ones: members report to their cluster before the
     /// epoch in which a peer returns governs the stream.
     pub(super) fn follow_members(
@@ -187,12 +210,14 @@ impl Stream {
         for &link in old.fellows.iter().filter(|link| is_gone(**link)) {
             self.link(link).contribution = Contribution::default();
         }
+        // All members of a new term know of it before it governs anything.
+        let is_in_term = new.epoch.own.term() == old.epoch.own.term();
         let relieved = new.epoch.own.relieved_slots();
         for &link in &new.fellows {
             let contribution = &mut self.link(link).contribution;
             if is_new(link) {
                 *contribution = Contribution {
-                    arrives: Some(context.now),
+                    arrives: is_in_term.then_some(context.now),
                     is_free_rider: context
                         .free_riders
                         .contains(context.links.peer(link), context.now),

@@ -6,13 +6,15 @@ use crate::{
         set::{ShardSet, SlotSet},
         time::{Duration, Time},
     },
-    context::{PeerContext, links::LinkId},
+    context::{PeerContext, links::LinkId, slot_table::SlotTable},
     message::{SUBSCRIPTIONS, ShardWants},
     network::view::{EpochName, SegmentNumber, View},
 };
 
 /// A newcomer may request this many segments from all its fellows together.
 const FIRST_SEGMENTS: u16 = 6;
+/// A member of a new term may request this many: it lacks only what its new relays withhold.
+const TERM_SEGMENTS: u16 = 3;
 /// A link gives that has sent a shard within this time.
 const GIVES: Duration = Duration::from_secs(30);
 
@@ -35,6 +37,7 @@ pub(super) struct LinkState {
     /// When it last sent any shard, and how often it was probed since.
     pub delivered: Option<Time>,
     pub probes: u8,
+    pub has_failed_probes: bool,
     /// When it was last asked for offers.
     pub tried: Option<Time>,
     /// The slots that this peer subscribed to there lately, and when it last did.
@@ -88,6 +91,20 @@ impl Stream {
         *allowance = cap.min(*allowance + more).max(*allowance);
     }
 
+    /// Sets the allowances of a new term's links. Those of newcomers would let free riders request many segments in each.
+    pub(super) fn allow_anew(&mut self, context: &PeerContext, table: &SlotTable) {
+        self.first_allowance = first_allowance(&context.view);
+        let allowance = self.first_allowance * TERM_SEGMENTS / FIRST_SEGMENTS;
+        for &link in table.fellows.iter().chain(&table.outward) {
+            if !self.link(link).gives(context.now) {
+                let is_free_rider = context
+                    .free_riders
+                    .contains(context.links.peer(link), context.now);
+                *self.allowance(link) = if is_free_rider { 0 } else { allowance };
+            }
+        }
+    }
+
     pub(super) fn wants(&mut self, link: LinkId) -> &mut LastWants {
         if self.wants.len() <= link {
             self.wants.resize(link + 1, [None; 2]);
@@ -112,6 +129,11 @@ impl Stream {
         *self.wants(link) = [None; 2];
         self.note_refusers(context);
         self.end_subscriptions(context, link);
+        // A member of the roster has a cluster to catch up from.
+        if context.is_listed(link) && !context.shares_slots(link) {
+            let allowance = self.allowance(link);
+            *allowance = (*allowance).min(1);
+        }
         let state = self.link(link);
         state.unanswered = 0;
         (state.lazy, state.told_lazy) = (SlotSet::EMPTY, SlotSet::EMPTY);

@@ -393,6 +393,10 @@ impl Stream {
     pub fn follow_epoch(&mut self, context: &mut PeerContext, old: &SlotTable) {
         let new = context.newest_table();
         if new.epoch.own != old.epoch.own {
+            let is_new_term = new.epoch.own.term() != old.epoch.own.term();
+            if is_new_term {
+                self.note_free_riders(context, old);
+            }
             self.follow_members(context, old, &new);
             if old.is_member(context.me) && !new.is_member(context.me) {
                 self.providers.lose_place(context.now);
@@ -400,9 +404,11 @@ impl Stream {
             self.relay_health = self
                 .relay_health
                 .dealt_anew(|slot| old.slot_held_by(new.holder(slot)?));
-            if new.epoch.own.term() != old.epoch.own.term() {
+            if is_new_term {
                 self.own.learn_anew();
-                self.relay_health.learn_anew();
+                self.allow_anew(context, &new);
+                self.relay_health
+                    .learn_anew(self.slots_of_free_riders(&new));
                 self.providers.hold(context.now);
             }
             let distrusted = (0..context.links.len()).filter(|&link| self.distrusts(link));

@@ -236,7 +236,7 @@ impl Stream {
             subscribed,
         } = given;
         let state = self.link(from);
-        (state.delivered, state.probes) = (Some(context.now), 0);
+        (state.delivered, state.probes, state.has_failed_probes) = (Some(context.now), 0, false);
         let Some(segment) = self.window.get_mut(&number) else {
             return false;
         };

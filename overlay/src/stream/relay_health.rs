@@ -105,9 +105,11 @@ impl RelayHealth {
         anew
     }
 
-    /// Most relays are new: the receiver goes back to a newcomer's defaults.
-    pub fn learn_anew(&mut self) {
+    /// Most relays are new: the receiver goes back to a newcomer's defaults. It does not count on the `suspect` slots until
+    /// they deliver a trial.
+    pub fn learn_anew(&mut self, suspect: SlotSet) {
         self.judged = 0;
+        self.silent = self.silent.union(suspect);
     }
 
     /// Records that a slot delivered a shard, in time or not.

@@ -3,6 +3,8 @@
 //! - **term start**: a roster of a greater term arrives → store it, stop voting in the old cluster, and begin in the new
 //!   one. Connect to the new cluster members and neighbours at once, but relay as before until the segments that the
 //!   roster names. Old links stay for as long as those of any replaced epoch.
+//! - **quiet start**: a term of several clusters is under 30 s old, and the owner is up → nobody asks for a walk, and
+//!   members prepare no epoch. Under heavy churn the next term comes first, and that work would be lost.
 //! - **term fencing**: a linked peer is in another term → ignore what it says about clusters.
 //!
 //! | module | question |
@@ -32,6 +34,8 @@ use std::collections::BTreeSet;
 const LEAD: Duration = Duration::from_secs(5);
 /// Receivers tell their new cluster what they want this many segments before it has to deliver.
 const TELL_AHEAD: u64 = 4;
+/// The quiet start of a term.
+const QUIET: Duration = Duration::from_secs(30);
 /// A peer's own address record counts as newer than the roster if it came after this long before that.
 const ROLL_AND_SPREAD: Duration = Duration::from_secs(10);
 
@@ -94,6 +98,15 @@ impl Peer {
             if is_near || self.terms.since + LEAD <= context.now {
                 self.switch_streams();
             }
+        }
+    }
+
+    /// When the quiet start of the term ends.
+    pub(super) fn quiet_until(&self) -> Time {
+        let network = &self.context.view.founding;
+        match network.roster().is_some() && network.clusters().len() > 1 {
+            true => self.owner_up_until().min(self.terms.since + QUIET),
+            false => Time::ZERO,
         }
     }
 

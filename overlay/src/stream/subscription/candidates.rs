@@ -1,7 +1,8 @@
 //! Candidates: the peers from which a receiver wants offers.
 //!
 //! * **candidates**: a receiver whose cluster delivers too little asks up to [`CANDIDATES`] connected peers for offers.
-//!   Now and then it replaces one that it takes nothing from, more often while it lacks shards.
+//!   Now and then it replaces one that it takes nothing from, more often while it lacks shards. While it starves,
+//!   a peer that is heard replaces one that is not at once.
 
 use super::receiver::Provider;
 use crate::{
@@ -55,7 +56,9 @@ impl Stream {
         let now = context.now;
         let is_short = self.providers.is_short();
         let may_replace = self.providers.replace_at <= now;
-        if self.providers.all.len() >= CANDIDATES && !may_replace {
+        let starves =
+            self.decoded_at.is_some_and(|at| at + STARVING <= now) && self.rate.is_live(now);
+        if self.providers.all.len() >= CANDIDATES && !may_replace && !starves {
             return;
         }
         let table = context.newest();
@@ -86,7 +89,11 @@ impl Stream {
         let trial = if is_short { SHORT_TRIAL } else { TRIAL };
         let mut replaced = 0;
         for (.., link) in others {
-            if self.providers.all.len() >= CANDIDATES {
+            let is_full = self.providers.all.len() >= CANDIDATES;
+            let is_urgent = is_full && starves && context.is_active(context.links.peer(link));
+            if let Some(gone) = is_urgent.then(|| self.unheard(context)).flatten() {
+                self.providers.remove(gone);
+            } else if is_full {
                 let most = if is_short { CANDIDATES / 2 } else { 1 };
                 let useless = self.least_useful(now, trial);
                 let Some(useless) = useless.filter(|_| may_replace && replaced < most) else {
@@ -99,6 +106,14 @@ impl Stream {
             self.link(link).tried = Some(now);
             self.providers.all.insert(link, Provider::new(now));
         }
+    }
+
+    /// A candidate that has sent nothing lately, and so may have crashed.
+    fn unheard(&self, context: &PeerContext) -> Option<LinkId> {
+        let mut all = self.providers.all.iter();
+        let is_unheard = |link: LinkId| !context.is_active(context.links.peer(link));
+        let found = all.find(|(link, one)| one.slots.is_empty() && is_unheard(**link));
+        found.map(|(link, _)| *link)
     }
 
     /// A candidate from which nothing is taken after its trial: one that failed, offers nothing or is full, if any is.

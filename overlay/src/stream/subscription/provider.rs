@@ -220,17 +220,26 @@ impl Stream {
         }
     }
 
-    /// Whether a link gets no more than one slot until it has given: a member with duties, or an evicted free rider.
+    /// Whether a link gets no more than one slot until it has given: a member with duties, an evicted free rider, or a
+    /// member of the roster that has failed its probes: it has a cluster of its own.
     fn must_prove(&self, context: &PeerContext, link: LinkId) -> bool {
         let peer = context.links.peer(link);
-        context.has_duties(link) || context.free_riders.contains(peer, context.now)
+        let has_failed = self
+            .links
+            .get(link)
+            .is_some_and(|state| state.has_failed_probes);
+        context.has_duties(link)
+            || context.free_riders.contains(peer, context.now)
+            || has_failed && context.is_listed(link)
     }
 
     /// The most slots for one subscriber. A key that is untested gets few, except from the source: it may know nobody else.
     fn most_for(&self, context: &PeerContext, link: LinkId, rank: Rank) -> usize {
         match rank {
             Rank::Untested if self.must_prove(context, link) => 1,
-            Rank::Untested if !self.is_source(context) => share(self.k).into(),
+            Rank::Untested if self.is_source(context) => usize::MAX,
+            Rank::Untested if context.is_listed(link) => reserve_max(self.k).into(),
+            Rank::Untested => share(self.k).into(),
             _ => usize::MAX,
         }
     }
@@ -276,9 +285,14 @@ impl Stream {
         let capacity = self.capacity(context);
         let capacity = capacity.max(self.subscribers.dealt.min(capacity + capacity / 8));
         let share = usize::from(share(self.k));
+        // Where terms give everybody a place, few honest peers depend on this.
+        let for_takers = match context.view.founding.roster() {
+            Some(_) => reserve_max(self.k).into(),
+            None => share,
+        };
         let (leftover, for_takers) = match self.is_source(context) {
             true => (capacity, capacity / 2),
-            false => ((self.k + reserve_max(self.k)).into(), share),
+            false => ((self.k + reserve_max(self.k)).into(), for_takers),
         };
         let budget = Budget {
             capacity,
@@ -404,9 +418,10 @@ impl Stream {
                 digest: false,
             },
         );
-        let probes = &mut self.link(link).probes;
-        let is_first = *probes == 0;
-        *probes = probes.saturating_add(1);
+        let state = self.link(link);
+        let is_first = state.probes == 0;
+        state.probes = state.probes.saturating_add(1);
+        state.has_failed_probes |= !is_first;
         if let Some(one) = self.subscribers.all.get_mut(&link) {
             one.probed *= u8::from(!is_first);
             one.probe_at = now + PROBE_TIMEOUT * (1 << one.probed.min(3));
