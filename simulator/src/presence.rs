@@ -149,6 +149,15 @@ fn plan(settings: &Settings, cast: &Cast, byzantine: &[bool]) -> Vec<Vec<Away>> 
         away.collect()
     };
     let mut plan: Vec<Vec<Away>> = absences.map(away).collect();
+    for &owner in &cast.sources[..settings.first_live_stream()] {
+        plan[owner].push(Away {
+            during: Stretch {
+                from: Time::ZERO + Settings::WARM_UP / 2,
+                to: Time::NEVER,
+            },
+            how: How::Crashes(DiskFate::Kept),
+        });
+    }
     for (number, fault) in settings.machines.iter().enumerate() {
         let machines::Fault::Crash {
             at_s,

@@ -75,6 +75,9 @@ pub enum Origin {
     /// `hamlet network init`: publishers are certified for at least [`Parameters::INIT_BITS_PER_S`], and the first source is the only
     /// contact that a newcomer is given. Membership must be dynamic.
     Init,
+    /// The same, but the network's owner, which is the first source, crashes before the first segment. Newcomers are given the
+    /// second source, and viewers watch all streams but the first. There must be two streams or more.
+    InitOwnerAway,
 }
 
 /// How peers come to their places in clusters.
@@ -231,9 +234,14 @@ impl Settings {
     pub(crate) fn certified_bits_per_s(&self) -> u64 {
         let needed = self.bits_per_s.saturating_mul(Settings::CERTIFIED_PERCENT) / 100;
         match self.network {
-            Some(Origin::Init) => needed.max(Parameters::INIT_BITS_PER_S),
+            Some(_) => needed.max(Parameters::INIT_BITS_PER_S),
             None => needed,
         }
+    }
+
+    /// The first stream whose source publishes.
+    pub(crate) fn first_live_stream(&self) -> usize {
+        usize::from(self.network == Some(Origin::InitOwnerAway))
     }
 
     /// How many segments a source cuts.
@@ -315,10 +323,14 @@ impl Settings {
             )
             .into());
         }
-        if self.network == Some(Origin::Init) && !self.is_dynamic() {
+        if self.network.is_some() && !self.is_dynamic() {
             let remedy =
                 "network = \"init\" has dynamic membership, not fixed: leave one of the two out";
             return Err(Wrong::new("membership", remedy).into());
+        }
+        if self.first_live_stream() >= self.streams {
+            let remedy = "while the owner is away another peer has to publish: set streams = 2";
+            return Err(Wrong::new("network", remedy).into());
         }
         self.source.check("source")?;
         moves::check(&self.moves, self.publishing, self.peers)?;

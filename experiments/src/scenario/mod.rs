@@ -210,7 +210,7 @@ impl Overrides {
 
 impl Scenario {
     fn is_init(&self) -> bool {
-        self.network == Some(Origin::Init)
+        self.network.is_some()
     }
 
     fn membership(&self) -> Membership {

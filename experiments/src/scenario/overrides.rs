@@ -62,7 +62,8 @@ pub struct Overrides {
     #[arg(long, value_name = "A..B")]
     seeds: Option<Seeds>,
     /// `init`: the network that `hamlet network init` creates, with its protocol version, parameters and certified rate in place of
-    /// the defaults below, and dynamic membership; newcomers join through the source
+    /// the defaults below, and dynamic membership; newcomers join through the source. `init-owner-away`: the same, but the
+    /// first source, which owns the network, is away (with --streams 2)
     #[arg(long, value_name = "COMMAND", value_parser = origin)]
     network: Option<Origin>,
     /// The largest cluster allowed (g_max) [default: 32, or what makes four clusters of fewer peers]
@@ -133,7 +134,8 @@ pub struct Overrides {
 fn origin(text: &str) -> Result<Origin, String> {
     match text {
         "init" => Ok(Origin::Init),
-        _ => Err("write init, or leave it out".to_owned()),
+        "init-owner-away" => Ok(Origin::InitOwnerAway),
+        _ => Err("write init or init-owner-away, or leave it out".to_owned()),
     }
 }
 

@@ -11,7 +11,7 @@ macro_rules! presets {
 }
 
 /// Name, what it shows, and the text of the file.
-const PRESETS: [(&str, &str, &str); 26] = presets! {
+const PRESETS: [(&str, &str, &str); 31] = presets! {
     "no-faults": "what the network costs when nobody lies",
     "silent": "30 % take everything and give nothing; with --byzantine 0.1, 10 %",
     "adversaries": "a cell of the table of adversaries; choose it by --behavior and --byzantine",
@@ -28,7 +28,12 @@ const PRESETS: [(&str, &str, &str); 26] = presets! {
     "dynamic-rest": "clusters agree on their members, and nobody comes or goes",
     "dynamic": "clusters agree on their members while peers crash and others come; choose how many by --churn-per-minute",
     "dynamic-silent": "the same with 20 % who give nothing, neither shards nor votes; --byzantine 0.3 for more",
-    "claim": "30 % neither relay nor vote while viewers come and go, until no cluster has a quorum",
+    "claim": "30 % neither relay nor vote while viewers come and go, for ten minutes; --behavior for other adversaries",
+    "claim-voting": "the same with adversaries that vote",
+    "claim-staying": "the same with adversaries that stay while honest viewers come and go",
+    "claim-nat": "the same with 70 % of the peers behind NAT",
+    "claim-1000": "the same with 1,000 peers",
+    "owner-away": "honest viewers come and go while the network's owner is away and another peer publishes",
     "crowd": "300 viewers arrive within 45 s at a source that is alone",
     "next-show": "95 % of the audience vanish, and a minute later a new audience arrives",
     "free-riders": "a crowd arrives of which half subscribes everywhere and gives nothing",

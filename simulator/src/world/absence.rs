@@ -22,7 +22,7 @@ impl Region {
 
     /// Lets a peer watch all streams.
     pub fn subscribe(&mut self, truth: &Truth, peer: usize) {
-        for stream in 0..truth.sources.len() {
+        for stream in self.settings.first_live_stream()..truth.sources.len() {
             self.give(truth, peer, Input::Subscribe(stream as StreamNumber));
         }
     }

@@ -7,7 +7,7 @@ use crate::{
     figures::Evicted,
     ground_truth::Truth,
     random::{Purpose, Randomness},
-    settings::{Origin, Settings},
+    settings::Settings,
 };
 use hamlet_consensus::test_kit::Dice;
 use hamlet_overlay::{
@@ -281,8 +281,8 @@ fn has_all_beside(places: &[Place], epoch: &Epoch) -> bool {
 
 /// The peers that a newcomer knows: the one that created the network, or else any that are there for a while, honest or not.
 pub(super) fn contacts(truth: &Truth, settings: &Settings, peer: usize, now: Time) -> Vec<usize> {
-    if settings.network == Some(Origin::Init) {
-        return vec![truth.sources[0]];
+    if settings.network.is_some() {
+        return vec![truth.sources[settings.first_live_stream()]];
     }
     let dice = Randomness::new(settings.seed, Purpose::Contacts);
     let settled = |&other: &usize| other != peer && truth.is_settled(other, now);
