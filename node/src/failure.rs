@@ -17,7 +17,7 @@ pub enum Kind {
     Input,
     /// The node cannot be reached, or has stopped.
     Unreachable,
-    /// The network refuses: not a publisher, over the rate, or no such stream.
+    /// The network refuses: not a publisher, not the owner, over the rate, or no such stream.
     Refused,
     /// The disk is full or failing.
     Disk,
@@ -34,7 +34,7 @@ Exit codes:
      have the address
   5  the input is broken, or not in the expected format
   6  the node cannot be reached, or has stopped
-  7  the network refuses: not a publisher, over the rate, or no such stream
+  7  the network refuses: not a publisher, not the owner, over the rate, or no such stream
   8  the disk is full or failing; try again once there is space";
 
 impl Kind {

@@ -4,7 +4,7 @@ use crate::{
     config::{Origin, Settings},
     control::{self, Access, Server},
     data::{Folder, Invitation, Lock, Reservation},
-    driver::{self, DriverConfig, PeerHandle},
+    driver::{self, DriverConfig, PeerHandle, Stopped},
     failure::{Failure, Kind},
     ingest::publish::Publisher,
     kafka,
@@ -13,7 +13,7 @@ use crate::{
     tickets::{self, Room, Tickets},
     topics::Topics,
     transport::swarm::{explain, ip_towards},
-    uri::StreamUri,
+    uri::{self, StreamUri},
 };
 use hamlet_overlay::{
     base::identity::{Ed25519Signer, Ed25519Verifier, PeerId},
@@ -53,13 +53,21 @@ async fn credential(
                 false => Ok(credential),
             }
         }
-        (Admission::Invitation { .. }, None) if !founder => Err(Failure::new(
-            Kind::Configuration,
-            format!(
-                "this network admits invited peers only. Ask a publisher to run `hamlet invite {me}`, then set \
-                 invitation = \"…\" in hamlet.toml"
-            ),
-        )),
+        (Admission::Invitation { .. }, None) if !founder => {
+            let added = match network.owner() {
+                Some(_) => {
+                    ". A publisher that the owner has added needs one too, to fetch the roster that lists it"
+                }
+                None => "",
+            };
+            Err(Failure::new(
+                Kind::Configuration,
+                format!(
+                    "this network admits invited peers only. Ask a publisher to run `hamlet invite {me}`, then set \
+                     invitation = \"…\" in hamlet.toml{added}"
+                ),
+            ))
+        }
         (&Admission::Work { bits }, None) if !founder => {
             info!(
                 bits,
@@ -120,7 +128,7 @@ impl Node {
         let network = Arc::new(folder.network()?);
         let key = lock.key()?;
         for uri in &settings.play {
-            uri.find(&network)?;
+            uri.check(&network)?;
         }
         let fresh = folder.unused().exists();
         let store = lock.store()?;
@@ -156,7 +164,7 @@ impl Node {
         });
         let mut registry = Registry::default();
         config.metrics = Some(Arc::new(libp2p::metrics::Metrics::new(&mut registry)));
-        let tickets = Arc::new(Tickets::open(tickets::Setup {
+        let tickets = Tickets::open(tickets::Setup {
             path: folder.taken_back(),
             network: network.id(),
             publishers: network.genesis().publishers.clone(),
@@ -166,8 +174,9 @@ impl Node {
                 viewers: settings.viewers,
                 bits_per_s: config.upload_bits_per_s,
             },
-        })?);
+        })?;
         let handle = driver::start(config).await?;
+        let tickets = Arc::new(tickets.following(handle.terms()));
         log_events(&handle, network.genesis().admission == Admission::Closed);
 
         tokio::spawn(tickets.clone().talk(handle.clone()));
@@ -179,8 +188,10 @@ impl Node {
         let service = service.with_store(trouble).with_learning(learning);
         let service = Arc::new(service.with_tickets(tickets).with_topics(topics));
         for uri in &settings.play {
-            let stream = uri.find(service.network())?;
-            service.playback().receive(stream).await?;
+            match uri.find(&service.handle().network()) {
+                Ok(stream) => service.playback().receive(stream).await?,
+                Err(_) => drop(tokio::spawn(receive_once_added(service.clone(), *uri))),
+            }
         }
         let kafka = match settings.kafka {
             Some(address) => Some(kafka::serve(address, &settings.kafka_brokers, &service).await?),
@@ -223,18 +234,19 @@ impl Node {
 
     /// Logs the network, the peer, and where to play streams.
     pub fn log_start(&self) {
-        let network = self.service.network();
+        let network = &*self.service.handle().network();
         let parameters = network.parameters();
         info!(
             name = network.genesis().name,
             network = %network.id(),
-            peers = network.genesis().founders.len(),
+            peers = network.roster().map_or(network.genesis().founders.len(), |roster| roster.members().len()),
             clusters = network.clusters().len(),
+            term = network.roster().map(|roster| roster.number()),
             "network"
         );
         info!(peer = %self.service.handle().id(), segment_ms = parameters.segment_ms, "the node is running");
-        for stream in 0..network.genesis().publishers.len() {
-            if let Some(uri) = StreamUri::of(network, stream as u16) {
+        for stream in uri::certified(network) {
+            if let Some(uri) = StreamUri::of(network, stream) {
                 let address = uri.address(network);
                 info!(%uri, address, player = self.server.player(&uri), "stream");
             }
@@ -252,6 +264,21 @@ impl Node {
         self.access.remove(folder);
         info!("the node has stopped");
     }
+}
+
+/// Receives a stream from the term on in which the owner adds its publisher.
+async fn receive_once_added(service: Arc<Service>, uri: StreamUri) -> Result<(), Stopped> {
+    if let Err(unknown) = service.choose(Some(uri)).await {
+        warn!("{unknown}. It is received once the owner adds that key");
+    }
+    let mut terms = service.handle().terms();
+    let stream = loop {
+        if let Ok(stream) = uri.find(&terms.borrow_and_update()) {
+            break stream;
+        }
+        terms.changed().await.map_err(|_| Stopped)?;
+    };
+    service.playback().receive(stream).await
 }
 
 /// The address at which browsers reach the node, as far as it can be known.
@@ -292,8 +319,10 @@ async fn listen(address: SocketAddr) -> Result<TcpListener, Failure> {
 
 /// Logs what happens to the peer.
 fn log_events(handle: &PeerHandle, closed: bool) {
-    let mut events = handle.events();
+    let (mut events, me) = (handle.events(), handle.id());
     tokio::spawn(async move {
+        // The line about a term says whether the peer has a place in it.
+        let mut has_term = false;
         let mut left_out = None;
         let mut had_place = false;
         loop {
@@ -315,6 +344,23 @@ fn log_events(handle: &PeerHandle, closed: bool) {
                         );
                     }
                 }
+                Ok((_, Event::Term(roster))) => {
+                    has_term = true;
+                    let (term, members) = (roster.number(), roster.members().len());
+                    let placed = roster.members().any(|member| member == me);
+                    had_place |= placed;
+                    match roster.banned().contains(&me) {
+                        true => warn!(term, "the network's owner has banned this peer's key"),
+                        false => info!(
+                            term,
+                            members,
+                            placed,
+                            "a new term begins: {}",
+                            roster.reason()
+                        ),
+                    }
+                }
+                Ok((_, Event::Agreed(Agreed::Began(0) | Agreed::PutOut(0)))) if has_term => {}
                 Ok((_, Event::Agreed(Agreed::Began(epoch)))) => {
                     had_place = true;
                     info!(epoch, "member of the cluster in this epoch");

@@ -1,7 +1,10 @@
 //! Short numbers for peers, for pages and traces.
 
 use hamlet_overlay::{base::identity::PeerId, network::genesis::Network};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, PoisonError, RwLock},
+};
 
 /// A peer's number: founders first, in the order of the genesis, then the others in the order in which they were met.
 pub type PeerNumber = usize;
@@ -13,7 +16,8 @@ const MAX_MET: usize = 65_536;
 #[derive(Debug)]
 pub struct PeerNumbers {
     network: Arc<Network>,
-    met: RwLock<Vec<PeerId>>,
+    /// The others, each with its place among them.
+    met: RwLock<BTreeMap<PeerId, usize>>,
 }
 
 impl PeerNumbers {
@@ -36,8 +40,7 @@ impl PeerNumbers {
         let founder = founders.binary_search_by_key(&peer, |founder| founder.id);
         founder.ok().or_else(|| {
             let met = self.met.read().unwrap_or_else(PoisonError::into_inner);
-            let place = met.iter().position(|known| *known == peer)?;
-            Some(founders.len() + place)
+            Some(founders.len() + met.get(&peer)?)
         })
     }
 
@@ -46,8 +49,9 @@ impl PeerNumbers {
         for peer in peers {
             if self.number(peer).is_none() {
                 let mut met = self.met.write().unwrap_or_else(PoisonError::into_inner);
-                if met.len() < MAX_MET && !met.contains(&peer) {
-                    met.push(peer);
+                let place = met.len();
+                if place < MAX_MET {
+                    met.entry(peer).or_insert(place);
                 }
             }
         }
@@ -57,9 +61,11 @@ impl PeerNumbers {
     pub fn peers(&self) -> Vec<PeerId> {
         let founders = self.network.genesis().founders.iter();
         let met = self.met.read().unwrap_or_else(PoisonError::into_inner);
+        let in_order: BTreeMap<usize, PeerId> =
+            met.iter().map(|(peer, place)| (*place, *peer)).collect();
         founders
             .map(|founder| founder.id)
-            .chain(met.iter().copied())
+            .chain(in_order.into_values())
             .collect()
     }
 }

@@ -9,8 +9,12 @@ use crate::{
     tally::Tally,
     tickets::Tickets,
     topics::Topics,
+    uri::{self, StreamUri, WrongStream},
 };
-use hamlet_overlay::network::{genesis::Network, view::Epoch};
+use hamlet_overlay::network::{
+    genesis::Network,
+    view::{Epoch, StreamNumber},
+};
 use prometheus_client::registry::Registry;
 use std::sync::Arc;
 use tokio::sync::{Notify, watch};
@@ -104,9 +108,19 @@ impl Service {
         self.store.as_ref()?.borrow().clone()
     }
 
-    /// The network.
+    /// The network as its genesis defines it; [`PeerHandle::network`] has the present publishers and clusters.
     pub fn network(&self) -> &Network {
         self.numbers.network()
+    }
+
+    /// The stream of this URI in the present term, or the one that needs no name. Waits a moment for a roster that may add it.
+    ///
+    /// # Errors
+    /// If the network does not have it, or has several and none is named.
+    pub(crate) async fn choose(&self, uri: Option<StreamUri>) -> Result<StreamNumber, WrongStream> {
+        let is_known =
+            |network: &Network| !matches!(uri::choose(uri, network), Err(WrongStream::Key { .. }));
+        uri::choose(uri, &*self.handle.network_once(is_known).await)
     }
 
     /// The numbers of peers.

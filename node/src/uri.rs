@@ -82,7 +82,7 @@ impl fmt::Display for StreamUri {
 impl StreamUri {
     /// The URI of the stream with this number.
     pub fn of(network: &Network, stream: StreamNumber) -> Option<StreamUri> {
-        let publisher = network.genesis().publishers.get(usize::from(stream))?;
+        let publisher = network.publishers().get(usize::from(stream))?;
         Some(StreamUri {
             network: network.id(),
             stream: publisher.stream,
@@ -106,8 +106,8 @@ impl StreamUri {
                 here: network.id(),
             });
         }
-        let publishers = &network.genesis().publishers;
-        publishers
+        network
+            .publishers()
             .iter()
             .position(|publisher| publisher.stream == self.stream)
             .map(|place| place as StreamNumber)
@@ -116,27 +116,47 @@ impl StreamUri {
                 known: list(network),
             })
     }
+
+    /// Checks that this network has the stream, or has an owner who may add it.
+    ///
+    /// # Errors
+    /// If it belongs to another network, or nobody can ever publish it.
+    pub fn check(&self, network: &Network) -> Result<(), WrongStream> {
+        match self.find(network) {
+            Err(WrongStream::Key { .. }) if network.owner().is_some() => Ok(()),
+            found => found.map(drop),
+        }
+    }
 }
 
-/// The stream of this URI, or the network's only one.
+/// The stream of this URI, or else the only one of the genesis or of the term. So players that name no stream play on when
+/// the owner adds one.
 ///
 /// # Errors
 /// If the network does not have it, or has several and none is named.
 pub fn choose(uri: Option<StreamUri>, network: &Network) -> Result<StreamNumber, WrongStream> {
-    match uri {
-        Some(uri) => uri.find(network),
-        None if network.genesis().publishers.len() == 1 => Ok(0),
-        None => Err(WrongStream::Choose(list(network))),
+    let streams: Vec<StreamNumber> = certified(network).collect();
+    match (uri, &streams[..]) {
+        (Some(uri), _) => uri.find(network),
+        (None, &[only]) => Ok(only),
+        (None, [] | [0, ..]) if network.genesis().publishers.len() == 1 => Ok(0),
+        (None, _) => Err(WrongStream::Choose(list(network))),
     }
 }
 
+/// The streams whose publishers have not been removed.
+pub(crate) fn certified(network: &Network) -> impl Iterator<Item = StreamNumber> {
+    let all = (0..).zip(network.publishers());
+    all.filter_map(|(stream, publisher)| (publisher.max_bits_per_s > 0).then_some(stream))
+}
+
 fn list(network: &Network) -> String {
-    let uris = (0..network.genesis().publishers.len() as StreamNumber)
+    let uris = certified(network)
         .filter_map(|stream| StreamUri::of(network, stream))
         .map(|uri| uri.to_string());
     let uris: Vec<String> = uris.collect();
     match uris.is_empty() {
-        true => "no streams: its genesis lists no publisher".into(),
+        true => "no streams: it has no publisher".into(),
         false => uris.join(", "),
     }
 }

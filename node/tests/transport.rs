@@ -10,7 +10,7 @@ use hamlet_overlay::{
     base::{
         hash::Hash,
         identity::{Ed25519Signer, PeerId, Signer},
-        wire::Frame,
+        wire::{Frame, MAX_FRAME_BYTES},
     },
     io::Class,
     message::{FIRST_VERSION, VERSION, Version},
@@ -227,6 +227,18 @@ async fn both_protocols_carry_frames_both_ways_and_count_them() {
         );
         one.close().await;
         disconnected(&mut other, one_id).await;
+    }
+}
+
+#[tokio::test]
+async fn the_largest_roster_passes_as_backlog_even_under_an_upload_cap() {
+    for kind in [TransportKind::Quic, TransportKind::Tcp] {
+        let cap = |config: &mut SwarmConfig| config.upload_bits_per_s = Some(2_000_000);
+        let [(mut one, one_id), (mut other, other_id)] = pair(kind, cap).await;
+        tokio::join!(connected(&mut one, other_id), connected(&mut other, one_id));
+        let roster = Bytes::from(vec![9; MAX_FRAME_BYTES]);
+        send(&mut one, other_id, parcel(Class::Backlog, roster.clone()));
+        assert!(frame(&mut other).await == (one_id, roster), "{kind:?}");
     }
 }
 

@@ -460,12 +460,10 @@ fn round_ms(wished_s: Option<f64>, network: &Network, learner: &Learner) -> u64 
 }
 
 fn round(network: &Network, parameters: usize) -> Duration {
-    let rates = network
-        .genesis()
-        .publishers
-        .iter()
-        .map(|one| one.max_bits_per_s);
-    let rate = rates.min().unwrap_or(u64::MAX).min(STREAM_BITS_PER_S);
+    let rates = network.publishers().iter().map(|one| one.max_bits_per_s);
+    // A publisher that was removed has a rate of 0.
+    let lowest = rates.filter(|rate| *rate > 0).min();
+    let rate = lowest.unwrap_or(u64::MAX).min(STREAM_BITS_PER_S);
     let bytes = PARTNERS * MODELS * (4 * parameters + AROUND_BYTES);
     let seconds = bytes as f64 * 8.0 / (BUDGET * rate as f64);
     Duration::from_secs_f64(seconds.clamp(1.0, 86_400.0))

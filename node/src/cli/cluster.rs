@@ -79,9 +79,25 @@ pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Fail
 
 /// Shows entries as they are decided, until nobody reads them any more.
 async fn follow(client: &Client) -> Result<(), Failure> {
-    let mut next = 0;
+    let (mut term, mut next) = (client.cluster().await?.term, 0);
+    let mut has_begun = false;
     loop {
-        let entries = client.cluster_log().await?;
+        let (entries, now) = (client.cluster_log().await, client.cluster().await?.term);
+        if now != term {
+            // The entries may be of either term.
+            (term, next) = (now, 0);
+            let line = format!("        term {term} begins, with new clusters and a new log\n");
+            if output::print_more(&line)?.is_break() {
+                return Ok(());
+            }
+            continue;
+        }
+        let entries = match entries {
+            // A peer without a place gets one with a later term.
+            Err(failure) if failure.kind == Kind::Refused && has_begun && term > 0 => Vec::new(),
+            entries => entries?,
+        };
+        has_begun = true;
         let oldest = entries.first().map_or(next, |oldest| oldest.number);
         let missed = oldest
             .checked_sub(next)
@@ -103,8 +119,12 @@ fn members(status: &ClusterStatus) -> String {
         Model::PartialSynchrony => String::new(),
         Model::Synchrony { bound } => format!(" if messages take at most {bound:?}"),
     };
+    let term = match status.term {
+        0 => String::new(),
+        term => format!(" of term {term}"),
+    };
     let mut text = format!(
-        "cluster    {}, epoch {}\n\
+        "cluster    {}, epoch {}{term}\n\
          members    {}, of which {} may be faulty{model}; {} are needed to decide\n\
          log        height {}, view {}\n",
         status.cluster,

@@ -34,7 +34,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             if data.genesis().exists() {
                 let network = data.network()?;
                 for uri in &config.play {
-                    uri.find(&network)?;
+                    uri.check(&network)?;
                 }
             }
             output::print(&format!("{}: no mistakes\n", path.display()))

@@ -94,7 +94,8 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
 
 /// Whether the node is there for this stream. One of a closed network may run for topics or learning alone.
 fn is_viewer(stream: &StreamStatus) -> bool {
-    !stream.own && (stream.received || stream.address.is_some())
+    let is_public = stream.address.is_some() && stream.max_bits_per_s > 0;
+    !stream.own && (stream.received || is_public)
 }
 
 /// Plays streams that have not played here, until their first segment comes: only then does the node know whether it gets enough shards.
@@ -132,7 +133,7 @@ fn video(stream: &StreamStatus) -> Finding {
     };
     // A source may be between two shows, or waiting for its first viewer.
     let is_idle = match diagnosis.reason {
-        Reason::NotPublishing => !is_viewer(stream),
+        Reason::NotPublishing | Reason::Removed => !is_viewer(stream),
         reason => reason == Reason::NobodyConnected,
     };
     match is_idle {
@@ -205,9 +206,15 @@ fn files() -> Finding {
 
 /// The complaints of the node itself.
 fn troubles(status: &Status) -> Vec<Finding> {
-    let still = status.standstill.iter().map(ToString::to_string);
-    let all = still.chain(status.twin.clone());
-    all.map(|trouble| complaint("node", &trouble)).collect()
+    let still = status
+        .standstill
+        .iter()
+        .map(|one| match one.ends_with_term {
+            true => Finding::fine("node", one.to_string()),
+            false => complaint("node", &one.to_string()),
+        });
+    let twin = status.twin.iter().map(|twin| complaint("node", twin));
+    still.chain(twin).collect()
 }
 
 /// Whether the clock follows a time server, where the system can say so.

@@ -10,7 +10,10 @@ use hamlet_node::{
 };
 use hamlet_overlay::{
     base::identity::Ed25519Verifier,
-    network::evidence::{Evidence, Laws},
+    network::{
+        evidence::{Evidence, Laws},
+        roster::Roster,
+    },
 };
 use serde::Serialize;
 use std::{
@@ -71,15 +74,21 @@ pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Fail
             })
         }
         Command::Show(One { id, node }) => {
-            let mut all = node.connect(log).await?.evidence().await?;
+            let client = node.connect(log).await?;
+            let mut all = client.evidence().await?;
             all.retain(|proof| proof.id.starts_with(id));
-            let [proof] = &all[..] else {
+            let [proof] = &mut all[..] else {
                 let text = format!(
                     "{} pieces of evidence begin with {id}; `hamlet evidence list` shows all",
                     all.len(),
                 );
                 return Err(Failure::new(Kind::Input, text));
             };
+            let genesis = node.folder.folder().network()?;
+            let laws = Laws::of(&genesis, &Ed25519Verifier);
+            if proof.decode().is_some_and(|it| !it.shows_admission(laws)) {
+                proof.roster = client.roster().await?;
+            }
             node.write(proof, || whole(proof))
         }
         Command::Verify(verify) => {
@@ -107,15 +116,19 @@ fn whole(proof: &Proof) -> String {
     )
 }
 
-/// Evidence from a file, as JSON or in hexadecimal.
-fn read(path: &Path) -> Result<Evidence, Failure> {
+/// Evidence from a file, as JSON or in hexadecimal, and the roster that comes with it.
+fn read(path: &Path) -> Result<(Evidence, Option<Roster>), Failure> {
     let wrong = |why: &dyn std::fmt::Display| {
         Failure::new(Kind::Input, format!("{}: {why}", path.display()))
     };
     let text = fs::read_to_string(path).map_err(|error| wrong(&error))?;
     let evidence = match serde_json::from_str::<Proof>(&text) {
-        Ok(proof) => proof.decode(),
-        Err(_) => bytes(&text).and_then(|bytes| Evidence::decode(&bytes).ok()),
+        Ok(proof) => {
+            let roster = proof.roster.as_deref().and_then(bytes);
+            let roster = roster.and_then(|bytes| Roster::decode(&bytes).ok());
+            proof.decode().map(|evidence| (evidence, roster))
+        }
+        Err(_) => bytes(&text).and_then(|bytes| Some((Evidence::decode(&bytes).ok()?, None))),
     };
     evidence.ok_or_else(|| {
         wrong(
@@ -129,7 +142,9 @@ fn check(verify: &Verify) -> Result<(), Failure> {
         Some(path) => genesis::read(path)?,
         None => verify.node.folder.folder().network()?,
     };
-    let evidence = read(&verify.file)?;
+    let (evidence, roster) = read(&verify.file)?;
+    let in_term = roster.and_then(|roster| network.in_term(roster, &Ed25519Verifier));
+    let network = in_term.unwrap_or(network);
     let laws = Laws::of(&network, &Ed25519Verifier);
     let culprit = evidence.culprit(laws.publishers);
     let verdict = Verdict {

@@ -16,10 +16,14 @@ pub(super) struct Arguments {
 
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
     let left = arguments.node.connect(log).await?.leave().await?;
-    arguments.node.write(&left, || {
-        format!(
-            "left cluster {}, which goes on without this peer from epoch {}\n",
-            left.cluster, left.epoch
-        )
+    arguments.node.write(&left, || match left.epoch {
+        0 => format!(
+            "left cluster {}; the next term begins without this peer\n",
+            left.cluster
+        ),
+        epoch => format!(
+            "left cluster {}, which goes on without this peer from epoch {epoch}\n",
+            left.cluster
+        ),
     })
 }

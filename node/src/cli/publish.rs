@@ -9,7 +9,8 @@ use hamlet_node::{
     data::{Folder, FolderError, SecretKey},
     failure::{Failure, Kind},
     ingest::{
-        Format, Input, SharedInput, ffmpeg::job::Encoding, lead::lead, publish::Published, source,
+        Format, Input, SharedInput, certificate, ffmpeg::job::Encoding, lead::lead,
+        publish::Published, source,
     },
     node::Node,
     uri::StreamUri,
@@ -85,7 +86,18 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let file = arguments.folder.config()?;
     logs::begin(log, &file);
     let folder = arguments.folder.folder();
-    let (input, format) = arguments.open(&folder).await?;
+    // Where an owner sets the rates, only the running node knows the one for which the input is to be encoded.
+    let opened = match folder.network() {
+        Ok(network) if network.owner().is_some() => None,
+        _ => Some(arguments.open(certified_by_genesis(&folder)).await?),
+    };
+    let open = async |allowed| {
+        let opened = match opened {
+            Some(opened) => opened,
+            None => arguments.open(allowed).await?,
+        };
+        arguments.share(&folder).await.map(|()| opened)
+    };
     let settings = match arguments.share {
         // Browsers have to find it.
         true => Settings::resolve(&Overrides::default(), file),
@@ -94,12 +106,15 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let published = match Node::start(&folder, &settings).await {
         Ok(node) => {
             node.log_start();
-            arguments.share(&folder).await?;
+            let publishing = async {
+                let publisher = node.publisher();
+                let allowed = publisher.certificate(arguments.rate).await;
+                let (input, format) = open(allowed).await?;
+                Ok::<_, Failure>(publisher.publish(input, format, arguments.rate).await?)
+            };
             let status = async || Status::of(node.service(), "").await.ok();
             let published = tokio::select! {
-                published = node.publisher().publish(input, format, arguments.rate) => {
-                    published.map(Some).map_err(Failure::from)
-                }
+                published = publishing => published.map(Some),
                 never = diagnoses::log(status, |stream| stream.own) => match never {},
                 interrupted = signals::interrupted() => interrupted
                     .map(|()| None)
@@ -109,9 +124,15 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             published?
         }
         Err(failure) if failure == FolderError::InUse(folder.path().to_owned()).into() => {
-            arguments.share(&folder).await?;
+            let publishing = async {
+                let allowed = certified_at(&Client::of_starting(&folder).await?).await?;
+                let (input, format) = open(allowed).await?;
+                arguments
+                    .publish_through(&folder, lead(input, format, allowed), format)
+                    .await
+            };
             tokio::select! {
-                published = arguments.publish_through(&folder, input, format) => Some(published?),
+                published = publishing => Some(published?),
                 interrupted = signals::interrupted() => {
                     interrupted.map_err(|error| Failure::new(Kind::Failed, error))?;
                     None
@@ -142,7 +163,8 @@ impl Arguments {
         link::share(&Client::of_starting(folder).await?, stream).await
     }
 
-    async fn open(&self, folder: &Folder) -> Result<(Input, Format), Failure> {
+    /// Opens the input of a peer that may publish at this rate.
+    async fn open(&self, allowed: Option<Rate>) -> Result<(Input, Format), Failure> {
         let Some(path) = &self.input else {
             return Ok((source::clip(), Format::Ts));
         };
@@ -165,7 +187,7 @@ impl Arguments {
         let opening = source::Opening {
             ffmpeg: self.ffmpeg.clone(),
             transcode: self.transcode,
-            encoding: certificate(folder).map_or_else(Encoding::default, |rate| Encoding {
+            encoding: allowed.map_or_else(Encoding::default, |rate| Encoding {
                 bits_per_s: rate.bits_per_s,
             }),
             repeat: self.repeat,
@@ -182,7 +204,7 @@ impl Arguments {
         format: Format,
     ) -> Result<Published, Failure> {
         let path = folder.path().display();
-        let input = SharedInput::from(lead(input, format, certificate(folder)));
+        let input = SharedInput::from(input);
         let mut client = Client::of_starting(folder).await?;
         loop {
             info!("publishing through the node in {path}");
@@ -235,15 +257,19 @@ impl Arguments {
     }
 }
 
-/// The highest rate at which the folder's peer may publish, if it may.
-fn certificate(folder: &Folder) -> Option<Rate> {
+/// The highest rate at which the genesis lets the folder's peer publish, if it does.
+fn certified_by_genesis(folder: &Folder) -> Option<Rate> {
     let me = SecretKey::read(&folder.key()).ok()?.id();
-    let network = folder.network().ok()?;
-    let mut publishers = network.genesis().publishers.iter();
-    let certificate = publishers.find(|publisher| publisher.stream == me)?;
-    Some(Rate {
-        bits_per_s: certificate.max_bits_per_s,
-    })
+    certificate::rate(&folder.network().ok()?, me)
+}
+
+/// The highest rate at which a running node may publish, if it may.
+async fn certified_at(node: &Client) -> Result<Option<Rate>, Failure> {
+    let mut streams = node.status().await?.streams.into_iter();
+    let own = streams.find(|stream| stream.own && stream.max_bits_per_s > 0);
+    Ok(own.map(|own| Rate {
+        bits_per_s: own.max_bits_per_s,
+    }))
 }
 
 fn finish(arguments: &Arguments, published: &Published) -> Result<(), Failure> {
@@ -264,8 +290,10 @@ fn finish(arguments: &Arguments, published: &Published) -> Result<(), Failure> {
     let rate = Rate {
         bits_per_s: published.max_bits_per_s,
     };
+    let folder = arguments.folder.folder();
+    let raise = certificate::how_to_raise(&folder.network()?, SecretKey::read(&folder.key())?.id());
     let error = format!(
-        "{dropped} of {} segments were dropped: the stream is over the {rate} that this peer may publish; encode it at a lower rate, or create a network that allows more",
+        "{dropped} of {} segments were dropped: the stream is over the {rate} that this peer may publish; encode it at a lower rate, or {raise}",
         dropped + taken
     );
     Err(Failure::new(Kind::Refused, error))

@@ -4,11 +4,15 @@ use super::folder::NodeArguments;
 use clap::Args;
 use hamlet_node::{
     config::{LogSettings, Rate, printable},
-    control::status::{Status, StreamStatus},
+    control::status::{Status, StreamStatus, TermStatus},
     failure::Failure,
     transport::Way,
 };
-use std::{collections::BTreeMap, fmt::Write, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt::Write,
+    time::{Duration, UNIX_EPOCH},
+};
 
 /// Show what a running node is doing
 #[derive(Args, Debug)]
@@ -36,6 +40,19 @@ fn text(status: &Status) -> String {
         "",
         format!("{peers} in {}", counted(network.clusters as u64, "cluster")),
     );
+    if let Some(term) = &status.term {
+        line("term", self::term(term));
+        let owner = if term.owner == status.peer {
+            "this peer"
+        } else {
+            &term.owner
+        };
+        let bans = match term.banned {
+            0 => String::new(),
+            banned => format!("; {} banned", counted(banned as u64, "key")),
+        };
+        line("owner", format!("{owner}{bans}"));
+    }
     line(
         "peer",
         format!("{}, cluster {}", status.peer, status.cluster),
@@ -77,6 +94,10 @@ fn text(status: &Status) -> String {
             "stream",
             printable(stream.address.as_ref().unwrap_or(&stream.uri)),
         );
+        if stream.max_bits_per_s == 0 {
+            line("", "removed by the owner".to_owned());
+            continue;
+        }
         line("", role(stream));
         if let Some(diagnosis) = &stream.diagnosis {
             line("", diagnosis.to_string());
@@ -102,6 +123,16 @@ fn text(status: &Status) -> String {
     text
 }
 
+/// The term's number, and when and why it began.
+fn term(term: &TermStatus) -> String {
+    let began = term
+        .began_unix_ms
+        .map(|ms| UNIX_EPOCH + Duration::from_millis(ms));
+    let age = began.and_then(|began| began.elapsed().ok());
+    let since = age.map_or(String::new(), |age| format!(", for {} s", age.as_secs()));
+    format!("{}{since}: {}", term.number, printable(&term.says))
+}
+
 /// How many links were made in which way.
 fn ways(status: &Status) -> Vec<String> {
     let mut counts: BTreeMap<Way, usize> = BTreeMap::new();
@@ -119,7 +150,7 @@ fn ways(status: &Status) -> Vec<String> {
 
 fn role(stream: &StreamStatus) -> String {
     let rate = Rate {
-        bits_per_s: stream.max_bits_per_s.max(1),
+        bits_per_s: stream.max_bits_per_s,
     };
     match (stream.own, stream.received) {
         (true, _) => format!(

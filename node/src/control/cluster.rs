@@ -30,10 +30,15 @@ use tokio::{
 
 /// How long the cluster may take to decide.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// How long a peer that leaves waits for that, where the next roster omits it anyway.
+const FAREWELL: Duration = Duration::from_secs(10);
 
 /// The state of agreement in a cluster, as one of its peers knows it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClusterStatus {
+    /// The number of the term, with which the numbers of clusters, epochs and log entries begin anew; 0 for that of the genesis.
+    #[serde(default)]
+    pub term: u64,
     /// The number of the cluster.
     pub cluster: u64,
     /// The newest epoch that this peer knows.
@@ -130,6 +135,7 @@ pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<ClusterSt
         heard_ms: heard.map(ago),
     });
     Ok(Json(ClusterStatus {
+        term: (state.service.handle().network().roster()).map_or(0, |roster| roster.number()),
         cluster: standing.cluster,
         epoch: standing.epoch,
         part: standing.part.into(),
@@ -180,7 +186,7 @@ pub(super) async fn note(
 pub struct Left {
     /// The cluster that it left.
     pub cluster: u64,
-    /// The cluster's first epoch without it.
+    /// The cluster's first epoch without it; 0 if the cluster has not decided, and the network goes on without it in the next term.
     pub epoch: u64,
 }
 
@@ -208,20 +214,30 @@ async fn go(state: &ApiState) -> Result<Left, Failure> {
         })
     };
     let status = handle.agreement().await?;
-    if status.standing.is_none() {
+    let Some(cluster) = status.standing.as_ref().map(|standing| standing.cluster) else {
         return Err(no_part(status));
-    }
+    };
+    let (network, with_term) = (handle.network(), Left { cluster, epoch: 0 });
     handle.leave().await?;
     let gone = async {
         loop {
             if let Some(left) = outside(&handle.agreement().await?) {
-                return Ok(left);
+                let is_same_term = handle.network().scope() == network.scope();
+                return Ok(if is_same_term {
+                    left
+                } else {
+                    with_term.clone()
+                });
             }
             if let Err(RecvError::Closed) = events.recv().await {
                 return Err(crate::driver::Stopped.into());
             }
         }
     };
+    if network.owner().is_some() {
+        let left = timeout(FAREWELL, gone).await;
+        return left.unwrap_or(Ok(with_term));
+    }
     timeout(PATIENCE, gone).await.unwrap_or_else(|_| {
         let text = format!(
             "the cluster did not decide within {PATIENCE:?}: too few of its members may be up, or this one is the last (see \
@@ -261,12 +277,19 @@ pub(super) async fn want(
 /// Submits something to the cluster, and waits until it is in the log.
 async fn decide(state: &ApiState, saying: Saying) -> Result<LogEntry, Failure> {
     let handle = state.service.handle();
-    // Listens first: it may be decided at once.
-    let events = handle.events();
-    let Some(order) = handle.say(saying.clone()).await? else {
-        return Err(no_part(handle.agreement().await?));
+    let submitted = async {
+        loop {
+            // Listens first: it may be decided at once.
+            let events = handle.events();
+            let Some(order) = handle.say(saying.clone()).await? else {
+                return Err(no_part(handle.agreement().await?));
+            };
+            if let Some(entry) = entered(state, events, &saying, &order).await? {
+                return Ok(entry);
+            }
+        }
     };
-    match timeout(PATIENCE, entered(state, events, &saying, &order)).await {
+    match timeout(PATIENCE, submitted).await {
         Ok(entry) => entry,
         Err(_) => {
             let text = format!(
@@ -278,17 +301,18 @@ async fn decide(state: &ApiState, saying: Saying) -> Result<LogEntry, Failure> {
     }
 }
 
+/// The entry that a command becomes; `None` if its term ends first.
 async fn entered(
     state: &ApiState,
     mut events: Receiver<(Time, Event)>,
     saying: &Saying,
     order: &Order,
-) -> Result<LogEntry, Failure> {
+) -> Result<Option<LogEntry>, Failure> {
     let (me, id) = (state.service.handle().id(), order.id());
     loop {
         match events.recv().await {
             Ok((_, Event::Agreed(Agreed::Entry(entry)))) if is_of(&entry.act, me, saying) => {
-                return Ok(LogEntry::from(&entry));
+                return Ok(Some(LogEntry::from(&entry)));
             }
             Ok((_, Event::Agreed(Agreed::Void(void, why)))) if void == id => {
                 return Err(Failure::new(Kind::Refused, why));
@@ -296,13 +320,14 @@ async fn entered(
             Ok((_, Event::Agreed(Agreed::Rejected(why)))) => {
                 return Err(Failure::new(Kind::Refused, why));
             }
+            Ok((_, Event::Term(_))) => return Ok(None),
             Ok(_) => {}
             // The entry may be among the missed events.
             Err(RecvError::Lagged(_)) => {
                 let status = agreement(state).await?;
                 let mut entries = status.entries.iter().rev();
                 if let Some(entry) = entries.find(|entry| is_of(&entry.act, me, saying)) {
-                    return Ok(LogEntry::from(entry));
+                    return Ok(Some(LogEntry::from(entry)));
                 }
             }
             Err(RecvError::Closed) => return Err(crate::driver::Stopped.into()),

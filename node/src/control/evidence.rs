@@ -30,6 +30,9 @@ pub struct Proof {
     pub until_unix_ms: Option<u64>,
     /// The evidence itself, in hexadecimal.
     pub evidence: String,
+    /// A roster that names the culprit, in hexadecimal, if the genesis does not: `hamlet evidence show` adds it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub roster: Option<String>,
 }
 
 impl Proof {
@@ -49,6 +52,7 @@ impl Proof {
                 barred: bar.is_some(),
                 until_unix_ms: bar.and_then(|bar| bar.until_unix_ms),
                 evidence: hex(&known.evidence.encode()),
+                roster: None,
             }
         };
         let mut all: Vec<Proof> = status.evidence.iter().map(proof).collect();
@@ -74,4 +78,10 @@ pub fn bytes(digits: &str) -> Option<Vec<u8>> {
 pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Proof>>, Failure> {
     let status = state.service.handle().agreement().await?;
     Ok(Json(Proof::all(&status)))
+}
+
+/// The roster of the peer's term in hexadecimal, against which evidence is checked; `None` in term 0.
+pub(super) async fn roster(State(state): State<ApiState>) -> Json<Option<String>> {
+    let network = state.service.handle().network();
+    Json(network.roster().map(|roster| hex(&roster.encode())))
 }

@@ -5,7 +5,7 @@ use crate::{
     data::Ticket,
     failure::{Failure, Kind},
     tickets::{Tickets, Wanted},
-    uri::{self, StreamUri},
+    uri::StreamUri,
 };
 use axum::{Json, extract::State, http::HeaderMap};
 use hamlet_overlay::base::identity::PeerId;
@@ -86,7 +86,7 @@ pub(super) async fn write(
         network: network.id(),
         stream,
     });
-    let stream = uri::choose(uri, network)?;
+    let stream = state.service.choose(uri).await?;
     let with = wish.with.map(|keys| {
         keys.iter()
             .map(|key| key.parse::<PeerId>())

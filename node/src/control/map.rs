@@ -1,6 +1,7 @@
 //! A map of the network: the members of each cluster, and the cycles over the clusters. A peer knows the newest epochs of its own and the
-//! neighbouring clusters; the others are shown as they were founded.
+//! neighbouring clusters; the others are shown as they were when the term began.
 
+use super::status::TermStatus;
 use crate::{
     driver::PeerStatus,
     peer_numbers::{PeerNumber, PeerNumbers},
@@ -8,7 +9,11 @@ use crate::{
 };
 use hamlet_overlay::{
     base::{hash::hex, identity::PeerId},
-    network::{cycle::Place, genesis::Parameters, view::Cluster},
+    network::{
+        cycle::Place,
+        genesis::{Network, Parameters},
+        view::Cluster,
+    },
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +27,8 @@ pub struct NetworkMap {
     pub name: String,
     /// Its parameters.
     pub parameters: Parameters,
+    /// The term shown; `None` if the network has no owner.
+    pub term: Option<TermStatus>,
     /// The first eight digits of every peer's key.
     pub peers: Vec<String>,
     /// Its clusters.
@@ -62,13 +69,25 @@ pub struct StreamMap {
 }
 
 impl NetworkMap {
-    /// The map of a network: as it was founded, with what these peers know beyond that.
+    /// The map of a network: as it began the newest term that these peers are in, with what they know beyond that.
     pub fn of<'a>(
         numbers: &PeerNumbers,
         me: Option<PeerId>,
         knowing: impl IntoIterator<Item = &'a PeerStatus>,
     ) -> NetworkMap {
-        let network = numbers.network();
+        let mut knowing: Vec<&PeerStatus> = knowing.into_iter().collect();
+        let term = |network: &Network| network.roster().map(|roster| roster.term());
+        let networks = knowing.iter().map(|status| status.network.clone());
+        let network = networks.max_by_key(|network| term(network));
+        let network = network.as_ref().unwrap_or(numbers.network());
+        knowing.retain(|status| term(&status.network) == term(network));
+        numbers.meet(network.publishers().iter().map(|one| one.stream));
+        numbers.meet(
+            network
+                .roster()
+                .into_iter()
+                .flat_map(|roster| roster.members()),
+        );
         let founding = network.clusters().iter();
         let mut known: BTreeMap<u64, &Cluster> =
             founding.map(|cluster| (cluster.id, cluster)).collect();
@@ -98,7 +117,7 @@ impl NetworkMap {
                 .map(|slot| number(cluster.holder(slot)))
                 .collect(),
         });
-        let streams = genesis.publishers.iter().map(|publisher| StreamMap {
+        let streams = network.publishers().iter().map(|publisher| StreamMap {
             uri: StreamUri {
                 network: network.id(),
                 stream: publisher.stream,
@@ -111,6 +130,7 @@ impl NetworkMap {
             id: network.id().to_string(),
             name: genesis.name.clone(),
             parameters: genesis.parameters,
+            term: TermStatus::of(network),
             peers: numbers
                 .peers()
                 .iter()

@@ -16,7 +16,7 @@ use crate::{
     },
     service::Service,
     tickets::{Refusal, Viewer},
-    uri::{self, StreamUri},
+    uri::StreamUri,
 };
 use axum::{
     Extension, Json, Router,
@@ -155,7 +155,7 @@ impl FromRequestParts<Arc<Service>> for Chosen {
         let part = choice.after.map(place).transpose().map_err(bad_request)?;
         let stream = match &admitted {
             Some(admitted) => admitted.ticket.terms.stream,
-            None => uri::choose(uri, network)?,
+            None => service.choose(uri).await?,
         };
         Ok(Chosen {
             stream,
@@ -235,14 +235,14 @@ struct Description {
 
 async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Response, Refused> {
     let browser = service.playback().browser(chosen.stream).await?;
-    let publishers = &service.network().genesis().publishers;
-    let publisher = &publishers[usize::from(chosen.stream)];
+    let network = service.handle().network();
+    let publisher = network.publishers().get(usize::from(chosen.stream));
     let hosts = chosen
         .admitted
         .into_iter()
         .flat_map(|it| it.ticket.terms.hosts);
     let others = hosts.filter(|host| !host.is(service.handle().id()));
-    let mut about = browser.about(publisher.max_bits_per_s);
+    let mut about = browser.about(publisher.map_or(0, |one| one.max_bits_per_s));
     if about.says.is_none() && about.state != browser::State::Playing {
         let diagnosis = diagnose(&service, &service.handle().status().await?, chosen.stream).await;
         // The state says that a stream has paused, and a source needs no peers to show its own.

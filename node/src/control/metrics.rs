@@ -10,7 +10,7 @@ use crate::{
     transport::counters::TransportReport,
 };
 use hamlet_live_learning::participant::{PartnerStatus, Progress};
-use hamlet_overlay::{cluster::Part, io::Refusal};
+use hamlet_overlay::{cluster::Part, io::Refusal, network::roster};
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric, text},
@@ -67,6 +67,7 @@ impl Collector for Facts {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
         let sheet = &mut Sheet(&mut encoder);
         self.encode_node(sheet)?;
+        self.encode_term(sheet)?;
         self.encode_transport(sheet)?;
         self.encode_agreement(sheet)?;
         self.encode_learning(sheet)?;
@@ -236,6 +237,19 @@ impl Facts {
         });
         let help = "Messages from peers that were rejected, by reason";
         sheet.counters("refused_frames", help, None, refused)
+    }
+
+    fn encode_term(&self, sheet: &mut Sheet) -> fmt::Result {
+        let term = self.status.term.as_ref();
+        let help = "Number of the term that this peer is in; 0 for that of the genesis";
+        sheet.gauge("term", help, term.map_or(0, |term| term.number) as f64)?;
+        let began = term.and_then(|term| term.reason.as_deref());
+        let reasons = roster::Reason::ALL.iter().map(|reason| {
+            let labels = vec![("reason", reason.name().to_owned())];
+            (labels, f64::from(began == Some(reason.name())))
+        });
+        let help = "1 for the reason why the term began";
+        sheet.gauges("term_reason", help, None, reasons)
     }
 
     fn encode_transport(&self, sheet: &mut Sheet) -> fmt::Result {

@@ -20,6 +20,7 @@
 //! | `GET /api/v1/cluster` | the peer's cluster and its members ([`cluster`]) | – |
 //! | `GET /api/v1/cluster/log` | the newest entries of the cluster's log | – |
 //! | `GET /api/v1/evidence` | proof of peers that cheated ([`evidence`]) | – |
+//! | `GET /api/v1/roster` | the signed roster of the term, in hexadecimal | – |
 //! | `GET /api/v1/learning` | the learning tasks and their models' errors ([`learning`]) | – |
 //! | `POST /api/v1/learning` | takes part in a task that `hamlet learn join` wrote into the data folder: `{"task": NAME}` | yes |
 //! | `POST /api/v1/learning/ask` | asks the models: `{"task": NAME, "question": {"column": "value"}}` | yes |
@@ -28,6 +29,7 @@
 //! | `POST /api/v1/learning/steps` | takes the work of the model's owner, and answers with the next request | yes |
 //! | `POST /api/v1/learning/leave` | takes part no more: `{"task": NAME}` | yes |
 //! | `POST /api/v1/cluster/notes` | writes the request's body into that log | yes |
+//! | `POST /api/v1/amendments` | at the owner: changes publishers, rates or bans ([`amendments`]) | yes |
 //! | `POST /api/v1/leave` | leaves the network and stops the node | yes |
 //! | `POST /api/v1/cluster/members` | votes for `{"add": CARD}` or `{"remove": KEY}` | yes |
 //! | `/api/v1/topics…`, `/v1/stream/NAME` | topics: in JSON, and by the Durable Streams protocol (`docs/topics.md`) | to write |
@@ -40,6 +42,7 @@
 //! file that only the node's owner can read; on an address other than loopback, everything needs it.
 
 mod access;
+pub mod amendments;
 mod api;
 pub mod client;
 pub mod cluster;
@@ -107,6 +110,8 @@ pub fn routes(service: Arc<Service>, base: String, token: Option<Token>) -> Rout
         .route("/api/v1/events", get(api::events))
         .route("/api/v1/peers", get(peers::list))
         .route("/api/v1/evidence", get(evidence::list))
+        .route("/api/v1/roster", get(evidence::roster))
+        .route("/api/v1/amendments", post(amendments::amend))
         .route("/api/v1/leave", post(cluster::leave))
         .route("/api/v1/cluster", get(cluster::show))
         .route("/api/v1/cluster/log", get(cluster::log))

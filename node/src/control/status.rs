@@ -2,9 +2,11 @@
 
 pub(super) mod diagnosis;
 pub(super) mod standstill;
+pub(super) mod term;
 
 pub use diagnosis::{Diagnosis, Reason, Reception};
 pub use standstill::{Halted, Standstill};
+pub use term::TermStatus;
 
 use crate::{
     driver::{PeerStatus, Stopped},
@@ -33,6 +35,9 @@ pub struct Status {
     pub version: String,
     /// The network.
     pub network: NetworkStatus,
+    /// The term that the peer is in; `None` if the network has no owner.
+    #[serde(default)]
+    pub term: Option<TermStatus>,
     /// The peer's key, in hexadecimal.
     pub peer: String,
     /// The number of the peer's cluster.
@@ -158,7 +163,7 @@ pub struct StreamStatus {
     pub player: String,
     /// Whether this peer publishes it.
     pub own: bool,
-    /// Its highest allowed rate, in bits per second.
+    /// Its highest allowed rate, in bits per second; 0 if the owner has removed its publisher.
     pub max_bits_per_s: u64,
     /// Whether this node receives it, or only relays it.
     pub received: bool,
@@ -201,7 +206,7 @@ impl Status {
         let status = service.handle().status().await?;
         let agreement = service.handle().agreement().await?;
         let heard = service.playback().heard().await;
-        let network = service.network();
+        let network = &*status.network.clone();
         let genesis = network.genesis();
         service.meet(&status.around);
         let (peers, clusters) = size(network, &status);
@@ -209,7 +214,7 @@ impl Status {
         let standstill = standstill::all(service, &status.report, &agreement, running);
         let twin = status.transport.twin.as_ref();
         let mut findings = Vec::new();
-        for stream in (0..=StreamNumber::MAX).take(genesis.publishers.len()) {
+        for stream in (0..=StreamNumber::MAX).take(network.publishers().len()) {
             let diagnosis = diagnose(service, &status, stream).await;
             findings.push((diagnosis, Reception::of(&status, stream)));
         }
@@ -242,7 +247,7 @@ impl Status {
                 uri: uri.to_string(),
                 address: uri.address(network),
                 own: source == service.handle().id(),
-                max_bits_per_s: genesis.publishers[usize::from(number)].max_bits_per_s,
+                max_bits_per_s: network.publishers()[usize::from(number)].max_bits_per_s,
                 received: heard.is_some(),
                 players: heard.map_or(0, |heard| heard.players),
                 newest: counted.newest,
@@ -260,7 +265,7 @@ impl Status {
                 stopped: counted.stopped,
             }
         };
-        let publishers = genesis.publishers.iter().enumerate();
+        let publishers = network.publishers().iter().enumerate();
         let streams = publishers.map(|(number, one)| stream(number as u16, one.stream));
         let kinds = report.refused.iter().map(|(kind, &count)| {
             let name = serde_json::to_value(kind).ok();
@@ -291,6 +296,7 @@ impl Status {
                 clusters,
                 parameters: genesis.parameters,
             },
+            term: TermStatus::of(network),
             peer: status.peer,
             cluster: status.around.own.id,
             epochs: (status.around.clusters())

@@ -7,8 +7,10 @@
 mod outage;
 mod run;
 pub mod shard_trace;
+mod terms;
 mod uplink;
 
+pub(crate) use run::Terms;
 pub use run::{
     AgreementStatus, KnownEvidence, LinkStatus, PeerHandle, PeerStatus, PublishError, Stopped,
 };

@@ -31,7 +31,9 @@ use hamlet_overlay::{
         card::{MAX_ADDRESS_BYTES, MAX_ADDRESSES},
         cycle::Place,
         evidence::Evidence,
-        view::{self, SegmentNumber, StreamNumber},
+        genesis::Network,
+        roster::amendment::{AmendError, Amendment},
+        view::{self, SegmentNumber, StreamNumber, View},
     },
     stream::Reception,
     topic::{self, Ledger},
@@ -83,6 +85,9 @@ pub struct PeerStatus {
     /// How those that are connected were made.
     #[serde(skip)]
     pub routes: BTreeMap<PeerId, Route>,
+    /// The network in its term.
+    #[serde(skip)]
+    pub(crate) network: Arc<Network>,
     /// Its cluster and those around, in the newest epochs that it knows.
     #[serde(skip)]
     pub around: Arc<view::Epoch>,
@@ -149,6 +154,9 @@ pub struct KnownEvidence {
     pub heard_unix_ms: u64,
 }
 
+/// The network in the term that a peer is in, from now on.
+pub(crate) type Terms = watch::Receiver<Arc<Network>>;
+
 /// A request to the task that owns the peer.
 pub(super) enum Request {
     Publish(
@@ -169,8 +177,13 @@ pub(super) enum Request {
     Listen(Channel, mpsc::Sender<(PeerId, Bytes)>),
     Send(Channel, Vec<PeerId>, Bytes),
     Listeners(oneshot::Sender<Vec<PeerId>>),
+    Amend(
+        Amendment,
+        oneshot::Sender<Result<Option<Terms>, AmendError>>,
+    ),
     Leave,
     Misbehave(Option<Fault>),
+    Mute,
     Shutdown(oneshot::Sender<()>),
     /// Stop at once without a word to anybody, as after `kill -9`.
     Kill,
@@ -181,6 +194,8 @@ pub(super) enum Request {
 pub struct PeerHandle {
     pub(super) me: PeerId,
     pub(super) clock: Clock,
+    pub(super) started: Time,
+    pub(super) terms: Terms,
     pub(super) requests: mpsc::Sender<Request>,
     pub(super) events: broadcast::WeakSender<(Time, Event)>,
     pub(super) shard_events: broadcast::WeakSender<ShardEvent>,
@@ -232,6 +247,11 @@ impl PeerHandle {
     pub async fn misbehave(&self, fault: Option<Fault>) -> Result<(), Stopped> {
         let asked = self.requests.send(Request::Misbehave(fault)).await;
         asked.map_err(|_| Stopped)
+    }
+
+    /// From now on the peer neither relays nor votes: for measurements.
+    pub async fn mute(&self) -> Result<(), Stopped> {
+        self.requests.send(Request::Mute).await.map_err(|_| Stopped)
     }
 
     /// The status of the peer.
@@ -317,7 +337,7 @@ impl PeerHandle {
         self.requests.closed().await;
     }
 
-    async fn ask<T>(
+    pub(super) async fn ask<T>(
         &self,
         request: impl FnOnce(oneshot::Sender<T>) -> Request,
     ) -> Result<T, Stopped> {
@@ -357,9 +377,12 @@ pub(super) fn spawn<T: Transport>(origin: Origin, made: Made, transport: T) -> P
     let (events, _) = broadcast::channel(EVENTS);
     let tap = ShardTrace::new();
     let clock = origin.config.clock;
+    let terms = watch::Sender::new(Arc::new(made.peer.view().founding.clone()));
     let handle = PeerHandle {
         me: origin.me,
         clock,
+        started: clock.now(),
+        terms: terms.subscribe(),
         requests: request_sender,
         events: events.downgrade(),
         shard_events: tap.weak(),
@@ -371,6 +394,8 @@ pub(super) fn spawn<T: Transport>(origin: Origin, made: Made, transport: T) -> P
         transport,
         clock,
         fault: origin.config.fault,
+        votes: true,
+        terms,
         publish_from: origin.config.publish_from,
         origin,
         events,
@@ -409,6 +434,9 @@ struct Driver<T> {
     transport: T,
     clock: Clock,
     fault: Option<Fault>,
+    /// Whether what the peer says in its cluster's agreement is sent.
+    votes: bool,
+    terms: watch::Sender<Arc<Network>>,
     events: broadcast::Sender<(Time, Event)>,
     tap: ShardTrace,
     /// The peers with which links are kept up.
@@ -552,7 +580,9 @@ impl<T: Transport> Driver<T> {
             }
             Request::Topics(answer) => drop(answer.send(self.topics.subscribe())),
             Request::Way(answer) => drop(answer.send(self.made.peer.way())),
+            Request::Amend(amendment, answer) => drop(answer.send(self.amend(amendment))),
             Request::Leave => self.input(Input::Leave),
+            Request::Mute => (self.fault, self.votes) = (Some(Fault::Silent), false),
             Request::Misbehave(fault) => self.fault = fault,
             Request::Shutdown(_) | Request::Kill => {}
         }
@@ -564,6 +594,32 @@ impl<T: Transport> Driver<T> {
         self.published
             .take()
             .unwrap_or(Err(io::PublishError::NotAPublisher))
+    }
+
+    fn amend(&mut self, amendment: Amendment) -> Result<Option<Terms>, AmendError> {
+        // The peer plans its roll call by the time of its last input.
+        self.input(Input::Wake);
+        let terms = self
+            .made
+            .peer
+            .amend(amendment)?
+            .then(|| self.terms.subscribe());
+        self.drain(self.clock.now());
+        Ok(terms)
+    }
+
+    /// Tells the handles the term that the peer is in.
+    fn tell_term(&self) {
+        let network = self.made.peer.view().founding.clone();
+        self.terms.send_replace(Arc::new(network));
+    }
+
+    /// The peer's cluster and those around in its term, even while the term before still governs the streams.
+    fn around(&self) -> Arc<view::Epoch> {
+        let view = self.made.peer.view();
+        let is_past = view.newest().own.term() != view.founding.term_tag();
+        let coming = is_past.then(|| View::at_start(&view.founding, self.origin.me));
+        coming.flatten().as_ref().unwrap_or(view).newest().clone()
     }
 
     fn subscribe(&mut self, stream: StreamNumber) -> broadcast::Receiver<Arc<Segment>> {
@@ -585,8 +641,8 @@ impl<T: Transport> Driver<T> {
         let addresses = wanted
             .iter()
             .filter_map(|peer| Some((*peer, self.addresses.get(peer)?.clone())));
-        let streams =
-            (0..=StreamNumber::MAX).take(self.origin.config.network.genesis().publishers.len());
+        let network = self.terms.borrow().clone();
+        let streams = (0..=StreamNumber::MAX).take(network.publishers().len());
         let receptions = streams.filter_map(|stream| Some((stream, peer.reception(stream)?)));
         let links = wanted.iter().map(|&peer| LinkStatus {
             peer,
@@ -599,7 +655,8 @@ impl<T: Transport> Driver<T> {
             receptions: receptions.collect(),
             is_uplink_too_slow: self.uplink.is_too_slow(),
             routes: self.routes.clone(),
-            around: peer.view().newest().clone(),
+            network,
+            around: self.around(),
             places: peer.state().map(|state| state.places()),
             clusters: peer.state().map(|state| state.clusters()),
             listening: self.origin.listening.clone(),
@@ -651,6 +708,7 @@ impl<T: Transport> Driver<T> {
     /// Handles a result of the agreement thread.
     fn carried_out(&mut self, done: Done) {
         match done {
+            Done::Send { .. } if !self.votes => {}
             Done::Send { to, frame, class } => {
                 let parcel = Parcel {
                     frame,
@@ -734,10 +792,16 @@ impl<T: Transport> Driver<T> {
     /// Remembers the peers around.
     fn look_around(&mut self) {
         self.tell_addresses();
-        let state = self.made.peer.state().into_iter();
-        let cards = state.flat_map(|state| state.cards());
-        let around = cards.filter(|card| self.connected.contains(&card.peer));
-        let around = around.map(|card| (card.peer, card.addresses.clone()));
+        let (state, own) = (self.made.peer.state(), self.around());
+        let cards = state.into_iter().flat_map(|state| state.cards());
+        let cards = cards.map(|card| (card.peer, &card.addresses));
+        // Members that a roster has placed have no card in their cluster's log.
+        let has_roster = self.terms.borrow().roster().is_some();
+        let placed = own.own.members().iter().filter(|_| has_roster);
+        let placed = placed.filter_map(|peer| Some((*peer, self.addresses.get(peer)?)));
+        let mut around: BTreeMap<PeerId, &Vec<String>> = cards.chain(placed).collect();
+        around.retain(|peer, _| self.connected.contains(peer));
+        let around = around.into_iter().map(|(peer, at)| (peer, at.clone()));
         if self.made.peer_cache.meet(around.collect()) {
             self.hand_over(Job::Meet(self.made.peer_cache.met().clone()));
         }
@@ -778,6 +842,7 @@ impl<T: Transport> Driver<T> {
             Err(error) => return self.leave_agreement(&error),
         };
         tracing::info!("this peer takes part in its cluster's agreement again");
+        self.tell_term();
         self.connected.clear();
         self.told.clear();
         for peer in std::mem::take(&mut self.wanted) {
@@ -900,6 +965,7 @@ impl<T: Transport> Driver<T> {
                 self.publish_from = segment + 1;
             }
             Event::NotPublished(why) => self.published = Some(Err(*why)),
+            Event::Term(_) => self.tell_term(),
             // No honest peer sends what cannot be decoded, and its transport does not change a bit.
             Event::Refused {
                 from,

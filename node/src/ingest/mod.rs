@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | [`source`] | where bytes come from: standard input, a file, the bundled clip, once or in a loop |
 //! | [`live`] | sources that are sent here while they happen: UDP, and SRT and RTMP through ffmpeg |
+//! | [`certificate`] | how fast a key may publish |
 //! | [`container`] | other containers than MPEG-TS, which go through ffmpeg |
 //! | [`ffmpeg`] | an ffmpeg that feeds us |
 //! | [`transport_stream`] | MPEG-TS at the pace of its own clock, cut where decoders can start |
@@ -14,6 +15,7 @@
 //! | [`padding`] | how a stream is filled up to a rate |
 
 mod address;
+pub mod certificate;
 pub mod container;
 pub mod ffmpeg;
 pub mod live;
@@ -40,7 +42,10 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use hamlet_overlay::{
     io::{Cut, PublishError as Refusal},
-    network::genesis::{Network, Parameters},
+    network::{
+        genesis::{Network, Parameters},
+        view::SegmentNumber,
+    },
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -111,8 +116,6 @@ const HANDOVER: Duration = Duration::from_secs(3);
 pub struct Publisher {
     handle: PeerHandle,
     parameters: Parameters,
-    /// The rate of this peer's certificate, in bits per second, if it has one.
-    max_bits_per_s: Option<u64>,
     /// Locked while somebody publishes.
     numbers: Mutex<Reservation>,
     /// Becomes true when publishing has to end.
@@ -149,7 +152,8 @@ pub enum PublishFailure {
     Store(#[from] StoreError),
     /// The rate that was asked for is over that of the certificate.
     #[error(
-        "a rate of {asked} is over the {allowed} of this stream's certificate; choose a lower one, or create a network that allows more"
+        "a rate of {asked} is over the {allowed} of this stream's certificate; choose a lower one, or have the network's owner raise it \
+         (`hamlet network set --rate`, `hamlet network publisher add`); without an owner, create a network that allows more"
     )]
     Rate {
         /// The rate that was asked for.
@@ -167,14 +171,8 @@ pub enum PublishFailure {
 impl Publisher {
     /// The publisher of the peer with this handle.
     pub fn new(network: &Network, handle: PeerHandle, numbers: Reservation) -> Publisher {
-        let certificate = network
-            .genesis()
-            .publishers
-            .iter()
-            .find(|publisher| publisher.stream == handle.id());
         Publisher {
             parameters: *network.parameters(),
-            max_bits_per_s: certificate.map(|publisher| publisher.max_bits_per_s),
             handle,
             numbers: Mutex::new(numbers),
             closed: watch::Sender::new(false),
@@ -184,6 +182,13 @@ impl Publisher {
     /// Whether somebody is publishing.
     pub fn is_busy(&self) -> bool {
         self.numbers.try_lock().is_err()
+    }
+
+    /// The highest rate at which this peer may publish, if it may. Waits a moment for a roster that may allow the rate that is `asked`.
+    pub async fn certificate(&self, asked: Option<Rate>) -> Option<Rate> {
+        let rate = |network: &Network| certificate::rate(network, self.handle.id());
+        let allows = |network: &Network| rate(network).is_some_and(|rate| Some(rate) >= asked);
+        rate(&*self.handle.network_once(allows).await)
     }
 
     /// Publishes a source to its end.
@@ -196,20 +201,16 @@ impl Publisher {
         format: Format,
         rate: Option<Rate>,
     ) -> Result<Published, PublishFailure> {
-        let max_bits_per_s = self
-            .max_bits_per_s
-            .ok_or(PublishError::Refused(Refusal::NotAPublisher))?;
+        let allowed = self.certificate(rate).await;
+        let allowed = allowed.ok_or(PublishError::Refused(Refusal::NotAPublisher))?;
         let free = timeout(HANDOVER, self.numbers.lock()).await;
         let mut numbers = free.map_err(|_| PublishFailure::Busy)?;
-        let allowed = Rate {
-            bits_per_s: max_bits_per_s,
-        };
         if let Some(asked) = rate.filter(|&asked| asked > allowed) {
             return Err(PublishFailure::Rate { asked, allowed });
         }
         let options = Options::new(format, rate, &self.parameters, allowed);
         let mut published = Published {
-            max_bits_per_s,
+            max_bits_per_s: allowed.bits_per_s,
             ..Published::default()
         };
         info!(?format, "publishing begins");
@@ -233,14 +234,16 @@ impl Publisher {
                         "there is room again, and the stream goes on"
                     );
                 }
-                match self.handle.publish(cut).await {
+                match self.publish_cut(cut, allowed).await {
                     Ok(_) => published.segments += 1,
-                    Err(PublishError::Refused(why @ Refusal::OverRate { .. })) => {
+                    Err(PublishError::Refused(why @ Refusal::OverRate { max_bits_per_s })) => {
+                        published.max_bits_per_s = max_bits_per_s;
                         published.over_rate_segments += 1;
                         if published.over_rate_segments.is_power_of_two() {
                             warn!(
                                 dropped = published.over_rate_segments,
-                                "{why}; encode at a lower rate, or found the network anew with a higher one"
+                                "{why}; encode at a lower rate, or {}",
+                                certificate::how_to_raise(&self.handle.network(), self.handle.id())
                             );
                         }
                     }
@@ -268,6 +271,21 @@ impl Publisher {
             "publishing ends"
         );
         Ok(published)
+    }
+
+    /// Publishes a segment that was cut for this rate. If the owner has lowered the rate since, one that is too large is over it.
+    async fn publish_cut(&self, cut: Cut, cut_for: Rate) -> Result<SegmentNumber, PublishError> {
+        let published = self.handle.publish(cut).await;
+        match (
+            published,
+            certificate::rate(&self.handle.network(), self.handle.id()),
+        ) {
+            (Err(PublishError::Refused(Refusal::Size { .. })), Some(rate)) if rate < cut_for => {
+                let max_bits_per_s = rate.bits_per_s;
+                Err(Refusal::OverRate { max_bits_per_s }.into())
+            }
+            _ => published,
+        }
     }
 
     /// Ends publishing for good, and gives back the numbers that were reserved and not used.

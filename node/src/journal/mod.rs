@@ -684,6 +684,32 @@ mod tests {
     }
 
     #[test]
+    fn a_term_replaces_the_roster_and_all_that_was_said_in_the_one_before() {
+        let (_folder, path) = place();
+        let mut journal = open(&path).unwrap();
+        assert_eq!(journal.load().unwrap().roster, None);
+        for (roster, lost) in [("first", false), ("second", true), ("third", false)] {
+            let home = Home {
+                cluster: 7,
+                left: [(0, 12)].into(),
+                lineage: None,
+            };
+            journal.settle(home).unwrap();
+            store(&mut journal, Write::Link("end".into()));
+            store(&mut journal, Write::Open(1, "opening".into()));
+            store(&mut journal, Write::Record(1, "vote".into()));
+            journal.begin_term(roster.into(), lost).unwrap();
+            // It is on disk without a sync.
+            drop(journal);
+            journal = open(&path).unwrap();
+            let content = journal.load().unwrap();
+            assert_eq!(content.roster, Some(roster.into()));
+            assert_eq!((content.home, content.stored.lost), (None, lost));
+            assert!(content.stored.links.is_empty() && content.stored.stores.is_empty());
+        }
+    }
+
+    #[test]
     fn a_peer_that_moves_forgets_its_records_and_knows_nothing_until_an_epoch_is_begun() {
         let (_folder, path) = place();
         let mut journal = open(&path).unwrap();

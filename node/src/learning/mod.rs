@@ -202,7 +202,7 @@ impl Learning {
     /// When there can be no such task.
     pub fn write_own(&self, own: Own) -> Result<Task, Failure> {
         let key = SecretKey::read(&Folder::at(&self.folder).key())?;
-        let terms = Terms::of_own(own, unix_ms(), &self.network);
+        let terms = Terms::of_own(own, unix_ms(), &self.handle.network());
         let signer = Ed25519Signer::from_secret(&key.secret());
         Ok(Task::sign(terms, &self.network, &signer)?)
     }

@@ -12,6 +12,7 @@ pub use seats::{Room, Viewer};
 use crate::{
     config::Origin,
     data::{Host, NoTicket, Terms, Ticket},
+    driver,
     failure::{Failure, Kind},
 };
 use hamlet_overlay::{
@@ -47,7 +48,7 @@ pub struct Setup {
     pub path: PathBuf,
     /// The network.
     pub network: Hash,
-    /// Its sources.
+    /// The sources in its genesis.
     pub publishers: Vec<Publisher>,
     /// The peer's key.
     pub signer: Ed25519Signer,
@@ -60,6 +61,8 @@ pub struct Setup {
 /// The tickets of a node.
 pub struct Tickets {
     setup: Setup,
+    /// The network in the peer's term, whose publishers replace those of the genesis.
+    terms: Option<driver::Terms>,
     state: Mutex<State>,
     taken_back: Notify,
 }
@@ -130,12 +133,19 @@ impl Tickets {
             .collect();
         Ok(Tickets {
             setup,
+            terms: None,
             state: Mutex::new(State {
                 notices,
                 ..State::default()
             }),
             taken_back: Notify::new(),
         })
+    }
+
+    /// Follows the publishers and rates of these terms.
+    pub(crate) fn following(self, terms: driver::Terms) -> Tickets {
+        let terms = Some(terms);
+        Tickets { terms, ..self }
     }
 
     /// A new ticket.
@@ -220,8 +230,9 @@ impl Tickets {
 
     /// What this node offers to a peer, if that is a source.
     fn offer_to(&self, peer: PeerId) -> Option<Offer> {
-        let mut sources = (0..=StreamNumber::MAX).zip(&self.setup.publishers);
-        let (stream, source) = sources.find(|(_, source)| source.stream == peer)?;
+        let mut sources = (0..=StreamNumber::MAX).zip(self.publishers());
+        let (stream, source) =
+            sources.find(|(_, source)| source.stream == peer && source.max_bits_per_s > 0)?;
         let room = self.room();
         let share = self.state().rates.share(stream, source.max_bits_per_s);
         Some(Offer {
@@ -377,8 +388,17 @@ impl Tickets {
         self.setup.signer.id()
     }
 
-    fn source(&self, stream: StreamNumber) -> Option<&Publisher> {
-        self.setup.publishers.get(usize::from(stream))
+    fn publishers(&self) -> Vec<Publisher> {
+        match &self.terms {
+            Some(terms) => terms.borrow().publishers().to_vec(),
+            None => self.setup.publishers.clone(),
+        }
+    }
+
+    /// The publisher of a stream, unless it was removed.
+    fn source(&self, stream: StreamNumber) -> Option<Publisher> {
+        let source = self.publishers().get(usize::from(stream)).copied();
+        source.filter(|source| source.max_bits_per_s > 0)
     }
 
     fn state(&self) -> std::sync::MutexGuard<'_, State> {

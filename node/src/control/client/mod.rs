@@ -6,6 +6,7 @@ pub use topics::Patient;
 
 use super::{
     access::Access,
+    amendments::{Amended, Change},
     cluster::{ClusterStatus, Left, Wanted},
     evidence::Proof,
     learning::About,
@@ -120,6 +121,22 @@ impl Client {
     /// If the node cannot be reached.
     pub async fn evidence(&self) -> Result<Vec<Proof>, Failure> {
         self.get("/api/v1/evidence").await
+    }
+
+    /// The signed roster of the node's term, in hexadecimal; `None` in term 0.
+    ///
+    /// # Errors
+    /// If the node cannot be reached.
+    pub async fn roster(&self) -> Result<Option<String>, Failure> {
+        self.get("/api/v1/roster").await
+    }
+
+    /// Amends the network, and waits until a term with the amendment has begun.
+    ///
+    /// # Errors
+    /// If the node cannot be reached or is not the owner's, or the amendment is beyond a limit.
+    pub async fn amend(&self, change: &Change) -> Result<Amended, Failure> {
+        self.post("/api/v1/amendments", json(change)).await
     }
 
     /// The peers that the node knows.

@@ -1,6 +1,7 @@
 //! Why there is no video: the one diagnosis that `doctor`, `status`, `publish`, `watch`, the log and the pages all show.
 
-use crate::{config::Rate, driver::PeerStatus, service::Service};
+use super::term::banned;
+use crate::{config::Rate, driver::PeerStatus, ingest::certificate, service::Service};
 use hamlet_overlay::network::view::StreamNumber;
 use serde::{Deserialize, Serialize};
 use std::{fmt, time::Duration};
@@ -47,6 +48,10 @@ pub enum Reason {
     NoKeyframe,
     /// The source broke the rules, which ends its stream for good.
     Ended,
+    /// The network's owner has removed the stream's publisher.
+    Removed,
+    /// The network's owner has banned this peer's key.
+    Banned,
     /// One that only a newer version knows.
     #[serde(other)]
     Other,
@@ -54,7 +59,7 @@ pub enum Reason {
 
 impl Reason {
     /// All that this version gives.
-    pub(in crate::control) const ALL: [Reason; 10] = [
+    pub(in crate::control) const ALL: [Reason; 12] = [
         Reason::NoPeer,
         Reason::SourceAway,
         Reason::NotPublishing,
@@ -65,6 +70,8 @@ impl Reason {
         Reason::NobodyConnected,
         Reason::NoKeyframe,
         Reason::Ended,
+        Reason::Removed,
+        Reason::Banned,
     ];
 
     fn because(self, says: impl Into<String>, remedy: &str) -> Option<Diagnosis> {
@@ -143,6 +150,8 @@ struct Symptoms {
     /// The certified rate in bits per second, and how many shards decode a segment.
     certified: u64,
     k: u8,
+    /// How the certified rate is raised.
+    how_to_raise: String,
     /// How many peers are connected.
     connected: usize,
     /// Whether a connection with the source is wanted.
@@ -167,19 +176,33 @@ pub(in crate::control) async fn diagnose(
     status: &PeerStatus,
     stream: StreamNumber,
 ) -> Option<Diagnosis> {
+    let network = &status.network;
+    if banned(network).contains(&service.handle().id()) {
+        let remedy = "ask the owner to run `hamlet network unban` with this key";
+        return Reason::Banned.because("the network's owner has banned this peer's key", remedy);
+    }
     let counted = status.report.streams.get(&stream);
     if let Some(why) = counted.and_then(|counted| counted.stopped.as_ref()) {
-        let remedy = "its publisher has to create a network with another key";
+        let remedy = match network.owner() {
+            Some(_) if stream > 0 => {
+                "the owner can add another key with `hamlet network publisher add`"
+            }
+            _ => "its publisher has to create a network with another key",
+        };
         return Reason::Ended.because(format!("ended for good: {why}"), remedy);
     }
-    let genesis = service.network().genesis();
-    let publisher = genesis.publishers.get(usize::from(stream))?;
+    let publisher = network.publishers().get(usize::from(stream))?;
+    if publisher.max_bits_per_s == 0 {
+        let remedy = "the owner can add it again with `hamlet network publisher add`";
+        return Reason::Removed.because("the network's owner has removed its publisher", remedy);
+    }
     let (playback, tally) = (service.playback(), service.tally());
     let reading = playback.reading(stream).await;
     let symptoms = Symptoms {
         reception: Reception::of(status, stream),
         certified: publisher.max_bits_per_s,
-        k: genesis.parameters.k,
+        k: network.parameters().k,
+        how_to_raise: certificate::how_to_raise(network, publisher.stream),
         connected: status.transport.connections,
         wants_source: status
             .links
@@ -262,7 +285,10 @@ impl Symptoms {
             format!(
                 "the stream exceeds its certified rate of {rate}, so its source drops segments"
             ),
-            "the publisher has to encode at a lower rate, or create a network with a higher --rate",
+            &format!(
+                "the publisher has to encode at a lower rate, or {}",
+                self.how_to_raise
+            ),
         )
     }
 

@@ -25,6 +25,9 @@ pub struct Standstill {
     pub soon: bool,
     /// Why, and what to do.
     pub why: String,
+    /// Whether the owner's next term ends it, so that nobody has to act.
+    #[serde(default)]
+    pub ends_with_term: bool,
 }
 
 /// Things that may be stuck.
@@ -63,11 +66,17 @@ pub(super) fn all(
     agreement: &AgreementStatus,
     running: Duration,
 ) -> Vec<Standstill> {
+    let ends_with_term = service.network().owner().is_some() && agreement.failed.is_none();
+    let next = match ends_with_term {
+        true => "; while the owner's node is up, it deals new clusters within about a minute",
+        false => "",
+    };
     let agreement = of_agreement(agreement, service.handle().id(), running);
     let agreement = agreement.map(|why| Standstill {
         what: Halted::Agreement,
         soon: false,
-        why,
+        why: why + next,
+        ends_with_term,
     });
     stream(service, report)
         .into_iter()
@@ -77,8 +86,9 @@ pub(super) fn all(
 
 fn stream(service: &Service, report: &Report) -> Option<Standstill> {
     let me = service.handle().id();
-    let mut publishers = service.network().genesis().publishers.iter();
-    let number = publishers.position(|one| one.stream == me)? as u16;
+    let network = service.handle().network();
+    let mut publishers = network.publishers().iter();
+    let number = publishers.position(|one| one.stream == me && one.max_bits_per_s > 0)? as u16;
     let stopped = report.streams.get(&number);
     let stopped = stopped.and_then(|counted| counted.stopped.as_ref());
     let idle = service.tally().published(number).map(|at| at.elapsed());
@@ -101,6 +111,7 @@ fn stream(service: &Service, report: &Report) -> Option<Standstill> {
         what: Halted::Stream,
         soon: goes_on,
         why,
+        ends_with_term: false,
     })
 }
 
