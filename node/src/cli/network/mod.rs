@@ -1,5 +1,6 @@
 //! `hamlet network`
 
+mod amend;
 mod arguments;
 mod create;
 mod recover;
@@ -9,12 +10,14 @@ use clap::Subcommand;
 pub(super) use create::addresses;
 use hamlet_node::{config::LogSettings, failure::Failure};
 
-/// Create a network
+/// Create a network, or change its publishers, rates and bans
 #[derive(Subcommand, Debug)]
 pub(super) enum Command {
     New(Box<New>),
     #[command(alias = "found")]
     Init(Init),
+    #[command(flatten)]
+    Amend(amend::Command),
     #[command(alias = "refound")]
     Recover(Recover),
 }
@@ -23,6 +26,7 @@ pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Fail
     match command {
         Command::New(new) => new.run(),
         Command::Init(init) => init.run(),
+        Command::Amend(command) => amend::run(log, command).await,
         Command::Recover(recover) => recover.run(log).await,
     }
 }
