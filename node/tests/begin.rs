@@ -55,12 +55,9 @@ fn one_peer_begins_a_network_and_invites_others() {
 }
 
 /// A network of one founder, which runs, with small clusters; and where others reach it.
-fn begin(admit: &str, data_shards: &str) -> (Town, Process, String) {
+fn begin(options: &str) -> (Town, Process, String) {
     let words = "--cluster-min 1 --cluster-max 8 --shards 12 --epoch-ms 1000 --silence-seconds 5";
-    let town = Town::with(
-        1,
-        &format!("{words} --admit {admit} --data-shards {data_shards}"),
-    );
+    let town = Town::with(1, &format!("{words} {options}"));
     let founder = town.node(0);
     town.wait_for_links(0, 0);
     let address = format!("/ip4/127.0.0.1/udp/{}/quic-v1", town.port);
@@ -75,7 +72,7 @@ fn joiners(town: &Town) -> Vec<Peer<'_>> {
 
 #[test]
 fn a_peer_finds_its_way_back_though_the_founder_is_gone() {
-    let (town, founder, contact) = begin("open", "4");
+    let (town, founder, contact) = begin("--admit open --data-shards 4");
     let mut others = joiners(&town);
     for other in &mut others {
         other.start(&["--http", "127.0.0.1:0", "--join", &contact]);
@@ -95,8 +92,8 @@ fn a_peer_finds_its_way_back_though_the_founder_is_gone() {
 }
 
 #[test]
-fn a_network_without_a_quorum_is_recovered() {
-    let (town, founder, contact) = begin("invited", "2");
+fn a_network_without_an_owner_or_a_quorum_is_recovered() {
+    let (town, founder, contact) = begin("--admit invited --data-shards 2 --rules 1");
     let stream = town.uri(0);
     let first = Peer::new(&town, "town/peer-0");
     let mut others = joiners(&town);
@@ -117,6 +114,7 @@ fn a_network_without_a_quorum_is_recovered() {
         town.ask(0, &["network", "refound"])
     });
     assert_eq!(made["founders"].as_array().unwrap().len(), 1);
+    assert!(made["owner"].is_null(), "{made}");
     drop(founder);
     let _founder = town.node(0);
     let _publisher = town.start("publish", town.on(0, &["publish", "--clip"]));

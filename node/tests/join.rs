@@ -24,7 +24,8 @@ fn wait_for_segments(peer: &Peer, least: u64) -> Value {
 #[test]
 fn who_is_invited_watches_at_once_and_walks_to_a_place() {
     let words = "--cluster-min 2 --cluster-max 4 --shards 8 --data-shards 3 --admit invited --epoch-ms 1000 --silence-seconds 5";
-    let town = Town::with(PEERS, words);
+    // Without an owner, whose terms would deal the places.
+    let town = Town::with(PEERS, &format!("{words} --rules 1"));
     let mut founders: Vec<Option<Process>> = (0..PEERS).map(|peer| Some(town.node(peer))).collect();
     (0..PEERS).for_each(|peer| town.wait_for_links(peer, 0));
     let _publisher = town.start("publish", town.on(0, &["publish", "--clip"]));

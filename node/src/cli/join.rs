@@ -1,13 +1,15 @@
 //! The first steps of `hamlet node --join` and `hamlet watch ADDRESS`: gets the genesis from another peer, and creates the data folder.
 
+use futures::future::join_all;
 use hamlet_node::{
     data::{Contact, Folder, SecretKey, genesis},
     failure::{Failure, Kind},
     transport::swarm::{introduction, ip_towards, socket_of},
 };
-use hamlet_overlay::network::genesis::Network;
+use hamlet_overlay::network::{admission::Admission, genesis::Network};
 use serde::Serialize;
 use std::{
+    collections::BTreeMap,
     fs, io,
     net::{TcpListener, UdpSocket},
     path::Path,
@@ -33,14 +35,19 @@ struct Configuration<'a> {
     join: [String; 1],
 }
 
-/// Makes the folder ready to run in the network of these peers, and waits for them if it needs their genesis.
+/// Makes the folder ready to run in the network of these peers, and waits for them if it needs their genesis. `known` are the
+/// contacts in its configuration.
 pub(super) async fn prepare(
     folder: &Folder,
     contacts: &[Contact],
+    known: &[Contact],
     listen: &[String],
 ) -> Result<(), Failure> {
     match folder.genesis().exists() {
-        true => follow(folder, contacts).await,
+        true => {
+            follow(folder, contacts).await?;
+            follow_owner(folder, &[contacts, known].concat()).await
+        }
         false if contacts.is_empty() => Ok(()),
         false => make(folder, contacts, listen).await,
     }
@@ -64,8 +71,48 @@ async fn follow(folder: &Folder, contacts: &[Contact]) -> Result<(), Failure> {
         );
         return Err(Failure::new(Kind::Configuration, text));
     }
+    take_up(folder, &old, &new)
+}
+
+/// Gets the new genesis from a publisher among these peers that has become the owner of a successor of the folder's network. A
+/// publisher that is away holds nothing up.
+async fn follow_owner(folder: &Folder, contacts: &[Contact]) -> Result<(), Failure> {
+    let old = folder.network()?;
+    if old.owner().is_some() || old.genesis().admission == Admission::Closed {
+        return Ok(());
+    }
+    let publishes = |contact: &&Contact| {
+        old.publishers()
+            .iter()
+            .any(|one| one.stream == contact.peer)
+    };
+    let successor = async |contact: &Contact| {
+        let text = introduction::ask(contact.peer, &contact.address)
+            .await
+            .ok()?;
+        let follows = |new: &Network| new.genesis().follows.contains(&old.id());
+        let new = genesis::parse(Path::new(&contact.address), &text).ok();
+        new.filter(|new| follows(new) && new.owner() == Some(contact.peer))
+    };
+    let sources = contacts.iter().filter(publishes);
+    let sources: BTreeMap<_, _> = sources.map(|one| ((one.peer, &one.address), one)).collect();
+    let answers = sources
+        .into_values()
+        .map(|source| timeout(SLOW, successor(source)));
+    match join_all(answers)
+        .await
+        .into_iter()
+        .find_map(|answer| answer.ok()?)
+    {
+        Some(new) => take_up(folder, &old, &new),
+        None => Ok(()),
+    }
+}
+
+/// Puts the genesis of a successor into the folder.
+fn take_up(folder: &Folder, old: &Network, new: &Network) -> Result<(), Failure> {
     let _lock = folder.lock()?;
-    folder.follow(&old, &new)?;
+    folder.follow(old, new)?;
     tracing::info!(network = %new.id(), "the network was recovered; using its new genesis");
     Ok(())
 }
@@ -146,10 +193,14 @@ fn no_genesis(contact: &Contact, error: &io::Error) -> Failure {
     Failure::new(Kind::Unreachable, text)
 }
 
+/// The network of a genesis that came from this peer: the one that its address names, or a successor that the peer itself owns.
 fn network_of(contact: &Contact, text: &str) -> Result<Network, Failure> {
     let address = &contact.address;
     let network = genesis::parse(Path::new(address), text)?;
-    if contact.network.is_some_and(|named| named != network.id()) {
+    let is_owner = network.owner() == Some(contact.peer);
+    let is_meant =
+        |named| named == network.id() || is_owner && network.genesis().follows.contains(&named);
+    if !contact.network.is_none_or(is_meant) {
         let text = format!(
             "the peer at {address} belongs to network {}, not to the one you named",
             network.id()

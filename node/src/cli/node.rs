@@ -23,12 +23,15 @@ pub(super) struct Arguments {
     folder: FolderArguments,
     #[command(flatten)]
     overrides: Overrides,
+    /// Neither relay nor vote, as the adversaries of `hamlet bench churn` do
+    #[arg(long, hide = true)]
+    mute: bool,
 }
 
 /// Whether the node's log tells about a stream: `hamlet publish` does about its own, and one that nobody plays may pause.
 fn matters(stream: &StreamStatus) -> bool {
-    let pauses =
-        (stream.diagnosis.as_ref()).is_some_and(|found| found.reason == Reason::NotPublishing);
+    let pauses = (stream.diagnosis.as_ref())
+        .is_some_and(|found| matches!(found.reason, Reason::NotPublishing | Reason::Removed));
     !stream.own && (stream.received || !pauses)
 }
 
@@ -39,7 +42,8 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let mut interrupted = pin!(signals::interrupted());
     let failed = |error| Failure::new(Kind::Failed, error);
     let start = async {
-        join::prepare(&folder, &overrides.join, &overrides.listen).await?;
+        let known = arguments.folder.config()?.join;
+        join::prepare(&folder, &overrides.join, &known, &overrides.listen).await?;
         let settings = Settings::resolve(overrides, arguments.folder.config()?);
         Node::start(&folder, &settings).await
     };
@@ -47,6 +51,9 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         node = start => node?,
         interrupted = &mut interrupted => return interrupted.map_err(failed),
     };
+    if arguments.mute {
+        node.service().handle().mute().await?;
+    }
     node.log_start();
     let status = async || Status::of(node.service(), "").await.ok();
     let interrupted = tokio::select! {

@@ -160,7 +160,8 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         .as_ref()
         .and_then(|named| named.source.clone());
     let start = async {
-        join::prepare(&folder, source.as_slice(), &[]).await?;
+        let known = arguments.folder.config()?.join;
+        join::prepare(&folder, source.as_slice(), &known, &[]).await?;
         let mut settings = arguments
             .folder
             .own_node_settings(arguments.folder.config()?);
@@ -183,7 +184,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         }
         Some(Err(failure)) if failure == FolderError::InUse(folder.path().to_owned()).into() => {
             if let Some(uri) = arguments.uri() {
-                uri.find(&folder.network()?)?;
+                uri.check(&folder.network()?)?;
             }
             info!("watching through the node in {}", folder.path().display());
             let watching = arguments.watch(&folder, &mut output, arguments.patience());

@@ -149,7 +149,8 @@ fn record() {
     let to = PathBuf::from(env::var("HAMLET_RECORD").expect("HAMLET_RECORD names a folder"));
     let town = Town::at(PORTS, PEERS);
     let sizes = ["--g-min", "2", "--g-max", "7", "--n", "8", "--k", "3"];
-    let others = ["--admit", "invited", "--epoch-ms", "1000"];
+    // Without an owner: a term would replace the places and logs that are recorded.
+    let others = ["--admit", "invited", "--epoch-ms", "1000", "--rules", "1"];
     town.make(NEWCOMER, &[&sizes[..], &others].concat());
     let start = |peers: usize| -> Vec<_> {
         let nodes = (0..peers).map(|peer| town.node(peer)).collect();

@@ -34,10 +34,10 @@ pub struct Basics {
     /// Highest bit rate of a stream [default: 20Mbit for `init`, 4Mbit for `new`]
     #[arg(long, value_name = "RATE")]
     pub rate: Option<Rate>,
-    /// Version of the clusters' rules at the beginning; clusters move to newer ones by themselves. Choose 0 if versions of hamlet without this
-    /// option take part
-    #[arg(long, value_name = "VERSION", default_value_t = RULES, value_parser = clap::value_parser!(Rules).range(..=i64::from(RULES)))]
-    pub rules: Rules,
+    /// Protocol version at the beginning. With 2 the first publisher owns the network unless it is closed, and older programs cannot take part.
+    /// Choose 0 for versions of hamlet without this option [default: 2; 1 if --admit is closed]
+    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(Rules).range(..=i64::from(RULES)))]
+    pub rules: Option<Rules>,
     /// Write the result as JSON to this file; - is standard output
     #[arg(long, value_name = "FILE")]
     pub json: Option<PathBuf>,
@@ -83,7 +83,7 @@ pub struct New {
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Tuning")]
 pub struct Tuning {
-    /// Highest bit rate of all streams together [default: 100Mbit, or the sum of their highest rates if that is more]
+    /// Highest bit rate of all streams together [default: the sum of their highest rates, five times that with an owner; at least 100Mbit]
     #[arg(long, value_name = "RATE")]
     pub total_rate: Option<Rate>,
     /// Minutes after which a peer has to move to another cluster [default: never]
@@ -125,8 +125,8 @@ pub struct Tuning {
 
 /// Create a network with one peer, which others can join
 ///
-/// Writes the data folder of that peer, which publishes, and prints the stream's address, with which others join. Clusters split as the network
-/// grows.
+/// Writes the data folder of that peer, which publishes, and prints the stream's address, with which others join. The peer owns the network: its
+/// node deals the viewers into clusters for one term after the other, and can add publishers, change rates and ban keys.
 #[derive(Args, Debug)]
 pub struct Init {
     /// IP address at which other peers reach this one
@@ -140,9 +140,12 @@ pub struct Init {
     pub basics: Basics,
 }
 
-/// Start a network anew after too many of its peers are gone
+/// Start a network without an owner anew, or give it one
 ///
-/// A cluster that has lost its quorum for good cannot decide anything: its log and its topics stop, and its members cannot change. Video
+/// A network with an owner recovers by itself. With --rules 2 a publisher becomes the owner of its network, and the address that it gave out
+/// still leads there.
+///
+/// Without an owner, a cluster that has lost its quorum for good cannot decide anything: its log and its topics stop, and its members cannot change. Video
 /// needs no quorum, so this does not help against missing video; see `hamlet doctor`.
 ///
 /// Run this on one of the peers that are left, best on the publisher's, while its node is running.
@@ -155,7 +158,7 @@ pub struct Recover {
     /// Include a peer that is up, though this one cannot reach it; may be repeated
     #[arg(long = "founder", value_name = "KEY@MULTIADDRESS", value_parser = parse_contact)]
     pub founders: Vec<Contact>,
-    /// Move a working network from rules 0 to this version of the clusters' rules
+    /// Move a working network to this protocol version; with 2 this node's publisher becomes its owner, and older programs cannot take part
     #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(Rules).range(1..=i64::from(RULES)))]
     pub rules: Option<Rules>,
     #[command(flatten)]

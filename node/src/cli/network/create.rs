@@ -13,6 +13,7 @@ use hamlet_overlay::{
     network::{
         admission::Admission,
         genesis::{Founder, Genesis, Model, Network, Parameters, Publisher},
+        lineage::{RULES, Rules, TERMS},
     },
 };
 use serde::Serialize;
@@ -197,7 +198,7 @@ impl New {
         }
         Ok(Genesis {
             follows: Vec::new(),
-            rules: self.basics.rules,
+            rules: self.rules(),
             admission: match self.admit {
                 Admit::Closed => Admission::Closed,
                 Admit::Invited => Admission::Invitation {
@@ -212,6 +213,16 @@ impl New {
             founders,
             publishers,
         })
+    }
+
+    /// A closed network gains nothing from terms, and so stays open to programs that know none.
+    fn rules(&self) -> Rules {
+        let usual = if self.admit == Admit::Closed {
+            TERMS - 1
+        } else {
+            RULES
+        };
+        self.basics.rules.unwrap_or(usual)
     }
 
     fn parameters(&self, founders: usize, publishers: &[Publisher]) -> Parameters {
@@ -233,9 +244,7 @@ impl New {
             g_max.min(4)
         };
         let k = if closed { n / 2 } else { (n / 5 * 2).max(1) };
-        let sum = publishers
-            .iter()
-            .fold(0u64, |sum, one| sum.saturating_add(one.max_bits_per_s));
+        let has_owner = !closed && self.rules() >= TERMS;
         let ms = |minutes: u16| u32::from(minutes) * 60_000;
         Parameters {
             fault_model: tuning
@@ -256,9 +265,10 @@ impl New {
                 .or((!closed).then_some(30))
                 .map(|seconds| u32::from(seconds) * 1_000),
             bar_ms: tuning.bar_minutes.map_or(usual.bar_ms, ms),
-            total_bits_per_s: tuning
-                .total_rate
-                .map_or(usual.total_bits_per_s.max(sum), |rate| rate.bits_per_s),
+            total_bits_per_s: tuning.total_rate.map_or(
+                usual.total_bits_per_s.max(room_for(publishers, has_owner)),
+                |rate| rate.bits_per_s,
+            ),
         }
     }
 
@@ -285,6 +295,13 @@ impl New {
             may_fail: MayFail::of(network),
         })
     }
+}
+
+/// The least cap on the rates of all streams together. It is for good, so an owner gets room to add publishers and raise rates.
+pub(super) fn room_for(publishers: &[Publisher], has_owner: bool) -> u64 {
+    let rates = publishers.iter().map(|one| one.max_bits_per_s);
+    let sum = rates.fold(0, u64::saturating_add);
+    sum.saturating_mul(if has_owner { 5 } else { 1 })
 }
 
 /// The names of a network's streams.
@@ -329,13 +346,10 @@ impl Init {
         refuse_existing(&folder)?;
         let new = self.as_new();
         let peers = new.peers()?;
-        let (usual, rate) = (Parameters::for_init(), self.rate());
-        let genesis = Genesis {
-            parameters: Parameters {
-                total_bits_per_s: usual.total_bits_per_s.max(rate.bits_per_s),
-                ..usual
-            },
-            ..new.genesis(&peers)?
+        let (mut genesis, rate) = (new.genesis(&peers)?, self.rate());
+        genesis.parameters = Parameters {
+            total_bits_per_s: genesis.parameters.total_bits_per_s,
+            ..Parameters::for_init()
         };
         let network = genesis.found().map_err(wrong)?;
         let peer = &peers[0];
@@ -516,6 +530,21 @@ mod tests {
             (grows.g_min, grows.g_max, grows.n, grows.k),
             (4, 32, 40, 16)
         );
+    }
+
+    #[test]
+    fn a_network_has_an_owner_with_room_to_amend_it_unless_it_is_closed_or_old() {
+        for (words, rules, has_owner, mbit) in [
+            ("--rate 40Mbit", 1, false, 100),
+            ("--admit open", 2, true, 100),
+            ("--admit invited --rate 40Mbit", 2, true, 200),
+            ("--admit open --rules 1 --rate 40Mbit", 1, false, 100),
+        ] {
+            let network = network(words);
+            let cap = network.parameters().total_bits_per_s / 1_000_000;
+            let found = (network.genesis().rules, network.owner().is_some(), cap);
+            assert_eq!(found, (rules, has_owner, mbit), "{words}");
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::{
     arguments::Recover,
-    create::{streams, wrong},
+    create::{room_for, streams, wrong},
 };
 use crate::cli::output;
 use hamlet_node::{
@@ -19,7 +19,8 @@ use hamlet_overlay::{
     base::{hash::Hash, identity::PeerId},
     network::{
         admission::Admission,
-        genesis::{Founder, Network},
+        genesis::{Founder, Genesis, Network},
+        lineage::TERMS,
     },
 };
 use serde::Serialize;
@@ -37,6 +38,8 @@ struct Recovered {
     streams: Vec<String>,
     genesis: PathBuf,
     join: String,
+    /// The owner's key, if the new network has one.
+    owner: Option<String>,
 }
 
 impl Recover {
@@ -45,6 +48,13 @@ impl Recover {
         let folder = self.node.folder.folder();
         let old = folder.network()?;
         let me = SecretKey::read(&folder.key())?.id();
+        if let Some(owner) = old.owner() {
+            let text = format!(
+                "this network needs no recovery: while the node of its owner is up, it deals new clusters within about a minute of a \
+                 stall. The owner is peer {owner}; if that key is lost, create another network"
+            );
+            return Err(Failure::new(Kind::Refused, text));
+        }
         match self.rules {
             Some(rules) if rules <= old.genesis().rules => {
                 return Err(wrong(format!(
@@ -73,7 +83,12 @@ impl Recover {
         }));
         let mut seed = [0; 32];
         getrandom::fill(&mut seed).map_err(|error| Failure::new(Kind::Failed, error))?;
-        let new = old.anew(founders, Hash(seed)).found().map_err(wrong)?;
+        let mut genesis = old.anew(founders, Hash(seed));
+        genesis.rules = self.rules.unwrap_or(genesis.rules);
+        if self.rules >= Some(TERMS) {
+            make_owner(&mut genesis, me)?;
+        }
+        let new = genesis.found().map_err(wrong)?;
         if new.genesis().publishers.is_empty() {
             return Err(wrong(
                 "this node reaches no publisher of the network, so there would be no stream. Run this on a publisher's node, or name a \
@@ -94,6 +109,7 @@ impl Recover {
             streams: streams(&new),
             genesis: folder.genesis(),
             join: contact.to_string(),
+            owner: new.owner().map(|owner| owner.to_string()),
         };
         match &self.node.json {
             Some(path) => output::json(path, &recovered),
@@ -111,6 +127,14 @@ impl Recovered {
         for stream in &self.streams {
             text += &format!("stream   {stream}\n");
         }
+        if let Some(owner) = &self.owner {
+            return text
+                + &format!(
+                    "owner    {owner}\nnext     restart this node; then others restart theirs, with a program of this version or later\n\
+                 others   hamlet node --folder FOLDER --join {}\n         or with the address of this node that they have\n",
+                    self.join
+                );
+        }
         text += &format!(
             "next     restart this node; copy {} into the folders of the other founders, and restart their nodes\n",
             self.genesis.display()
@@ -123,6 +147,23 @@ impl Recovered {
         }
         text
     }
+}
+
+/// Makes this peer the first publisher of a genesis, and so its owner.
+fn make_owner(genesis: &mut Genesis, me: PeerId) -> Result<(), Failure> {
+    if genesis.admission == Admission::Closed {
+        return Err(wrong(
+            "--rules: a closed network takes no owner, since a new term would lose the records of its topics; it needs no rules above 1",
+        ));
+    }
+    let place = genesis.publishers.iter().position(|one| one.stream == me);
+    let place = place.ok_or_else(|| {
+        wrong("--rules: only a publisher can become the owner; run this on a publisher's node")
+    })?;
+    genesis.publishers[..=place].rotate_right(1);
+    let cap = &mut genesis.parameters.total_bits_per_s;
+    *cap = room_for(&genesis.publishers, true).max(*cap);
+    Ok(())
 }
 
 /// A network whose clusters still decide would be torn in two.
