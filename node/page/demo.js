@@ -29,9 +29,9 @@ export class Demo {
     this.table.replaceChildren(html('thead', {}, html('tr', {}, ...columns.map(cell))), this.body);
   }
 
-  /** Takes a row for every peer. */
-  take(rows, focus) {
-    this.rows = rows;
+  /** Takes a row for every peer. `front` is the peer that answers players, if a term can replace the clusters. */
+  take(rows, focus, front) {
+    Object.assign(this, { rows, front });
     const honest = rows.filter(row => row.state === 'honest');
     const playing = honest.filter(row => row.plays).length;
     const number = state => rows.filter(row => row.state === state).length;
@@ -94,6 +94,7 @@ export class Demo {
     const own = (ACTS[row.state] ?? []).map(([act, text, title], at) => button(act, text, title, () => this.#do(focus, act), at === 0));
     const apart = html('div', { class: 'apart' },
       button('most', 'Silence 30 %', 'Silences random peers until 30 % of all are silent', () => this.#silence(0.3)),
+      ...(this.front === null ? [] : [button('home', 'Send 90 % home', 'Nine viewers in ten vanish without a goodbye; the rest play on, and get new clusters', () => this.#sendHome(focus))]),
       button('heal', 'Heal all', 'Lets silent peers relay again, and restarts dead ones', () => this.#heal()));
     const note = row.state === 'source' ? [html('span', { class: 'role' }, 'The source cannot be stopped: without it there is nothing to watch.')] : [];
     const hint = this.allowed ? [] : [html('p', { class: 'role' }, 'To control peers, open the link that `hamlet demo` printed: it contains the token.')];
@@ -117,6 +118,17 @@ export class Demo {
     while (missing-- > 0 && honest.length) {
       const [peer] = honest.splice(Math.floor(Math.random() * honest.length), 1);
       await this.#do(peer, 'silence');
+    }
+  }
+
+  /** Kills nine viewers in ten. The selected peer and the one that answers players stay first. */
+  async #sendHome(focus) {
+    const viewers = this.rows.filter(row => row.state === 'honest' || row.state === 'silent').map(row => row.peer);
+    const others = viewers.filter(peer => peer !== focus && peer !== this.front);
+    let leaving = Math.round(0.9 * viewers.length);
+    while (leaving-- > 0 && others.length) {
+      const [peer] = others.splice(Math.floor(Math.random() * others.length), 1);
+      await this.#do(peer, 'kill');
     }
   }
 

@@ -19,6 +19,13 @@ export class News {
     this.#list = list;
   }
 
+  /** Tells that a term has begun. It moves everybody, and its clusters have new logs. */
+  term({ number, says, members }) {
+    this.#told.clear();
+    this.#followed.clear();
+    this.#add(new Date(), `term ${number} began with ${plural(members, 'member')}: ${says}`);
+  }
+
   /** Tells which peers changed their cluster from one map to the next; those of a new cluster together. */
   tell(before, after) {
     const place = (map, peer) => map.peers[peer]?.cluster;

@@ -25,6 +25,8 @@ const page = {
   /** The number of the selected stream. */
   stream: 0,
   histories: new Map(),
+  /** The number of the term that is shown. */
+  term: null,
   /** When the map was last drawn. */
   drawn: 0,
   feed: null,
@@ -61,6 +63,11 @@ async function begin() {
   page.picture = new Picture(byId);
   tell(demo);
   chooseStream();
+  byId('stream').addEventListener('change', () => {
+    page.stream = Number(byId('stream').value);
+    page.histories.clear();
+    play();
+  });
   if (demo) {
     page.demo = new Demo({ acts: byId('acts'), all: byId('all'), table: byId('table'), verdict: byId('verdict'), warn, onPick: look });
     const source = network.streams[0].source;
@@ -111,26 +118,35 @@ async function theNetwork() {
   return { ...network, clusters: new Map(network.clusters.map(cluster => [cluster.number, cluster])) };
 }
 
-/** Shows the size of the network: the members of all clusters, in the newest epochs that are known. */
+/** Shows the term, and the size of the network: the members of all clusters, in the newest epochs that are known. */
 function size() {
-  const { name, clusters, cycles, estimated_peers: estimate } = page.network;
+  const { name, term, clusters, cycles, estimated_peers: estimate } = page.network;
+  byId('term').hidden = !term;
+  if (term && page.term !== term.number) {
+    page.term = term.number;
+    const since = term.began_unix_ms ? ` at ${new Date(term.began_unix_ms).toLocaleTimeString([], { hour12: false })}` : '';
+    byId('term').replaceChildren(html('b', {}, `Term ${term.number}`), ` began${since}: ${term.says}.`);
+  }
   const members = new Set([...clusters.values()].flatMap(cluster => cluster.members));
   byId('where').textContent = `${name} · ${plural(members.size, 'peer')} in ${plural(clusters.size, 'cluster')} on ${plural(cycles.length, 'cycle')}${estimate > members.size ? ` · about ${plural(estimate, 'peer')} in all` : ''}`;
 }
 
-/** Draws the map again after clusters have begun new epochs, with other members. */
+/** Draws the map again after a term or an epoch has begun, with other members. */
 async function redraw() {
   if (performance.now() < page.drawn + REDRAW_EVERY) return;
   page.drawn = performance.now();
   const network = await theNetwork();
   const before = page.map.at;
   const picked = page.map.picked();
+  const isNewTerm = isOtherTerm(network.term);
   page.network = network;
   size();
+  chooseStream();
   page.map = new NetworkMap(byId('map'), network, network.me === null ? look : null);
   page.replay.use(page.map);
   page.map.pick(picked);
-  page.news.tell(before, page.map.at);
+  if (isNewTerm) page.news.term(network.term);
+  else page.news.tell(before, page.map.at);
   await followLog();
   if (page.status) page.map.focus(page.focus, page.status.links);
 }
@@ -147,6 +163,9 @@ async function followLog() {
 
 /** Whether the map shows an old epoch of a cluster. */
 const isPast = ({ cluster, epoch }) => page.network.clusters.get(cluster)?.epoch !== epoch;
+
+/** Whether the map shows another term. */
+const isOtherTerm = term => term?.began_unix_ms !== page.network.term?.began_unix_ms;
 
 /** Events come, perhaps again, and perhaps from another network. */
 async function found() {
@@ -190,7 +209,7 @@ function takeStatus(status) {
   if (demo) return;
   byId('address').hidden = !address;
   if (address && byId('address-text').textContent !== address) byId('address-text').textContent = address;
-  if (status.epochs.some(isPast)) redraw().catch(() => {});
+  if (isOtherTerm(status.term) || status.epochs.some(isPast)) redraw().catch(() => {});
   const verdict = own && !diagnosis ? `publishing; ${says}` : says;
   if (byId('verdict').textContent !== verdict) byId('verdict').textContent = verdict;
   byId('verdict').title = diagnosis?.remedy ?? '';
@@ -220,8 +239,8 @@ function takeNeighbours(status) {
   });
 }
 
-function takeNetwork({ peers, epochs }) {
-  if (epochs.some(isPast)) redraw().catch(() => {});
+function takeNetwork({ peers, front, term, epochs }) {
+  if (isOtherTerm(term) || epochs.some(isPast)) redraw().catch(() => {});
   for (const row of peers) {
     row.cluster = page.map.at.peers[row.peer]?.cluster ?? '–';
     const words = row.state === 'dead' || row.state === 'source' ? '' : row.plays ? 'plays' : 'does not play';
@@ -240,20 +259,16 @@ function takeNetwork({ peers, epochs }) {
       play();
     }
   }
-  page.demo.take(peers, page.focus);
+  page.demo.take(peers, page.focus, term ? front : null);
 }
 
 /** Offers a choice if there are several streams. */
 function chooseStream() {
   const { streams } = page.network;
-  if (streams.length < 2) return;
+  if (streams.length < 2 || streams.length === byId('stream').length) return;
   byId('streams').hidden = false;
-  byId('stream').append(...streams.map((stream, place) => html('option', { value: place }, `stream ${place} of peer ${stream.source}`)));
-  byId('stream').addEventListener('change', () => {
-    page.stream = Number(byId('stream').value);
-    page.histories.clear();
-    play();
-  });
+  byId('stream').replaceChildren(...streams.map((stream, place) => html('option', { value: place }, `stream ${place} of peer ${stream.source}`)));
+  byId('stream').value = page.stream;
 }
 
 /** Writes the legend, and how a segment travels. */

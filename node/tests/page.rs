@@ -351,4 +351,19 @@ fn act(lines: &str) {
     let hops = trace["hops"].as_array().unwrap();
     let complete = hops.iter().filter(|hop| hop[3].is_u64() && hop[4].is_u64());
     assert!(complete.count() >= 7, "{trace}");
+
+    // All other viewers go home: this one plays on, and shares a cluster with the source in a new term.
+    for other in (0..8).filter(|other| ![source, peer].contains(other)) {
+        let kill = format!("/api/v1/peers/{other}/kill");
+        assert_eq!(owner.ask("POST", &kill, &[]).0, 200);
+    }
+    let network = wait("a term for those who are left", || {
+        let network = stranger.json("/api/v1/network");
+        (network["term"]["members"] == 2).then_some(network)
+    });
+    assert_eq!(network["clusters"].as_array().unwrap().len(), 1);
+    let delivered = row()["delivered"].as_u64().unwrap();
+    wait("the peer to play on", || {
+        (row()["delivered"].as_u64()? > delivered + 8).then_some(())
+    });
 }

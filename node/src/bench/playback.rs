@@ -158,6 +158,8 @@ async fn run(options: &Options, silent: f64) -> Result<Run, Failure> {
         format!("--peers={}", options.peers),
         format!("--silent={silent}"),
         format!("--seed={}", options.seed),
+        // Clusters stay as they are.
+        "--seconds=86400".to_owned(),
     ];
     words.extend(options.rate.map(|rate| format!("--rate={rate}")));
     let demonstration = Demonstration::try_parse_from(words);

@@ -84,7 +84,7 @@ pub fn found(
     let network = Genesis {
         follows: Vec::new(),
         rules: RULES,
-        admission: match options.moves() {
+        admission: match options.has_terms() {
             true => Admission::Open,
             false => Admission::Closed,
         },

@@ -25,7 +25,7 @@ use hamlet_node::{
         guard::TokenInAddress,
         map::NetworkMap,
         page,
-        status::{ClusterEpoch, Status},
+        status::{ClusterEpoch, Status, TermStatus},
         trace::{Tracer, Watch},
         unauthorized,
     },
@@ -108,7 +108,10 @@ struct Figures {
 #[derive(Serialize)]
 struct Rows {
     peers: Vec<Row>,
-    /// The newest epochs of the clusters.
+    /// The peer that answers players, and the newest term.
+    front: PeerNumber,
+    term: Option<TermStatus>,
+    /// The newest epochs of the clusters in that term.
     epochs: Vec<ClusterEpoch>,
 }
 
@@ -143,17 +146,14 @@ async fn events(
     let (channel, response) = admitted.map_err(IntoResponse::into_response)?;
     tokio::spawn(async move {
         // The page may be closed at any time.
-        let _ = follow(&state.table, peer, channel).await;
+        let _ = follow(&state, peer, channel).await;
     });
     Ok(response)
 }
 
 /// Sends the events of all peers until the page is closed.
-async fn follow(
-    table: &PeerTable,
-    focus: Option<PeerNumber>,
-    channel: Channel,
-) -> Result<(), Gone> {
+async fn follow(state: &ApiState, focus: Option<PeerNumber>, channel: Channel) -> Result<(), Gone> {
+    let (table, front) = (&state.table, state.front);
     let mut changes = table.changes();
     let mut watched: BTreeMap<PeerNumber, u64> = BTreeMap::new();
     let mut delivered: BTreeMap<PeerNumber, (u64, Instant)> = BTreeMap::new();
@@ -174,26 +174,34 @@ async fn follow(
             }
             _ = ticks.tick() => {
                 let mut peers = Vec::new();
-                let mut epochs = BTreeMap::new();
+                let (mut term, mut epochs) = (None, BTreeMap::new());
                 for (peer, entry) in table.all() {
                     let status = status(entry.running.as_ref()).await;
                     if let Some(status) = status.as_ref().filter(|_| focus == Some(peer)) {
                         channel.send("status", status).await?;
                     }
-                    for known in status.iter().flat_map(|status| &status.epochs) {
+                    let its = status.as_ref().and_then(|status| status.term.clone());
+                    if number(&its) > number(&term) {
+                        (term, epochs) = (its.clone(), BTreeMap::new());
+                    }
+                    for known in status.iter().filter(|_| its == term).flat_map(|status| &status.epochs) {
                         let newest = epochs.entry(known.cluster).or_insert(*known);
                         newest.epoch = newest.epoch.max(known.epoch);
                     }
                     peers.push(row(peer, entry.state, status, &mut delivered));
                 }
                 let epochs = epochs.into_values().collect();
-                channel.send("network", &Rows { peers, epochs }).await?;
+                channel.send("network", &Rows { peers, front, term, epochs }).await?;
                 for trace in tracer.finished(table.clock().now()) {
                     channel.send("trace", &trace).await?;
                 }
             }
         }
     }
+}
+
+fn number(term: &Option<TermStatus>) -> Option<u64> {
+    term.as_ref().map(|term| term.number)
 }
 
 async fn status(running: Option<&Running>) -> Option<Status> {

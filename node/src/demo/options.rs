@@ -57,7 +57,8 @@ pub struct Options {
     /// Protocol between the peers: quic or tcp
     #[arg(long, env = "HAMLET_DEMO_TRANSPORT", default_value = "quic", value_name = "PROTOCOL", value_parser = parse_protocol)]
     pub transport: TransportKind,
-    /// Stop after this many seconds [default: at Ctrl-C]
+    /// Stop after this many seconds; without --grow and --churn such a run measures delivery alone, in clusters that never change [default:
+    /// at Ctrl-C]
     #[arg(long, env = "HAMLET_DEMO_SECONDS", value_name = "SECONDS", value_parser = parse_seconds)]
     pub seconds: Option<f64>,
     /// At the end, write the figures as JSON to this file; - is standard output
@@ -117,6 +118,11 @@ impl Options {
         self.grow.map_or(self.peers, |grow| grow.to).into()
     }
 
+    /// Whether the source owns the network, and clusters run agreement.
+    pub fn has_terms(&self) -> bool {
+        self.moves() || self.seconds.is_none()
+    }
+
     /// Whether peers join or leave on their own.
     pub fn moves(&self) -> bool {
         self.grow.is_some() || self.churn > 0.0
@@ -172,7 +178,7 @@ fn parse_seconds(text: &str) -> Result<f64, String> {
         .ok_or_else(|| "write a number of seconds, at least 1 and at most a day".to_owned())
 }
 
-fn parse_share(text: &str) -> Result<f64, String> {
+pub fn parse_share(text: &str) -> Result<f64, String> {
     text.parse()
         .ok()
         .filter(|share| (0.0..=1.0).contains(share))

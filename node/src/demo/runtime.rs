@@ -313,8 +313,7 @@ pub fn config(
         loss: options.link_loss,
         bits_per_s: options.link_rate.map(|rate| rate.bits_per_s),
     };
-    // If nobody joins or leaves, there is nothing to agree on.
-    config.journal = options.moves().then(|| home.journal.clone());
+    config.journal = options.has_terms().then(|| home.journal.clone());
     config
 }
 
