@@ -1,7 +1,9 @@
 //! Plays a video in a network of processes while some are killed and others join. A viewer at each peer's node compares the
 //! stream with the published one, as a player would see it.
 
-use crate::demo::free_addresses;
+mod on_time;
+
+use crate::demo::{free_addresses, parse_share};
 use clap::Args;
 use futures::{StreamExt, TryStreamExt};
 use hamlet_node::{
@@ -16,6 +18,7 @@ use hamlet_node::{
     transport::TransportKind,
     uri::StreamUri,
 };
+use on_time::{Arrivals, Cuts, OnTime};
 use serde::Serialize;
 use std::{
     collections::BTreeMap,
@@ -26,7 +29,7 @@ use std::{
     pin::pin,
     process::Stdio,
     sync::{Arc, Mutex, MutexGuard},
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 use tokio::{
     process::{Child, Command},
@@ -66,18 +69,39 @@ pub struct Options {
     /// How long an epoch of a cluster lasts at least, in milliseconds: newcomers walk a step with each
     #[arg(long, default_value_t = 4_000, value_name = "MS", value_parser = clap::value_parser!(u32).range(1_000..=60_000))]
     pub epoch_ms: u32,
+    /// Use the parameters of `hamlet network init`: all viewers join by the source's address
+    #[arg(long, conflicts_with = "epoch_ms")]
+    pub init: bool,
+    /// Let this share of the peers neither relay nor vote, for example 0.3; they are replaced by their like, and are not measured
+    #[arg(long, default_value_t = 0.0, value_name = "SHARE", value_parser = parse_share)]
+    pub mute: f64,
+    /// Succeed if this share of the segments is on time and every byte is as published, whatever the other figures are
+    #[arg(long, value_name = "SHARE", value_parser = parse_share)]
+    pub on_time: Option<f64>,
 }
 
-/// The results. *Survivors* are all peers that run at the end but the source; segments count from ten seconds after a peer's start.
+impl Options {
+    /// Whether the peer that is started in this place at first is mute. Those that are lie evenly between the others.
+    fn is_mute(&self, place: u16) -> bool {
+        let viewers = usize::from(self.peers - 1);
+        let mute = ((self.mute * f64::from(self.peers)).round() as usize).min(viewers - 1);
+        let before = |place: u16| usize::from(place) * mute / viewers;
+        place > 0 && before(place) > before(place - 1)
+    }
+}
+
+/// The results. *Survivors* are all honest peers that run at the end but the source; segments count from ten seconds after a peer's start.
 #[derive(Clone, Debug, Serialize)]
 pub struct Figures {
     /// Processes that ran at a time.
     pub peers: u16,
+    /// How many of them were mute.
+    pub mute: usize,
     /// Peers that were killed, and as many joined.
     pub killed: usize,
     /// How long the video played, in seconds.
     pub seconds: f64,
-    /// Peers that run at the end, without the source.
+    /// Honest peers that run at the end, without the source.
     pub survivors: usize,
     /// How many of them have a place in a cluster.
     pub placed: usize,
@@ -93,11 +117,19 @@ pub struct Figures {
     pub stalled: usize,
     /// From starting a peer that joined until its first segment, the longest, in milliseconds.
     pub first_segment_ms: Option<u64>,
+    /// The segments that were delivered in order within 1.5 s of their cut, at all honest viewers, killed ones included.
+    #[serde(flatten)]
+    pub on_time: OnTime,
+    /// The number of the source's term at the end.
+    pub terms: u64,
 }
 
 impl Figures {
     /// Whether the video played on everywhere.
-    pub fn passed(&self) -> bool {
+    pub fn passed(&self, options: &Options) -> bool {
+        if let Some(least) = options.on_time {
+            return self.identical && self.on_time.on_time_ratio >= least;
+        }
         let whole = self.identical && self.missing == 0 && self.stalled == 0;
         whole && self.segments > 0 && self.placed == self.survivors
     }
@@ -108,6 +140,7 @@ struct Seat {
     folder: Folder,
     address: String,
     joined: bool,
+    mute: bool,
     child: Child,
     view: Arc<Mutex<View>>,
     _viewer: JoinSet<Result<(), Failure>>,
@@ -120,6 +153,8 @@ struct Crowd {
     uri: StreamUri,
     original: Original,
     seats: Vec<Seat>,
+    /// What honest peers had seen when they were killed, and when that was in milliseconds since 1970.
+    killed: Vec<(View, u64)>,
     started: usize,
 }
 
@@ -138,14 +173,20 @@ pub async fn measure(options: &Options) -> Result<Figures, Failure> {
     }
     sleep(SETTLING).await;
     crowd.come_and_go(options).await?;
+    let on_time = crowd.on_time();
     let placed = crowd.wait_for_places().await;
+    let terms = Client::of(&crowd.seats[0].folder)
+        .await?
+        .cluster()
+        .await?
+        .term;
     if let Some(ended) = publishing.try_join_next() {
         let why = ended.map_err(|error| Failure::new(Kind::Failed, error))?;
         return Err(why
             .err()
             .unwrap_or_else(|| Failure::new(Kind::Failed, "the source ended")));
     }
-    Ok(crowd.figures(options, begin, placed))
+    Ok(crowd.figures(options, begin, placed, on_time, terms))
 }
 
 impl Crowd {
@@ -156,15 +197,13 @@ impl Crowd {
         let town = root.path().join("town");
         let port = free_ports(options.peers)?;
         let g_max = options.peers.div_ceil(4).clamp(4, 24);
-        let words = [
+        let own_parameters = [
             format!("--peers={}", options.peers),
-            format!("--port={port}"),
             format!("--g-max={g_max}"),
             format!("--g-min={}", g_max / 2),
             // Slots are left for those who come.
             format!("--n={}", g_max * 2),
             format!("--k={}", g_max * 4 / 5),
-            "--admit=open".into(),
             format!("--epoch-ms={}", options.epoch_ms),
             // Slow is not dead: at least twice an epoch.
             format!(
@@ -172,8 +211,12 @@ impl Crowd {
                 options.epoch_ms.saturating_mul(2).div_ceil(1000).max(6)
             ),
         ];
+        let (how, words) = match options.init {
+            true => ("init", &[][..]),
+            false => ("new", &own_parameters[..]),
+        };
         let made = Command::new(&program)
-            .args(["network", "new"])
+            .args(["network", how, "--admit=open", &format!("--port={port}")])
             .arg(&town)
             .args(words)
             .output();
@@ -189,13 +232,26 @@ impl Crowd {
             uri,
             original: Original::default(),
             seats: Vec::new(),
+            killed: Vec::new(),
             started: 0,
         };
         let digits = (options.peers - 1).max(1).ilog10() as usize + 1;
         for number in 0..options.peers {
-            let folder = Folder::at(town.join(format!("peer-{number:0digits$}")));
+            let (folder, contacts) = match (options.init, number) {
+                (true, 0) => (town.clone(), Vec::new()),
+                (true, _) => (
+                    crowd.root.path().join(format!("viewer-{number}")),
+                    crowd.contacts(options),
+                ),
+                (false, _) => (town.join(format!("peer-{number:0digits$}")), Vec::new()),
+            };
             let address = format!("/ip4/127.0.0.1/udp/{}/quic-v1", port + number);
-            crowd.seat(folder, address, &[])?;
+            crowd.seat(
+                Folder::at(folder),
+                address,
+                &contacts,
+                options.is_mute(number),
+            )?;
         }
         Ok(crowd)
     }
@@ -206,15 +262,23 @@ impl Crowd {
         folder: Folder,
         address: String,
         contacts: &[String],
+        mute: bool,
     ) -> Result<(), Failure> {
         let log = self.root.path().join(format!("{}.log", self.started));
         let log = File::create(log).map_err(failed)?;
         let mut command = Command::new(&self.program);
         command
-            .args(["node", "--http=127.0.0.1:0", "--log=warn", "--play"])
+            .args([
+                "node",
+                "--http=127.0.0.1:0",
+                "--no-upnp",
+                "--log=warn",
+                "--play",
+            ])
             .arg(self.uri.to_string())
             .arg("--folder")
-            .arg(folder.path());
+            .arg(folder.path())
+            .args(mute.then_some("--mute"));
         for contact in contacts {
             command.args(["--join", contact]);
         }
@@ -228,7 +292,8 @@ impl Crowd {
             .kill_on_drop(true);
         let view = Arc::new(Mutex::new(View::new(SETTLING)));
         let mut viewer = JoinSet::new();
-        if self.started > 0 {
+        // The viewer at the source sees when each segment is cut.
+        if !mute {
             let original = self.original.clone();
             viewer.spawn(watch(folder.clone(), self.uri, original, view.clone()));
         }
@@ -237,6 +302,7 @@ impl Crowd {
             folder,
             address,
             joined: !contacts.is_empty(),
+            mute,
             child: command.spawn().map_err(failed)?,
             view,
             _viewer: viewer,
@@ -263,30 +329,42 @@ impl Crowd {
         let every = Duration::from_secs(options.seconds) / u32::from(options.kill.max(1));
         let together = options.kill.saturating_sub(options.together) / 2;
         let together = together..together + options.together;
-        let mut owed = 0;
+        // For each peer that is still to be replaced, whether it was mute.
+        let mut owed = Vec::new();
         for number in 0..options.kill {
             sleep_until(begin + every * u32::from(number)).await;
             // Each one in its turn, the oldest first, but never the source.
             let place = 1 + usize::from(number) * 7 % (self.seats.len() - 1);
             let mut gone = self.seats.remove(place);
             // It ends at once, without a word.
+            let at = unix_ms();
             gone.child.kill().await.map_err(failed)?;
-            owed += 1;
+            if !gone.mute {
+                self.killed.push((lock(&gone.view).clone(), at));
+            }
+            owed.push(gone.mute);
             if together.contains(&number) && number + 1 < together.end {
                 continue;
             }
-            info!(killed = number + 1, joining = owed, "peers are replaced");
-            for _ in 0..std::mem::take(&mut owed) {
-                self.join()?;
+            info!(
+                killed = number + 1,
+                joining = owed.len(),
+                "peers are replaced"
+            );
+            for mute in std::mem::take(&mut owed) {
+                self.join(options, mute)?;
             }
         }
         sleep_until(begin + Duration::from_secs(options.seconds)).await;
         Ok(())
     }
 
-    /// Somebody joins who knows some of those who are there, and nothing else of the network.
-    fn join(&mut self) -> Result<(), Failure> {
-        let step = self.started * 5 % self.seats.len();
+    /// The addresses that the next newcomer knows: the source's, or those of some peers that are there.
+    fn contacts(&self, options: &Options) -> Vec<String> {
+        let (step, count) = match options.init {
+            true => (0, 1),
+            false => (self.started * 5 % self.seats.len(), CONTACTS),
+        };
         let around = self.seats[step..].iter().chain(&self.seats[..step]);
         let known = around.filter_map(|seat| {
             let contact = Contact {
@@ -296,10 +374,35 @@ impl Crowd {
             };
             Some(contact.to_string())
         });
-        let known: Vec<String> = known.take(CONTACTS).collect();
+        known.take(count).collect()
+    }
+
+    /// Somebody joins who knows nothing of the network but its contacts.
+    fn join(&mut self, options: &Options, mute: bool) -> Result<(), Failure> {
         let address = free_addresses(1, TransportKind::Quic)?.remove(0);
         let folder = self.root.path().join(format!("newcomer-{}", self.started));
-        self.seat(Folder::at(folder), address, &known)
+        self.seat(Folder::at(folder), address, &self.contacts(options), mute)
+    }
+
+    /// The honest peers that run, without the source.
+    fn viewers(&self) -> impl Iterator<Item = &Seat> {
+        self.seats[1..].iter().filter(|seat| !seat.mute)
+    }
+
+    /// The segments that were on time until now.
+    fn on_time(&self) -> OnTime {
+        let now = unix_ms();
+        let running = self.viewers().map(|seat| (lock(&seat.view).clone(), now));
+        let views: Vec<(View, u64)> = self.killed.iter().cloned().chain(running).collect();
+        let (mut all, cuts) = (OnTime::default(), lock(&self.original.0).cuts.clone());
+        for (view, until) in views {
+            let late = all.add(&cuts, &view.arrivals, view.settled_unix_ms, until);
+            if late > 0 {
+                let seconds = until.saturating_sub(view.settled_unix_ms) / 1_000;
+                warn!(late, seconds, first = ?view.first, "a viewer got segments late, or never");
+            }
+        }
+        all
     }
 
     /// Waits until everybody has a place in a cluster, or some have had enough time. How many have.
@@ -307,19 +410,26 @@ impl Crowd {
         let begun = Instant::now();
         loop {
             let mut placed = 0;
-            for seat in &self.seats[1..] {
+            for seat in self.viewers() {
                 placed += usize::from(has_place(&seat.folder).await);
             }
-            if placed == self.seats.len() - 1 || begun.elapsed() > PLACING {
+            if placed == self.viewers().count() || begun.elapsed() > PLACING {
                 return placed;
             }
             sleep(Duration::from_millis(500)).await;
         }
     }
 
-    fn figures(&self, options: &Options, begin: Instant, placed: usize) -> Figures {
+    fn figures(
+        &self,
+        options: &Options,
+        begin: Instant,
+        placed: usize,
+        on_time: OnTime,
+        terms: u64,
+    ) -> Figures {
         let now = Instant::now();
-        let views = self.seats[1..].iter().map(|seat| (seat, lock(&seat.view)));
+        let views = self.viewers().map(|seat| (seat, lock(&seat.view)));
         let views: Vec<(&Seat, View)> = views.map(|(seat, view)| (seat, view.clone())).collect();
         let stalls = views.iter().map(|(_, view)| view.longest_stall(now));
         let stalls: Vec<Duration> = stalls.collect();
@@ -333,11 +443,15 @@ impl Crowd {
         let first = joined.filter_map(|(_, view)| view.first).max();
         Figures {
             peers: options.peers,
+            mute: self.seats.iter().filter(|seat| seat.mute).count(),
+            on_time,
+            terms,
             killed: options.kill.into(),
             seconds: begin.elapsed().as_secs_f64(),
             survivors: views.len(),
             placed,
-            identical: views.iter().all(|(_, view)| view.identical),
+            identical: views.iter().all(|(_, view)| view.identical)
+                && self.killed.iter().all(|(view, _)| view.identical),
             segments: views.iter().map(|(_, view)| view.segments).sum(),
             missing: views.iter().map(|(_, view)| view.missing).sum(),
             longest_stall_ms: stalls
@@ -387,8 +501,13 @@ impl fmt::Display for Figures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "{} processes, {} killed and replaced, {:.0} s of video",
-            self.peers, self.killed, self.seconds
+            "{} processes, {} of them mute, {} killed and replaced, {:.0} s of video, {} terms",
+            self.peers, self.mute, self.killed, self.seconds, self.terms
+        )?;
+        writeln!(
+            f,
+            "on time    {:.4}: {} of {} segments within 1.5 s",
+            self.on_time.on_time_ratio, self.on_time.on_time_segments, self.on_time.due_segments
         )?;
         writeln!(
             f,
@@ -431,6 +550,7 @@ struct Published {
     bytes: Vec<u8>,
     /// The places of the segments in it, as far as any viewer has seen them.
     places: BTreeMap<u64, (usize, usize)>,
+    cuts: Cuts,
 }
 
 impl Original {
@@ -443,7 +563,7 @@ impl Original {
     /// Whether a segment is a piece of it, in its place after the segment before.
     pub fn includes(&self, segment: u64, payload: &[u8]) -> bool {
         let mut published = lock(&self.0);
-        let Published { bytes, places } = &mut *published;
+        let Published { bytes, places, .. } = &mut *published;
         if let Some((begin, end)) = places.get(&segment) {
             return bytes[*begin..*end] == *payload;
         }
@@ -465,6 +585,8 @@ struct View {
     /// When its peer was started, and when it should get every segment.
     started: Instant,
     settled: Instant,
+    settled_unix_ms: u64,
+    arrivals: Arrivals,
     /// When the first segment came.
     pub first: Option<Duration>,
     /// Segments that came and that were missing once it should get all.
@@ -486,6 +608,8 @@ impl View {
         View {
             started,
             settled: started + settles_in,
+            settled_unix_ms: unix_ms() + settles_in.as_millis() as u64,
+            arrivals: Arrivals::default(),
             first: None,
             segments: 0,
             missing: 0,
@@ -509,6 +633,7 @@ impl View {
     fn saw(&mut self, head: Head, is_original: bool) {
         let now = Instant::now();
         self.identical &= is_original;
+        self.arrivals.add(head.segment, head.cut_unix_ms, unix_ms());
         self.first.get_or_insert(now - self.started);
         let before = self.last.replace(head);
         if now < self.settled {
@@ -530,6 +655,11 @@ impl View {
         self.stall = self.stall.max(late);
         self.clock = Some((shown + late, at));
     }
+}
+
+fn unix_ms() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    since.map_or(0, |since| since.as_millis() as u64)
 }
 
 fn since(earlier_unix_ms: u64, later_unix_ms: u64) -> Duration {
@@ -572,6 +702,9 @@ async fn watch(
             if let Some((head, payload)) = coming.take_if(|(head, there)| there.len() == head.bytes)
             {
                 let is_original = original.includes(head.segment, &payload);
+                lock(&original.0)
+                    .cuts
+                    .insert(head.segment, head.cut_unix_ms);
                 lock(&view).saw(head, is_original);
             }
         }

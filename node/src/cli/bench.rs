@@ -31,7 +31,7 @@ pub(super) enum Command {
     ///
     /// Each peer is a process of its own. New ones know the addresses of three others and nothing else. Exits with 0 only if, at the end,
     /// every peer has a place in a cluster, missed no segment after its first ten seconds, played every byte as published, and never stalled
-    /// for more than a second.
+    /// for more than a second; or, with --on-time, if that share of the segments reached honest viewers within 1.5 s.
     Churn {
         #[command(flatten)]
         options: churn::Options,
@@ -69,7 +69,7 @@ pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Fail
         Command::Churn { options, json } => {
             let figures = churn::measure(options).await?;
             write(&figures, json.as_deref())?;
-            match figures.passed() {
+            match figures.passed(options) {
                 true => Ok(()),
                 false => Err(Failure::new(
                     Kind::Failed,

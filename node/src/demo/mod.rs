@@ -31,6 +31,6 @@ mod runtime;
 mod summary;
 
 pub use founding::free_addresses;
-pub use options::Options;
+pub use options::{Options, parse_share};
 pub use run::run;
 pub use summary::Summary;
