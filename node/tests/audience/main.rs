@@ -1,8 +1,10 @@
 //! Real viewers come and go at a real source, and every one of them plays.
 
+mod amendments;
 mod first_minute;
 mod reasons;
 mod show;
+mod terms;
 #[path = "../tools/mod.rs"]
 mod tools;
 #[path = "../town/mod.rs"]

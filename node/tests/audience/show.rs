@@ -51,14 +51,23 @@ pub struct Show {
 impl Show {
     /// A network on the loopback address; nothing runs yet.
     pub fn new() -> Show {
-        Show::across("127.0.0.1", Host::default(), Host::default())
+        Show::with(&[])
+    }
+
+    /// The same with these further options of `init`.
+    pub fn with(words: &[&str]) -> Show {
+        Show::init("127.0.0.1", Host::default(), Host::default(), words)
     }
 
     /// A network whose source is on a host with this IP address, and whose viewers are on another.
     pub fn across(ip: &str, source_host: Host, viewers_host: Host) -> Show {
+        Show::init(ip, source_host, viewers_host, &[])
+    }
+
+    fn init(ip: &str, source_host: Host, viewers_host: Host, words: &[&str]) -> Show {
         let town = Town::at(free_ports(2), 1);
         let mut command = town.hamlet(&["network", "init", "--host", ip, "--admit", "open"]);
-        command.arg(town.path("source"));
+        command.arg(town.path("source")).args(words);
         command.args(["--port", &town.port.to_string()]);
         command.args(["--http-port", &town.http_port.to_string()]);
         let (code, printed, error) = run(command);
@@ -159,6 +168,16 @@ impl Viewer<'_> {
     /// A command on its folder.
     pub fn on(&self, words: &[&str]) -> Command {
         (self.show.viewers_host).runs(Peer::new(&self.show.town, &self.name).on(words))
+    }
+
+    /// The status of its node.
+    pub fn status(&self) -> Value {
+        wait("a viewer's status", || ask(self.on(&["status"])))
+    }
+
+    /// Its public key.
+    pub fn key(&self) -> String {
+        run(self.on(&["keygen", "--show"])).1.trim().to_owned()
     }
 
     /// Starts its node with the printed command, after killing the one before.
