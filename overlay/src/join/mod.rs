@@ -68,6 +68,7 @@ impl Phase {
     /// | | `Joining` | operators add it to a closed cluster |
     /// | `Searching` | `Following` | a member tells it of its cluster |
     /// | | `Guest` | the same, and it knows that cluster's newest epoch |
+    /// | | `Joining` | an epoch names it before it hears of a cluster again |
     /// | `Following` | `Guest` | it has come to the newest epoch |
     /// | `Guest` | `Following` | a member tells of a newer epoch |
     /// | `Following`, `Guest` | `Searching` | it hears nothing any more, or is not served |
@@ -87,7 +88,7 @@ impl Phase {
     pub fn next(self) -> &'static [Phase] {
         match self {
             Phase::Idle => &[Phase::Searching, Phase::Joining],
-            Phase::Searching => &[Phase::Following, Phase::Guest],
+            Phase::Searching => &[Phase::Following, Phase::Guest, Phase::Joining],
             Phase::Following => &[Phase::Guest, Phase::Searching, Phase::Joining],
             Phase::Guest => &[Phase::Following, Phase::Searching, Phase::Joining],
             Phase::Joining | Phase::Member | Phase::Moving => &[

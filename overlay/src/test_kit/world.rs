@@ -245,11 +245,15 @@ impl<C: Course> World<C> {
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
         };
-        let before = peer.phase();
+        let (before, term) = (peer.phase(), peer.view().founding.term_tag());
         peer.handle(self.now, input);
         let phase = peer.phase();
+        let begins_anew = term != peer.view().founding.term_tag();
         assert!(
-            phase == before || phase == Phase::Idle || before.next().contains(&phase),
+            phase == before
+                || begins_anew
+                || phase == Phase::Idle
+                || before.next().contains(&phase),
             "a peer went from {before:?} to {phase:?}"
         );
         let (mut checks, mut connect, mut released) = (Vec::new(), Vec::new(), Vec::new());
