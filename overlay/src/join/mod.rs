@@ -125,6 +125,8 @@ pub(crate) struct Join {
     delivery: DeliveryMonitor,
     /// When the cards were written that the driver was told.
     cards: BTreeMap<PeerId, u64>,
+    /// Whether the log of its cluster has begun or ended a walk in this term.
+    has_seen_walk: bool,
 }
 
 impl Join {
@@ -319,6 +321,7 @@ impl Join {
                         // Its former fellows serve it on.
                         self.waiting.begin(context.now);
                     }
+                    self.has_seen_walk |= term::is_walk(&event);
                     context.event(Event::Agreed(event));
                 }
                 Outcome::Evidence(proof) => context.prove(proof),

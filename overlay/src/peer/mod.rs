@@ -151,7 +151,7 @@ impl Peer {
         self.join.begin(&self.context, start)?;
         if let Some(papers) = &start.papers {
             self.begin_mesh(papers);
-            self.begin_terms();
+            self.begin_terms(start);
         }
         self.set_wake();
         Ok(())

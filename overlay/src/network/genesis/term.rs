@@ -65,6 +65,11 @@ impl Network {
             .is_some_and(|roster| roster.excludes(peer))
     }
 
+    /// Whether a key needs no credential in its term: it is a founder, a publisher or a member of the roster.
+    pub(crate) fn lists(&self, peer: PeerId) -> bool {
+        self.admitted.founders.binary_search(&peer).is_ok()
+    }
+
     /// The result of all amendments so far.
     pub(crate) fn policy(&self) -> Policy {
         Policy {

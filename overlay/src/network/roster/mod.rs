@@ -17,7 +17,8 @@
 //! their epochs, which votes cover, occur in no other term. Commands and location claims cover the hash itself. A peer
 //! takes up terms in ascending order and stores each before it votes there, so it begins none twice. If it has lost its
 //! store, it votes at once only under a roster that names this loss, and which was therefore signed after it. None of
-//! this rests on an honest owner.
+//! this rests on an honest owner. The owner itself counts its store as lost whenever it starts, since that may be a
+//! backup.
 pub mod amendment;
 mod mutant;
 pub mod roll;
@@ -25,7 +26,7 @@ pub mod schedule;
 mod transfer;
 
 pub use mutant::Mutant;
-pub(crate) use transfer::Transfer;
+pub use transfer::Transfer;
 
 use crate::{
     base::{
@@ -68,7 +69,7 @@ pub struct Term {
 pub enum Reason {
     /// A stream began.
     Show,
-    /// Many peers waited for a place.
+    /// Many peers waited for a place, or one began to walk to a cluster.
     Guests,
     /// A cluster decided nothing, or gave a peer no place.
     Stall,

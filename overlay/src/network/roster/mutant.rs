@@ -20,6 +20,10 @@ pub enum Mutant {
     UnstoredTerm,
     /// A peer that lost its store votes under any roster that names it.
     VoteAfterLoss,
+    /// An owner that starts trusts its store, which may be a backup.
+    TrustedBackup,
+    /// An owner that starts signs a roster before it has that of a greater term.
+    HastyOwner,
     /// The owner counts terms on from the last one that it stored, whatever its clock shows.
     ClocklessTerms,
     /// A roll call counts whoever signed it.
@@ -28,8 +32,18 @@ pub enum Mutant {
     UnsignedAnswer,
     /// Peers that the network does not admit may answer.
     UnadmittedAnswer,
+    /// Peers that the network does not admit may pass on answers.
+    UnadmittedRelay,
+    /// A peer that a roster left out does not connect to the owner.
+    NoDirectAnswer,
+    /// Of too many peers, a roster lists those that answered first.
+    NoSeniority,
+    /// A peer is sent a roster as often as it asks.
+    RepeatedRosters,
     /// Bans and bars do not keep a key out.
     IgnoreBans,
+    /// Members do not tell the owner of walks.
+    UnreportedWalks,
     /// Every alarm begins a term.
     UnlimitedTerms,
     /// A term may last for ten minutes, however short the one before was.
@@ -51,11 +65,18 @@ impl Mutant {
         Mutant::MixedTerms,
         Mutant::UnstoredTerm,
         Mutant::VoteAfterLoss,
+        Mutant::TrustedBackup,
+        Mutant::HastyOwner,
         Mutant::ClocklessTerms,
         Mutant::UnsignedCall,
         Mutant::UnsignedAnswer,
         Mutant::UnadmittedAnswer,
+        Mutant::UnadmittedRelay,
+        Mutant::NoDirectAnswer,
+        Mutant::NoSeniority,
+        Mutant::RepeatedRosters,
         Mutant::IgnoreBans,
+        Mutant::UnreportedWalks,
         Mutant::UnlimitedTerms,
         Mutant::LongTerms,
     ];

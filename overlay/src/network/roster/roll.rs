@@ -4,11 +4,15 @@ use crate::{
     base::{
         hash::Hash,
         identity::{PeerId, Signature, Signer, Verifier},
+        time::Duration,
         wire,
     },
     network::admission::{Admitted, Credential},
 };
 use serde::{Deserialize, Serialize};
+
+/// How long a roll call is open.
+pub(crate) const OPEN: Duration = Duration::from_secs(3);
 
 const CALL: &str = "hamlet v1 roll call";
 const ANSWER: &str = "hamlet v1 answer to a roll call";
@@ -34,6 +38,8 @@ pub enum Status {
     Guest,
     /// Its cluster decides nothing, or it has waited long for a place.
     Stalled,
+    /// It is a member of one of several clusters, where a walk has begun or ended in this term.
+    Walk,
 }
 
 /// A peer's signed answer to a roll call.

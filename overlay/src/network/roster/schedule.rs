@@ -3,14 +3,20 @@
 //! Nobody can prove an alarm, so their rate is limited instead: at the highest rate terms do no harm.
 //!
 //! Byzantine peers could still raise alarms until a deal suits them, and then keep quiet. So a term lasts at most a
-//! quarter longer than the one before, and a deal that they like holds for little longer than one that they end.
-use super::{Mutant, Reason};
+//! sixth longer than the one before, whose length was fixed before the deal was drawn. Whatever they look for in a deal,
+//! they then have it for at most 7/6 of the time that chance gives them.
+//!
+//! They could also walk again and again until they are together, and deny that in their answers. So members report the
+//! walks in their logs, and one report ends the term. The next deal then comes before most walks end.
+use super::{Mutant, Reason, roll::OPEN};
 use crate::base::time::Duration;
 
 /// The shortest term that the owner's operator did not end. The roll is called this often.
 pub const SHORTEST: Duration = Duration::from_secs(15);
 /// The longest term while the owner is up.
 pub const LONGEST: Duration = Duration::from_secs(600);
+/// The longest first term with several clusters. It is the only one whose length no earlier deal has earned.
+const FIRST: Duration = Duration::from_secs(60);
 /// The shortest term that a stall ends: with many Byzantine peers some cluster stalls after nearly every deal.
 const STALLED: Duration = Duration::from_secs(60);
 /// Guests begin a term once they are one in this many peers.
@@ -26,6 +32,8 @@ pub struct Tally {
     pub guests: usize,
     /// Those whose cluster decides nothing, or that have waited long for a place.
     pub stalled: usize,
+    /// Those that report a walk.
+    pub walks: usize,
     /// The members with which the term began.
     pub members: usize,
     /// Whether a stream has begun in this term.
@@ -36,11 +44,16 @@ pub struct Tally {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
     longest: Duration,
+    /// The same if it had several clusters.
+    earned: Duration,
 }
 
 impl Default for Schedule {
     fn default() -> Schedule {
-        Schedule { longest: LONGEST }
+        Schedule {
+            longest: LONGEST,
+            earned: FIRST,
+        }
     }
 }
 
@@ -57,6 +70,15 @@ impl Schedule {
         self.longest
     }
 
+    /// The time from a roll call that closed at this age of the term until the next one closes. One closes when the term
+    /// expires.
+    pub fn until_next_roll(&self, age: Duration) -> Duration {
+        match self.longest.checked_sub(age) {
+            Some(left) if !left.is_zero() && left < SHORTEST + OPEN => left.max(OPEN),
+            _ => SHORTEST,
+        }
+    }
+
     /// The reason to end a term of this age, if there is one.
     pub fn reason(&self, age: Duration, tally: &Tally) -> Option<Reason> {
         let has_lasted = |least| age >= least || Mutant::UnlimitedTerms.is_on();
@@ -65,6 +87,7 @@ impl Schedule {
             () if tally.has_show_begun => Some(Reason::Show),
             () if tally.has_halved() => Some(Reason::Departures),
             () if tally.guests * GUESTS >= tally.present.max(1) => Some(Reason::Guests),
+            () if tally.walks > 0 => Some(Reason::Guests),
             () if tally.stalled > 0 && has_lasted(STALLED) => Some(Reason::Stall),
             () => (age >= self.longest).then_some(Reason::Expiry),
         }
@@ -73,13 +96,16 @@ impl Schedule {
     /// The schedule of a term with this many clusters, which began for this reason after a term of this age.
     #[must_use]
     pub fn next(self, reason: Reason, age: Duration, clusters: usize) -> Schedule {
-        let longest = match reason {
+        let earned = match reason {
             // With one cluster all deals are equal.
-            _ if clusters <= 1 || Mutant::LongTerms.is_on() => LONGEST,
+            _ if clusters <= 1 || Mutant::LongTerms.is_on() => return Schedule::default(),
             // No viewer chose the time.
-            Reason::Show | Reason::Amendment => self.longest,
-            _ => (age.min(self.longest) * 5 / 4).clamp(SHORTEST, LONGEST),
+            Reason::Show | Reason::Amendment => self.earned,
+            _ => (age.min(self.earned) * 7 / 6).clamp(SHORTEST, LONGEST),
         };
-        Schedule { longest }
+        Schedule {
+            longest: earned,
+            earned,
+        }
     }
 }

@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 const DECODED_BYTES: usize = 2 * MAX_FRAME_BYTES;
 
 /// A roster as its difference from another one, or from none.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Transfer {
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Transfer {
     term: Term,
     head: Head,
     seed: Hash,
@@ -22,6 +23,7 @@ pub(crate) struct Transfer {
 }
 
 impl Transfer {
+    /// The difference of a roster from `base`.
     pub fn of(roster: &Roster, base: Option<&Roster>) -> Transfer {
         let stays = |member: &Member| roster.member(member.id) == Some(member);
         let bits = |eight: &[Member]| {
@@ -42,11 +44,15 @@ impl Transfer {
         }
     }
 
+    /// Decodes the body of a [`Message::Roster`](crate::message::Message::Roster).
+    ///
+    /// # Errors
+    /// If these are not the bytes of a transfer.
     pub fn decode(bytes: &[u8]) -> Result<Transfer, Malformed> {
         decode(bytes)
     }
 
-    pub fn term(&self) -> Term {
+    pub(crate) fn term(&self) -> Term {
         self.term
     }
 

@@ -22,8 +22,12 @@ use crate::{
         identity::PeerId,
         time::{Duration, Time},
     },
+    cluster::Start,
     io::{Event, Output},
-    network::{genesis::Network, roster::Term},
+    network::{
+        genesis::Network,
+        roster::{Mutant, Term},
+    },
 };
 use owner::Owner;
 use roll::Roll;
@@ -74,12 +78,25 @@ impl Peer {
             .map(|roster| roster.term())
     }
 
+    /// Whether a linked peer is known to belong to the network.
+    fn is_admitted(&self, peer: PeerId) -> bool {
+        let (context, network) = (&self.context, &self.context.view.founding);
+        let has_shown = |link| context.is_admitted(link);
+        (network.lists(peer) || context.links.find(peer).is_some_and(has_shown))
+            && !network.excludes(peer)
+    }
+
     /// Takes part in roll calls from now on, if the network has an owner.
-    pub(super) fn begin_terms(&mut self) {
+    pub(super) fn begin_terms(&mut self, start: &Start) {
         let (owner, now) = (self.context.view.founding.owner(), self.context.now);
         self.terms.since = now;
         match owner {
-            Some(owner) if owner == self.context.me => self.terms.owner = Some(Owner::new(now)),
+            Some(owner) if owner == self.context.me => {
+                self.terms.owner = Some(Owner::new(now, start.forgetful || start.stored.lost));
+                if !Mutant::TrustedBackup.is_on() {
+                    self.join.distrust_store(&mut self.context, &start.stored);
+                }
+            }
             Some(_) => self.terms.roll.begin(now),
             None => {}
         }

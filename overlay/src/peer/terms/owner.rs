@@ -5,36 +5,45 @@
 //!   answered for the longest time.
 //! - **cut-off owner**: nobody answers → sign nothing, since the owner may be the one that is cut off. If under half of
 //!   the members answer, call once more first.
-use super::{LEAD, Peer, roll::OPEN};
+//! - **restored owner**: a link is in a greater term → fetch its roster first, which has the amendments that the owner
+//!   has forgotten.
+use super::{LEAD, Peer};
 use crate::{
     base::{
         identity::PeerId,
         time::{Duration, Time},
     },
-    network::roster::{
-        Head, MAX_BARRED, MAX_MEMBERS, Member, Mutant, Reason, Roster,
-        amendment::{AmendError, Amendment, Policy},
-        roll::{Answer, Call, Status},
-        schedule::{SHORTEST, Schedule, Tally},
+    network::{
+        genesis::Network,
+        roster::{
+            Head, MAX_BARRED, MAX_MEMBERS, Member, Mutant, Reason, Roster,
+            amendment::{AmendError, Amendment, Policy},
+            roll::{Answer, Call, OPEN, Status},
+            schedule::{SHORTEST, Schedule, Tally},
+        },
     },
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Peers have this long to connect to an owner that has just started.
 const FIRST_CALL: Duration = Duration::from_secs(3);
 /// A key keeps its seniority until it has not answered for this long.
 const REMEMBERED: Duration = Duration::from_secs(60);
+/// How long the owner waits for a roster that a link has announced. Only Byzantine peers may have it.
+const FETCH: Duration = Duration::from_secs(15);
 
 /// The state of the owner.
 pub(super) struct Owner {
     started: Time,
+    /// Whether it has ever lost its store.
+    is_forgetful: bool,
     /// When it next calls the roll, or closes the open call.
     call_at: Time,
     open: Option<(Call, Time)>,
     answers: Vec<Answer>,
     /// When each key first answered, and when last.
     present: BTreeMap<PeerId, (Time, Time)>,
-    /// The greatest time that a call of its key has named.
+    /// The greatest time that a call or term of its key has named.
     unix_ms: u64,
     /// When it last signed a roster.
     signed_at: Option<Time>,
@@ -49,9 +58,10 @@ pub(super) struct Owner {
 }
 
 impl Owner {
-    pub fn new(now: Time) -> Owner {
+    pub fn new(now: Time, is_forgetful: bool) -> Owner {
         Owner {
             started: now,
+            is_forgetful,
             call_at: now + FIRST_CALL,
             open: None,
             answers: Vec::new(),
@@ -75,7 +85,12 @@ impl Owner {
         self.answers.push(answer);
     }
 
-    /// A call of its key has named this time, before the owner started.
+    /// The greatest time that it knows its key to have signed.
+    pub fn unix_ms(&self) -> u64 {
+        self.unix_ms
+    }
+
+    /// A call or term of its key has named this time, before the owner started.
     pub fn outbid(&mut self, unix_ms: u64) {
         self.unix_ms = self.unix_ms.max(unix_ms);
     }
@@ -97,16 +112,42 @@ impl Owner {
         self.unix_ms
     }
 
-    /// How long the term has lasted. One that an earlier process began counts as over its shortest time.
-    fn age(&self, now: Time) -> Duration {
-        self.signed_at
-            .map_or(SHORTEST + now.since(self.started), |at| now.since(at))
+    /// Notes who has answered.
+    fn note_present(&mut self, answers: &[Answer], now: Time) {
+        self.present.retain(|_, (_, last)| now < *last + REMEMBERED);
+        for answer in answers {
+            self.present.entry(answer.peer()).or_insert((now, now)).1 = now;
+        }
     }
 
-    /// The members of the next roster, in the order of their keys.
-    fn choose(&self, me: PeerId, answers: Vec<Answer>) -> Vec<Member> {
+    /// The result of a roll call in the term of this network.
+    fn tally(&self, answers: &[Answer], network: &Network) -> Tally {
+        let count = |status| answers.iter().filter(|one| one.status == status).count();
+        // A new roster would have no room for further guests either.
+        let room = MAX_MEMBERS.saturating_sub(count(Status::Member) + count(Status::Walk));
+        Tally {
+            present: answers.len(),
+            guests: count(Status::Guest).min(room),
+            stalled: count(Status::Stalled),
+            walks: count(Status::Walk),
+            members: network
+                .clusters()
+                .iter()
+                .map(|one| one.members().len())
+                .sum(),
+            has_show_begun: self.has_show_begun,
+        }
+    }
+
+    /// The members of the next roster, in the order of their keys. The present roster tells who is senior to an owner
+    /// that has just started.
+    fn choose(&self, network: &Network, answers: Vec<Answer>) -> Vec<Member> {
         let mut members: Vec<Member> = answers.into_iter().map(|answer| answer.member).collect();
-        members.sort_by_key(|member| (member.id != me, self.present.get(&member.id).copied()));
+        members.sort_by_cached_key(|Member { id, .. }| {
+            let since = self.present.get(id).map(|(first, _)| *first);
+            let seniority = (!Mutant::NoSeniority.is_on()).then(|| (since, !network.lists(*id)));
+            (Some(*id) != network.owner(), seniority)
+        });
         members.truncate(MAX_MEMBERS);
         members.sort_by_key(|member| member.id);
         members
@@ -184,61 +225,61 @@ impl Peer {
         Some(())
     }
 
+    /// How long the term has lasted. The clock tells that of one that an earlier process began, and the term of the genesis
+    /// may end at once.
+    fn age_of_term(&self) -> Option<Duration> {
+        let (now, owner) = (self.context.now, self.terms.owner.as_ref()?);
+        let uptime = now.since(owner.started);
+        Some(match (owner.signed_at, self.term()) {
+            (Some(at), _) => now.since(at),
+            (None, Some(term)) => {
+                let ms = self.join.unix_ms(now)?.saturating_sub(term.unix_ms);
+                Duration::from_millis(ms).max(uptime)
+            }
+            (None, None) => SHORTEST + uptime,
+        })
+    }
+
     fn close_roll(&mut self, call: &Call) -> Option<()> {
-        let (now, own) = (self.context.now, self.own_answer(call)?);
-        let network = &self.context.view.founding;
-        let owner = self.terms.owner.as_mut()?;
+        let (now, own, age) = (
+            self.context.now,
+            self.own_answer(call)?,
+            self.age_of_term()?,
+        );
+        let (network, owner) = (&self.context.view.founding, self.terms.owner.as_mut()?);
         let mut answers = std::mem::take(&mut owner.answers);
         answers.push(own);
-        owner
-            .present
-            .retain(|_, (_, last)| now < *last + REMEMBERED);
-        for answer in &answers {
-            owner.present.entry(answer.peer()).or_insert((now, now)).1 = now;
-        }
-        let count = |status| answers.iter().filter(|one| one.status == status).count();
-        let members = network
-            .clusters()
-            .iter()
-            .map(|one| one.members().len())
-            .sum();
-        let tally = Tally {
-            present: answers.len(),
-            // A new roster would have no room for them either.
-            guests: count(Status::Guest).min(
-                answers
-                    .len()
-                    .min(MAX_MEMBERS)
-                    .saturating_sub(count(Status::Member)),
-            ),
-            stalled: count(Status::Stalled),
-            members,
-            has_show_begun: owner.has_show_begun,
-        };
-        let age = owner.age(now);
-        let doubts = tally.has_halved() && !owner.has_doubted && tally.present > 1;
+        owner.note_present(&answers, now);
+        let tally = owner.tally(&answers, network);
+        let may_have_forgotten = owner.is_forgetful && network.roster().is_none();
+        let is_cut_off = tally.present == 1 && (tally.members > 1 || may_have_forgotten);
+        let is_behind = self
+            .terms
+            .spread
+            .behind_since()
+            .is_some_and(|since| now < since + FETCH);
+        let had_doubted = std::mem::take(&mut owner.has_doubted);
         let reason = match owner.schedule.reason(age, &tally) {
-            _ if !owner.amendments.is_empty() => Some(Reason::Amendment),
-            _ if tally.present == 1 && members > 1 => None,
-            Some(_) if doubts => {
+            _ if is_behind && !Mutant::HastyOwner.is_on() => {
                 owner.close_by(now);
-                None
+                return None;
             }
-            reason => reason,
+            _ if !owner.amendments.is_empty() => Reason::Amendment,
+            Some(_) if tally.has_halved() && !is_cut_off && !had_doubted => {
+                owner.has_doubted = true;
+                owner.close_by(now);
+                return None;
+            }
+            Some(reason) if !is_cut_off => reason,
+            _ => {
+                owner.call_at = now + (owner.schedule.until_next_roll(age) - OPEN);
+                return None;
+            }
         };
-        owner.has_doubted = tally.has_halved() && reason.is_none() && tally.present > 1;
-        if let Some(reason) = reason {
-            let clusters = network.parameters().clusters_for(tally.present);
-            owner.schedule = owner.schedule.next(reason, age, clusters);
-            self.sign_roster(reason, answers);
-        }
-        let owner = self.terms.owner.as_mut()?;
-        // A term that would expire soon after the next call is not worth one of its own.
-        let left = owner.schedule.longest().saturating_sub(owner.age(now));
-        if !left.is_zero() && left < SHORTEST * 3 / 2 && owner.call_at > now {
-            owner.call_at = now + left.saturating_sub(OPEN);
-        }
-        Some(())
+        let clusters = network.parameters().clusters_for(tally.present);
+        owner.schedule = owner.schedule.next(reason, age, clusters);
+        owner.call_at = now + (owner.schedule.until_next_roll(Duration::ZERO) - OPEN);
+        self.sign_roster(reason, answers)
     }
 
     fn sign_roster(&mut self, reason: Reason, mut answers: Vec<Answer>) -> Option<()> {
@@ -248,11 +289,8 @@ impl Peer {
             .pool
             .known()
             .filter(|(_, culprit, until)| now < *until && *culprit != me);
-        let mut barred: Vec<PeerId> = known.map(|(_, culprit, _)| culprit).collect();
-        barred.sort_unstable();
-        barred.dedup();
-        barred.truncate(MAX_BARRED);
-        let is_out = |peer| barred.contains(&peer) || policy.banned.contains(&peer);
+        let barred: BTreeSet<PeerId> = known.map(|(_, culprit, _)| culprit).collect();
+        let is_out = |peer| barred.contains(&peer) || policy.banned.binary_search(&peer).is_ok();
         answers.retain(|answer| !is_out(answer.peer()) || Mutant::IgnoreBans.is_on());
         let (context, owner) = (&self.context, self.terms.owner.as_mut()?);
         let network = &context.view.founding;
@@ -264,7 +302,7 @@ impl Peer {
             reason,
             first: self.streams.segments_after(context, LEAD),
             policy,
-            barred,
+            barred: barred.into_iter().take(MAX_BARRED).collect(),
         };
         let unix_ms = owner.stamp(self.join.unix_ms(now)?, term.map_or(0, |term| term.unix_ms));
         let roster = Roster::sign(
@@ -272,7 +310,7 @@ impl Peer {
             &*context.signer,
             unix_ms,
             head,
-            owner.choose(me, answers),
+            owner.choose(network, answers),
         );
         (owner.signed_at, owner.has_show_begun) = (Some(now), false);
         owner.amendments.clear();

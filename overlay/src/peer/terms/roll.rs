@@ -1,13 +1,15 @@
 //! How roll calls reach everybody, and answers the owner.
 //!
 //! - **roll call**: a newer call arrives → pass it on over every link, and answer it.
-//! - **answers**: they go to the owner if that is linked, else to the first links that brought the call. These check
-//!   them and pass each on once in the same way.
+//! - **answers**: they go to the owner if that is linked, else to the first admitted links that brought the call. These
+//!   check them and pass each on once in the same way.
+//! - **answer limits**: members of the roster always count, and so does a link's own answer. Of other keys a link may
+//!   bring [`MAX_NEW`], and none unless it is admitted itself.
 //! - **direct answer**: a roster leaves out a peer that answered, or the roster that a call names does not come → the
 //!   peer connects to the owner for the next calls, since its links may be Byzantine.
 //! - **absent owner**: no call comes for [`AWAY`] → clusters run as in a network without an owner, and peers try to
 //!   connect to it now and then.
-use super::Peer;
+use super::{Owner, Peer};
 use crate::{
     base::{
         identity::PeerId,
@@ -16,16 +18,14 @@ use crate::{
     io::Refusal,
     message::{MAX_ANSWERS, Message, TERMS},
     network::roster::{
-        MAX_MEMBERS,
-        roll::{Answer, Call},
+        MAX_MEMBERS, Mutant,
+        roll::{Answer, Call, OPEN},
     },
 };
 use bytes::Bytes;
 use hamlet_consensus::wire;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long a roll call is open.
-pub(super) const OPEN: Duration = Duration::from_secs(3);
 /// The owner is away if no call has come for this long.
 const AWAY: Duration = Duration::from_secs(40);
 /// To how many links a peer sends its own answer, and those of others.
@@ -50,7 +50,7 @@ pub(super) struct Roll {
     answered: Vec<PeerId>,
     /// The keys whose answers were checked.
     seen: BTreeSet<PeerId>,
-    /// Those outside the roster: how many each link brought, and all together.
+    /// Those outside the roster: how many each link brought, and how many of them all were admitted.
     brought: BTreeMap<PeerId, usize>,
     new: usize,
     /// Links that brought something false since the call.
@@ -142,7 +142,8 @@ impl Peer {
         let (context, term_unix_ms) = (&self.context, self.term().map_or(0, |term| term.unix_ms));
         let owner = context.view.founding.owner().ok_or(Refusal::NotOwed)?;
         let roll = &mut self.terms.roll;
-        if call.unix_ms > roll.unix_ms().max(term_unix_ms) {
+        let signed = self.terms.owner.as_ref().map_or(0, Owner::unix_ms);
+        if call.unix_ms > roll.unix_ms().max(term_unix_ms).max(signed) {
             if roll.forgers.contains(&from) {
                 return Err(Refusal::Distrusted);
             }
@@ -154,7 +155,7 @@ impl Peer {
                 state.outbid(call.unix_ms);
                 return Ok(());
             }
-            if self.was_left_out() {
+            if self.was_left_out() && !Mutant::NoDirectAnswer.is_on() {
                 self.terms.roll.direct = DIRECT_CALLS + 1;
             }
             self.pass_on_call(call, Some(from));
@@ -163,8 +164,9 @@ impl Peer {
                 self.dial(owner);
             }
         }
+        let may_relay = self.terms.owner.is_none() && self.may_relay(from);
         let roll = &mut self.terms.roll;
-        if roll.open(self.context.now) == Some(call) && self.terms.owner.is_none() {
+        if roll.open(self.context.now) == Some(call) && may_relay {
             if from == owner {
                 roll.ways = vec![owner];
             } else if roll.ways.len() < OWN_WAYS
@@ -176,6 +178,11 @@ impl Peer {
             roll.send_at.get_or_insert(self.context.now + GATHER);
         }
         Ok(())
+    }
+
+    /// Whether a linked peer may pass on answers. Anybody can connect, and must not drop or displace them.
+    fn may_relay(&self, peer: PeerId) -> bool {
+        self.is_admitted(peer) || Mutant::UnadmittedRelay.is_on()
     }
 
     /// Takes nothing more from a link until the next call.
@@ -237,24 +244,24 @@ impl Peer {
     }
 
     fn take_answer(&mut self, from: PeerId, call: &Call, answer: Answer) -> Result<(), Refusal> {
-        let (peer, context) = (answer.peer(), &self.context);
+        let (peer, context, may_relay) = (answer.peer(), &self.context, self.may_relay(from));
         let (network, verifier) = (&context.view.founding, &*context.verifier);
         let roll = &mut self.terms.roll;
         if peer == context.me || roll.seen.contains(&peer) || network.excludes(peer) {
             return Ok(());
         }
-        // Fresh keys must not displace members.
-        if network.admitted().founders.binary_search(&peer).is_err() {
-            let most = if self.terms.owner.is_some() {
-                MAX_MEMBERS
-            } else {
-                MAX_NEW
-            };
-            if roll.new >= most {
-                return Ok(());
-            }
+        let is_new = !network.lists(peer);
+        let most = match self.terms.owner {
+            Some(_) => MAX_MEMBERS,
+            None => MAX_NEW,
+        };
+        if is_new {
             let brought = roll.brought.entry(from).or_default();
-            if *brought >= MAX_NEW && peer != from {
+            let has_room = match peer == from {
+                true => *brought <= MAX_NEW,
+                false => *brought < MAX_NEW && roll.new < most && may_relay,
+            };
+            if !has_room {
                 return Ok(());
             }
             *brought += 1;
@@ -265,10 +272,9 @@ impl Peer {
         }
         // The link may know a roster that admits the key.
         if !answer.is_admitted(network.admitted(), verifier) {
-            roll.new += 1;
             return Ok(());
         }
-        roll.new += usize::from(network.admitted().founders.binary_search(&peer).is_err());
+        roll.new += usize::from(is_new);
         roll.seen.insert(peer);
         match &mut self.terms.owner {
             Some(owner) => owner.take(answer),

@@ -2,7 +2,10 @@
 //!
 //! - **term announcement**: a link begins, or a term → tell the link the owner's signature under it.
 //! - **roster request**: links announce a greater term → ask one of them for its roster, and two more whenever none
-//!   answers in time. The owner is asked last, and for a whole roster only after a second.
+//!   answers in time. Links take turns, so false ones delay a roster but cannot keep it away. The owner and links that
+//!   failed before wait longer for theirs, and the owner is asked for a whole roster only after a second.
+//! - **roster limits**: a peer asks for the same roster again → it waits four times as long each time. Members of the
+//!   roster have a budget that other keys cannot use up.
 use super::Peer;
 use crate::{
     base::{
@@ -15,7 +18,7 @@ use crate::{
     io::{Class, Refusal},
     message::Message,
     network::{
-        roster::{Mutant, Roster, Term, Transfer},
+        roster::{MAX_MEMBERS, Mutant, Roster, Term, Transfer},
         view::SegmentNumber,
     },
 };
@@ -25,15 +28,15 @@ use std::{collections::BTreeMap, sync::Arc};
 /// How long a link has to send the difference between two rosters, and a whole one.
 const TIMEOUT: Duration = Duration::from_millis(300);
 const WHOLE_TIMEOUT: Duration = Duration::from_secs(1);
-/// A link is asked again after this time, and answered again after half of it.
+/// A link is asked again after this time.
 const AGAIN: Duration = Duration::from_secs(4);
 /// How many announcements of a link are checked in a second, and at once.
 const CHECKS_PER_S: u64 = 2;
 const CHECKS: u64 = 16;
-/// How many differences a peer sends in a second, and at once. Many ask the owner; most of them soon find another peer.
+/// How many differences a peer sends to members in a second, and at once. Many ask the owner; most soon find another peer.
 const DIFFERENCES_PER_S: u64 = 4;
 const DIFFERENCES: u64 = 12;
-/// How many bytes of whole rosters it sends in a second. A large difference counts as several of this size.
+/// How many bytes it sends otherwise in a second. A large difference counts as several of this size.
 const BYTES_PER_S: u64 = 64 << 10;
 
 /// The terms of links, and the rosters that this peer asks for and sends.
@@ -48,6 +51,8 @@ pub(super) struct Spread {
     /// The present roster on the wire, once it was asked for: as the difference from that one, and whole.
     difference: Option<Bytes>,
     whole: Option<Bytes>,
+    /// The keys that were sent it: when each may be again, and how long it had to wait for that.
+    served: BTreeMap<PeerId, (Time, Duration)>,
     differences: Bucket,
     bytes: Bucket,
 }
@@ -56,11 +61,11 @@ struct Link {
     /// The term that it announced last. A false one harms nobody else.
     term: Option<Term>,
     checks: Bucket,
-    /// When it may be asked again, and how many requests it has not answered.
+    /// Since when it may be asked.
     ask_at: Time,
-    unanswered: u8,
-    /// When it may be answered again.
-    answer_at: Time,
+    /// Whether it may send a roster, and whether it has sent no good one since it was last asked.
+    is_asked: bool,
+    has_failed: bool,
 }
 
 impl Default for Spread {
@@ -73,6 +78,7 @@ impl Default for Spread {
             before: None,
             difference: None,
             whole: None,
+            served: BTreeMap::new(),
             differences: Bucket::new(DIFFERENCES_PER_S, DIFFERENCES),
             bytes: Bucket::new(BYTES_PER_S, MAX_FRAME_BYTES as u64),
         }
@@ -92,9 +98,15 @@ impl Spread {
     pub fn replace(&mut self, before: Option<Arc<Roster>>) {
         (self.before, self.difference, self.whole) = (before, None, None);
         (self.behind_since, self.ask_at) = (None, Time::ZERO);
+        self.served.clear();
         for link in self.links.values_mut() {
-            (link.ask_at, link.answer_at) = (Time::ZERO, Time::ZERO);
+            link.ask_at = Time::ZERO;
         }
+    }
+
+    /// Since when links have been in a greater term, if any is.
+    pub fn behind_since(&self) -> Option<Time> {
+        self.behind_since
     }
 
     fn link(&mut self, peer: PeerId) -> &mut Link {
@@ -102,8 +114,8 @@ impl Spread {
             term: None,
             checks: Bucket::new(CHECKS_PER_S, CHECKS),
             ask_at: Time::ZERO,
-            unanswered: 0,
-            answer_at: Time::ZERO,
+            is_asked: false,
+            has_failed: false,
         })
     }
 }
@@ -152,9 +164,12 @@ impl Peer {
         if !is_checked && !term.is_signed(context.network(), owner, &*context.verifier) {
             return Err(Refusal::Mismatch);
         }
-        link.term = Some(term);
+        (link.term, link.ask_at) = (Some(term), link.ask_at.max(context.now));
         if follows(Some(term), own) {
             spread.newest = spread.newest.max(Some(term));
+            if let Some(owner) = &mut self.terms.owner {
+                owner.outbid(term.unix_ms);
+            }
             if spread.ask_at == Time::NEVER {
                 spread.ask_at = context.now;
             }
@@ -178,14 +193,13 @@ impl Peer {
         let since = *spread.behind_since.get_or_insert(now);
         let spares_owner = own.is_none() && now < since + WHOLE_TIMEOUT;
         ahead.retain(|(peer, link)| link.ask_at <= now && !(spares_owner && Some(**peer) == owner));
-        let me = self.context.me;
         ahead.sort_by_key(|(peer, link)| {
-            (link.unanswered, Some(**peer) == owner, peer.0[0] ^ me.0[0])
+            link.ask_at + AGAIN * u32::from(link.has_failed || Some(**peer) == owner)
         });
         ahead.truncate(if since == now { 1 } else { 2 });
         let mut asked = Vec::new();
         for (peer, link) in ahead {
-            (link.ask_at, link.unanswered) = (now + AGAIN, link.unanswered.saturating_add(1));
+            (link.ask_at, link.is_asked, link.has_failed) = (now + AGAIN, true, true);
             asked.push(*peer);
         }
         let is_whole = own.is_none() && !asked.is_empty();
@@ -201,34 +215,46 @@ impl Peer {
         from: PeerId,
         base: Option<Hash>,
     ) -> Result<(), Refusal> {
-        let context = &mut self.context;
         // A roster has everybody's addresses.
-        let to = context
+        let to = self
+            .context
             .links
             .find(from)
-            .filter(|link| context.is_admitted(*link));
+            .filter(|_| self.is_admitted(from));
+        let (context, spread) = (&mut self.context, &mut self.terms.spread);
         let (to, roster) = to
             .zip(context.view.founding.roster())
             .ok_or(Refusal::NotOwed)?;
-        let (now, spread) = (context.now, &mut self.terms.spread);
-        if now < spread.link(from).answer_at {
-            return Err(Refusal::TooManyRequests);
-        }
-        let before = spread
-            .before
-            .as_deref()
-            .filter(|before| Some(before.term().roster) == base);
-        let (body, budget, unit) = match before {
-            Some(_) => (&mut spread.difference, &mut spread.differences, BYTES_PER_S),
-            None => (&mut spread.whole, &mut spread.bytes, 1),
+        let served = spread
+            .served
+            .get(&from)
+            .filter(|_| !Mutant::RepeatedRosters.is_on());
+        let pause = match served {
+            Some((again_at, _)) if context.now < *again_at => return Err(Refusal::TooManyRequests),
+            Some((_, pause)) => *pause * 4,
+            None => AGAIN / 2,
         };
-        let body = body
-            .get_or_insert_with(|| encode(&Transfer::of(roster, before)).into())
-            .clone();
-        let most = if unit > 1 { DIFFERENCES } else { u64::MAX };
-        // The other peer is not to blame, and asks elsewhere.
-        if budget.take((body.len() as u64).div_ceil(unit).min(most), now) {
-            spread.link(from).answer_at = now + AGAIN / 2;
+        let before = spread.before.as_deref();
+        let before = before.filter(|before| Some(before.term().roster) == base);
+        let body = match before {
+            Some(_) => &mut spread.difference,
+            None => &mut spread.whole,
+        };
+        let body = body.get_or_insert_with(|| encode(&Transfer::of(roster, before)).into());
+        let (body, bytes) = (body.clone(), body.len() as u64);
+        let is_within_budget = match before.and(roster.member(from)) {
+            Some(_) => {
+                let count = bytes.div_ceil(BYTES_PER_S).min(DIFFERENCES);
+                spread.differences.take(count, context.now)
+            }
+            None => spread.bytes.take(bytes, context.now),
+        };
+        // Otherwise the other peer is not to blame, and asks elsewhere.
+        if is_within_budget {
+            if spread.served.len() >= MAX_MEMBERS {
+                spread.served.clear();
+            }
+            spread.served.insert(from, (context.now + pause, pause));
             context.send(
                 &[to],
                 &Message::Roster,
@@ -242,19 +268,21 @@ impl Peer {
 
     /// A linked peer sends a roster.
     pub(in crate::peer) fn on_roster(&mut self, from: PeerId, body: &[u8]) -> Result<(), Refusal> {
+        let own = self.term();
         let link = self.terms.spread.links.get_mut(&from);
-        let link = link
-            .filter(|link| link.unanswered > 0)
-            .ok_or(Refusal::NotOwed)?;
-        link.unanswered -= 1;
+        let link = link.filter(|link| link.is_asked).ok_or(Refusal::NotOwed)?;
+        link.is_asked = false;
         let transfer = Transfer::decode(body).map_err(|_| Refusal::Malformed)?;
-        if !follows(Some(transfer.term()), self.term()) {
+        if !follows(Some(transfer.term()), own) {
+            link.has_failed = Some(transfer.term()) != own;
             return Err(Refusal::Duplicate);
         }
         let network = &self.context.view.founding;
         let roster = transfer.apply(network.roster().map(Arc::as_ref));
         let network = network.in_term(roster, &*self.context.verifier);
-        self.enter_term(network.ok_or(Refusal::Mismatch)?);
+        let network = network.ok_or(Refusal::Mismatch)?;
+        link.has_failed = false;
+        self.enter_term(network);
         Ok(())
     }
 }
