@@ -2,9 +2,11 @@
 //! and disks tear. Never for a real network.
 
 mod disk;
+mod rosters;
 mod world;
 
 pub use disk::PeerDisk;
+pub use rosters::{largest_roster, roster};
 pub use world::{Course, SEGMENT, World};
 
 use crate::{
