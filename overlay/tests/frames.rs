@@ -13,7 +13,12 @@ use hamlet_overlay::{
     base::wire::Frame,
     cluster::order::{EpochProof, Order},
     message::Message,
-    network::{address_record::AddressRecord, lineage::Lineage, walk::Batch},
+    network::{
+        address_record::AddressRecord,
+        lineage::Lineage,
+        roster::{self, roll::Answer},
+        walk::Batch,
+    },
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -41,6 +46,8 @@ fn encoded_again(frame: &Frame) -> Result<Vec<u8>, Malformed> {
         Message::Lineage => again::<Lineage>(&body)?,
         Message::Hello { .. } => again::<AddressRecord>(&body)?,
         Message::Referral => again::<Vec<AddressRecord>>(&body)?,
+        Message::Answers { .. } => again::<Vec<Answer>>(&body)?,
+        Message::Roster => encode(&roster::Transfer::decode(&body)?).into(),
         _ => body,
     };
     let frame = message.frame_with(body);
