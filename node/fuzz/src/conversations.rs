@@ -12,7 +12,7 @@ use hamlet_overlay::{
     context::segment_ops::Compute,
     io::{Cut, Input, Output},
     message::VERSION,
-    network::{admission::Credential, lineage::RULES, view::View},
+    network::{admission::Credential, genesis::Network, lineage::RULES, view::View},
     peer::{Peer, Setup},
 };
 use std::{collections::BTreeMap, sync::Arc};
@@ -23,8 +23,8 @@ const LISTENER: u8 = 1;
 const TURN_BYTES: usize = 4;
 
 /// A peer that is linked to all that it wants to be.
-fn start(number: u8) -> Peer {
-    let view = View::founding(&network(), id(number)).expect("a founder");
+pub fn start(network: &Network, number: u8) -> Peer {
+    let view = View::founding(network, id(number)).expect("a founder");
     let links = view.links(id(number));
     let setup = Setup {
         view,
@@ -35,7 +35,7 @@ fn start(number: u8) -> Peer {
     };
     let mut peer = Peer::new(Time::ZERO, setup);
     let begins = Start {
-        beacon: SecretKey::derive(&[number; 32], network().id()),
+        beacon: SecretKey::derive(&[number; 32], network.id()),
         settings: Settings::default(),
         stored: Stored::default(),
         left: BTreeMap::new(),
@@ -57,7 +57,8 @@ fn start(number: u8) -> Peer {
     peer
 }
 
-fn turn(from: u8, pause: u8, frame: &[u8]) -> Vec<u8> {
+/// A frame from the peer of this number, after a pause in 10 ms.
+pub fn turn(from: u8, pause: u8, frame: &[u8]) -> Vec<u8> {
     [
         &[from, pause][..],
         &(frame.len() as u16).to_le_bytes(),
@@ -68,7 +69,7 @@ fn turn(from: u8, pause: u8, frame: &[u8]) -> Vec<u8> {
 
 /// The frames of a source, then every kind of message.
 pub fn conversations() -> Vec<Vec<u8>> {
-    let mut source = start(0);
+    let mut source = start(&network(), 0);
     let mut published = Vec::new();
     for segment in 0..4u64 {
         let cut = Cut {
@@ -98,7 +99,11 @@ pub fn conversations() -> Vec<Vec<u8>> {
 
 /// A peer stays within its bounds and can always be asked on, whatever its neighbours say and when.
 pub fn peer(bytes: &[u8]) {
-    let mut peer = start(LISTENER);
+    listen(start(&network(), LISTENER), bytes, |_| {});
+}
+
+/// A peer that has just started hears a conversation. `check` sees all its outputs.
+pub fn listen(mut peer: Peer, bytes: &[u8], mut check: impl FnMut(&Output)) {
     peer.handle(Time::ZERO, Input::Subscribe(0));
     let (mut now, mut wake) = (Time::ZERO, Time::NEVER);
     let mut rest = bytes;
@@ -116,10 +121,11 @@ pub fn peer(bytes: &[u8]) {
         let from = id(from % PEERS);
         peer.handle(now, Input::Frame { from, frame });
         while let Some(output) = peer.poll() {
+            check(&output);
             match output {
                 Output::WakeAt(at) => wake = at,
                 Output::Deliver(segment) => assert!(!segment.is_empty()),
-                Output::Send { to, .. } => assert!(!to.contains(&id(LISTENER))),
+                Output::Send { to, .. } => assert!(!to.contains(&peer.id())),
                 Output::Agreement(Step::Check(name, check)) => checks.push((name, check)),
                 Output::Card(_)
                 | Output::Connect(_)

@@ -9,6 +9,7 @@ mod door;
 mod files;
 mod learning;
 mod peers;
+mod terms;
 mod video;
 
 /// Something that reads bytes from outside.
@@ -36,6 +37,12 @@ pub const TARGETS: &[Target] = &[
     target("message", peers::messages, peers::message),
     target("peer", conversations::conversations, conversations::peer),
     target("evidence", peers::proofs, peers::evidence),
+    target("term-message", terms::messages, peers::message),
+    target("roster", terms::rosters, terms::roster),
+    target("transfer", terms::transfers, terms::transfer),
+    target("answers", terms::lists_of_answers, terms::answers),
+    target("owner", terms::to_owner, terms::owner),
+    target("viewer", terms::to_viewer, terms::viewer),
     // From sources of video.
     target("transport-stream", video::streams, video::transport_stream),
     target("remuxed", video::streams, video::remuxed),
