@@ -7,6 +7,7 @@ mod floods;
 mod members;
 mod placement;
 mod simulator;
+mod terms;
 mod walks;
 
 use crate::{Outcome, interrupt, json};
@@ -32,6 +33,7 @@ enum Part {
     Members(members::Arguments),
     Simulator(simulator::Arguments),
     Placement(placement::Arguments),
+    Terms(terms::Arguments),
     Walks(walks::Arguments),
 }
 
@@ -46,6 +48,7 @@ pub fn run(arguments: Arguments) -> Outcome {
         Part::Members(arguments) => members::run(arguments),
         Part::Simulator(arguments) => simulator::run(arguments),
         Part::Placement(arguments) => placement::run(arguments),
+        Part::Terms(arguments) => terms::run(arguments),
         Part::Walks(arguments) => walks::run(arguments),
     }
 }

@@ -5,6 +5,7 @@
 //! decided: a cluster under its bound does what the policy says, and one over it does what suits its liars. They let nobody of their own
 //! go, and do what they [can](Crossing) with a walk of one of them that comes to them. They are one mind and see everything.
 
+pub mod terms;
 mod walking;
 
 use hamlet_consensus::FaultModel;
