@@ -3,7 +3,8 @@
 //! - **term announcement**: a link begins, or a term → tell the link the owner's signature under it.
 //! - **roster request**: links announce a greater term → ask one of them for its roster, and two more whenever none
 //!   answers in time. Links take turns, so false ones delay a roster but cannot keep it away. The owner and links that
-//!   failed before wait longer for theirs, and the owner is asked for a whole roster only after a second.
+//!   failed before wait longer for theirs, and the owner is asked for a whole roster only after four seconds, or
+//!   after one if nobody else has it.
 //! - **roster limits**: a peer asks for the same roster again → it waits four times as long each time. Members of the
 //!   roster have a budget that other keys cannot use up.
 use super::Peer;
@@ -191,7 +192,12 @@ impl Peer {
             return;
         }
         let since = *spread.behind_since.get_or_insert(now);
-        let spares_owner = own.is_none() && now < since + WHOLE_TIMEOUT;
+        let wait = if ahead.len() > 1 {
+            AGAIN
+        } else {
+            WHOLE_TIMEOUT
+        };
+        let spares_owner = own.is_none() && now < since + wait;
         ahead.retain(|(peer, link)| link.ask_at <= now && !(spares_owner && Some(**peer) == owner));
         ahead.sort_by_key(|(peer, link)| {
             link.ask_at + AGAIN * u32::from(link.has_failed || Some(**peer) == owner)
@@ -215,12 +221,17 @@ impl Peer {
         from: PeerId,
         base: Option<Hash>,
     ) -> Result<(), Refusal> {
-        // A roster has everybody's addresses.
+        // A roster has everybody's addresses. A member that it bans knows nearly all of them, and should learn why its
+        // stream ends.
+        let before = self.terms.spread.before.as_deref();
+        let was_member = before.is_some_and(|before| {
+            Some(before.term().roster) == base && before.member(from).is_some()
+        });
         let to = self
             .context
             .links
             .find(from)
-            .filter(|_| self.is_admitted(from));
+            .filter(|_| was_member || self.is_admitted(from));
         let (context, spread) = (&mut self.context, &mut self.terms.spread);
         let (to, roster) = to
             .zip(context.view.founding.roster())

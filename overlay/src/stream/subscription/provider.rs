@@ -285,14 +285,14 @@ impl Stream {
         let capacity = self.capacity(context);
         let capacity = capacity.max(self.subscribers.dealt.min(capacity + capacity / 8));
         let share = usize::from(share(self.k));
-        // Where terms give everybody a place, few honest peers depend on this.
-        let for_takers = match context.view.founding.roster() {
-            Some(_) => reserve_max(self.k).into(),
-            None => share,
-        };
         let (leftover, for_takers) = match self.is_source(context) {
             true => (capacity, capacity / 2),
-            false => ((self.k + reserve_max(self.k)).into(), for_takers),
+            false => ((self.k + reserve_max(self.k)).into(), share),
+        };
+        // Where terms give everybody a place, few honest peers depend on that.
+        let for_takers = match context.view.founding.roster() {
+            Some(_) => for_takers.min(reserve_max(self.k).into()),
+            None => for_takers,
         };
         let budget = Budget {
             capacity,
