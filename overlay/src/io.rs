@@ -238,7 +238,7 @@ impl fmt::Display for StopReason {
 pub enum PublishError {
     /// The genesis or the roster does not list this peer.
     #[error(
-        "this peer has no publisher's certificate; the genesis must list its key under publishers, or the network's owner add it"
+        "this peer has no publisher's certificate; the genesis must list its key under publishers. An owner adds a key, also one that it has removed, with `hamlet network publisher add`"
     )]
     NotAPublisher,
     /// The stream exceeds its certified rate.

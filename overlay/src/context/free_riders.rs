@@ -42,11 +42,12 @@ mod tests {
     #[test]
     fn memory_is_bounded_in_number_and_time() {
         let mut free_riders = FreeRiders::default();
-        for peer in 0..100 {
-            free_riders.note(PeerId([peer; 32]), second(5));
+        let key = |number: u16| PeerId(std::array::from_fn(|at| number.to_le_bytes()[at % 2]));
+        for peer in 0..1000 {
+            free_riders.note(key(peer), second(5));
         }
         let known = |now| {
-            let known = (0..100).filter(|peer| free_riders.contains(PeerId([*peer; 32]), now));
+            let known = (0..1000).filter(|peer| free_riders.contains(key(*peer), now));
             known.count()
         };
         assert_eq!((known(second(604)), known(second(605))), (MAX, 0));

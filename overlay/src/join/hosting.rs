@@ -112,7 +112,8 @@ impl Join {
         // The whole audience knows the address of the owner.
         let is_owner = context.view.founding.owner() == Some(context.me);
         let most = MAX_VISITORS << u8::from(is_owner);
-        if context.links.find(peer).is_none() && self.visitors.let_in(peer, most, context.now) {
+        let is_new = context.links.find(peer).is_none() && !context.view.founding.excludes(peer);
+        if is_new && self.visitors.let_in(peer, most, context.now) {
             self.follow_contacts(context);
         }
     }

@@ -19,7 +19,8 @@ impl Stream {
             return;
         }
         self.joins_sent = 0;
-        let is_member = context.newest().is_member(context.me);
+        // The epoch that made it a member may not govern the stream yet.
+        let is_member = (context.view.epochs()).all(|epoch| epoch.own.place(context.me).is_some());
         self.providers.begin(context.now, is_member);
         self.review_now(context);
         self.tell_wants(context);

@@ -3,7 +3,10 @@
 use crate::town::{Town, seconds};
 use hamlet_consensus::test_kit::Dice;
 use hamlet_overlay::{
-    base::{identity::PeerId, time::Duration},
+    base::{
+        identity::PeerId,
+        time::{Duration, Time},
+    },
     cluster::Part,
     io::Input,
     message::{Message, ShardOffer},
@@ -64,6 +67,19 @@ fn fewest_played(town: &mut Town, peers: &[PeerId], time: u64) -> usize {
     town.run_for(seconds(time));
     let gains = played(town).into_iter().zip(before);
     gains.map(|(after, before)| after - before).min().unwrap()
+}
+
+#[test]
+fn a_viewer_that_begins_to_watch_just_as_it_gets_a_place_plays_at_once() {
+    let mut town = live(1, 1, Admission::Open);
+    let (viewer, source) = (town.stranger(0), town.source());
+    town.input(viewer, Input::Contact(source));
+    while town.place_of(viewer).1 != Part::Member {
+        assert!(town.now < Time::ZERO + seconds(60), "it gets no place");
+        town.run_for(Duration::from_millis(50));
+    }
+    town.input(viewer, Input::Subscribe(0));
+    assert!(fewest_played(&mut town, &[viewer], 2) > 2);
 }
 
 #[test]

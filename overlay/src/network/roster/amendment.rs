@@ -41,8 +41,8 @@ pub enum AmendError {
     /// The key is banned.
     #[error("{0} is banned; lift the ban first")]
     Banned(PeerId),
-    /// The owner cannot ban itself.
-    #[error("the owner cannot ban its own key")]
+    /// The owner cannot ban or remove itself.
+    #[error("the owner cannot ban or remove its own key")]
     OwnKey,
     /// A rate is 0.
     #[error("a rate must be above 0")]
@@ -90,6 +90,9 @@ impl Policy {
             },
             Amendment::Remove(key) => {
                 let stream = stream_of(key).ok_or(AmendError::NoPublisher(key))?;
+                if stream == 0 {
+                    return Err(AmendError::OwnKey);
+                }
                 next.publishers[stream].max_bits_per_s = 0;
             }
             Amendment::Ban(key) => {

@@ -111,7 +111,10 @@ impl Peer {
         self.act_as_owner();
         let context = &mut self.context;
         if let Some(first) = context.view.coming() {
-            let is_near = first.is_empty() || self.streams.is_near(first, TELL_AHEAD);
+            // A peer that gets no stream from its old cluster has nothing to wait for.
+            let is_near = first.is_empty()
+                || self.streams.live(context) == 0
+                || self.streams.is_near(first, TELL_AHEAD);
             if is_near || self.terms.since + LEAD <= context.now {
                 self.switch_streams();
             }
