@@ -46,7 +46,7 @@ async fn credential(
                 true => Err(Failure::new(
                     Kind::Configuration,
                     format!(
-                        "the invitation was made for another key or network. Ask a publisher to run `hamlet invite {me}`, \
+                        "the invitation was made for another key or network. Ask a publisher of its genesis to run `hamlet invite {me}`, \
                          then set invitation = \"…\" in hamlet.toml"
                     ),
                 )),
@@ -63,7 +63,7 @@ async fn credential(
             Err(Failure::new(
                 Kind::Configuration,
                 format!(
-                    "this network admits invited peers only. Ask a publisher to run `hamlet invite {me}`, then set \
+                    "this network admits invited peers only. Ask a publisher of its genesis to run `hamlet invite {me}`, then set \
                      invitation = \"…\" in hamlet.toml{added}"
                 ),
             ))

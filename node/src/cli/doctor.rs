@@ -76,7 +76,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let (status, peers) = (node.status().await?, node.peers().await?);
     let findings: Vec<Finding> = [links(&status), router(&status), datagrams(&peers), files()]
         .into_iter()
-        .chain(status.streams.iter().map(video))
+        .chain(videos(&status.streams))
         .chain(troubles(&status))
         .chain(clock())
         .chain([ffmpeg().await])
@@ -118,6 +118,17 @@ async fn try_streams(node: &Client) -> Result<(), Failure> {
         });
     join_all(trials).await;
     Ok(())
+}
+
+/// A finding for each stream. Of several, each begins with its publisher's key.
+fn videos(streams: &[StreamStatus]) -> impl Iterator<Item = Finding> {
+    streams.iter().map(|stream| {
+        let mut finding = video(stream);
+        if let Some((_, key)) = stream.uri.rsplit_once('/').filter(|_| streams.len() > 1) {
+            finding.found = format!("stream {key:.8}: {}", finding.found);
+        }
+        finding
+    })
 }
 
 fn video(stream: &StreamStatus) -> Finding {

@@ -29,6 +29,9 @@ use tokio::time::timeout;
 /// How long the term may take to begin: well over the 6 s that an owner needs after its start.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
+/// A lower rate is a number whose unit was forgotten, and would end a running show.
+const LOWEST_BITS_PER_S: u64 = 8_000;
+
 /// A change that the owner's operator wants. Keys are in hexadecimal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
@@ -99,6 +102,14 @@ pub(super) async fn amend(
         Change::Ban(text) => Amendment::Ban(key(text)?),
         Change::Unban(text) => Amendment::Unban(key(text)?),
     };
+    if let Amendment::Certify(Publisher { max_bits_per_s, .. }) = amendment
+        && max_bits_per_s < LOWEST_BITS_PER_S
+    {
+        let text = format!(
+            "no stream fits into {max_bits_per_s} bits/s; write the rate with its unit, such as 30Mbit"
+        );
+        return Err(Failure::new(Kind::Refused, text).into());
+    }
     Ok(Json(carry_out(handle, amendment).await?))
 }
 
@@ -152,7 +163,7 @@ fn refusal(error: AmendError, network: &Network) -> Failure {
         }
         AmendError::NoOwner => {
             "this network has no owner, since its genesis has rules below 2; a publisher becomes its owner with \
-             `hamlet network recover --rules 2`".to_owned()
+             `hamlet network recover --rules 2` and a restart of its node".to_owned()
         }
         AmendError::NotTheOwner(_) => format!("{error}; run this command on that peer's folder"),
         AmendError::Unavailable => return Failure::new(Kind::Unreachable, format!("{error}; see `hamlet doctor`")),

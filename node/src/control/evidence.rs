@@ -67,12 +67,8 @@ impl Proof {
 }
 
 /// The bytes that pairs of hexadecimal digits stand for.
-pub fn bytes(digits: &str) -> Option<Vec<u8>> {
-    let digits = digits.trim().as_bytes();
-    let digit = |digit: u8| char::from(digit).to_digit(16);
-    let pair = |pair: &[u8]| Some((digit(pair[0])? * 16 + digit(pair[1])?) as u8);
-    let whole = digits.len().is_multiple_of(2);
-    whole.then(|| digits.chunks_exact(2).map(pair).collect())?
+pub fn bytes(text: &str) -> Option<Vec<u8>> {
+    crate::text::from_hex(text)
 }
 
 pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Proof>>, Failure> {

@@ -4,6 +4,7 @@
 //! what it asks for. It never waits for the network or for a reader: sending only queues, and readers of segments and events
 //! that fall behind miss some.
 
+mod amendments;
 mod outage;
 mod run;
 pub mod shard_trace;
@@ -270,7 +271,12 @@ impl fmt::Debug for DriverConfig {
 /// If the key is not a founder's, an address cannot be listened on, or the system allows too few open files.
 pub async fn start(config: DriverConfig) -> Result<PeerHandle, StartError> {
     let me = Ed25519Signer::from_secret(&config.secret).id();
-    let opened = config.journal.as_ref().map(open).transpose()?;
+    let mut opened = config.journal.as_ref().map(open).transpose()?;
+    if config.network.owner() == Some(me) {
+        opened = opened
+            .map(|opened| amendments::restore(&config, opened))
+            .transpose()?;
+    }
     let view = view_of(&config, me, opened.as_ref())?;
     let mut transport = Swarm::start(config.swarm(me)).await?;
     let origin = Origin {

@@ -1,7 +1,7 @@
 //! The task that owns a peer, and the handles through which the rest of a process reaches it.
 
 use super::{
-    Clock, Fault, Made, Opened, Origin,
+    Clock, Fault, Made, Opened, Origin, amendments,
     outage::Outage,
     shard_trace::{ShardEvent, ShardTrace},
     uplink::{SAMPLE_EVERY, Uplink},
@@ -611,6 +611,9 @@ impl<T: Transport> Driver<T> {
     /// Tells the handles the term that the peer is in.
     fn tell_term(&self) {
         let network = self.made.peer.view().founding.clone();
+        if network.owner() == Some(self.origin.me) {
+            amendments::keep(&self.origin.config, &self.terms.borrow(), &network);
+        }
         self.terms.send_replace(Arc::new(network));
     }
 

@@ -47,6 +47,15 @@ pub fn printable(text: &str) -> String {
     shown
 }
 
+/// The bytes that pairs of hexadecimal digits stand for.
+pub(crate) fn from_hex(digits: &str) -> Option<Vec<u8>> {
+    let digits = digits.trim().as_bytes();
+    let digit = |digit: u8| char::from(digit).to_digit(16);
+    let pair = |pair: &[u8]| Some((digit(pair[0])? * 16 + digit(pair[1])?) as u8);
+    let whole = digits.len().is_multiple_of(2);
+    whole.then(|| digits.chunks_exact(2).map(pair).collect())?
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

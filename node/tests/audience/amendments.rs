@@ -7,6 +7,7 @@ use crate::{
 };
 use serde_json::{Value, json};
 use std::{
+    fs,
     process::Command,
     thread::sleep,
     time::{Duration, Instant},
@@ -139,6 +140,35 @@ fn a_banned_key_gets_nothing_until_the_ban_is_lifted() {
 }
 
 #[test]
+fn an_owner_that_is_restored_from_its_backup_keeps_its_amendments() {
+    let _turn = beside_others();
+    let show = Show::new();
+    let source = show.source(&[]);
+    let mut viewer = show.viewer(&[]);
+    amend(&show, &["set", "--rate", "30Mbit"], &viewer);
+    let key = viewer.key();
+    viewer.vanish();
+    ask(show.at_source(&["network", "ban", &key])).unwrap();
+    source.stop();
+    for entry in fs::read_dir(show.town.path("source")).unwrap() {
+        let path = entry.unwrap().path();
+        let backup = ["key", "genesis.toml", "hamlet.toml", "amendments"];
+        if path.is_file() && !backup.iter().any(|name| path.ends_with(name)) {
+            fs::remove_file(path).unwrap();
+        }
+    }
+
+    let _source = show.begin();
+    let mut viewers = [show.viewer(&[])];
+    first_segments(&mut viewers);
+    let status = wait("a new term", || {
+        Some(show.status()).filter(|status| status["term"]["members"] == 2)
+    });
+    assert_eq!(rates(&status), [30]);
+    assert_eq!(status["term"]["banned_keys"], json!([key]));
+}
+
+#[test]
 fn an_amendment_that_cannot_be_names_cause_and_remedy() {
     let _turn = beside_others();
     let show = Show::new();
@@ -149,6 +179,13 @@ fn an_amendment_that_cannot_be_names_cause_and_remedy() {
     viewer.status();
     assert_fails(viewer.on(&set("1Mbit")), 7, "only the network's owner");
     assert_fails(show.at_source(&set("101Mbit")), 7, "over the 100Mbit");
+    assert_fails(show.at_source(&set("30")), 7, "with its unit");
+    let owner = show.status()["peer"].as_str().unwrap().to_owned();
+    assert_fails(
+        show.at_source(&["network", "publisher", "remove", &owner]),
+        7,
+        "its own key",
+    );
     let remove = ["network", "publisher", "remove", &viewer.key()];
     assert_fails(show.at_source(&remove), 7, "no publisher");
     assert_fails(

@@ -27,7 +27,7 @@ pub(in crate::cli) enum Command {
     },
     /// Keep a key out of the network, at the network's owner
     ///
-    /// Within seconds the peer loses its place, its connections and its right to publish. Where anybody may join, it can come back with
+    /// Within seconds the peer loses its place, its streams and its right to publish, and within a minute its connections. Where anybody may join, it can come back with
     /// another key.
     Ban(Key),
     /// Lift a ban, at the network's owner

@@ -3,7 +3,7 @@
 use crate::{driver::AgreementStatus, service::Service};
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
-    cluster::Part,
+    cluster::{Part, Standing},
     context::report::Report,
 };
 use serde::{Deserialize, Serialize};
@@ -71,7 +71,12 @@ pub(super) fn all(
         true => "; while the owner's node is up, it deals new clusters within about a minute",
         false => "",
     };
-    let agreement = of_agreement(agreement, service.handle().id(), running);
+    // An owner counts its store as lost at every start, and its next roster ends that.
+    let waits = |standing: &Standing| standing.part == Part::Waiting;
+    let is_owner = service.network().owner() == Some(service.handle().id());
+    let is_usual =
+        is_owner && agreement.failed.is_none() && agreement.standing.as_ref().is_some_and(waits);
+    let agreement = of_agreement(agreement, service.handle().id(), running).filter(|_| !is_usual);
     let agreement = agreement.map(|why| Standstill {
         what: Halted::Agreement,
         soon: false,

@@ -21,6 +21,9 @@ pub struct TermStatus {
     pub owner: String,
     /// The number of keys that the owner has banned.
     pub banned: usize,
+    /// These keys, in hexadecimal.
+    #[serde(default)]
+    pub banned_keys: Vec<String>,
 }
 
 impl TermStatus {
@@ -38,6 +41,7 @@ impl TermStatus {
             members: roster.map_or(founders, |roster| roster.members().len()),
             owner: owner.to_string(),
             banned: banned(network).len(),
+            banned_keys: banned(network).iter().map(PeerId::to_string).collect(),
         })
     }
 }
