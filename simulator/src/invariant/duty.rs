@@ -198,6 +198,10 @@ impl Invariant for OwedOnly {
             Step::Delivered(_) | Step::Stopped(_) | Step::Holds(_) => Ok(()),
         }
     }
+
+    fn restarted(&mut self, peer: usize, _now: Time) {
+        self.refused[peer].clear();
+    }
 }
 
 /// The sender of a shard, and the slot that relays it in every cluster.
