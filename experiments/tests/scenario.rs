@@ -80,7 +80,7 @@ fn a_printed_preset_is_a_scenario() {
 fn a_stalled_cluster_and_the_worst_period_show_in_every_output() {
     let lab = Lab::new();
     // Three of seven members leave for good, and the source is cut off in the second period.
-    let world = "network = 'init'\npeers = 7\nseconds = 20\nrate = '50kbit'\nseeds = '1..2'
+    let world = "network = 'init'\nrules = 1\npeers = 7\nseconds = 20\nrate = '50kbit'\nseeds = '1..2'
         [[churn.phases]]\nof = 'honest'\nsessions = { kind = 'mass_departure', share = 0.5, at_s = 9.5 }
         [[links.faults]]\nfault = { kind = 'partition', of = 'source' }\nduring = { from_s = 10 }";
     lab.write("world.toml", world);
