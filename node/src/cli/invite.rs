@@ -14,7 +14,7 @@ use hamlet_overlay::{
 /// Invite a peer to the network
 ///
 /// Prints an invitation, which the invited peer sets as `invitation` in its hamlet.toml. It is valid for that peer's key only, and cannot
-/// be taken back. Only the publishers in the genesis can invite, in networks created with --admit invited.
+/// be revoked. Only the publishers in the genesis can invite, in networks created with --admit invited.
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
     /// Public key of the invited peer, which `hamlet keygen --show` prints there
