@@ -133,11 +133,6 @@ fn viewers_that_reach_only_the_source_play() {
     let show = Show::on(&internet.public());
     let _source = show.begin();
     let viewers = show.audience_on(&[(); 5].map(|()| internet.home(Nat::Symmetric)));
-    // In its first seconds such a viewer sometimes misses a few segments, and it gives them up only later.
-    show.wait_for_members(viewers.len() + 1);
-    sleep(Duration::from_secs(4));
-    let at_first = skipped(&viewers);
-    assert!(at_first.iter().all(|missed| *missed <= 8), "{at_first:?}");
     assert_whole(&show, &viewers);
 }
 

@@ -15,6 +15,9 @@ pub(super) const PATIENCE: Duration = Duration::from_millis(2_000);
 const OUTAGE: u64 = 16;
 /// How long a newcomer gathers digests before it decides where to begin.
 const GATHER: Duration = Duration::from_millis(300);
+/// How long a newcomer waits for the source to grant it the whole stream, if nobody else offers any. Its requests would
+/// suffice for the first segments only, and the video would then freeze.
+const ADMISSION: Duration = Duration::from_secs(4);
 
 /// A newcomer starts with the source if that began at most this many segments ago.
 const RECENT: u64 = 8;
@@ -27,6 +30,8 @@ pub(super) struct Playout {
     /// When playing began.
     since: Time,
     first_digest: Option<Time>,
+    /// Until when it waited for the source's grant, if it had to.
+    waited_until: Option<Time>,
     /// Whether any segment was handed out or skipped.
     has_played: bool,
     /// Whether a segment was skipped since the last one that was handed out.
@@ -79,30 +84,39 @@ impl Stream {
     }
 
     /// A newcomer begins at the newest segment that a decoder can start with, or where the source began. Its cluster
-    /// must owe it that segment: earlier ones are governed by epochs without this peer.
+    /// must owe it that segment: earlier ones are governed by epochs without this peer. If it has waited for the
+    /// source's grant, it begins with a segment that the grant covers.
     fn choose_beginning(&mut self, context: &mut PeerContext) {
         let (Some(first), Some(newest)) = (self.playout.first_digest, self.newest) else {
             return;
         };
-        let header = |number: &SegmentNumber| {
-            self.window
-                .get(number)
-                .and_then(|segment| segment.digest.as_ref())
-                .map(|digest| *digest.header())
+        let header = |stream: &Stream, number: SegmentNumber| {
+            Some(*stream.window.get(&number)?.digest.as_ref()?.header())
         };
-        let begins_now = header(&newest).is_some_and(|header| header.previous.is_none());
+        let begins_now = header(self, newest).is_some_and(|header| header.previous.is_none());
         if !begins_now && context.now < first + GATHER && !self.is_source(context) {
             return self.wake_at(first + GATHER);
         }
+        if context.now >= first + ADMISSION {
+            self.playout.waited_until = None;
+        } else if self.waits_for_source(context) {
+            self.playout.waited_until = Some(context.now);
+            return self.wake_at(first + ADMISSION);
+        }
         let recent = newest.saturating_sub(RECENT);
         let begun = |number: &SegmentNumber| {
-            *number >= recent && header(number).is_some_and(|header| header.previous.is_none())
+            *number >= recent
+                && header(self, *number).is_some_and(|header| header.previous.is_none())
         };
-        let is_owed = |number: &SegmentNumber| {
-            context.may_visit || context.table(self.number, *number).is_member(context.me)
+        let is_owed = |number: &SegmentNumber| match self.playout.waited_until {
+            Some(until) => self.window.get(number).is_some_and(|segment| {
+                let is_pushed = !segment.arrivals.came.is_empty() || self.is_served(context);
+                segment.first_seen > until && is_pushed
+            }),
+            None => context.may_visit || context.table(self.number, *number).is_member(context.me),
         };
         let can_start = |number: &SegmentNumber| {
-            header(number).is_some_and(|header| header.random_access) && is_owed(number)
+            header(self, *number).is_some_and(|header| header.random_access) && is_owed(number)
         };
         let mut known = self.window.keys();
         let start = known

@@ -10,7 +10,7 @@
 //!   wants one or two shards more.
 //! * **newcomer defaults**: until it has judged [`FIRST`] segments a receiver wants the largest reserve. Of fellows
 //!   that never delivered to it, it believes what most others say.
-//! * **contradicting relay**: the slots of a peer that sent something false are silent for the rest of the epoch.
+//! * **contradicting relay**: the slots of a peer that sent something false are silent from then on.
 //!
 //! The record goes by the slots of the newest table. When slots are dealt anew it follows their holders.
 

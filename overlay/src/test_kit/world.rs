@@ -47,6 +47,11 @@ pub trait Course: Sized {
     /// A peer wants this; the world sees to frames, links, wake-ups and the disk.
     fn wanted(&mut self, now: Time, peer: &Peer, output: &Output);
 
+    /// Whether two peers reach each other only through a circuit relay.
+    fn is_relayed(&self, _pair: (PeerId, PeerId)) -> bool {
+        false
+    }
+
     /// A peer has no more outputs until its next input.
     fn done(&mut self, _peer: &Peer) {}
 }
@@ -358,8 +363,12 @@ impl<C: Course> World<C> {
             }
             match (self.is_wanted(a, b), self.is_wanted(b, a)) {
                 (true, true) => {
-                    self.input(a, Input::Connected(named_b, VERSION));
-                    self.input(b, Input::Connected(named_a, VERSION));
+                    let connected = match self.course.is_relayed((a, b)) {
+                        true => Input::Relayed,
+                        false => Input::Connected,
+                    };
+                    self.input(a, connected(named_b, VERSION));
+                    self.input(b, connected(named_a, VERSION));
                 }
                 _ if self.addresses.is_none() => {}
                 (true, _) => self.input(b, Input::Visitor(named_a)),

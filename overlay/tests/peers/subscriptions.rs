@@ -212,3 +212,23 @@ fn nobody_subscribes_whom_the_network_does_not_admit() {
     assert!(reception(&town, uninvited).source_connected);
     assert!(!town.course.played.contains_key(&uninvited));
 }
+
+#[test]
+fn viewers_that_reach_only_the_source_miss_nothing_after_their_first_segment() {
+    for crowd in [5, 8, 12] {
+        for apart_ms in [0, 20, 40, 70, 130, 190, 310, 450] {
+            let mut town = live(1, 1, Admission::Open);
+            for number in 0..crowd {
+                let id = viewer(&mut town, number);
+                town.course.symmetric.insert(id);
+                town.run_for(Duration::from_millis(apart_ms));
+            }
+            town.run_for(seconds(4));
+            let viewers: Vec<PeerId> = town.course.symmetric.iter().copied().collect();
+            let case = format!("{crowd} viewers, {apart_ms} ms apart");
+            assert!(fewest_played(&mut town, &viewers, 10) >= 39, "{case}");
+            let missed: Vec<u64> = viewers.iter().map(|id| town.missed(*id)).collect();
+            assert!(missed.iter().all(|count| *count == 0), "{case}: {missed:?}");
+        }
+    }
+}

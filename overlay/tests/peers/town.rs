@@ -53,6 +53,8 @@ pub struct Links {
     pub cut: BTreeSet<(PeerId, PeerId)>,
     /// Pairs of which the first gives no shards to the second.
     pub withheld: BTreeSet<(PeerId, PeerId)>,
+    /// Peers behind symmetric NAT, which reach each other only through a circuit relay.
+    pub symmetric: BTreeSet<PeerId>,
     pub agreed: BTreeMap<PeerId, Vec<Agreed>>,
     /// The segments that each peer played.
     pub played: BTreeMap<PeerId, Vec<SegmentNumber>>,
@@ -77,6 +79,10 @@ impl Course for Links {
         let is_lost = self.cut.contains(&way) || is_shard && self.withheld.contains(&way);
         let delay = 5 + u64::from(way.0.0[0] ^ way.1.0[0]) % 30;
         (!is_lost).then_some(Duration::from_millis(delay))
+    }
+
+    fn is_relayed(&self, (a, b): (PeerId, PeerId)) -> bool {
+        self.symmetric.contains(&a) && self.symmetric.contains(&b)
     }
 
     fn wanted(&mut self, _now: Time, peer: &Peer, output: &Output) {

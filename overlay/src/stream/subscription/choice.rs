@@ -124,6 +124,15 @@ impl Stream {
         offers.all(|(link, ..)| context.links.peer(link) == self.source)
     }
 
+    /// Whether only the source offers anything, and has granted too little for decoding.
+    pub(in crate::stream) fn waits_for_source(&self, context: &PeerContext) -> bool {
+        let granted = self.providers.serving().map(|(_, slots)| slots);
+        let supply = granted.fold(self.counted_slots(context), SlotSet::union);
+        self.providers.any_offer(context.now)
+            && self.has_source_only(context)
+            && supply.len() < self.k
+    }
+
     /// Whether too few viewers offer anything for a share of each to suffice.
     pub(super) fn has_few_offers(&self, context: &PeerContext) -> bool {
         self.providers.offers(context.now).count() <= usize::from(self.k / share(self.k))

@@ -317,7 +317,13 @@ impl Stream {
             .filter(|(_, one)| !one.granted.slots.is_empty())
             .map(|(&link, one)| (one.since, link))
             .collect();
-        order.sort_unstable();
+        // A viewer that plays from the source alone keeps its stream, even if one that waits has come earlier.
+        let plays = |link: LinkId| {
+            let Subscription { slots, sole, .. } = self.subscribers.all[&link].granted;
+            let had = asker.filter(|(asker, _)| *asker == link);
+            sole && self.is_source(context) && had.map_or(slots, |(_, had)| had).len() >= self.k
+        };
+        order.sort_by_cached_key(|&(since, link)| (!plays(link), since, link));
         let claim = |&(_, link): &(Time, LinkId)| {
             let Subscription { slots, sole, .. } = self.subscribers.all[&link].granted;
             let rank = self.rank(context, link);
@@ -449,10 +455,13 @@ impl Stream {
         if delivered.is_some_and(|at| now < at + PROBE_AFTER) || is_excused {
             return;
         }
-        let granted = self.subscribers.all.get(&link).map(|one| one.granted.slots);
+        let subscriber = self.subscribers.all.get(&link);
         let got = self.window.values().rev().take(4).find_map(|segment| {
-            let got = segment.rotation.shards(granted?).union(segment.has(link));
-            let shard = got.intersection(segment.have).iter().next()?;
+            // Its subscription may be newer than the segment.
+            let covers = subscriber.filter(|one| one.from <= segment.number);
+            let owed = covers.map(|one| segment.rotation.shards(one.granted.slots));
+            let first = |shards: ShardSet| shards.intersection(segment.have).iter().next();
+            let shard = first(segment.has(link)).or_else(|| first(owed?))?;
             Some((segment.number, shard))
         });
         let Some((number, shard)) = got else {
