@@ -6,19 +6,21 @@
 
 mod addresses;
 mod amendments;
+mod handle;
 mod outage;
+mod peer_cache;
 mod run;
 pub mod shard_trace;
+mod status;
 pub mod tally;
 mod terms;
 mod uplink;
 
 #[doc(hidden)]
 pub use crate::compat::passage;
-pub(crate) use run::Terms;
-pub use run::{
-    AgreementStatus, KnownEvidence, LinkStatus, PeerHandle, PeerStatus, PublishError, Stopped,
-};
+pub(crate) use handle::Terms;
+pub use handle::{PeerHandle, PublishError, Stopped};
+pub use status::{AgreementStatus, KnownEvidence, LinkStatus, PeerStatus};
 
 use crate::{
     storage::{
@@ -51,7 +53,7 @@ use hamlet_overlay::{
     },
     peer::{Peer, Setup},
 };
-use run::PeerCache;
+use peer_cache::PeerCache;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,

@@ -1,41 +1,32 @@
-//! The task that owns a peer, and the handles through which the rest of a process reaches it.
+//! The task that owns a peer.
 
 use super::{
     Clock, Fault, Made, Opened, Origin,
     addresses::Reach,
     amendments,
+    handle::{PeerHandle, Request, Terms},
     outage::Outage,
-    shard_trace::{ShardEvent, ShardTrace},
+    shard_trace::ShardTrace,
+    status::{AgreementStatus, KnownEvidence, LinkStatus, PeerStatus},
     uplink::{self, SAMPLE_EVERY, Uplink},
 };
 use crate::{
-    storage::journal::{Done, Job, Met, Worker},
-    transport::{Parcel, Route, Transport, TransportEvent, counters::TransportReport},
+    storage::journal::{Done, Job, Worker},
+    transport::{Parcel, Route, Transport, TransportEvent},
 };
 use bytes::Bytes;
-use hamlet_consensus::reconfiguration::Way;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
-    cluster::{
-        Standing,
-        entry::Entry,
-        order::{Order, Saying},
-        state::Bar,
-    },
-    context::report::Report,
+    cluster::order::{Order, Saying},
     io::{self, Class, Cut, Event, Input, Output, Refusal, Segment},
     message::{CHANNELS, Channel, LEARNING},
     network::{
-        cycle::Place,
-        evidence::Evidence,
         genesis::Network,
         roster::amendment::{AmendError, Amendment},
         view::{self, SegmentNumber, StreamNumber, View},
     },
-    stream::Reception,
     topic::{self, Ledger},
 };
-use serde::Serialize;
 use std::{
     collections::{BTreeMap, BTreeSet},
     pin::Pin,
@@ -47,322 +38,12 @@ use tokio::{
     time::{MissedTickBehavior, Sleep, interval, sleep_until},
 };
 
-/// The peer has stopped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the peer has stopped")]
-pub struct Stopped;
-
-/// Why a segment was not published.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PublishError {
-    /// The peer refused it.
-    #[error(transparent)]
-    Refused(#[from] io::PublishError),
-    /// The peer has stopped.
-    #[error(transparent)]
-    Stopped(#[from] Stopped),
-}
-
-/// The status of a running peer.
-#[derive(Clone, Debug, Serialize)]
-pub struct PeerStatus {
-    /// Its key, in hexadecimal.
-    pub peer: String,
-    /// Where others see it, if enough of them say the same.
-    pub seen_at: Vec<String>,
-    /// The addresses that its router forwards to it, because it asked for that.
-    pub forwarded: Vec<String>,
-    /// The addresses that it listens on.
-    pub listening: Vec<String>,
-    /// The links that it wants.
-    pub links: Vec<LinkStatus>,
-    /// The addresses that it was told for these peers.
-    #[serde(skip)]
-    pub(crate) addresses: BTreeMap<PeerId, Vec<String>>,
-    /// How those that are connected were made.
-    #[serde(skip)]
-    pub routes: BTreeMap<PeerId, Route>,
-    /// The network in its term.
-    #[serde(skip)]
-    pub(crate) network: Arc<Network>,
-    /// Its cluster and those around, in the newest epochs that it knows.
-    #[serde(skip)]
-    pub around: Arc<view::Epoch>,
-    /// The places of its cluster on the cycles, if the peer holds its cluster's state.
-    #[serde(skip)]
-    pub places: Option<Vec<Place>>,
-    /// How many clusters there are, as far as its own cluster knows.
-    #[serde(skip)]
-    pub clusters: Option<u64>,
-    /// The peers that it met last, and where they can be reached, the newest first.
-    #[serde(skip)]
-    pub met: Met,
-    /// The connected peers that understand learning.
-    #[serde(skip)]
-    pub learners: Vec<PeerId>,
-    /// How it receives each stream.
-    #[serde(skip)]
-    pub(crate) receptions: BTreeMap<StreamNumber, Reception>,
-    /// Whether it has had more to send than its connections carry for some seconds.
-    #[serde(skip)]
-    pub(crate) is_uplink_too_slow: bool,
-    /// The measured rate of its uplink, if that limits it.
-    #[serde(skip)]
-    pub(crate) uplink_bits_per_s: Option<u64>,
-    /// How many hosts on the Internet have connected to it by QUIC, and by TCP.
-    #[serde(skip)]
-    pub(crate) inbound_hosts: [usize; 2],
-    /// How long it has been running, in milliseconds.
-    pub running_ms: u64,
-    /// Counters of the protocol.
-    pub report: Report,
-    /// Counters of the transport.
-    pub transport: TransportReport,
-}
-
-/// A link that a peer wants.
-#[derive(Clone, Copy, Debug, Serialize)]
-pub struct LinkStatus {
-    /// The neighbour.
-    pub peer: PeerId,
-    /// Whether frames pass.
-    pub connected: bool,
-}
-
-/// The status of agreement in a running peer's cluster.
-#[derive(Clone, Debug)]
-pub struct AgreementStatus {
-    /// Its progress, if the peer takes part.
-    pub standing: Option<Standing>,
-    /// The newest entries of the cluster's log, the oldest of them first.
-    pub entries: Vec<Entry>,
-    /// The evidence that the peer keeps.
-    pub evidence: Vec<KnownEvidence>,
-    /// The peers that its cluster bars at present.
-    pub bars: Vec<Bar>,
-    /// Why it takes no part any more, if it did.
-    pub failed: Option<String>,
-    /// The time by the peer's clock.
-    pub now: Time,
-}
-
-/// Evidence that a peer keeps.
-#[derive(Clone, Debug)]
-pub struct KnownEvidence {
-    /// The evidence.
-    pub evidence: Arc<Evidence>,
-    /// The peer that it is against.
-    pub culprit: PeerId,
-    /// When the peer heard of it, in milliseconds since 1970.
-    pub heard_unix_ms: u64,
-}
-
-/// The network in the term that a peer is in, from now on.
-pub(crate) type Terms = watch::Receiver<Arc<Network>>;
-
-/// A request to the task that owns the peer.
-pub(super) enum Request {
-    Publish(
-        Cut,
-        oneshot::Sender<Result<SegmentNumber, io::PublishError>>,
-    ),
-    Subscribe(
-        StreamNumber,
-        oneshot::Sender<broadcast::Receiver<Arc<Segment>>>,
-    ),
-    Status(oneshot::Sender<PeerStatus>),
-    Say(Saying, oneshot::Sender<Option<Order>>),
-    Agreement(oneshot::Sender<AgreementStatus>),
-    Learn(mpsc::Sender<(PeerId, Bytes)>),
-    Teach(PeerId, Bytes),
-    Topics(oneshot::Sender<watch::Receiver<Option<topic::Standing>>>),
-    Way(oneshot::Sender<Vec<Way>>),
-    Listen(Channel, mpsc::Sender<(PeerId, Bytes)>),
-    Send(Channel, Vec<PeerId>, Bytes),
-    Listeners(oneshot::Sender<Vec<PeerId>>),
-    Amend(
-        Amendment,
-        oneshot::Sender<Result<Option<Terms>, AmendError>>,
-    ),
-    Leave,
-    Misbehave(Option<Fault>),
-    Mute,
-    Shutdown(oneshot::Sender<()>),
-    /// Stop at once without a word to anybody, as after `kill -9`.
-    Kill,
-}
-
-/// A handle of a running peer. The peer stops when it is told to, or when the last clone is gone.
-#[derive(Clone, Debug)]
-pub struct PeerHandle {
-    pub(super) me: PeerId,
-    pub(super) clock: Clock,
-    pub(super) started: Time,
-    pub(super) terms: Terms,
-    pub(super) requests: mpsc::Sender<Request>,
-    pub(super) events: broadcast::WeakSender<(Time, Event)>,
-    pub(super) shard_events: broadcast::WeakSender<ShardEvent>,
-}
-
-impl PeerHandle {
-    /// The key of this peer.
-    pub fn id(&self) -> PeerId {
-        self.me
-    }
-
-    /// The time by the peer's clock, to which the times of its events belong.
-    pub fn now(&self) -> Time {
-        self.clock.now()
-    }
-
-    /// Publishes the next segment of this peer's own stream, cut now.
-    pub async fn publish(&self, cut: Cut) -> Result<SegmentNumber, PublishError> {
-        Ok(self.ask(|answer| Request::Publish(cut, answer)).await??)
-    }
-
-    /// The segments of a stream from now on, verified and in order. A reader that falls more than a
-    /// minute behind misses some and is told how many.
-    pub async fn subscribe(
-        &self,
-        stream: StreamNumber,
-    ) -> Result<broadcast::Receiver<Arc<Segment>>, Stopped> {
-        self.ask(|answer| Request::Subscribe(stream, answer)).await
-    }
-
-    /// The peer's events from now on. A reader that falls far behind misses some.
-    pub fn events(&self) -> broadcast::Receiver<(Time, Event)> {
-        match self.events.upgrade() {
-            Some(sender) => sender.subscribe(),
-            None => broadcast::channel(1).1,
-        }
-    }
-
-    /// The shards of traced segments that pass the peer from now on. A reader that falls far behind
-    /// misses some.
-    pub fn shard_events(&self) -> broadcast::Receiver<ShardEvent> {
-        match self.shard_events.upgrade() {
-            Some(sender) => sender.subscribe(),
-            None => broadcast::channel(1).1,
-        }
-    }
-
-    /// From now on the peer misbehaves, or no longer does: for demonstrations.
-    pub async fn misbehave(&self, fault: Option<Fault>) -> Result<(), Stopped> {
-        let asked = self.requests.send(Request::Misbehave(fault)).await;
-        asked.map_err(|_| Stopped)
-    }
-
-    /// From now on the peer neither relays nor votes: for measurements.
-    pub async fn mute(&self) -> Result<(), Stopped> {
-        self.requests.send(Request::Mute).await.map_err(|_| Stopped)
-    }
-
-    /// The status of the peer.
-    pub async fn status(&self) -> Result<PeerStatus, Stopped> {
-        self.ask(Request::Status).await
-    }
-
-    /// Submits a statement to the peer's cluster. Returns the order, if the peer is a member.
-    pub async fn say(&self, saying: Saying) -> Result<Option<Order>, Stopped> {
-        self.ask(|answer| Request::Say(saying, answer)).await
-    }
-
-    /// The status of agreement in the peer's cluster.
-    pub async fn agreement(&self) -> Result<AgreementStatus, Stopped> {
-        self.ask(Request::Agreement).await
-    }
-
-    /// Whatever linked peers say about learning from now on. A reader that falls behind misses some.
-    pub async fn learn(&self) -> Result<mpsc::Receiver<(PeerId, Bytes)>, Stopped> {
-        let (sender, receiver) = mpsc::channel(LESSONS);
-        let asked = self.requests.send(Request::Learn(sender)).await;
-        asked.map(|()| receiver).map_err(|_| Stopped)
-    }
-
-    /// Sends something about learning to a linked peer that understands it, after everything else.
-    pub async fn teach(&self, to: PeerId, body: Bytes) -> Result<(), Stopped> {
-        let asked = self.requests.send(Request::Teach(to, body)).await;
-        asked.map_err(|_| Stopped)
-    }
-
-    /// Whatever linked peers send over a channel from now on. A reader that falls behind misses some.
-    pub async fn listen(
-        &self,
-        channel: Channel,
-    ) -> Result<mpsc::Receiver<(PeerId, Bytes)>, Stopped> {
-        let (sender, receiver) = mpsc::channel(MAIL);
-        let asked = self.requests.send(Request::Listen(channel, sender)).await;
-        asked.map(|()| receiver).map_err(|_| Stopped)
-    }
-
-    /// Sends something over a channel, to those of these peers that are linked.
-    pub async fn send(
-        &self,
-        channel: Channel,
-        to: Vec<PeerId>,
-        body: Bytes,
-    ) -> Result<(), Stopped> {
-        let asked = self.requests.send(Request::Send(channel, to, body)).await;
-        asked.map_err(|_| Stopped)
-    }
-
-    /// The linked peers that have channels.
-    pub async fn listeners(&self) -> Result<Vec<PeerId>, Stopped> {
-        self.ask(Request::Listeners).await
-    }
-
-    /// What the peer knows of its cluster's topics, from now on.
-    pub async fn topics(&self) -> Result<watch::Receiver<Option<topic::Standing>>, Stopped> {
-        self.ask(Request::Topics).await
-    }
-
-    /// The steps that lead from the founding of the peer's cluster to its newest epoch.
-    pub async fn way(&self) -> Result<Vec<Way>, Stopped> {
-        self.ask(Request::Way).await
-    }
-
-    /// Has the peer leave the network: it asks its cluster to remove it, and for no other place. An
-    /// [event](hamlet_overlay::cluster::Agreed::PutOut) says when that is so.
-    pub async fn leave(&self) -> Result<(), Stopped> {
-        let asked = self.requests.send(Request::Leave).await;
-        asked.map_err(|_| Stopped)
-    }
-
-    /// Stops the peer: it says farewell and closes its connections.
-    pub async fn shutdown(&self) {
-        // A peer that is gone already has nothing left to stop.
-        let _ = self.ask(Request::Shutdown).await;
-    }
-
-    /// Stops the peer at once, without a word to anybody, as `kill -9` would.
-    pub async fn kill(&self) {
-        let _ = self.requests.send(Request::Kill).await;
-        self.requests.closed().await;
-    }
-
-    pub(super) async fn ask<T>(
-        &self,
-        request: impl FnOnce(oneshot::Sender<T>) -> Request,
-    ) -> Result<T, Stopped> {
-        let (answer, answered) = oneshot::channel();
-        self.requests
-            .send(request(answer))
-            .await
-            .map_err(|_| Stopped)?;
-        answered.await.map_err(|_| Stopped)
-    }
-}
-
 /// Requests that may wait for the peer's task.
 const REQUESTS: usize = 64;
 /// Segments that a slow reader may be behind: a minute at the default length of a segment.
 const SEGMENTS: usize = 256;
 /// Events that a slow reader may be behind.
 const EVENTS: usize = 4096;
-/// Messages about learning that may wait.
-const LESSONS: usize = 64;
-/// Messages of a channel that may wait.
-const MAIL: usize = 128;
 /// How often topics are told who is heard, while their ledger stays the same.
 const TELL_TOPICS: Duration = Duration::from_millis(200);
 /// How often the peers around are remembered.
@@ -980,62 +661,5 @@ async fn next_done(worker: &mut Option<Worker>) -> Option<Done> {
     match worker {
         Some(worker) => worker.done.recv().await,
         None => None,
-    }
-}
-
-/// How many peers are remembered.
-const MAX_MET: usize = 64;
-
-/// The peers that this one met last, and where they can be reached, the newest first. If it comes back after its cluster and
-/// its contacts are gone, it asks them the way.
-#[derive(Debug, Default)]
-pub(super) struct PeerCache(Met);
-
-impl PeerCache {
-    /// Begins with the peers of an earlier run.
-    pub fn new(mut met: Met) -> PeerCache {
-        met.truncate(MAX_MET);
-        PeerCache(met)
-    }
-
-    /// All of them.
-    pub fn met(&self) -> &Met {
-        &self.0
-    }
-
-    /// Takes note of the peers that are around now. Returns whether anything is new.
-    pub fn meet(&mut self, around: Met) -> bool {
-        let is_there = |peer: &PeerId| around.iter().any(|(one, _)| one == peer);
-        let is_news = around.iter().take(MAX_MET).any(|one| !self.0.contains(one));
-        if is_news {
-            self.0.retain(|(peer, _)| !is_there(peer));
-            self.0.splice(..0, around);
-            self.0.truncate(MAX_MET);
-        }
-        is_news
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn peer(number: u8, port: u8) -> (PeerId, Vec<String>) {
-        (
-            PeerId([number; 32]),
-            vec![format!("/ip4/192.0.2.1/tcp/{port}")],
-        )
-    }
-
-    #[test]
-    fn the_last_ones_are_remembered_where_they_were_last() {
-        let mut known = PeerCache::default();
-        assert!(known.meet(vec![peer(1, 1), peer(2, 1)]));
-        assert!(!known.meet(vec![peer(2, 1)]));
-        assert!(known.meet(vec![peer(2, 2)]));
-        assert_eq!(*known.met(), [peer(2, 2), peer(1, 1)]);
-        assert!(known.meet((10..10 + MAX_MET as u8).map(|one| peer(one, 1)).collect()));
-        assert_eq!(known.met().len(), MAX_MET);
-        assert!(!known.met().contains(&peer(1, 1)));
     }
 }

@@ -1,6 +1,6 @@
 //! The term that a running peer is in, and its owner's amendments.
 
-use super::run::{PeerHandle, Request, Stopped, Terms};
+use super::handle::{PeerHandle, Request, Stopped, Terms};
 use hamlet_overlay::network::{
     genesis::Network,
     roster::amendment::{AmendError, Amendment},

@@ -1,0 +1,114 @@
+//! What a running peer reports of itself.
+
+use crate::{
+    storage::journal::Met,
+    transport::{Route, counters::TransportReport},
+};
+use hamlet_overlay::{
+    base::{identity::PeerId, time::Time},
+    cluster::{Standing, entry::Entry, state::Bar},
+    context::report::Report,
+    network::{
+        cycle::Place,
+        evidence::Evidence,
+        genesis::Network,
+        view::{self, StreamNumber},
+    },
+    stream::Reception,
+};
+use serde::Serialize;
+use std::{collections::BTreeMap, sync::Arc};
+
+/// The status of a running peer.
+#[derive(Clone, Debug, Serialize)]
+pub struct PeerStatus {
+    /// Its key, in hexadecimal.
+    pub peer: String,
+    /// Where others see it, if enough of them say the same.
+    pub seen_at: Vec<String>,
+    /// The addresses that its router forwards to it, because it asked for that.
+    pub forwarded: Vec<String>,
+    /// The addresses that it listens on.
+    pub listening: Vec<String>,
+    /// The links that it wants.
+    pub links: Vec<LinkStatus>,
+    /// The addresses that it was told for these peers.
+    #[serde(skip)]
+    pub(crate) addresses: BTreeMap<PeerId, Vec<String>>,
+    /// How those that are connected were made.
+    #[serde(skip)]
+    pub routes: BTreeMap<PeerId, Route>,
+    /// The network in its term.
+    #[serde(skip)]
+    pub(crate) network: Arc<Network>,
+    /// Its cluster and those around, in the newest epochs that it knows.
+    #[serde(skip)]
+    pub around: Arc<view::Epoch>,
+    /// The places of its cluster on the cycles, if the peer holds its cluster's state.
+    #[serde(skip)]
+    pub places: Option<Vec<Place>>,
+    /// How many clusters there are, as far as its own cluster knows.
+    #[serde(skip)]
+    pub clusters: Option<u64>,
+    /// The peers that it met last, and where they can be reached, the newest first.
+    #[serde(skip)]
+    pub met: Met,
+    /// The connected peers that understand learning.
+    #[serde(skip)]
+    pub learners: Vec<PeerId>,
+    /// How it receives each stream.
+    #[serde(skip)]
+    pub(crate) receptions: BTreeMap<StreamNumber, Reception>,
+    /// Whether it has had more to send than its connections carry for some seconds.
+    #[serde(skip)]
+    pub(crate) is_uplink_too_slow: bool,
+    /// The measured rate of its uplink, if that limits it.
+    #[serde(skip)]
+    pub(crate) uplink_bits_per_s: Option<u64>,
+    /// How many hosts on the Internet have connected to it by QUIC, and by TCP.
+    #[serde(skip)]
+    pub(crate) inbound_hosts: [usize; 2],
+    /// How long it has been running, in milliseconds.
+    pub running_ms: u64,
+    /// Counters of the protocol.
+    pub report: Report,
+    /// Counters of the transport.
+    pub transport: TransportReport,
+}
+
+/// A link that a peer wants.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct LinkStatus {
+    /// The neighbour.
+    pub peer: PeerId,
+    /// Whether frames pass.
+    pub connected: bool,
+}
+
+/// The status of agreement in a running peer's cluster.
+#[derive(Clone, Debug)]
+pub struct AgreementStatus {
+    /// Its progress, if the peer takes part.
+    pub standing: Option<Standing>,
+    /// The newest entries of the cluster's log, the oldest of them first.
+    pub entries: Vec<Entry>,
+    /// The evidence that the peer keeps.
+    pub evidence: Vec<KnownEvidence>,
+    /// The peers that its cluster bars at present.
+    pub bars: Vec<Bar>,
+    /// Why it takes no part any more, if it did.
+    pub failed: Option<String>,
+    /// The time by the peer's clock.
+    pub now: Time,
+}
+
+/// Evidence that a peer keeps.
+#[derive(Clone, Debug)]
+pub struct KnownEvidence {
+    /// The evidence.
+    pub evidence: Arc<Evidence>,
+    /// The peer that it is against.
+    pub culprit: PeerId,
+    /// When the peer heard of it, in milliseconds since 1970.
+    pub heard_unix_ms: u64,
+}
