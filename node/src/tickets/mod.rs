@@ -256,7 +256,7 @@ impl Tickets {
     /// If it is none of this node's, or that cannot be stored.
     pub fn take_back(&self, ticket: &Ticket) -> Result<(), Failure> {
         if !ticket.is_of(self.setup.network, self.me()) {
-            let text = "another node gave this link out: take it back there";
+            let text = "another node gave this link out: revoke it there";
             return Err(Failure::new(Kind::Refused, text));
         }
         let mut notice = self

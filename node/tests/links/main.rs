@@ -122,7 +122,7 @@ fn a_link_opens_its_stream_and_nothing_else_until_it_ends() {
     let short = link(&town, &at, &["--for", "1s"]).1;
     let (_, ended) = wait("its end", || Some(part(9, &short)).filter(|it| it.0 == 403));
     assert!(ended.contains("this link has ended"), "{ended}");
-    let (code, _, error) = run(town.on(0, &["link", "--take-back", &link_text]));
+    let (code, _, error) = run(town.on(0, &["link", "--revoke", &link_text]));
     assert_eq!(code, 0, "{error}");
     let (code, gone) = part(1, &ticket);
     assert!(code == 403 && gone.contains("revoked"), "{gone}");

@@ -141,7 +141,7 @@ fn a_node_that_was_away_learns_that_a_link_is_taken_back() {
     let take_back = || {
         stage
             .town
-            .ask(0, &["link", "--take-back", &stage.link])
+            .ask(0, &["link", "--revoke", &stage.link])
             .unwrap()["unconfirmed"]
             .take()
     };

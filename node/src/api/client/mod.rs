@@ -159,6 +159,7 @@ impl Client {
     /// # Errors
     /// If the node cannot be reached, or did not give it out.
     pub async fn take_back(&self, wish: &TakeBack) -> Result<TakenBack, Failure> {
+        // Released nodes know only this route.
         self.post("/api/v1/links/take-back", json(wish)).await
     }
 

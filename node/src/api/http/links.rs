@@ -70,7 +70,7 @@ pub struct TakeBack {
 
 fn tickets(state: &ApiState) -> Result<&Arc<Tickets>, Failure> {
     let tickets = state.service.tickets();
-    tickets.ok_or_else(|| Failure::new(Kind::Refused, "a demonstration gives out no links"))
+    tickets.ok_or_else(|| Failure::new(Kind::Refused, "this peer gives out no links"))
 }
 
 pub(super) async fn write(
@@ -121,7 +121,7 @@ pub(super) async fn take_back(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<TakenBack>, Refused> {
-    require_token(&state, &headers, "taking a link back")?;
+    require_token(&state, &headers, "revoking a link")?;
     let wish: TakeBack = read(body)?;
     let ticket: Ticket = wish.link.parse().map_err(bad_request)?;
     let (tickets, begun) = (tickets(&state)?, Instant::now());

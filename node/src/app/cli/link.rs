@@ -31,8 +31,8 @@ pub(super) struct Arguments {
     #[command(flatten)]
     offer: Offer,
     /// Revoke this link
-    #[arg(long, value_name = "LINK", conflicts_with_all = ["stream", "lasts", "viewers", "at", "with", "alone"])]
-    take_back: Option<String>,
+    #[arg(long, alias = "take-back", value_name = "LINK", conflicts_with_all = ["stream", "lasts", "viewers", "at", "with", "alone"])]
+    revoke: Option<String>,
     #[command(flatten)]
     node: NodeArguments,
 }
@@ -64,7 +64,7 @@ const LASTS: &str = "3h";
 
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
     let node = arguments.node.connect(log).await?;
-    if let Some(link) = &arguments.take_back {
+    if let Some(link) = &arguments.revoke {
         let taken = node.take_back(&TakeBack { link: link.clone() }).await?;
         return arguments.node.write(&taken, || taken_back(&taken));
     }
