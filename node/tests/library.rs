@@ -168,6 +168,29 @@ async fn topics_are_written_followed_and_kept() {
     assert_eq!(node.topic("log").await.unwrap().offsets().unwrap(), 0..1);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_that_was_deleted_and_created_again_is_another() {
+    let folders = tempdir().unwrap();
+    let node = builder(&folders, "node").http(([127, 0, 0, 1], 0));
+    let node = node.create(NewNetwork::closed()).await.unwrap();
+    let old = node.create_topic("t", NewTopic::table()).await.unwrap();
+    let mut delete = tokio::process::Command::new(env!("CARGO_BIN_EXE_hamlet"));
+    delete.args(["topic", "delete", "t", "--folder"]);
+    let deleted = delete.arg(folders.path().join("node")).status().await;
+    assert!(deleted.unwrap().success());
+
+    let new = node.create_topic("t", NewTopic::table()).await.unwrap();
+    new.append([Record::keyed("a", "1")]).await.unwrap();
+    for failure in [
+        old.read(0).await.unwrap_err(),
+        old.get("a").await.unwrap_err(),
+        old.offsets().unwrap_err(),
+        old.append([Record::keyed("a", "2")]).await.unwrap_err(),
+    ] {
+        assert!(failure.error.contains("created again"), "{failure}");
+    }
+}
+
 #[tokio::test]
 async fn wrong_options_are_named_before_anything_is_created() {
     let folders = tempdir().unwrap();

@@ -12,8 +12,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 /// The segments of a live stream, in order, each verified against the source's signature.
 ///
 /// It begins at a recent segment with which a decoder can start. A node that has just joined takes up to a few seconds to find
-/// providers, and misses what is published meanwhile; data that has to arrive belongs in a [topic](crate::Topic). A reader that falls about 16 s behind skips ahead, and holds up
-/// neither the node nor other readers.
+/// providers, and misses what is published meanwhile; data that has to arrive belongs in a [topic](crate::Topic). A reader that
+/// falls about 16 s behind skips ahead, and holds up neither the node nor other readers.
 #[derive(Debug)]
 pub struct Subscription(Player);
 

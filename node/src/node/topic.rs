@@ -99,6 +99,8 @@ impl Record {
 pub struct Topic {
     topics: Topics,
     name: String,
+    /// Tells it from a later topic of the same name.
+    id: u64,
     is_table: bool,
 }
 
@@ -158,24 +160,33 @@ impl Topic {
                 .await
                 .map_err(TopicError::into_failure)?;
         }
-        let is_table = topics
-            .view()?
-            .shelf(name)
-            .map_err(TopicError::into_failure)?
-            .policy
-            .table;
+        let view = topics.view()?;
+        let shelf = view.shelf(name).map_err(TopicError::into_failure)?;
         Ok(Topic {
             topics: topics.clone(),
             name: name.to_owned(),
-            is_table,
+            id: shelf.id,
+            is_table: shelf.policy.table,
         })
+    }
+
+    /// What this node holds of it.
+    fn shelf<'a>(&self, view: &'a View) -> Result<&'a Shelf, Error> {
+        let name = &self.name;
+        let shelf = view.shelf(name).map_err(TopicError::into_failure)?;
+        if shelf.id != self.id {
+            let text = format!("topic {name} was deleted and created again; open the new one");
+            return Err(Error::new(Kind::Refused, text));
+        }
+        Ok(shelf)
     }
 
     /// Appends records, all or none, and returns their offsets once a quorum has them on disk.
     ///
     /// # Errors
-    /// If a record is too large or lacks the key that a table needs, the records have more than 8 MiB together, or the cluster has no quorum. After an error of kind
-    /// [`Unreachable`](crate::ErrorKind::Unreachable) they may still be appended.
+    /// If a record is too large or lacks the key that a table needs, the records have more than 8 MiB together, the topic was
+    /// deleted, or the cluster has no quorum. After an error of kind [`Unreachable`](crate::ErrorKind::Unreachable) they may still
+    /// be appended.
     pub async fn append(
         &self,
         records: impl IntoIterator<Item = Record>,
@@ -189,6 +200,7 @@ impl Topic {
         if self.is_table && items.iter().any(|record| record.key.is_none()) {
             return Err(Error::new(Kind::Input, "the records of a table need a key"));
         }
+        self.shelf(&*self.topics.view()?)?;
         let append = Action::Append(Append {
             topic: self.name.clone(),
             items,
@@ -208,12 +220,7 @@ impl Topic {
     /// # Errors
     /// If the topic was deleted, or the node has stopped.
     pub fn offsets(&self) -> Result<Range<u64>, Error> {
-        let offsets = self
-            .topics
-            .view()?
-            .shelf(&self.name)
-            .map_err(TopicError::into_failure)?
-            .offsets;
+        let offsets = self.shelf(&*self.topics.view()?)?.offsets;
         Ok(offsets.first..offsets.next)
     }
 
@@ -225,10 +232,12 @@ impl Topic {
     pub async fn read(&self, mut offset: u64) -> Result<Vec<Record>, Error> {
         let name = &self.name;
         loop {
-            let has_more =
-                |shelf: &Shelf| shelf.is_whole() && (shelf.closed || shelf.offsets.next > offset);
+            let has_more = |shelf: &Shelf| {
+                shelf.id != self.id
+                    || shelf.is_whole() && (shelf.closed || shelf.offsets.next > offset)
+            };
             let view = self.topics.wait_for(name, START_TIMEOUT, has_more).await?;
-            let shelf = view.shelf(name).map_err(TopicError::into_failure)?;
+            let shelf = self.shelf(&view)?;
             let first = shelf.offsets.first;
             if offset < first {
                 let text = format!(
@@ -265,6 +274,7 @@ impl Topic {
                 .await
                 .map_err(TopicError::into_failure)?,
         );
+        self.shelf(&view)?;
         let found = view.read(&self.name, move |shelf, store| shelf.get(store, &key));
         Ok(found
             .await
