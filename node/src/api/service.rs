@@ -94,7 +94,7 @@ impl Service {
         &self.topics
     }
 
-    /// The tickets with which others watch; a demonstration's peers have none.
+    /// The tickets with which others watch.
     pub fn tickets(&self) -> Option<&Arc<Tickets>> {
         self.tickets.as_ref()
     }

@@ -1,6 +1,6 @@
 //! The options of a node, and the three ways to start one.
 
-use super::{founding::NewNetwork, guard, join, running::Node, start::Http};
+use super::{founding::NewNetwork, guard, join, running::Node, start::Http, testbed::Testbed};
 use crate::{
     config::{ConfigFile, Overrides, Rate, Settings, parse_address, parse_contact, parse_listener},
     error::{Failure as Error, Kind},
@@ -19,6 +19,7 @@ pub struct Builder {
     folder: Folder,
     overrides: Overrides,
     invitation: Option<String>,
+    pub(crate) testbed: Option<Testbed>,
 }
 
 impl Node {
@@ -28,6 +29,7 @@ impl Node {
             folder: Folder::at(folder),
             overrides: Overrides::default(),
             invitation: None,
+            testbed: None,
         }
     }
 }
@@ -138,7 +140,7 @@ impl Builder {
     /// If an option or a file in the folder is wrong, or the folder or a port is in use.
     pub async fn open(self) -> Result<Node, Error> {
         let http = self.overrides.http.map_or(Http::Off, |_| Http::Served);
-        Node::start(&self.folder, &self.settings()?, http).await
+        Node::start_on(self.testbed.as_ref(), &self.folder, &self.settings()?, http).await
     }
 
     /// The options, checked, over those of the folder.

@@ -47,6 +47,8 @@ pub(super) struct Parts {
     pub publisher: Weak<Publisher>,
     pub kafka: JoinSet<()>,
     pub http: Option<(Server, Access)>,
+    /// Whether its end is logged.
+    pub logs: bool,
     lock: Lock,
 }
 
@@ -67,7 +69,9 @@ impl Parts {
             }
         };
         let _ = timeout(STOP_TIMEOUT, closed).await;
-        info!("the node has stopped");
+        if self.logs {
+            info!("the node has stopped");
+        }
     }
 }
 
@@ -86,6 +90,7 @@ impl Guard {
             publisher: Weak::new(),
             kafka: JoinSet::new(),
             http: None,
+            logs: false,
             lock,
         };
         Guard {

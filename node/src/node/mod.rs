@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `builder` | options, and the three ways to a node: `founding`, `join`, or a folder that is there |
 //! | `start`, `admission`, `event_log` | starting the peer and its servers |
+//! | `testbed` | how a demonstration's nodes differ |
 //! | `running`, `guard` | the running node, and how it stops |
 //! | `publisher`, `subscription`, `topic` | what programs do with it |
 //! | `error_kinds` | the errors of all modules as one type |
@@ -19,6 +20,7 @@ pub(crate) mod publisher;
 pub(crate) mod running;
 pub(crate) mod start;
 pub(crate) mod subscription;
+pub(crate) mod testbed;
 pub(crate) mod topic;
 
 #[allow(deprecated)]

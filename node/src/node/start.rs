@@ -5,6 +5,7 @@ use super::{
     event_log::log_events,
     guard::{Guard, lock},
     running::Node,
+    testbed::Testbed,
 };
 use crate::{
     api::{
@@ -41,6 +42,16 @@ pub(crate) enum Http {
 impl Node {
     /// Starts the node of a data folder.
     pub(crate) async fn start(
+        folder: &Folder,
+        settings: &Settings,
+        http: Http,
+    ) -> Result<Node, Failure> {
+        Node::start_on(None, folder, settings, http).await
+    }
+
+    /// The same, as one of a demonstration's nodes if there is a testbed.
+    pub(super) async fn start_on(
+        testbed: Option<&Testbed>,
         folder: &Folder,
         settings: &Settings,
         http: Http,
@@ -91,6 +102,9 @@ impl Node {
         });
         let mut registry = Registry::default();
         config.metrics = Some(Arc::new(libp2p::metrics::Metrics::new(&mut registry)));
+        if let Some(testbed) = testbed {
+            testbed.apply(&mut config);
+        }
         let tickets = Tickets::open(tickets::Setup {
             path: folder.taken_back(),
             network: network.id(),
@@ -105,18 +119,21 @@ impl Node {
         let handle = driver::start(config).await?;
         let mut guard = Guard::new(lock, handle.clone());
         let tickets = Arc::new(tickets.following(handle.terms()));
-        log_events(&handle, network.genesis().admission == Admission::Closed);
-
         tokio::spawn(tickets.clone().talk(handle.clone()));
-        let learning = Learning::start(handle.clone(), network.clone(), folder.path()).await?;
-        let signer = Ed25519Signer::from_secret(&key.secret());
-        let topics = Topics::start(&handle, &network, folder.topics(network.id()), signer).await?;
         let publisher = Arc::new(ingest::Publisher::new(&network, handle.clone(), numbers));
-        let service = Service::new(network, handle, registry, Some(publisher.clone()));
-        let publisher = Arc::downgrade(&publisher);
-        guard.parts().publisher = publisher.clone();
-        let service = service.with_store(trouble).with_learning(learning);
-        let service = Arc::new(service.with_tickets(tickets).with_topics(topics));
+        guard.parts().publisher = Arc::downgrade(&publisher);
+        let service = Service::new(network.clone(), handle.clone(), registry, Some(publisher));
+        let mut service = service.with_store(trouble).with_tickets(tickets);
+        if testbed.is_none() {
+            guard.parts().logs = true;
+            log_events(&handle, network.genesis().admission == Admission::Closed);
+            let learning = Learning::start(handle.clone(), network.clone(), folder.path()).await?;
+            let signer = Ed25519Signer::from_secret(&key.secret());
+            let path = folder.topics(network.id());
+            let topics = Topics::start(&handle, &network, path, signer).await?;
+            service = service.with_learning(learning).with_topics(topics);
+        }
+        let service = Arc::new(service);
         guard.parts().service = Some(service.clone());
         for uri in &settings.play {
             match uri.find(&service.handle().network()) {
@@ -150,7 +167,7 @@ impl Node {
         }
         Ok(Node {
             service,
-            publisher,
+            publisher: guard.parts().publisher.clone(),
             http_address,
             signer: Ed25519Signer::from_secret(&key.secret()),
             guard,

@@ -1,9 +1,9 @@
 //! Peers that join and die on their own, for `--grow` and `--churn`.
 
 use super::{
-    founding::{self, Home},
+    founding,
     options::Options,
-    runtime::{Role, Runtime, config, shuffle},
+    runtime::{Peer, Plan, Role, Runtime, shuffle},
 };
 use crate::error::Failure;
 use rand_chacha::ChaCha12Rng;
@@ -86,11 +86,8 @@ impl Runtime {
         if gone.len() > GONE_SHOWN && self.returning.is_empty() {
             let peer = self.peers.remove(gone[0]);
             self.table.remove(self.table.number(peer.handle.id()));
-            let journal = peer.config.journal.as_ref();
-            if let Some(folder) = journal.and_then(|journal| journal.file.parent()) {
-                // The end of the demonstration removes the rest.
-                let _ = fs::remove_dir_all(folder);
-            }
+            // The end of the demonstration removes the rest.
+            let _ = fs::remove_dir_all(peer.plan.folder.path());
         }
         self.join(options, random).await
     }
@@ -98,20 +95,24 @@ impl Runtime {
     /// Adds a peer that knows some of the others, and is silent as often as they are.
     async fn join(&mut self, options: &Options, random: &mut ChaCha12Rng) -> Result<(), Failure> {
         let key = founding::draw_key(random);
-        let home = Home::make(&self.churn.root, self.started, key, &self.network)?;
-        let mut config = config(&self.network, self.clock, options, &home, random);
-        config.listen = founding::free_addresses(1, options.transport)?;
+        let folder = founding::make_folder(&self.churn.root, self.started, &key, &self.network)?;
+        let mut plan = Plan::new(folder, self.clock, options, random);
+        plan.listen = founding::free_addresses(1, options.transport)?;
         let mut known: Vec<usize> = self.living().collect();
         shuffle(&mut known, random);
         for place in known.into_iter().take(CONTACTS) {
-            let known = &self.peers[place];
-            (config.contacts).push((known.handle.id(), known.config.listen.clone()));
+            let Peer {
+                handle, plan: its, ..
+            } = &self.peers[place];
+            let founder = self.network.founder(handle.id());
+            let addresses = founder.map_or(&its.listen, |founder| &founder.addresses);
+            plan.add_contact(handle.id(), addresses.clone());
         }
         let silent = f64::from(random.next_u32()) < options.silent * f64::from(u32::MAX);
         let role = match silent {
             true => Role::Silent,
             false => Role::Receiver(self.delivery.join(self.clock.now())),
         };
-        self.enter((home.lock, config), role).await
+        self.enter(plan, role).await
     }
 }

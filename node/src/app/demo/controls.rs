@@ -5,9 +5,9 @@ use super::{
     runtime::{Peer, Returned, Role, Runtime, STREAM, take_and_forget},
 };
 use crate::{
-    driver::{self, DriverConfig, Fault, PeerHandle, StartError},
+    driver::Fault,
     error::Failure,
-    transport::TransportError,
+    node::{builder::Builder, running::Node},
 };
 use std::time::Duration;
 use tokio::{sync::oneshot, time::Instant};
@@ -74,6 +74,7 @@ impl Runtime {
         let peer = &mut self.peers[place];
         peer.role = Role::Dead;
         peer.handle.kill().await;
+        peer.node = None;
         self.killed += 1;
         self.show(place, State::Dead);
         Ok(())
@@ -82,12 +83,11 @@ impl Runtime {
     fn revive(&mut self, place: usize, answer: oneshot::Sender<Result<(), String>>) {
         let peer = &mut self.peers[place];
         peer.role = Role::Returning;
-        peer.config.fault = None;
-        let config = peer.config.clone();
+        let builder = peer.plan.builder(None);
         self.returning.spawn(async move {
             Returned {
                 place,
-                started: restart(config).await,
+                started: restart(builder).await,
                 answer,
             }
         });
@@ -102,12 +102,12 @@ impl Runtime {
         } = returned;
         let peer = &mut self.peers[place];
         let done = match started {
-            Ok(handle) => {
-                peer.handle = handle;
+            Ok(node) => {
+                peer.handle = node.service().handle().clone();
                 peer.role = Role::Returned;
                 let segments = peer.handle.subscribe(STREAM).await?;
                 self.watchers.spawn(take_and_forget(segments));
-                self.table.insert(&peer.handle, State::Honest);
+                self.table.insert(peer.node.insert(node), State::Honest);
                 Ok(())
             }
             Err(error) => {
@@ -136,15 +136,11 @@ impl Runtime {
     }
 }
 
-async fn restart(config: DriverConfig) -> Result<PeerHandle, StartError> {
+async fn restart(builder: Builder) -> Result<Node, Failure> {
     let deadline = Instant::now() + PORT_FREE;
     loop {
-        match driver::start(config.clone()).await {
-            Err(StartError::Transport(TransportError::Listen { .. }) | StartError::Journal(_))
-                if Instant::now() < deadline =>
-            {
-                tokio::time::sleep(TRY_AGAIN).await;
-            }
+        match builder.clone().open().await {
+            Err(_) if Instant::now() < deadline => tokio::time::sleep(TRY_AGAIN).await,
             started => return started,
         }
     }

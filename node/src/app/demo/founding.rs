@@ -2,9 +2,8 @@
 
 use super::options::Options;
 use crate::{
-    driver::JournalPath,
     error::{Failure, Kind},
-    storage::data::{Folder, Lock, Reservation, SecretKey, genesis},
+    storage::data::{Folder, SecretKey, genesis},
     transport::TransportKind,
 };
 use hamlet_overlay::{
@@ -30,22 +29,13 @@ const DEFAULT_MAX_BITS_PER_S: u64 = 20_000_000;
 /// A new network.
 pub struct Founding {
     pub network: Arc<Network>,
-    /// The founders; the first is the source.
-    pub founders: Vec<Home>,
+    /// The founders' data folders; the first is the source's.
+    pub founders: Vec<Folder>,
 }
 
 /// Times of a network that peers join and leave: the shortest epoch, and the silence after which a member is removed.
 const EPOCH_MS: u32 = 1_000;
 const SILENCE_MS: u32 = 6_000;
-
-/// The data folder of a peer.
-pub struct Home {
-    pub key: SecretKey,
-    pub journal: JournalPath,
-    /// The segment numbers that the peer may use.
-    pub numbers: Reservation,
-    pub lock: Lock,
-}
 
 pub fn failed(error: impl std::fmt::Display) -> Failure {
     Failure::new(
@@ -99,12 +89,12 @@ pub fn found(
     }
     .found()
     .map_err(|error| Failure::new(Kind::Configuration, error))?;
-    let homes = keys.into_iter().enumerate();
-    let homes = homes.map(|(number, key)| Home::make(root, number, key, &network));
-    let homes = homes.collect::<Result<Vec<Home>, Failure>>()?;
+    let folders = keys.into_iter().enumerate();
+    let folders = folders.map(|(number, key)| make_folder(root, number, &key, &network));
+    let folders = folders.collect::<Result<Vec<Folder>, Failure>>()?;
     Ok(Founding {
         network: Arc::new(network),
-        founders: homes,
+        founders: folders,
     })
 }
 
@@ -153,30 +143,19 @@ pub fn draw_key(random: &mut ChaCha12Rng) -> SecretKey {
     SecretKey::from_secret(secret)
 }
 
-impl Home {
-    /// Creates the data folder of a peer in `root`.
-    pub fn make(
-        root: &Path,
-        number: usize,
-        key: SecretKey,
-        network: &Network,
-    ) -> Result<Home, Failure> {
-        let folder = Folder::at(root.join(format!("peer-{number}")));
-        folder.create()?;
-        key.write(&folder.key())?;
-        fs::write(folder.genesis(), genesis::to_text(network))
-            .map_err(|error| failed(format!("{}: {error}", folder.genesis().display())))?;
-        let lock = folder.lock()?;
-        Ok(Home {
-            numbers: Reservation::begin(lock.store()?, network.id(), true)?,
-            journal: JournalPath {
-                file: folder.agreement(network.id()),
-                unused: folder.unused(),
-            },
-            key,
-            lock,
-        })
-    }
+/// Creates the data folder of a peer in `root`.
+pub fn make_folder(
+    root: &Path,
+    number: usize,
+    key: &SecretKey,
+    network: &Network,
+) -> Result<Folder, Failure> {
+    let folder = Folder::at(root.join(format!("peer-{number}")));
+    folder.create()?;
+    key.write(&folder.key())?;
+    fs::write(folder.genesis(), genesis::to_text(network))
+        .map_err(|error| failed(format!("{}: {error}", folder.genesis().display())))?;
+    Ok(folder)
 }
 
 /// Addresses with free ports.

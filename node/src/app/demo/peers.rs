@@ -6,11 +6,11 @@ use crate::{
         peer_numbers::{PeerNumber, PeerNumbers},
         service::Service,
     },
-    driver::{Clock, PeerHandle},
+    driver::Clock,
+    node::running::Node,
 };
 use axum::Router;
 use hamlet_overlay::{base::identity::PeerId, network::genesis::Network};
-use prometheus_client::registry::Registry;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
@@ -90,10 +90,6 @@ impl PeerTable {
         }
     }
 
-    pub fn network(&self) -> &Arc<Network> {
-        self.numbers.network()
-    }
-
     pub fn numbers(&self) -> &Arc<PeerNumbers> {
         &self.numbers
     }
@@ -108,11 +104,10 @@ impl PeerTable {
         self.numbers.number(peer).unwrap_or_default()
     }
 
-    pub fn insert(&self, handle: &PeerHandle, state: State) {
-        let number = self.number(handle.id());
+    pub fn insert(&self, node: &Node, state: State) {
+        let service = node.service().clone();
+        let number = self.number(service.handle().id());
         let base = format!("{}/peers/{number}", self.base);
-        let (network, handle) = (self.network().clone(), handle.clone());
-        let service = Arc::new(Service::new(network, handle, Registry::default(), None));
         let running = Running {
             routes: http::routes(service.clone(), base.clone(), None),
             service,
@@ -136,6 +131,10 @@ impl PeerTable {
 
     pub fn remove(&self, peer: PeerNumber) {
         self.change(|entries| drop(entries.remove(&peer)));
+    }
+
+    pub fn clear(&self) {
+        self.change(BTreeMap::clear);
     }
 
     pub fn all(&self) -> BTreeMap<PeerNumber, Entry> {

@@ -7,21 +7,17 @@ use super::{
     options::Options,
     peers::Order,
     process,
-    runtime::{Peer, Role, Runtime, shuffle},
+    runtime::{Peer, Role, Runtime, STREAM, shuffle},
     summary::{Account, Course, Summary},
 };
 use crate::{
     api::http::{Server, Token},
-    config::Rate,
-    driver::PublishError,
+    driver::Stopped,
     error::{Failure, Kind},
-    media::ingest::{self, Format, Input, source},
+    media::ingest::{Format, Input, source},
     transport::limits,
 };
-use hamlet_overlay::{
-    io::{Cut, PublishError as Refused},
-    network::view::View,
-};
+use hamlet_overlay::{io::Segment, network::view::View};
 use rand_chacha::ChaCha12Rng;
 use rand_core::SeedableRng;
 use std::{
@@ -40,8 +36,6 @@ const GRACE: Duration = Duration::from_secs(5);
 const PROGRESS: Duration = Duration::from_secs(10);
 /// How many requests of people may wait.
 const ORDERS: usize = 16;
-/// How many segments may wait for the source.
-const CUTS: usize = 8;
 
 /// Runs a demonstration until its time is over, its input ends or `stop` is ready. Calls `announce` with the five lines that say what runs
 /// and where to watch.
@@ -121,13 +115,10 @@ impl Runtime {
         stop: &mut std::pin::Pin<&mut impl Future<Output = ()>>,
         random: &mut ChaCha12Rng,
     ) -> Result<Summary, Failure> {
-        let allowed = Rate {
-            bits_per_s: self.network.genesis().publishers[0].max_bits_per_s,
-        };
-        let ingest_options =
-            ingest::Options::new(format, options.rate, self.network.parameters(), allowed);
-        let (cut_sender, mut cuts) = mpsc::channel(CUTS);
-        let mut reading = tokio::spawn(ingest::run(input, ingest_options, cut_sender));
+        let source = &self.peers[0];
+        let mut published = source.handle.subscribe(STREAM).await?;
+        let publisher = source.node.as_ref().ok_or(Stopped)?.publisher();
+        let mut publishing = Box::pin(publisher.publish_at(input, format, options.rate));
         let cpu = process::cpu_time();
         let begin = Instant::now();
         let end = begin + Duration::from_secs_f64(options.seconds.unwrap_or(86_400.0 * 365.0));
@@ -139,7 +130,6 @@ impl Runtime {
         kills.sort_by_key(|kill| std::cmp::Reverse(kill.0));
         let mut tick = interval(Duration::from_secs(1));
         let mut told = begin;
-        let mut broken = None;
         self.let_come_and_go(options, random);
         loop {
             let kill_at = kills.last().map_or(end, |kill| kill.0);
@@ -149,17 +139,11 @@ impl Runtime {
                 () = &mut *stop => break,
                 () = sleep_until(end.into()) => break,
                 Some((receiver, seen)) = self.seen.recv() => self.delivery.saw(receiver, seen),
-                cut = cuts.recv() => match cut {
-                    Some(cut) => self.publish(cut).await?,
-                    None => {
-                        broken = match (&mut reading).await {
-                            Ok(Ok(_)) => None,
-                            Ok(Err(error)) => Some(Failure::from(error)),
-                            Err(error) => Some(failed(error)),
-                        };
-                        break;
-                    }
-                },
+                Ok(segment) = published.recv() => self.expect(&segment),
+                ended = &mut publishing => {
+                    ended?;
+                    break;
+                }
                 () = sleep_until(kill_at.into()), if !kills.is_empty() => {
                     let (_, peers) = kills.pop().unwrap_or((end, 0));
                     self.kill(peers, random).await?;
@@ -183,41 +167,24 @@ impl Runtime {
                 }
             }
         }
-        if let Some(error) = broken {
-            return Err(error);
+        drop(publishing);
+        while let Ok(segment) = published.try_recv() {
+            self.expect(&segment);
         }
-        cuts.close();
-        reading.abort();
         let streamed = begin.elapsed();
         self.wait_for_the_last().await;
         let cpu = cpu.and_then(|before| Some(process::cpu_time()?.saturating_sub(before)));
         self.summary(streamed, cpu).await
     }
 
-    async fn publish(&mut self, cut: Cut) -> Result<(), Failure> {
-        // The segment may have waited since its cut.
-        let age = SystemTime::now()
-            .duration_since(SystemTime::UNIX_EPOCH + Duration::from_millis(cut.cut_unix_ms))
-            .unwrap_or_default();
-        let at = self.clock.now() - age;
-        let hash = delivery::hash([cut.payload.as_ref()]);
-        let bytes = cut.payload.len() as u64;
-        self.numbers.take()?;
-        match self.peers[0].handle.publish(cut).await {
-            Ok(segment) => {
-                self.delivery.published(segment, at, hash);
-                self.segments += 1;
-                self.stream_bytes += bytes;
-            }
-            Err(PublishError::Refused(why @ Refused::OverRate { .. })) => {
-                tracing::warn!("{why}; encode at a lower rate, or choose --rate");
-            }
-            Err(PublishError::Refused(why)) => {
-                return Err(failed(why));
-            }
-            Err(PublishError::Stopped(stopped)) => return Err(stopped.into()),
-        }
-        Ok(())
+    /// Notes a segment that the source has published.
+    fn expect(&mut self, segment: &Segment) {
+        let cut = SystemTime::UNIX_EPOCH + Duration::from_millis(segment.cut_unix_ms);
+        let at = self.clock.now() - cut.elapsed().unwrap_or_default();
+        let hash = delivery::hash(segment.payload.iter().map(AsRef::as_ref));
+        self.delivery.published(segment.number, at, hash);
+        self.segments += 1;
+        self.stream_bytes += segment.len() as u64;
     }
 
     /// Kills receivers, but not the one that serves players.

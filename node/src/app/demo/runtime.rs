@@ -2,7 +2,6 @@
 
 use super::{
     delivery::{self, Delivery},
-    founding::{Home, failed},
     options::Options,
     peers::{PeerTable, State},
     summary::Account,
@@ -13,12 +12,13 @@ use crate::{
         peer_numbers::PeerNumber,
     },
     config::uri::StreamUri,
-    driver::{self, Clock, DriverConfig, Fault, PeerHandle, StartError},
+    driver::{Clock, Fault, PeerHandle},
     error::{Failure, Kind},
-    storage::data::{Lock, Reservation},
+    node::{builder::Builder, running::Node, testbed::Testbed},
+    storage::data::Folder,
     transport::shape::LinkShape,
 };
-use hamlet_overlay::{io::Segment, network::genesis::Network};
+use hamlet_overlay::{base::identity::PeerId, io::Segment, network::genesis::Network};
 use rand_chacha::ChaCha12Rng;
 use rand_core::Rng;
 use std::{
@@ -42,11 +42,60 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 const SEEN: usize = 4096;
 
 pub struct Peer {
+    /// `None` while it is dead.
+    pub node: Option<Node>,
     pub handle: PeerHandle,
     pub role: Role,
-    /// For starting it again.
-    pub config: DriverConfig,
-    _lock: Lock,
+    pub plan: Plan,
+}
+
+/// How a peer is started, and started again.
+pub struct Plan {
+    pub folder: Folder,
+    /// Its address, unless it is a founder.
+    pub listen: Vec<String>,
+    testbed: Testbed,
+}
+
+impl Plan {
+    /// For a founder.
+    pub fn new(folder: Folder, clock: Clock, options: &Options, random: &mut ChaCha12Rng) -> Plan {
+        let mut seed = [0; 32];
+        random.fill_bytes(&mut seed);
+        let testbed = Testbed {
+            clock,
+            seed,
+            prefer: options.transport,
+            shape: LinkShape {
+                delay: options.link_delay.unwrap_or_default(),
+                loss: options.link_loss,
+                bits_per_s: options.link_rate.map(|rate| rate.bits_per_s),
+            },
+            fault: None,
+            contacts: Vec::new(),
+            agrees: options.has_terms(),
+        };
+        Plan {
+            folder,
+            listen: Vec::new(),
+            testbed,
+        }
+    }
+
+    /// Lets it join through another peer.
+    pub fn add_contact(&mut self, peer: PeerId, addresses: Vec<String>) {
+        self.testbed.contacts.push((peer, addresses));
+    }
+
+    pub fn builder(&self, fault: Option<Fault>) -> Builder {
+        let builder = Node::builder(self.folder.path()).without_port_mapping();
+        let mut builder = self.listen.iter().fold(builder, Builder::listen);
+        builder.testbed = Some(Testbed {
+            fault,
+            ..self.testbed.clone()
+        });
+        builder
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -73,8 +122,6 @@ pub struct Runtime {
     pub seen: mpsc::Receiver<(usize, delivery::Seen)>,
     /// The tasks that read what peers receive.
     pub watchers: JoinSet<()>,
-    /// The numbers of the source's segments.
-    pub numbers: Reservation,
     /// Segments published, and their bytes.
     pub segments: u64,
     pub stream_bytes: u64,
@@ -115,7 +162,7 @@ impl Churn {
 /// A peer that was restarted, or could not be.
 pub struct Returned {
     pub place: usize,
-    pub started: Result<PeerHandle, StartError>,
+    pub started: Result<Node, Failure>,
     pub answer: oneshot::Sender<Result<(), String>>,
 }
 
@@ -124,7 +171,7 @@ impl Runtime {
     pub async fn start(
         options: &Options,
         network: Arc<Network>,
-        founders: Vec<Home>,
+        founders: Vec<Folder>,
         base: String,
         root: PathBuf,
         random: &mut ChaCha12Rng,
@@ -145,9 +192,6 @@ impl Runtime {
         let clock = Clock::start();
         let table = Arc::new(PeerTable::new(network.clone(), clock, base));
         let (seen_sender, seen) = mpsc::channel(SEEN);
-        let mut homes = founders.into_iter();
-        let source = homes.next().ok_or_else(|| failed("there is no source"))?;
-        let source_config = config(&network, clock, options, &source, random);
         let mut runtime = Runtime {
             network,
             clock,
@@ -155,7 +199,6 @@ impl Runtime {
             delivery: Delivery::new(count - 1 - silent.len()),
             seen,
             watchers: JoinSet::new(),
-            numbers: source.numbers,
             segments: 0,
             stream_bytes: 0,
             past: Vec::new(),
@@ -166,28 +209,24 @@ impl Runtime {
             killed: 0,
             seen_sender,
         };
-        let place = (source.lock, source_config);
-        runtime.enter(place, Role::Source).await?;
         let mut receivers = 0..;
-        for (place, home) in (1..).zip(homes) {
-            let config = config(&runtime.network, clock, options, &home, random);
-            let role = match silent.contains(&place) {
-                true => Role::Silent,
-                false => Role::Receiver(receivers.next().unwrap_or_default()),
+        for (place, folder) in founders.into_iter().enumerate() {
+            let role = match place {
+                0 => Role::Source,
+                _ if silent.contains(&place) => Role::Silent,
+                _ => Role::Receiver(receivers.next().unwrap_or_default()),
             };
-            runtime.enter((home.lock, config), role).await?;
+            let plan = Plan::new(folder, clock, options, random);
+            runtime.enter(plan, role).await?;
         }
         Ok(runtime)
     }
 
     /// Starts a peer.
-    pub(super) async fn enter(
-        &mut self,
-        (lock, mut config): (Lock, DriverConfig),
-        role: Role,
-    ) -> Result<(), Failure> {
-        config.fault = (role == Role::Silent).then_some(Fault::Silent);
-        let handle = driver::start(config.clone()).await?;
+    pub(super) async fn enter(&mut self, plan: Plan, role: Role) -> Result<(), Failure> {
+        let fault = (role == Role::Silent).then_some(Fault::Silent);
+        let node = plan.builder(fault).open().await?;
+        let handle = node.service().handle().clone();
         match role {
             Role::Source => {}
             Role::Receiver(number) => {
@@ -205,13 +244,13 @@ impl Runtime {
             Role::Silent => State::Silent,
             _ => State::Honest,
         };
-        self.table.insert(&handle, state);
+        self.table.insert(&node, state);
         self.started += 1;
         self.peers.push(Peer {
+            node: Some(node),
             handle,
             role,
-            config,
-            _lock: lock,
+            plan,
         });
         Ok(())
     }
@@ -285,38 +324,13 @@ impl Runtime {
 
     /// Stops all peers, and releases their data folders.
     pub async fn stop(mut self) {
-        let mut stopping = JoinSet::new();
-        for peer in self.peers.drain(..) {
-            stopping.spawn(async move {
-                peer.handle.shutdown().await;
-                drop(peer);
-            });
-        }
-        while stopping.join_next().await.is_some() {}
+        self.table.clear();
+        let nodes = self.peers.drain(..).filter_map(|peer| peer.node);
+        JoinSet::from_iter(nodes.map(Node::shutdown))
+            .join_all()
+            .await;
         self.watchers.abort_all();
     }
-}
-
-pub fn config(
-    network: &Arc<Network>,
-    clock: Clock,
-    options: &Options,
-    home: &Home,
-    random: &mut ChaCha12Rng,
-) -> DriverConfig {
-    let mut seed = [0; 32];
-    random.fill_bytes(&mut seed);
-    let mut config = DriverConfig::new(network.clone(), home.key.secret(), seed);
-    config.clock = clock;
-    config.prefer = options.transport;
-    config.publish_from = home.numbers.next();
-    config.shape = LinkShape {
-        delay: options.link_delay.unwrap_or_default(),
-        loss: options.link_loss,
-        bits_per_s: options.link_rate.map(|rate| rate.bits_per_s),
-    };
-    config.journal = options.has_terms().then(|| home.journal.clone());
-    config
 }
 
 /// Receives a stream and drops it.
