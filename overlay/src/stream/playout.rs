@@ -97,13 +97,15 @@ impl Stream {
         if !begins_now && context.now < first + GATHER && !self.is_source(context) {
             return self.wake_at(first + GATHER);
         }
-        if context.now >= first + ADMISSION {
+        let recent = newest.saturating_sub(RECENT);
+        // Whoever was there when the source began plays from there.
+        let is_beginning = |number| header(self, number).is_some_and(|it| it.previous.is_none());
+        if context.now >= first + ADMISSION || (recent..=newest).any(is_beginning) {
             self.playout.waited_until = None;
         } else if self.waits_for_source(context) {
             self.playout.waited_until = Some(context.now);
             return self.wake_at(first + ADMISSION);
         }
-        let recent = newest.saturating_sub(RECENT);
         let begun = |number: &SegmentNumber| {
             *number >= recent
                 && header(self, *number).is_some_and(|header| header.previous.is_none())
