@@ -91,6 +91,8 @@ impl Modules {
         while at < tokens.len() {
             match tokens[at..] {
                 ["#", "[", "cfg", "(", "test", ")", "]", ..] => at += 7 + item(&tokens[at + 7..]),
+                // A module that is borrowed from another crate is checked there.
+                ["#", "[", "path", ..] => at += item(&tokens[at..]),
                 ["mod", child, ";", ..] => {
                     let child = format!("{name}/{child}");
                     let text = files
