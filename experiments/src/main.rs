@@ -11,6 +11,7 @@ mod scenario;
 mod shrink;
 mod simulate;
 mod soak;
+mod tabs;
 mod trial;
 
 use clap::{Parser, Subcommand};
@@ -51,6 +52,7 @@ enum Command {
     Simulate(Box<simulate::Arguments>),
     Soak(Box<soak::Arguments>),
     Sweep(Box<sweep::Arguments>),
+    Tabs(Box<tabs::Arguments>),
 }
 
 fn main() -> ExitCode {
@@ -71,6 +73,7 @@ fn main() -> ExitCode {
         Command::Simulate(arguments) => simulate::run(*arguments),
         Command::Soak(arguments) => soak::run(*arguments),
         Command::Sweep(arguments) => sweep::run(*arguments),
+        Command::Tabs(arguments) => tabs::run(*arguments),
     };
     outcome.unwrap_or_else(|problem| {
         eprintln!("hamlet-lab: {problem}");

@@ -40,7 +40,7 @@ fn it_streams_past_liars_and_the_dead_and_says_what_it_measured() {
         "--kill=1@2",
         "--link-delay=10ms",
     ]);
-    assert_eq!(shown.lines.lines().count(), 6, "{}", shown.lines);
+    assert_eq!(shown.lines.lines().count(), 7, "{}", shown.lines);
     assert!(
         shown.lines.starts_with("page     http://"),
         "{}",

@@ -254,7 +254,7 @@ fn people_silence_kill_and_bring_back_peers_of_a_demonstration() {
     command.env_clear().args(["demo", "--peers=8", "--json"]);
     let mut demo = command.arg(&json).stdout(Stdio::piped()).spawn().unwrap();
     let lines = BufReader::new(demo.stdout.take().unwrap()).lines();
-    let lines: Vec<String> = lines.take(6).map(Result::unwrap).collect();
+    let lines: Vec<String> = lines.take(7).map(Result::unwrap).collect();
     // Ends the demonstration even if a check fails.
     let acted = panic::catch_unwind(|| act(&lines.join("\n")));
     let pid = demo.id().to_string();

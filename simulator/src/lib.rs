@@ -44,6 +44,7 @@ pub mod publisher;
 pub mod random;
 pub mod settings;
 pub mod span;
+pub mod tabs;
 pub mod targets;
 pub mod torture;
 pub mod turnover;

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | [`service`], [`peer_numbers`] | the running peer as all servers see it |
 //! | [`http`] | the HTTP server: page, players, commands and Durable Streams |
+//! | `tabs` | the browser tabs that verify and relay: their planners, and STUN |
 //! | [`kafka`] | the Kafka gateway |
 //! | [`client`] | the HTTP client with which commands reach a running node |
 
@@ -12,3 +13,4 @@ pub mod http;
 pub mod kafka;
 pub mod peer_numbers;
 pub mod service;
+pub(crate) mod tabs;

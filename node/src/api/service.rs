@@ -1,7 +1,7 @@
 //! A running peer with its publisher, its players and its figures.
 
 use crate::{
-    api::peer_numbers::PeerNumbers,
+    api::{peer_numbers::PeerNumbers, tabs::Tabs},
     config::uri::{self, StreamUri, WrongStream},
     driver::{PeerHandle, tally::Tally},
     learning::Learning,
@@ -16,8 +16,9 @@ use hamlet_overlay::network::{
     genesis::Network,
     view::{Epoch, StreamNumber},
 };
+use hamlet_tabs::stream::Stream;
 use prometheus_client::registry::Registry;
-use std::sync::Arc;
+use std::{net::SocketAddr, sync::Arc};
 use tokio::sync::{Notify, watch};
 
 /// A running peer with its publisher, its players and its figures.
@@ -31,6 +32,7 @@ pub struct Service {
     publisher: Option<Arc<Publisher>>,
     learning: Option<Arc<Learning>>,
     tickets: Option<Arc<Tickets>>,
+    tabs: Arc<Tabs>,
     topics: Topics,
     /// Why the numbers of its segments cannot be stored, if they cannot.
     store: Option<watch::Receiver<Option<String>>>,
@@ -54,6 +56,7 @@ impl Service {
             publisher,
             learning: None,
             tickets: None,
+            tabs: Arc::new(Tabs::new(None)),
             topics: Topics::without("a demonstration has no topics"),
             store: None,
             ended: Notify::new(),
@@ -82,6 +85,27 @@ impl Service {
             tickets: Some(tickets),
             ..self
         }
+    }
+
+    /// Serves STUN to tabs at this address.
+    pub(crate) fn with_stun(self, address: Option<SocketAddr>) -> Service {
+        let tabs = Arc::new(Tabs::new(address));
+        Service { tabs, ..self }
+    }
+
+    /// The browser tabs that verify streams here.
+    pub(crate) fn tabs(&self) -> &Arc<Tabs> {
+        &self.tabs
+    }
+
+    /// A stream as tabs know it.
+    pub(crate) fn stream_for_tabs(&self, stream: StreamNumber) -> Option<Stream> {
+        let network = self.handle.network();
+        let (source, code) = (
+            network.publishers().get(usize::from(stream))?,
+            network.parameters(),
+        );
+        Some(Stream::new(network.id(), source.stream, code.k, code.n))
     }
 
     /// Adds the topics of the peer's cluster.

@@ -8,7 +8,7 @@ use super::{
 use bytes::Bytes;
 use hamlet_consensus::reconfiguration::Way;
 use hamlet_overlay::{
-    base::{identity::PeerId, time::Time},
+    base::{digest::Claim, identity::PeerId, time::Time},
     cluster::order::{Order, Saying},
     io::{self, Cut, Event, Segment},
     message::Channel,
@@ -56,6 +56,7 @@ pub(super) enum Request {
         StreamNumber,
         oneshot::Sender<broadcast::Receiver<Arc<Segment>>>,
     ),
+    Claim(StreamNumber, SegmentNumber, oneshot::Sender<Option<Claim>>),
     Status(oneshot::Sender<PeerStatus>),
     Say(Saying, oneshot::Sender<Option<Order>>),
     Agreement(oneshot::Sender<AgreementStatus>),
@@ -113,6 +114,16 @@ impl PeerHandle {
         stream: StreamNumber,
     ) -> Result<broadcast::Receiver<Arc<Segment>>, Stopped> {
         self.ask(|answer| Request::Subscribe(stream, answer)).await
+    }
+
+    /// The signed header and Merkle root of a recent segment.
+    pub(crate) async fn claim(
+        &self,
+        stream: StreamNumber,
+        segment: SegmentNumber,
+    ) -> Result<Option<Claim>, Stopped> {
+        self.ask(|answer| Request::Claim(stream, segment, answer))
+            .await
     }
 
     /// The peer's events from now on. A reader that falls far behind misses some.

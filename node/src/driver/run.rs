@@ -256,6 +256,9 @@ impl<T: Transport> Driver<T> {
             Request::Subscribe(stream, answer) => {
                 let _ = answer.send(self.subscribe(stream));
             }
+            Request::Claim(stream, segment, answer) => {
+                let _ = answer.send(self.made.peer.claim(stream, segment));
+            }
             Request::Status(answer) => {
                 let _ = answer.send(self.status());
             }

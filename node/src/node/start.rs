@@ -28,7 +28,11 @@ use crate::{
 };
 use hamlet_overlay::{base::identity::Ed25519Signer, network::admission::Admission};
 use prometheus_client::registry::Registry;
-use std::{fs, io, net::SocketAddr, sync::Arc};
+use std::{
+    fs, io,
+    net::{Ipv4Addr, SocketAddr},
+    sync::Arc,
+};
 use tokio::net::TcpListener;
 use tracing::{info, warn};
 
@@ -123,6 +127,8 @@ impl Node {
         let publisher = Arc::new(ingest::Publisher::new(&network, handle.clone(), numbers));
         guard.parts().publisher = Arc::downgrade(&publisher);
         let service = Service::new(network.clone(), handle.clone(), registry, Some(publisher));
+        let stun = listener.as_ref().and_then(|it| stun_address(settings, it));
+        let service = service.with_stun(testbed.map(|it| it.stun).or(stun));
         let mut service = service.with_store(trouble).with_tickets(tickets);
         if testbed.is_none() {
             guard.parts().logs = true;
@@ -235,6 +241,15 @@ fn site(settings: &Settings, listener: &TcpListener) -> Option<Origin> {
         }
     };
     site.parse().ok()
+}
+
+/// Where tabs reach the STUN server: at the HTTP server's port, also past a reverse proxy.
+fn stun_address(settings: &Settings, listener: &TcpListener) -> Option<SocketAddr> {
+    let mut at = listener.local_addr().ok()?;
+    if at.ip().is_loopback() && (settings.site.is_some() || !settings.visitors.hosts.is_empty()) {
+        at.set_ip(Ipv4Addr::UNSPECIFIED.into());
+    }
+    Some(at)
 }
 
 async fn listen(address: SocketAddr) -> Result<TcpListener, Failure> {

@@ -5,6 +5,7 @@ use crate::{
     transport::{LinkShape, TransportKind},
 };
 use hamlet_overlay::base::identity::PeerId;
+use std::net::SocketAddr;
 
 /// The settings of a node that runs among many in one process. It logs no events, and has neither topics nor learning.
 #[derive(Clone, Debug)]
@@ -17,6 +18,8 @@ pub(crate) struct Testbed {
     pub fault: Option<Fault>,
     /// The peers through which it joins, with their addresses.
     pub contacts: Vec<(PeerId, Vec<String>)>,
+    /// Where it serves STUN to tabs.
+    pub stun: SocketAddr,
     /// Whether it takes part in its cluster's agreement.
     pub agrees: bool,
 }

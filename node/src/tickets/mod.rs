@@ -22,6 +22,7 @@ use hamlet_overlay::{
     },
     network::{genesis::Publisher, view::StreamNumber},
 };
+use hamlet_tabs::planner::LEAST_SHARE;
 use notices::Notice;
 use rates::Rates;
 use seats::Seats;
@@ -153,11 +154,16 @@ impl Tickets {
     /// # Errors
     /// If it would last too long, or there are fewer seats than are wanted.
     pub fn write(&self, wanted: Wanted) -> Result<Ticket, Failure> {
+        self.write_for(wanted, false)
+    }
+
+    /// The same for tabs that may relay, of which more fit into the upload.
+    pub(crate) fn write_for(&self, wanted: Wanted, relays: bool) -> Result<Ticket, Failure> {
         if wanted.lasts > LONGEST || wanted.lasts.is_zero() || wanted.viewers == Some(0) {
             let text = "a link is for at least one viewer, and lasts a second to a year";
             return Err(Failure::new(Kind::Input, text));
         }
-        let mut hosts = self.hosts(&wanted)?;
+        let mut hosts = self.hosts(&wanted, if relays { LEAST_SHARE } else { 1.0 })?;
         let seats: u32 = hosts.iter().map(|host| u32::from(host.seats)).sum();
         if seats < wanted.viewers.unwrap_or(1).into() {
             let text = format!(
@@ -181,8 +187,8 @@ impl Tickets {
         Ok(Ticket::sign(self.setup.network, &self.setup.signer, terms))
     }
 
-    /// This node and those that may stand beside it in a ticket, with all their seats.
-    fn hosts(&self, wanted: &Wanted) -> Result<Vec<Host>, Failure> {
+    /// This node and those that may stand beside it in a ticket, with all their seats. A viewer here takes this `part` of the stream.
+    fn hosts(&self, wanted: &Wanted, part: f64) -> Result<Vec<Host>, Failure> {
         let site = wanted.site.as_ref().or(self.setup.site.as_ref()).ok_or_else(|| {
             let text = "the node's web address is unknown: set site in hamlet.toml, or name it with --at";
             Failure::new(Kind::Configuration, text)
@@ -204,7 +210,11 @@ impl Tickets {
             .state()
             .rates
             .share(wanted.stream, source.max_bits_per_s);
-        let own = Host::new(self.me(), room.seats(share.planned), site.to_string());
+        let own = Host::new(
+            self.me(),
+            room.seats(share.part(part).planned),
+            site.to_string(),
+        );
         let mut offers = self.state().offers.clone();
         // A page from HTTPS cannot use others.
         offers.retain(|_, offer| {
@@ -366,6 +376,16 @@ impl Tickets {
 
     /// Gives a player a seat, or lets it keep the one that it has.
     pub fn seat(&self, ticket: &Ticket, player: u64) -> Result<Viewer, Refusal> {
+        self.seat_for_share(ticket, player, 1.0)
+    }
+
+    /// The same for a tab that gets only this part of the stream from the node.
+    pub(crate) fn seat_for_share(
+        &self,
+        ticket: &Ticket,
+        player: u64,
+        part: f64,
+    ) -> Result<Viewer, Refusal> {
         let host = ticket.host(self.me()).ok_or(Refusal::Foreign)?;
         let source = self.source(ticket.terms.stream).ok_or(Refusal::Foreign)?;
         let (viewer, room) = ((ticket.name(), player), self.room());
@@ -373,10 +393,19 @@ impl Tickets {
         let share = state
             .rates
             .share(ticket.terms.stream, source.max_bits_per_s);
-        state
-            .seats
-            .take(viewer, host.seats, share, room, Instant::now())?;
+        state.seats.take(
+            viewer,
+            host.seats,
+            share.part(part.max(LEAST_SHARE)),
+            room,
+            Instant::now(),
+        )?;
         Ok(viewer)
+    }
+
+    /// A viewer has left.
+    pub(crate) fn release(&self, viewer: Viewer) {
+        self.state().seats.release(viewer, Instant::now());
     }
 
     /// Counts what a viewer is about to be sent, unless it has had too much.

@@ -20,6 +20,14 @@ pub struct Share {
     pub allowed: u64,
 }
 
+impl Share {
+    /// That of a viewer who is expected to take only this part of it.
+    pub fn part(self, part: f64) -> Share {
+        let planned = (self.planned as f64 * part) as u64;
+        Share { planned, ..self }
+    }
+}
+
 /// The recent peaks of the measured rates.
 #[derive(Default)]
 pub struct Rates(BTreeMap<StreamNumber, u64>);

@@ -37,7 +37,7 @@ impl Room {
 pub struct Seats(BTreeMap<Viewer, Seat>);
 
 struct Seat {
-    heard: Instant,
+    kept_until: Instant,
     share: Share,
     /// When what it has taken would be over at the allowed rate. Several viewers under one number run ahead of the clock.
     busy_until: Instant,
@@ -56,7 +56,7 @@ impl Seats {
     ) -> Result<(), Refusal> {
         if let Some(seat) = self.0.get_mut(&viewer) {
             let has_risen = share.planned > seat.share.planned;
-            (seat.heard, seat.share) = (now, share);
+            (seat.kept_until, seat.share) = (now + KEPT, share);
             let Some(most) = room.bits_per_s.filter(|_| has_risen) else {
                 return Ok(());
             };
@@ -79,12 +79,19 @@ impl Seats {
         self.0.insert(
             viewer,
             Seat {
-                heard: now,
+                kept_until: now + KEPT,
                 share,
                 busy_until: now,
             },
         );
         Ok(())
+    }
+
+    /// Frees a seat, once what its viewer has taken is paid for.
+    pub fn release(&mut self, viewer: Viewer, now: Instant) {
+        self.0
+            .entry(viewer)
+            .and_modify(|seat| seat.kept_until = now);
     }
 
     /// Counts what a viewer is about to be sent, unless it has had too much: its requests may have waited side by side.
@@ -109,7 +116,7 @@ impl Seats {
     /// How many are taken.
     fn count(&mut self, now: Instant) -> usize {
         self.0
-            .retain(|_, seat| now < (seat.heard + KEPT).max(seat.busy_until));
+            .retain(|_, seat| now < seat.kept_until.max(seat.busy_until));
         self.0.len()
     }
 }

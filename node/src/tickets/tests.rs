@@ -114,3 +114,24 @@ fn only_its_writer_takes_a_ticket_back_and_it_stays_so() {
         assert_eq!(restarted.unconfirmed(&ticket), ["http://2.example"]);
     }
 }
+
+#[test]
+fn tabs_that_relay_fit_ten_times_into_the_upload() {
+    let folder = TempDir::new().unwrap();
+    let mut source = node(&folder, 0, Some(1000));
+    source.setup.room.bits_per_s = Some(5_000);
+    let tickets = [false, true].map(|relays| source.write_for(wanted(None), relays).unwrap());
+    assert_eq!(
+        tickets.each_ref().map(|it| it.terms.hosts[0].seats),
+        [5, 50]
+    );
+    // A newcomer needs room for a whole stream, until its relays deliver.
+    let relayed = |player: &u64| {
+        let seat = source.seat(&tickets[1], *player);
+        seat.and_then(|_| source.seat_for_share(&tickets[1], *player, 0.0))
+            .is_ok()
+    };
+    assert_eq!((0..100).filter(relayed).count(), 41);
+    source.release((tickets[1].name(), 0));
+    assert_eq!((100..200).filter(relayed).count(), 1);
+}

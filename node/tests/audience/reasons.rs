@@ -111,7 +111,9 @@ fn viewer_limits_follow_the_measured_rate() {
     let _turn = beside_others();
     let show = Show::new();
     let _node = show.source(&["--upload-limit", "20Mbit", "--viewers", "100"]);
-    let seats = || ask(show.at_source(&["link"]))?["nodes"][0]["seats"].as_u64();
+    let seats_of = |words: &[&str]| ask(show.at_source(words))?["nodes"][0]["seats"].as_u64();
+    assert_eq!(seats_of(&["link"]), Some(100));
+    let seats = || seats_of(&["link", "--server-only"]);
     assert_eq!(seats(), Some(20));
     let _publisher = show.publish(&["--clip", "--rate", "2Mbit"]);
     wait("fewer seats", || {

@@ -1,6 +1,7 @@
 //! Links to watch: what they open and what they do not, and their page in a browser.
 
 mod several;
+mod tabs;
 #[path = "../tools/mod.rs"]
 mod tools;
 #[path = "../town/mod.rs"]

@@ -97,7 +97,7 @@ impl Stage {
 }
 
 /// The value of an expression in a page, once it has one.
-async fn until(browser: &mut Browser, page: &Page, expression: &str) -> Value {
+pub async fn until(browser: &mut Browser, page: &Page, expression: &str) -> Value {
     let begun = Instant::now();
     loop {
         match browser
@@ -108,7 +108,9 @@ async fn until(browser: &mut Browser, page: &Page, expression: &str) -> Value {
             _ if begun.elapsed() < PATIENCE => sleep(Duration::from_millis(100)).await,
             _ => panic!(
                 "{expression}: {:?}",
-                browser.evaluate(page, "[seen, player.state()]").await
+                browser
+                    .evaluate(page, "[window.seen, player.state()]")
+                    .await
             ),
         }
     }

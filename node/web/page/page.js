@@ -72,7 +72,9 @@ async function begin() {
     page.demo = new Demo({ acts: byId('acts'), all: byId('all'), table: byId('table'), verdict: byId('verdict'), warn, onPick: look });
     const source = network.streams[0].source;
     const given = Number(new URLSearchParams(location.search).get('peer') ?? NaN);
-    const first = network.peers.findIndex((_, peer) => peer !== source);
+    // The peer that answers players has the tabs of the link.
+    const front = await get('api/v1/status').catch(() => null);
+    const first = network.peers.findIndex((key, peer) => (front ? front.peer.startsWith(key) : peer !== source));
     look(network.peers[given] ? given : first);
   } else {
     look(network.me);

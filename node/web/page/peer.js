@@ -45,6 +45,12 @@ export class PeerPanel {
     this.#cell('Buffer', 'Segments decoded that wait for an earlier one', count(stream.buffered), stream.buffered === 1 ? 'segment' : 'segments');
     this.#cell('Links', 'Connected peers, of those that this peer wants', `${status.links_connected}`, `of ${status.links_wanted}`, status.links_connected < status.links_wanted / 2);
     this.#cell('Silent slots', 'Slots of its cluster whose holders do not relay to this peer', count(silent), silent && silent <= 4 ? stream.silent_slots.join(' ') : `of ${status.network.parameters.n}`);
+    const { watching, relaying, from_peers_ratio: share, saved_bytes: saved } = status.tabs;
+    if (watching || saved || this.cells.has('Tabs')) {
+      this.#cell('Tabs', 'Browser tabs that watch and verify by a link', count(watching), `${count(relaying)} relay`);
+      this.#cell('From peers', 'The share of the stream that these tabs get from each other', share === null ? '–' : Math.round(100 * share), '%');
+      this.#cell('Upload saved', 'What tabs got from each other instead of this node', (saved / 1e6).toFixed(1), 'MB');
+    }
 
     const [received, sent] = [history.rates('received'), history.rates('sent')];
     const last = points => points.at(-1)?.[1] ?? 0;

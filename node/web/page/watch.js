@@ -2,6 +2,7 @@
 // not send; the page shows it with each request.
 
 import { mountPlayer } from '../player.js';
+import { Sharing } from '../tab/sharing.js';
 import { way } from './way.js';
 
 const byId = id => document.getElementById(id);
@@ -20,7 +21,9 @@ const SENTENCES = {
 /** States for which the node may know the reason. */
 const STARVED = new Set(['waiting', 'stalled', 'silent']);
 
-const ticket = location.hash.slice(1);
+// People paste a link with the end of the sentence in which it stood.
+const [ticket, suffix] = location.hash.slice(1).replace(/([.,!)]|%3E)+$/, '').split('.');
+const sharing = new Sharing(suffix, byId('sharing'), byId('mode'));
 // A corrected address in the same tab is another link.
 addEventListener('hashchange', () => location.reload());
 
@@ -105,6 +108,7 @@ function show(state) {
   byId('delay').textContent = delay === null ? '' : `${delay.toFixed(1)} s behind live`;
   byId('play').textContent = video.paused ? 'Play' : 'Pause';
   showSound();
+  sharing.show();
   const map = byId('way');
   if (map.dataset.nodes === state.nodes.join()) return;
   map.dataset.nodes = state.nodes.join();
@@ -148,11 +152,11 @@ byId('full').hidden = !(document.fullscreenEnabled || video.webkitEnterFullscree
 byId('small').hidden = !document.pictureInPictureEnabled;
 video.volume = remembered() || 1;
 
-if (ticket) {
+if (ticket && !sharing.isDamaged) {
   const url = new URL('../live.mp4', import.meta.url);
   url.searchParams.set('ticket', ticket);
   // Scripts can ask it for its figures.
-  window.player = mountPlayer(video, { url: url.href, delayMs: DELAY_MS, onState: show });
+  window.player = mountPlayer(video, { url: url.href, delayMs: DELAY_MS, onState: show, feed: sharing.feed });
 } else {
   says.textContent = 'This address is incomplete: open the whole link that you were given.';
   byId('controls').hidden = true;

@@ -76,8 +76,9 @@ const RETRY_MS = [250, 500, 1000, 2000, 4000];
 /// | `errors` | errors of the decoder |
 /// | `first_picture_ms` | from mounting to the first picture |
 /// | `nodes` | the web addresses of the nodes that have the stream, the one in use first |
-export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onState = () => {} }) {
-  const player = new Player(video, url, delayMs / 1000, adaptive, onState);
+/// | `verified`, `sharing` | with a `feed` (`tab/feed.js`): whether it plays verified bytes, and what the tab has got and given |
+export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onState = () => {}, feed = null }) {
+  const player = new Player(video, url, delayMs / 1000, adaptive, onState, feed);
   player.run();
   return {
     state: () => player.report(),
@@ -87,8 +88,8 @@ export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onSta
 }
 
 class Player {
-  constructor(video, url, delay, adaptive, onState) {
-    Object.assign(this, { video, adaptive, onState });
+  constructor(video, url, delay, adaptive, onState, feed) {
+    Object.assign(this, { video, adaptive, onState, feed });
     this.nodes = new Nodes(url);
     this.delay = { base: delay, now: delay, changed: now() };
     this.counts = { stalls: 0, stalled_s: 0, jumps: 0, errors: 0 };
@@ -124,6 +125,7 @@ class Player {
     clearInterval(this.timer);
     clearInterval(this.looking);
     this.closing.abort();
+    this.feed?.close();
     this.session = null;
     this.video.removeAttribute("src");
     this.video.load();
@@ -161,6 +163,7 @@ class Player {
       return this.say("unsupported", "This browser cannot play live streams. Open /live.ts in VLC or mpv.");
     }
     this.native = true;
+    if (this.feed) this.feed.unverified = "browser";
     this.progress = { at: 0, since: now() };
     const playlist = this.nodes.address("hls/live.m3u8");
     playlist.searchParams.set("player", this.number);
@@ -271,6 +274,7 @@ class Player {
     address.searchParams.set("delay_ms", Math.round(this.delay.now * 1000));
     address.searchParams.set("after", place);
     address.searchParams.set("player", this.number);
+    if (await this.feed?.verifiesAt(address, this.nodes.count)) return this.feed.part(address, place, signal);
     const response = await fetch(address, { cache: "no-store", signal });
     if (response.status === 204) return null;
     if (!response.ok) {
@@ -525,6 +529,8 @@ class Player {
       dropped_frames: quality?.droppedVideoFrames ?? null,
       errors: counts.errors,
       nodes: this.nodes.sites,
+      verified: Boolean(this.feed && !this.feed.unverified),
+      sharing: this.feed?.counts ?? null,
       first_picture_ms: this.firstPicture === null ? null : ms(this.firstPicture - this.mounted),
     };
   }

@@ -1,6 +1,6 @@
 //! Building blocks that know nothing of networks.
 
-pub(crate) mod bucket;
+pub mod bucket;
 pub mod coding;
 pub mod digest;
 pub mod hash;

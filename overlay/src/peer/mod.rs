@@ -11,6 +11,7 @@ pub use crate::{join::Phase, push::Sizes};
 
 use crate::{
     base::{
+        digest::Claim,
         identity::{PeerId, Signer, Verifier},
         time::Time,
     },
@@ -128,6 +129,11 @@ impl Peer {
     /// How it receives a stream and passes it on; `None` if there is no such stream.
     pub fn reception(&self, stream: StreamNumber) -> Option<Reception> {
         self.streams.reception(&self.context, stream)
+    }
+
+    /// The signed header and Merkle root of a recent segment.
+    pub fn claim(&self, stream: StreamNumber, segment: SegmentNumber) -> Option<Claim> {
+        self.streams.claim(stream, segment)
     }
 
     /// Its view of the network.

@@ -302,8 +302,11 @@ impl Stream {
 
     /// The newest verified digest of the stream, to show to others.
     pub fn head(&self) -> Option<Claim> {
-        let digest = self.window.get(&self.newest?)?.digest.as_ref()?;
-        Some(digest.claim())
+        self.claim(self.newest?)
+    }
+
+    pub fn claim(&self, number: SegmentNumber) -> Option<Claim> {
+        Some(self.window.get(&number)?.digest.as_ref()?.claim())
     }
 
     pub(super) fn is_source(&self, context: &PeerContext) -> bool {

@@ -198,6 +198,10 @@ impl Streams {
         Some(self.all.get(usize::from(number))?.reception(context))
     }
 
+    pub fn claim(&self, stream: StreamNumber, segment: SegmentNumber) -> Option<Claim> {
+        self.all.get(usize::from(stream))?.claim(segment)
+    }
+
     /// How many segments were skipped so far.
     pub fn skipped(&self) -> u64 {
         self.all.iter().map(Stream::skipped).sum()

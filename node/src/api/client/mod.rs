@@ -154,6 +154,15 @@ impl Client {
         self.post("/api/v1/links", json(wish)).await
     }
 
+    /// The same, with the choice whether its tabs relay.
+    #[cfg(feature = "app")]
+    pub(crate) async fn issue_link(
+        &self,
+        request: &crate::api::http::links::LinkRequest,
+    ) -> Result<Written, Failure> {
+        self.post("/api/v1/links", json(request)).await
+    }
+
     /// Takes a link back.
     ///
     /// # Errors

@@ -206,7 +206,7 @@ async fn bounded(request: Request) -> Result<Request, Response> {
 /// Whether a ticket may be shown there.
 pub(super) fn takes_tickets(method: &Method, path: &str) -> bool {
     matches!(*method, Method::GET | Method::HEAD)
-        && (matches!(path, "/live.mp4" | "/live.json") || path.starts_with("/hls/"))
+        && (matches!(path, "/live.mp4" | "/live.json" | "/live.ws") || path.starts_with("/hls/"))
 }
 
 /// Whether there is a ticket in an address.

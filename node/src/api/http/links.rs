@@ -2,12 +2,14 @@
 
 use super::api::{ApiState, Body, Refused, bad_request, read, require_token};
 use crate::{
+    api::service::Service,
     config::uri::StreamUri,
     error::{Failure, Kind},
     storage::data::Ticket,
     tickets::{Tickets, Wanted},
 };
 use axum::{Json, extract::State, http::HeaderMap};
+use data_encoding::BASE64URL_NOPAD;
 use hamlet_overlay::base::identity::PeerId;
 use serde::{Deserialize, Serialize};
 use std::{sync::Arc, time::Duration};
@@ -32,6 +34,15 @@ pub struct Wish {
     pub site: Option<String>,
     /// The keys of the other nodes that may show the stream; all that offer seats, if it is missing.
     pub with: Option<Vec<String>>,
+}
+
+/// A wish, and whether the link's tabs are kept from relaying.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LinkRequest {
+    #[serde(flatten)]
+    pub wish: Wish,
+    #[serde(default)]
+    pub server_only: bool,
 }
 
 /// A link that was given out.
@@ -68,8 +79,22 @@ pub struct TakeBack {
     pub link: String,
 }
 
-fn tickets(state: &ApiState) -> Result<&Arc<Tickets>, Failure> {
-    let tickets = state.service.tickets();
+/// Writes a ticket, and its link: after the ticket and a dot come a byte that says whether tabs relay, and the stream's fingerprint.
+pub(crate) fn issue(
+    service: &Service,
+    wanted: Wanted,
+    relays: bool,
+) -> Result<(Ticket, String), Failure> {
+    let stream = service.stream_for_tabs(wanted.stream);
+    let stream = stream.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;
+    let ticket = tickets(service)?.write_for(wanted, relays)?;
+    let suffix = BASE64URL_NOPAD.encode(&[&[relays.into()], &stream.fingerprint()[..]].concat());
+    let link = format!("{}/w#{ticket}.{suffix}", ticket.terms.hosts[0].site);
+    Ok((ticket, link))
+}
+
+fn tickets(service: &Service) -> Result<&Arc<Tickets>, Failure> {
+    let tickets = service.tickets();
     tickets.ok_or_else(|| Failure::new(Kind::Refused, "this peer gives out no links"))
 }
 
@@ -79,7 +104,7 @@ pub(super) async fn write(
     body: Body,
 ) -> Result<Json<Written>, Refused> {
     require_token(&state, &headers, "giving out a link")?;
-    let wish: Wish = read(body)?;
+    let LinkRequest { wish, server_only } = read(body)?;
     let network = state.service.network();
     let key = wish.stream.map(|key| key.parse::<PeerId>()).transpose();
     let uri = key.map_err(bad_request)?.map(|stream| StreamUri {
@@ -95,13 +120,14 @@ pub(super) async fn write(
     let site = wish.site.map(|site| site.parse()).transpose();
     let running = Duration::from_millis(state.service.handle().status().await?.running_ms);
     sleep(GATHERING.saturating_sub(running)).await;
-    let ticket = tickets(&state)?.write(Wanted {
+    let wanted = Wanted {
         stream,
         viewers: wish.viewers,
         lasts: Duration::from_secs(wish.seconds),
         site: site.map_err(bad_request)?,
         with: with.transpose().map_err(bad_request)?,
-    })?;
+    };
+    let (ticket, link) = issue(&state.service, wanted, !server_only)?;
     // The first viewer need not wait for it.
     state.service.playback().browser(stream).await?;
     let hosts = &ticket.terms.hosts;
@@ -110,7 +136,7 @@ pub(super) async fn write(
         seats: host.seats,
     });
     Ok(Json(Written {
-        link: format!("{}/w#{ticket}", hosts[0].site),
+        link,
         until_unix_s: ticket.terms.until_unix_s,
         nodes: nodes.collect(),
     }))
@@ -124,7 +150,7 @@ pub(super) async fn take_back(
     require_token(&state, &headers, "revoking a link")?;
     let wish: TakeBack = read(body)?;
     let ticket: Ticket = wish.link.parse().map_err(bad_request)?;
-    let (tickets, begun) = (tickets(&state)?, Instant::now());
+    let (tickets, begun) = (tickets(&state.service)?, Instant::now());
     tickets.take_back(&ticket)?;
     while !tickets.unconfirmed(&ticket).is_empty() && begun.elapsed() < CONFIRMING {
         sleep(CONFIRMING / 100).await;

@@ -5,6 +5,7 @@ use super::{
     guard::{TokenInAddress, takes_tickets},
     segments,
     status::{Reason, diagnosis::diagnose},
+    tabs,
 };
 use crate::{
     api::service::Service,
@@ -47,6 +48,7 @@ pub fn router(service: Arc<Service>) -> Router {
         .route("/live.ts", get(ts))
         .route("/live.mp4", get(mp4))
         .route("/live.json", get(about))
+        .route("/live.ws", get(tabs::connect))
         .route("/hls/live.m3u8", get(playlist))
         .route("/hls/{media}", get(media))
         .route("/segments", get(by_segments))

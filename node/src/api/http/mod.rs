@@ -24,6 +24,7 @@ mod publish;
 pub mod segments;
 mod server;
 pub mod status;
+mod tabs;
 mod topics;
 pub mod trace;
 

@@ -1,7 +1,14 @@
 //! The pages, that of the node and that of a link: HTML, style and scripts, which the program contains.
 
 use crate::config::Origin;
-use axum::{Router, http::header, response::IntoResponse, routing::get};
+use axum::{
+    Router,
+    http::{HeaderMap, header},
+    response::{IntoResponse, Response},
+    routing::get,
+};
+use flate2::{Compression, write::GzEncoder};
+use std::{io::Write, sync::LazyLock};
 
 /// A file of the page.
 struct Asset {
@@ -23,7 +30,7 @@ macro_rules! asset {
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 
-const ASSETS: [Asset; 18] = [
+const ASSETS: [Asset; 22] = [
     asset!("/page/page.css", "text/css; charset=utf-8", "page.css"),
     asset!("/page/chart.js", JAVASCRIPT, "chart.js"),
     asset!("/page/demo.js", JAVASCRIPT, "demo.js"),
@@ -42,7 +49,22 @@ const ASSETS: [Asset; 18] = [
     asset!("/page/watch.css", "text/css; charset=utf-8", "watch.css"),
     asset!("/page/watch.js", JAVASCRIPT, "watch.js"),
     asset!("/page/way.js", JAVASCRIPT, "way.js"),
+    asset!("/tab/channels.js", JAVASCRIPT, "../tab/channels.js"),
+    asset!("/tab/feed.js", JAVASCRIPT, "../tab/feed.js"),
+    asset!("/tab/sharing.js", JAVASCRIPT, "../tab/sharing.js"),
+    asset!("/tab/verifier.js", JAVASCRIPT, "../tab/verifier.js"),
 ];
+
+/// The module with which tabs verify and remux; `web/verifier/build` makes it.
+const VERIFIER: &[u8] = include_bytes!("../../../web/tab/verifier.wasm");
+const VERIFIER_PATH: &str = "/tab/verifier.wasm";
+static VERIFIER_GZIP: LazyLock<Option<Vec<u8>>> = LazyLock::new(|| {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+    encoder
+        .write_all(VERIFIER)
+        .and_then(|()| encoder.finish())
+        .ok()
+});
 
 /// Lets the page load its own files and nothing else.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
@@ -52,8 +74,8 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'u
 pub(super) fn watch_policy(sites: &[Origin]) -> String {
     let sites: String = sites.iter().map(|site| format!(" {site}")).collect();
     format!(
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; media-src http: https: blob:; \
-         connect-src http: https:; base-uri 'none'; form-action 'none'; frame-ancestors 'self'{sites}"
+        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src data:; media-src http: https: blob:; \
+         connect-src http: https: ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'self'{sites}"
     )
 }
 
@@ -61,7 +83,10 @@ pub(super) fn watch_policy(sites: &[Origin]) -> String {
 pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
     let page = get(|| async { reply(HTML, include_str!("../../../web/page/index.html")) });
     let watch = get(|| async { reply(HTML, include_str!("../../../web/page/watch.html")) });
-    let pages = Router::new().route("/", page).route("/w", watch);
+    let pages = Router::new()
+        .route("/", page)
+        .route("/w", watch)
+        .route(VERIFIER_PATH, get(verifier));
     ASSETS.iter().fold(pages, |routes, asset| {
         routes.route(asset.path, get(|| async { reply(asset.kind, asset.text) }))
     })
@@ -71,11 +96,33 @@ pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
 pub fn is_file(path: &str) -> bool {
     matches!(
         path,
-        "/" | "/w" | "/player.js" | "/player-buffer.js" | "/player-nodes.js" | "/player-element.js"
+        "/" | "/w"
+            | VERIFIER_PATH
+            | "/player.js"
+            | "/player-buffer.js"
+            | "/player-nodes.js"
+            | "/player-element.js"
     ) || ASSETS.iter().any(|asset| asset.path == path)
 }
 
-fn reply(kind: &'static str, text: &'static str) -> impl IntoResponse {
+async fn verifier(headers: HeaderMap) -> Response {
+    let accepted = headers
+        .get(header::ACCEPT_ENCODING)
+        .and_then(|it| it.to_str().ok());
+    let takes_gzip = accepted.is_some_and(|all| all.split(',').any(|one| one.trim() == "gzip"));
+    let (kind, vary) = ("application/wasm", [(header::VARY, "accept-encoding")]);
+    match VERIFIER_GZIP.as_deref().filter(|_| takes_gzip) {
+        Some(gzip) => (
+            vary,
+            [(header::CONTENT_ENCODING, "gzip")],
+            reply(kind, gzip),
+        )
+            .into_response(),
+        None => (vary, reply(kind, VERIFIER)).into_response(),
+    }
+}
+
+fn reply(kind: &'static str, body: impl IntoResponse) -> impl IntoResponse {
     let headers = [
         (header::CONTENT_TYPE, kind),
         // The next program at this address may have another version.
@@ -84,5 +131,5 @@ fn reply(kind: &'static str, text: &'static str) -> impl IntoResponse {
         (header::REFERRER_POLICY, "no-referrer"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    (headers, text)
+    (headers, body)
 }

@@ -5,6 +5,7 @@ pub(super) mod diagnosis;
 pub(super) mod standstill;
 pub(super) mod term;
 
+pub use crate::api::tabs::TabsStatus;
 pub use connectivity::Connectivity;
 pub use diagnosis::{Diagnosis, Reason, Reception};
 pub use standstill::{Halted, Standstill};
@@ -83,6 +84,9 @@ pub struct Status {
     /// The address of the node's page.
     #[serde(default)]
     pub page: String,
+    /// The browser tabs that verify and relay streams here.
+    #[serde(default)]
+    pub tabs: TabsStatus,
     /// The counters of the transport.
     pub transport: serde_json::Value,
 }
@@ -294,6 +298,7 @@ impl Status {
         let sent_bytes = report.sent_bytes.values().sum();
         Ok(Status {
             connectivity,
+            tabs: service.tabs().status(),
             version: env!("CARGO_PKG_VERSION").into(),
             network: NetworkStatus {
                 id: network.id().to_string(),

@@ -7,7 +7,7 @@ use super::{folder::NodeArguments, output};
 use crate::{
     api::{
         client::Client,
-        http::links::{TakeBack, TakenBack, Wish, Written},
+        http::links::{LinkRequest, TakeBack, TakenBack, Wish, Written},
     },
     config::{LogSettings, Origin, parse_time, uri::StreamUri},
     error::Failure,
@@ -25,13 +25,14 @@ use tracing::{info, warn};
 /// Give out a link with which others watch a stream in a browser
 ///
 /// The link opens the video and nothing else of the node, expires, and can be revoked. A source's link also names the
-/// connected nodes that take viewers. Whoever watches through it trusts these nodes for what they show.
+/// connected nodes that take viewers. Browser tabs verify the stream against the source's signature, and relay it to each
+/// other. Viewers trust only the node that serves the page.
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
     #[command(flatten)]
     offer: Offer,
     /// Revoke this link
-    #[arg(long, alias = "take-back", value_name = "LINK", conflicts_with_all = ["stream", "lasts", "viewers", "at", "with", "alone"])]
+    #[arg(long, alias = "take-back", value_name = "LINK", conflicts_with_all = ["stream", "lasts", "viewers", "at", "with", "alone", "server_only"])]
     revoke: Option<String>,
     #[command(flatten)]
     node: NodeArguments,
@@ -58,6 +59,9 @@ struct Offer {
     /// Name no other nodes
     #[arg(long, conflicts_with = "with")]
     alone: bool,
+    /// Keep the link's tabs from relaying to each other, so that viewers do not learn each other's IP addresses
+    #[arg(long)]
+    server_only: bool,
 }
 
 const LASTS: &str = "3h";
@@ -77,7 +81,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         site: offer.at.as_ref().map(Origin::to_string),
         with: (offer.alone || !offer.with.is_empty()).then(|| with.collect()),
     };
-    let written = give(&node, &wish).await?;
+    let written = give(&node, wish, offer.server_only).await?;
     arguments.node.write(&written, || text(&written.link))
 }
 
@@ -90,12 +94,12 @@ pub(super) async fn share(node: &Client, stream: StreamUri) -> Result<(), Failur
         site: None,
         with: None,
     };
-    output::print(&text(&give(node, &wish).await?.link))
+    output::print(&text(&give(node, wish, false).await?.link))
 }
 
 /// Has a link written, and says who can open it.
-async fn give(node: &Client, wish: &Wish) -> Result<Written, Failure> {
-    let written = node.link(wish).await?;
+async fn give(node: &Client, wish: Wish, server_only: bool) -> Result<Written, Failure> {
+    let written = node.issue_link(&LinkRequest { wish, server_only }).await?;
     for node in &written.nodes {
         info!("up to {} viewers at {}", node.seats, node.site);
     }

@@ -34,6 +34,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{any, get, post},
 };
+use hyper::upgrade::OnUpgrade;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
@@ -303,6 +304,9 @@ async fn pass(state: &ApiState, peer: PeerNumber, request: Request) -> Response 
     *request.uri_mut() = uri;
     if let Some(token) = parts.extensions.get::<TokenInAddress>() {
         request.extensions_mut().insert(token.clone());
+    }
+    if let Some(upgrade) = parts.extensions.get::<OnUpgrade>() {
+        request.extensions_mut().insert(upgrade.clone());
     }
     match running.routes.oneshot(request).await {
         Ok(response) => response,

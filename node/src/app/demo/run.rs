@@ -37,7 +37,7 @@ const PROGRESS: Duration = Duration::from_secs(10);
 /// How many requests of people may wait.
 const ORDERS: usize = 16;
 
-/// Runs a demonstration until its time is over, its input ends or `stop` is ready. Calls `announce` with the five lines that say what runs
+/// Runs a demonstration until its time is over, its input ends or `stop` is ready. Calls `announce` with the lines that say what runs
 /// and where to watch.
 pub async fn run(
     options: &Options,
@@ -84,7 +84,7 @@ pub async fn run(
         () = &mut stop => false,
     };
     let summary = if begun {
-        announce(&runtime.lines(options, &server, &token));
+        announce(&runtime.lines(options, &server, &token)?);
         runtime
             .stream(options, input, &mut ordered, &mut stop, &mut random)
             .await

@@ -2,13 +2,14 @@
 
 use super::{
     delivery::{self, Delivery},
+    founding::failed,
     options::Options,
     peers::{PeerTable, State},
     summary::Account,
 };
 use crate::{
     api::{
-        http::{Server, Token},
+        http::{Server, Token, links},
         peer_numbers::PeerNumber,
     },
     config::uri::StreamUri,
@@ -16,6 +17,7 @@ use crate::{
     error::{Failure, Kind},
     node::{builder::Builder, running::Node, testbed::Testbed},
     storage::data::Folder,
+    tickets::Wanted,
     transport::shape::LinkShape,
 };
 use hamlet_overlay::{base::identity::PeerId, io::Segment, network::genesis::Network};
@@ -38,6 +40,8 @@ use tokio::{
 pub const STREAM: u16 = 0;
 /// How long peers may take to connect before the stream begins.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the link to watch lasts.
+const LINK_LASTS: Duration = Duration::from_secs(30 * 86_400);
 /// How many events of receivers may wait.
 const SEEN: usize = 4096;
 
@@ -73,6 +77,7 @@ impl Plan {
             },
             fault: None,
             contacts: Vec::new(),
+            stun: options.http,
             agrees: options.has_terms(),
         };
         Plan {
@@ -294,7 +299,12 @@ impl Runtime {
     }
 
     /// The lines that say what runs and where to watch.
-    pub fn lines(&self, options: &Options, server: &Server, token: &Token) -> String {
+    pub fn lines(
+        &self,
+        options: &Options,
+        server: &Server,
+        token: &Token,
+    ) -> Result<String, Failure> {
         let parameters = self.network.parameters();
         let stream = StreamUri {
             network: self.network.id(),
@@ -304,11 +314,22 @@ impl Runtime {
             Some(seconds) => format!("after {seconds} s, or press Ctrl-C"),
             None => "press Ctrl-C".to_owned(),
         };
-        format!(
+        let front = self.table.running(self.front());
+        let front = front.ok_or_else(|| failed("no peer serves players"))?;
+        let wanted = Wanted {
+            stream: STREAM,
+            viewers: None,
+            lasts: LINK_LASTS,
+            site: server.url().parse().ok(),
+            with: None,
+        };
+        let (_, link) = links::issue(&front.service, wanted, true)?;
+        Ok(format!(
             "page     http://{}/#{}   <- open this in a browser\n\n\
              network  {} with {} peers in {} clusters, h = {}, k = {} of n = {}\n\
              stream   {stream}\n\
              player   {}\n\
+             watch    {link}   <- two tabs on this link feed each other\n\
              stop     {stop}",
             server.address(),
             token.fragment(),
@@ -319,7 +340,7 @@ impl Runtime {
             parameters.k,
             parameters.n,
             server.player(&stream),
-        )
+        ))
     }
 
     /// Stops all peers, and releases their data folders.

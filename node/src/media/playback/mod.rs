@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `player` | the newest segments, and ordinary players: the transport stream as it was published |
 //! | [`browser`], [`mp4`] | browsers: the same pictures and sound as fragmented MP4 |
+//! | `proven` | tabs that verify and relay: signed headers, and shards with their Merkle paths |
 //! | [`hls`] | phones and television sets: a playlist of transport streams |
 
 pub mod browser;
@@ -11,9 +12,11 @@ pub mod hls;
 mod meter;
 pub mod mp4;
 mod player;
+mod proven;
 mod wanted;
 
 pub use player::{Played, Player};
+pub(crate) use proven::Proven;
 
 /// The transport stream as it was published.
 #[doc(hidden)]
@@ -64,6 +67,7 @@ struct Stream {
     meter: std::sync::Mutex<Meter>,
     browser: OnceLock<Arc<Browser>>,
     hls: OnceLock<Arc<Hls>>,
+    proven: OnceLock<Channel<Proven>>,
 }
 
 impl Stream {
@@ -100,6 +104,22 @@ impl Playback {
         let stream = self.stream(stream).await?;
         let begin = || Browser::begin(&stream.segments, &stream.wanted.viewers);
         Ok(stream.browser.get_or_init(begin).clone())
+    }
+
+    /// A player for a tab that verifies this stream, and plays this far `behind` the newest segment.
+    pub(crate) async fn proven(
+        &self,
+        stream: StreamNumber,
+        behind: Duration,
+    ) -> Result<Player<Proven>, Stopped> {
+        let stream = self.stream(stream).await?;
+        let begin = || proven::begin(&stream.segments, self.handle.clone());
+        let viewer = Some(stream.wanted.viewers.enter());
+        Ok(Player::new(
+            stream.proven.get_or_init(begin),
+            behind,
+            viewer,
+        ))
     }
 
     /// This stream as a playlist.
@@ -145,6 +165,7 @@ impl Playback {
             meter: Meter::start().into(),
             browser: OnceLock::new(),
             hls: OnceLock::new(),
+            proven: OnceLock::new(),
         });
         streams.insert(number, stream.clone());
         let filling = fill(

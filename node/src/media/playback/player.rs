@@ -4,7 +4,7 @@
 //! which a decoder can start, so a slow player costs nothing but its own picture. [`bytes`] makes a transport stream of
 //! segments again, and announces gaps.
 
-use super::wanted::Viewer;
+use super::{mp4::Fragment, wanted::Viewer};
 use crate::media::ts::packet::{NULL_PID, PACKET_BYTES, Packet};
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, stream};
@@ -52,6 +52,24 @@ impl Piece for Segment {
 
     fn discontinuity(&self) -> bool {
         self.discontinuity
+    }
+}
+
+impl Piece for Fragment {
+    fn number(&self) -> u64 {
+        self.number
+    }
+
+    fn len(&self) -> usize {
+        self.bytes.len()
+    }
+
+    fn random_access(&self) -> bool {
+        self.random_access
+    }
+
+    fn discontinuity(&self) -> bool {
+        false
     }
 }
 

@@ -119,6 +119,8 @@ impl FromStr for Ticket {
     fn from_str(text: &str) -> Result<Ticket, NoTicket> {
         let text = text.trim().trim_end_matches(['.', ',', '!', ')', '>']);
         let text = text.rsplit_once('#').map_or(text, |(_, ticket)| ticket);
+        // What follows a dot is for the page.
+        let text = text.split_once('.').map_or(text, |(ticket, _)| ticket);
         if text.len() > TEXT_BYTES_MAX {
             return Err(NoTicket);
         }
@@ -152,6 +154,7 @@ mod tests {
         assert!(!ticket.is_of(NETWORK, other.id()) && !ticket.is_of(Hash([8; 32]), node.id()));
         let link = format!(" <https://tv.example.org/w#{ticket}>.\n");
         assert_eq!(link.parse(), Ok(ticket.clone()));
+        assert_eq!(link.replace('>', ".AQID>").parse(), Ok(ticket.clone()));
         let text = ticket.to_string();
         for place in 0..text.len() {
             assert_eq!(text[..place].parse::<Ticket>(), Err(NoTicket));

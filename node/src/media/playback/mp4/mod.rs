@@ -20,7 +20,6 @@ mod units;
 
 pub use remuxer::Remuxer;
 
-use super::player::Piece;
 use bytes::Bytes;
 use serde::Serialize;
 use std::sync::Arc;
@@ -67,22 +66,4 @@ pub struct Fragment {
     pub bytes: Bytes,
     /// Whether a decoder can start with it.
     pub random_access: bool,
-}
-
-impl Piece for Fragment {
-    fn number(&self) -> u64 {
-        self.number
-    }
-
-    fn len(&self) -> usize {
-        self.bytes.len()
-    }
-
-    fn random_access(&self) -> bool {
-        self.random_access
-    }
-
-    fn discontinuity(&self) -> bool {
-        false
-    }
 }

@@ -1,0 +1,107 @@
+//! `hamlet-lab tabs`: browser tabs that relay a stream to each other.
+
+use crate::{Outcome, interrupt, json, parallel, seeds::Seeds, units};
+use clap::{Args, ValueEnum};
+use hamlet_runner::table;
+use hamlet_simulator::tabs::{Audience, Fault};
+use std::{path::PathBuf, time::Duration};
+
+/// Simulate browser tabs that watch at one node and relay to each other
+///
+/// Tabs stay for 2 to 20 minutes and have uplinks of 2 to 20 Mbit/s; links take 20 to 100 ms. The figures are those of honest tabs,
+/// from a minute after the first one has arrived. A segment is on time if it is played at most 1.5 s after its cut.
+#[derive(Args)]
+#[command(after_help = "Examples:\n  \
+    hamlet-lab tabs --seeds 1..3\n  \
+    hamlet-lab tabs --honest-phones\n  \
+    hamlet-lab tabs --faults stop-together --json -")]
+pub struct Arguments {
+    /// How many tabs watch
+    #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u16).range(1..=5000))]
+    tabs: u16,
+    /// The stream's rate
+    #[arg(long, default_value = "2.5Mbit")]
+    rate: units::Rate,
+    /// The node's uplink, of which it plans to use four fifths at most
+    #[arg(long, value_name = "RATE", default_value = "250Mbit")]
+    uplink: units::Rate,
+    /// The share of phones, which relay nothing
+    #[arg(long, value_name = "SHARE", default_value = "0.4", value_parser = units::share)]
+    phones: f64,
+    /// The share of Byzantine tabs
+    #[arg(long, value_name = "SHARE", default_value = "0.3", value_parser = units::share)]
+    byzantine: f64,
+    /// What they do; each draws one of these
+    #[arg(long, value_delimiter = ',', default_value = "pollute,silent")]
+    faults: Vec<Named>,
+    /// No phone is Byzantine, so that the fewest tabs relay
+    #[arg(long)]
+    honest_phones: bool,
+    /// The share of pairs of tabs that cannot connect
+    #[arg(long, value_name = "SHARE", default_value = "0.2", value_parser = units::share)]
+    unreachable: f64,
+    /// The share of packets that are lost
+    #[arg(long, value_name = "SHARE", default_value = "0.002", value_parser = units::share)]
+    loss: f64,
+    /// How long to measure
+    #[arg(long, default_value = "240", value_parser = units::seconds)]
+    seconds: Duration,
+    /// The seeds: 7, or 1..3
+    #[arg(long, default_value = "1")]
+    seeds: Seeds,
+    /// Where to write the figures as JSON; `-` is the standard output, and then there is no table
+    #[arg(long, value_name = "PATH")]
+    json: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Named {
+    /// Forward damaged shards
+    Pollute,
+    /// Connect, and forward nothing
+    Silent,
+    /// Forward until half of the time is over
+    StopTogether,
+    /// Report every relay as late
+    Complain,
+}
+
+impl Arguments {
+    fn audience(&self, seed: u64) -> Audience {
+        let fault = |named: &Named| match named {
+            Named::Pollute => Fault::Pollute,
+            Named::Silent => Fault::Silent,
+            Named::StopTogether => Fault::StopTogether,
+            Named::Complain => Fault::Complain,
+        };
+        let mut audience = Audience::default();
+        audience.seed = seed;
+        audience.tabs = self.tabs.into();
+        audience.bits_per_s = self.rate.bits_per_s;
+        audience.node_bits_per_s = self.uplink.bits_per_s;
+        audience.phones = self.phones;
+        audience.byzantine = self.byzantine;
+        audience.faults = self.faults.iter().map(fault).collect();
+        audience.honest_phones = self.honest_phones;
+        audience.unreachable = self.unreachable;
+        audience.loss = self.loss;
+        audience.duration = self.seconds;
+        audience
+    }
+}
+
+/// Runs the command.
+pub fn run(arguments: Arguments) -> Outcome {
+    interrupt::listen()?;
+    let seeds: Vec<u64> = arguments.seeds.iter().collect();
+    let all = parallel::run(parallel::processors(), &seeds, 0, |&seed, _| {
+        Ok(arguments.audience(seed).run(interrupt::asked))
+    })?;
+    if let Some(path) = &arguments.json {
+        json::write(path, &all)?;
+    }
+    if arguments.json.as_deref() != Some("-".as_ref()) {
+        print!("{}", table::columns(&all)?);
+    }
+    Ok(interrupt::exit_code())
+}

@@ -1,0 +1,255 @@
+// The verified stream for a player: it comes from a node's WebSocket and from other tabs, and leaves as parts of MP4.
+
+import { Channels } from "./channels.js";
+import { Input, Verifier } from "./verifier.js";
+
+/** How long a request for a part waits, as at a node. */
+const PART_WAIT_MS = 500;
+/** A node whose WebSocket fails this often in a row, while it answers over HTTP, has none. */
+const ATTEMPTS = 2;
+/** A node says something every second. Browsers take minutes to notice that a connection is dead. */
+const SILENCE_MS = 8000;
+const NO_BYTES = new Uint8Array();
+
+/**
+ * @typedef {"server" | "receive" | "relay"} Mode
+ * @typedef {{ codecs: string, place: string, chunks: Uint8Array[] }} Part
+ */
+
+/**
+ * An error that the player shows in this state.
+ * @param {string} state
+ * @param {string} message
+ */
+function failure(state, message) {
+  return Object.assign(new Error(message), { state, ends: state === "unsupported" });
+}
+
+export class Feed {
+  #loading;
+  /** @type {Verifier | null} */
+  #verifier = null;
+  #channels = new Channels((input, pair, bytes) => this.#tell(input, pair, bytes));
+  /** @type {Mode} */
+  #mode;
+  /** @type {WebSocket | null} */
+  #socket = null;
+  /** The node of that socket, and whether the player has got a part from it. */
+  #origin = "";
+  #hasDelivered = false;
+  #heard = 0;
+  /** @type {Error | null} */
+  #ended = null;
+  /** @type {Part[]} */
+  #parts = [];
+  #codecs = "";
+  #wakePlayer = () => {};
+  #alarm = { at: Number.POSITIVE_INFINITY, timer: 0 };
+  /** How often in a row each node has answered without a WebSocket. @type {Map<string, number>} */
+  #withoutSocket = new Map();
+  /** The nodes that have sent invalid messages. @type {Set<string>} */
+  #invalid = new Set();
+  /** The connections that have failed since the last part. */
+  #failures = 0;
+  /** Why the video is not verified, if it is not. @type {"browser" | "node" | null} */
+  unverified = null;
+
+  /**
+   * @param {Uint8Array} fingerprint
+   * @param {Mode} mode
+   */
+  constructor(fingerprint, mode) {
+    this.#mode = mode;
+    this.#loading = this.#load(fingerprint);
+  }
+
+  /** @param {Uint8Array} fingerprint */
+  async #load(fingerprint) {
+    try {
+      this.#verifier = await Verifier.load(fingerprint);
+      this.#tell(Input[this.#mode]);
+    } catch {
+      this.unverified = "browser";
+    }
+  }
+
+  get mode() {
+    return this.#mode;
+  }
+
+  set mode(mode) {
+    this.#mode = mode;
+    this.#tell(Input[mode]);
+  }
+
+  get counts() {
+    return this.#verifier?.counts ?? null;
+  }
+
+  /**
+   * Whether the stream at this address is taken through the feed. Otherwise the player takes the node's word: that of the host
+   * of this page, who is trusted anyway, or that of another only after all have failed.
+   * @param {URL} address
+   * @param {number} nodes
+   */
+  async verifiesAt(address, nodes) {
+    await this.#loading;
+    if (!this.#verifier) return false;
+    const hasNoSocket = (this.#withoutSocket.get(address.origin) ?? 0) >= ATTEMPTS;
+    const isLastResort = address.origin === location.origin || this.#failures >= ATTEMPTS * nodes;
+    const verifies = !hasNoSocket || !isLastResort || this.#invalid.has(address.origin);
+    this.unverified = verifies ? null : "node";
+    if (!verifies) this.close();
+    return verifies;
+  }
+
+  /**
+   * The next part, or null if none comes for a moment. Without a place it connects anew.
+   * @param {URL} address The node's `live.mp4`, with ticket and delay.
+   * @param {string} place
+   * @param {AbortSignal} signal
+   * @returns {Promise<Part | null>}
+   */
+  async part(address, place, signal) {
+    try {
+      const isElsewhere = !this.#socket || this.#origin !== address.origin;
+      if (isElsewhere || (!place && this.#hasDelivered)) await this.#connect(address, signal);
+      if (!this.#parts.length && !this.#ended) {
+        await new Promise((resolve) => {
+          this.#wakePlayer = () => resolve(null);
+          setTimeout(resolve, PART_WAIT_MS);
+        });
+      }
+      if (performance.now() - this.#heard > SILENCE_MS) this.#end(failure("connecting", "Reconnecting to the node."));
+      if (!this.#parts.length && this.#ended) throw this.#ended;
+    } catch (error) {
+      this.#failures++;
+      this.close();
+      throw error;
+    }
+    const part = this.#parts.shift() ?? null;
+    while (part && this.#parts[0]?.codecs === part.codecs) part.chunks.push(...(this.#parts.shift()?.chunks ?? []));
+    if (part) [this.#hasDelivered, this.#failures] = [true, 0];
+    return part;
+  }
+
+  close() {
+    if (this.#socket) Object.assign(this.#socket, { onmessage: null, onclose: null }).close();
+    this.#socket = null;
+    this.#channels.closeAll();
+  }
+
+  /**
+   * @param {URL} address
+   * @param {AbortSignal} signal
+   */
+  async #connect(address, signal) {
+    this.close();
+    if (this.#invalid.has(address.origin)) throw this.#forgery(address.origin);
+    const url = new URL(`live.ws${address.search}`, address);
+    url.protocol = url.protocol.replace("http", "ws");
+    const socket = new WebSocket(url);
+    socket.binaryType = "arraybuffer";
+    [this.#socket, this.#ended, this.#parts, this.#hasDelivered] = [socket, null, [], false];
+    this.#origin = address.origin;
+    this.#tell(Input.connected);
+    socket.onmessage = ({ data }) =>
+      typeof data === "string" ? this.#onText(data, url) : this.#tell(Input.fromNode, 0, new Uint8Array(data));
+    const isOpen = await new Promise((resolve, reject) => {
+      socket.onopen = () => resolve(true);
+      socket.onclose = () => resolve(false);
+      signal.addEventListener("abort", reject, { once: true });
+    });
+    if (!isOpen) throw await this.#explain(address, signal);
+    this.#heard = performance.now();
+    this.#withoutSocket.delete(address.origin);
+    socket.onclose = () => this.#end(failure("connecting", "Reconnecting to the node."));
+  }
+
+  /**
+   * Why a WebSocket did not open.
+   * @param {URL} address
+   * @param {AbortSignal} signal
+   */
+  async #explain(address, signal) {
+    const response = await fetch(new URL(`live.json${address.search}`, address), { cache: "no-store", signal });
+    if (!response.ok) return failure("failed", (await response.json()).error);
+    this.#withoutSocket.set(address.origin, (this.#withoutSocket.get(address.origin) ?? 0) + 1);
+    return failure("connecting", "Connecting to the node.");
+  }
+
+  /** @param {string} origin */
+  #forgery(origin) {
+    const { host } = new URL(origin);
+    return failure("failed", `${host} sends video that the source of this link has not signed, so it is not shown.`);
+  }
+
+  /** @param {Error} why */
+  #end(why) {
+    this.#ended ??= why;
+    this.#wakePlayer();
+  }
+
+  /**
+   * @param {string} text
+   * @param {URL} url
+   */
+  #onText(text, url) {
+    const { stun_port, status, error } = JSON.parse(text);
+    this.#heard = performance.now();
+    if (error) this.#end(failure(status === 503 ? "waiting" : "failed", String(error)));
+    else this.#channels.iceServers = stun_port ? [{ urls: `stun:${url.hostname}:${Number(stun_port)}` }] : [];
+  }
+
+  /**
+   * Hands the tab an input, and carries out what it wants.
+   * @param {number} input
+   * @param {number} [pair]
+   * @param {Uint8Array} [bytes]
+   */
+  #tell(input, pair = 0, bytes = NO_BYTES) {
+    const verifier = this.#verifier;
+    if (!verifier) return;
+    for (const output of verifier.handle(input, pair, bytes)) this.#carryOut(output);
+    const at = verifier.wakeAt;
+    if (at === this.#alarm.at && input !== Input.wake) return;
+    clearTimeout(this.#alarm.timer);
+    const timer = Number.isFinite(at) ? setTimeout(() => this.#tell(Input.wake), at - performance.now() + 1) : 0;
+    this.#alarm = { at, timer };
+  }
+
+  /** @param {import("./verifier.js").Output} output */
+  #carryOut({ kind, pair, bytes }) {
+    switch (kind) {
+      case "toNode":
+        if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(bytes);
+        break;
+      case "toPeer":
+        this.#channels.send(pair, bytes);
+        break;
+      case "openAsRelay":
+      case "openAsReceiver":
+        this.#channels.open(pair, kind === "openAsRelay");
+        break;
+      case "signal":
+        this.#channels.signal(pair, bytes);
+        break;
+      case "close":
+        this.#channels.close(pair);
+        break;
+      case "invalidNode":
+        this.#invalid.add(this.#origin);
+        this.#end(this.#forgery(this.#origin));
+        break;
+      case "codecs":
+        this.#codecs = new TextDecoder().decode(bytes);
+        break;
+      case "mp4":
+        this.#parts.push({ codecs: this.#codecs, place: "verified", chunks: [bytes] });
+        this.#wakePlayer();
+        break;
+      case "unsupported":
+        this.#end(failure("unsupported", `This browser cannot play ${new TextDecoder().decode(bytes)}.`));
+    }
+  }
+}

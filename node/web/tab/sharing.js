@@ -1,0 +1,115 @@
+// What the page of a link says of verifying and relaying, and the viewer's choice.
+
+import { Feed } from "./feed.js";
+
+const CHOICE = "hamlet-sharing";
+const FINGERPRINT_BYTES = 16;
+/** Rates and shares are those of about this time. */
+const RECENT_MS = 5000;
+
+const UNVERIFIED = {
+  link: "Not verified: this link does not name the stream's source. You trust the server for what it shows.",
+  browser: "Not verified: this browser cannot run the check. You trust the server for what it shows.",
+  node: "Not verified: no WebSocket reaches this server. You trust it for what it shows.",
+};
+
+/** @typedef {import("./feed.js").Mode} Mode */
+
+/**
+ * Reads what follows the ticket in a link. Null if that is damaged.
+ * @param {string} suffix
+ */
+function parse(suffix) {
+  try {
+    const text = atob(suffix.replaceAll("-", "+").replaceAll("_", "/"));
+    const bytes = Uint8Array.from(text, (letter) => letter.charCodeAt(0));
+    return bytes.length === 1 + FINGERPRINT_BYTES ? { relays: bytes[0] === 1, fingerprint: bytes.slice(1) } : null;
+  } catch {
+    return null;
+  }
+}
+
+function isMetered() {
+  const { connection } = /** @type {{ connection?: { saveData?: boolean, type?: string } }} */ (
+    /** @type {unknown} */ (navigator)
+  );
+  // An iPad calls itself a Mac.
+  const isTablet = /Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1;
+  const isPhone = /Mobi|Android|iPad/.test(navigator.userAgent);
+  return isPhone || isTablet || connection?.saveData === true || connection?.type === "cellular";
+}
+
+/** @returns {Mode} */
+function preferredMode() {
+  try {
+    const chosen = localStorage.getItem(CHOICE);
+    if (chosen === "server" || chosen === "receive" || chosen === "relay") return chosen;
+  } catch {
+    // Storage may be forbidden.
+  }
+  return isMetered() ? "receive" : "relay";
+}
+
+export class Sharing {
+  /** The verified stream; null if the link names no source. @type {Feed | null} */
+  feed = null;
+  /** Whether the link was cut or changed. */
+  isDamaged = false;
+  #says;
+  #choice;
+  /** @type {{ at: number, counts: NonNullable<Feed["counts"]> }[]} */
+  #samples = [];
+
+  /**
+   * @param {string | undefined} suffix What follows the ticket in the link.
+   * @param {HTMLElement} says
+   * @param {HTMLSelectElement} choice
+   */
+  constructor(suffix, says, choice) {
+    this.#says = says;
+    this.#choice = choice;
+    const link = suffix ? parse(suffix) : null;
+    this.isDamaged = Boolean(suffix) && !link;
+    if (!link) return;
+    const mayPair = link.relays && typeof RTCPeerConnection === "function";
+    const feed = new Feed(link.fingerprint, mayPair ? preferredMode() : "server");
+    this.feed = feed;
+    choice.value = feed.mode;
+    choice.disabled = !mayPair;
+    choice.addEventListener("change", () => {
+      feed.mode = /** @type {Mode} */ (choice.value);
+      this.show();
+      try {
+        localStorage.setItem(CHOICE, feed.mode);
+      } catch {
+        // It is forgotten with the page.
+      }
+    });
+  }
+
+  show() {
+    const { feed } = this;
+    const unverified = feed ? feed.unverified : "link";
+    const text = unverified ? UNVERIFIED[unverified] : this.#figures();
+    if (this.#says.textContent !== text) this.#says.textContent = text;
+    this.#says.classList.toggle("warn", Boolean(unverified));
+    this.#choice.hidden = Boolean(unverified) || this.#choice.disabled;
+  }
+
+  #figures() {
+    const counts = this.feed?.counts;
+    if (!counts) return "";
+    const at = performance.now();
+    this.#samples = [...this.#samples.filter((sample) => at - sample.at < RECENT_MS), { at, counts }];
+    const [first] = this.#samples;
+    const verified = counts.from_node_bytes > 0 ? "Verified against the source's signature. " : "";
+    if (this.feed?.mode === "server") return `${verified}It comes through the server only.`;
+    const fromPeers = counts.from_peers_bytes - first.counts.from_peers_bytes;
+    const all = fromPeers + counts.from_node_bytes - first.counts.from_node_bytes;
+    const share = Math.round((100 * fromPeers) / Math.max(all, 1));
+    const kbits = (8 * (counts.given_bytes - first.counts.given_bytes)) / Math.max(at - first.at, 1);
+    const rate = kbits < 1000 ? `${Math.round(kbits / 10) * 10} kbit/s` : `${(kbits / 1000).toFixed(1)} Mbit/s`;
+    const gives = counts.receivers > 0 ? `you upload ${rate}` : "you upload nothing";
+    return `${verified}${share} % comes from other viewers; ${gives}. Other viewers can see your IP address.`;
+  }
+}

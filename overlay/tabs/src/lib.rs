@@ -1,0 +1,34 @@
+//! Browser tabs that verify a stream and relay it to each other.
+//!
+//! Each tab has a connection to one node, which sends it every signed header. A segment's data shards form up to eight
+//! *stripes*. A tab gets each stripe from the node, or from a *relay*: another tab that gets that stripe from the node.
+//! Whatever is late comes from the node.
+//!
+//! | module | what is in it |
+//! | --- | --- |
+//! | [`stream`] | what identifies a stream, and its stripes |
+//! | [`message`] | what a node and its tabs say to each other |
+//! | [`coded`] | a segment with the proofs of its shards |
+//! | [`tab`] | a tab: it verifies, plays, forwards, and backs off when its uplink is full |
+//! | [`planner`] | a node: it pairs relays with receivers, and says which shards to send itself |
+//!
+//! Both are state machines without IO. The browser, the node and the simulator drive the same ones.
+//!
+//! # Why it is safe
+//!
+//! A tab plays a payload only if its hash is in a header that the source of its link has signed. It forwards a shard
+//! only if its Merkle path leads to that header's root. Neither rests on the node or on other tabs.
+//!
+//! # Why it is live
+//!
+//! The node sends a stripe until the tab has confirmed that a relay delivers it, and afterwards whatever the tab requests.
+//! So other tabs can delay a segment by [`tab::REPAIR_AFTER`] and a round trip, and no tab costs the node more than one stream.
+
+pub mod coded;
+pub mod message;
+pub mod planner;
+pub mod stream;
+pub mod tab;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,346 @@
+//! A node's part: it pairs its tabs, passes their WebRTC signalling on, and says which shards it has to send itself.
+//!
+//! * **stripes from the node**: a tab gets every stripe from the node for which it has not confirmed a relay.
+//! * **repair**: a tab gets the shards that it requests, each once.
+//! * **signalling**: only between the tabs of a pair, until that is confirmed.
+//! * **timeout**: a pair is not confirmed within [`CONFIRM_TIMEOUT`] → close it.
+//!
+//! `pairing` chooses the pairs, and `record` keeps what tabs say of each other.
+
+mod pairing;
+mod record;
+
+use crate::{
+    message::{MAX_RECEIVERS, PairId, Reason, Role, ToNode, ToTab},
+    stream::{MAX_STRIPES, Stream},
+};
+use bytes::Bytes;
+use hamlet_overlay::base::{
+    bucket::Bucket,
+    digest::SegmentNumber,
+    set::ShardSet,
+    time::{Duration, Time},
+};
+use record::Record;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// How often [`Planner::plan`] is to be called.
+pub const PLAN_EVERY: Duration = Duration::from_millis(250);
+/// How long a pair has to connect and deliver.
+pub const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
+/// The least share of a stream that a node plans for a tab, which leaves upload for repairs.
+pub const LEAST_SHARE: f64 = 0.1;
+/// How many messages a tab may send in a second, and at once.
+const MESSAGES_PER_S: u64 = 100;
+const MESSAGES_AT_ONCE: u64 = 600;
+/// The most signalling messages from each tab of a pair: its SDP and its ICE candidates.
+const SIGNALS: u8 = 24;
+/// A tab may request shards of this many of its last segments.
+pub const REPAIRABLE: usize = 32;
+
+/// The driver's number for a tab. It is never used again.
+pub type TabId = u64;
+
+/// What a planner wants.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Output {
+    /// Send this to a tab.
+    Send(TabId, Bytes),
+    /// Send it these shards of an earlier segment.
+    Repair(TabId, SegmentNumber, ShardSet),
+}
+
+impl Output {
+    /// The tab that it is for.
+    pub fn tab(&self) -> TabId {
+        let (Output::Send(tab, _) | Output::Repair(tab, ..)) = self;
+        *tab
+    }
+}
+
+/// Why a tab has to be disconnected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Violation {
+    /// It sent something that no tab sends.
+    #[error("a message is malformed")]
+    Malformed,
+    /// It sends too much.
+    #[error("too many messages")]
+    TooManyMessages,
+}
+
+struct Pair {
+    relay: TabId,
+    receiver: TabId,
+    stripe: u8,
+    since: Time,
+    is_confirmed: bool,
+    /// How many signalling messages relay and receiver have sent.
+    signals: [u8; 2],
+}
+
+struct Tab {
+    capacity: Option<u8>,
+    /// The pair in which it receives each stripe, and those in which it relays.
+    receives: [Option<PairId>; MAX_STRIPES as usize],
+    relays: BTreeSet<PairId>,
+    /// The shards that it was sent of its last segments.
+    sent: BTreeMap<SegmentNumber, ShardSet>,
+    messages: Bucket,
+    record: Record,
+}
+
+/// The tabs that watch by one link at a node.
+#[non_exhaustive]
+pub struct Planner {
+    stream: Stream,
+    tabs: BTreeMap<TabId, Tab>,
+    pairs: BTreeMap<PairId, Pair>,
+    next_pair: PairId,
+    /// When a relay may next be relieved.
+    relieve_at: Time,
+    /// When a segment was last sent: without any, no pair can be confirmed.
+    sent_at: Option<Time>,
+    outputs: VecDeque<Output>,
+}
+
+impl Planner {
+    /// The planner of a stream.
+    pub fn new(stream: Stream) -> Planner {
+        Planner {
+            stream,
+            tabs: BTreeMap::new(),
+            pairs: BTreeMap::new(),
+            next_pair: 0,
+            relieve_at: Time::ZERO,
+            sent_at: None,
+            outputs: VecDeque::new(),
+        }
+    }
+
+    /// The next thing that it wants.
+    pub fn poll(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    /// A tab has connected.
+    pub fn join(&mut self, id: TabId) {
+        let tab = Tab {
+            capacity: None,
+            receives: Default::default(),
+            relays: BTreeSet::new(),
+            sent: BTreeMap::new(),
+            messages: Bucket::new(MESSAGES_PER_S, MESSAGES_AT_ONCE),
+            record: Record::new(),
+        };
+        self.tabs.insert(id, tab);
+        self.send(id, ToTab::Welcome(self.stream));
+    }
+
+    /// A tab has disconnected.
+    pub fn leave(&mut self, id: TabId) {
+        if let Some(tab) = self.tabs.remove(&id) {
+            for pair in tab.receives.into_iter().flatten().chain(tab.relays) {
+                self.close(pair);
+            }
+            for other in self.tabs.values_mut() {
+                other.record.forget(id);
+            }
+        }
+    }
+
+    /// A tab is sent the header of its next segment. Returns the shards to send with it.
+    pub fn next_segment(&mut self, now: Time, id: TabId, segment: SegmentNumber) -> ShardSet {
+        let shards = self.shards_from_node(id);
+        if let Some(tab) = self.tabs.get_mut(&id) {
+            tab.sent.insert(segment, shards);
+            if tab.sent.len() > REPAIRABLE {
+                tab.sent.pop_first();
+            }
+        }
+        self.sent_at = Some(now);
+        shards
+    }
+
+    /// The shards of each segment that a tab gets from the node.
+    fn shards_from_node(&self, id: TabId) -> ShardSet {
+        let pairs = self.tabs.get(&id).into_iter().flat_map(|it| it.receives);
+        let pairs = pairs.filter_map(|pair| self.pairs.get(&pair?));
+        let relayed = pairs.filter(|pair| pair.is_confirmed);
+        let relayed = relayed.map(|pair| self.stream.shards_of(pair.stripe));
+        relayed.fold(self.stream.data_shards(), ShardSet::without)
+    }
+
+    /// The share of the stream that a tab gets from the node, without repairs.
+    pub fn share_from_node(&self, id: TabId) -> f64 {
+        f64::from(self.shards_from_node(id).len()) / f64::from(self.stream.k)
+    }
+
+    /// How many tabs relay.
+    pub fn relays(&self) -> usize {
+        self.tabs
+            .values()
+            .filter(|it| self.confirmed(it) > 0)
+            .count()
+    }
+
+    /// Takes a message from a tab.
+    ///
+    /// # Errors
+    /// If the tab has to be disconnected.
+    pub fn receive(&mut self, now: Time, from: TabId, bytes: &[u8]) -> Result<(), Violation> {
+        let Some(tab) = self.tabs.get_mut(&from) else {
+            return Ok(());
+        };
+        if !tab.messages.take(1, now) {
+            return Err(Violation::TooManyMessages);
+        }
+        match ToNode::decode(bytes).map_err(|_| Violation::Malformed)? {
+            ToNode::Capacity(capacity) => {
+                tab.capacity = capacity.map(|most| most.min(MAX_RECEIVERS));
+            }
+            ToNode::Probe(sent_ms) => self.send(from, ToTab::Echo(sent_ms, now.as_micros() / 1000)),
+            ToNode::Want(segment, wanted) => {
+                if let Some(sent) = tab.sent.get_mut(&segment) {
+                    let shards = wanted.intersection(self.stream.data_shards());
+                    let shards = shards.without(*sent);
+                    *sent = sent.union(shards);
+                    let repair = Output::Repair(from, segment, shards);
+                    self.outputs.extend((!shards.is_empty()).then_some(repair));
+                }
+            }
+            ToNode::Confirm(id) => {
+                if let Some(pair) = self.pairs.get_mut(&id).filter(|it| it.receiver == from) {
+                    pair.is_confirmed = true;
+                }
+            }
+            ToNode::Close(id, reason) => self.on_close(now, from, id, reason),
+            ToNode::Signal(id, text) => self.on_signal(from, id, text),
+        }
+        Ok(())
+    }
+
+    /// Closes pairs that have timed out, and makes new ones.
+    pub fn plan(&mut self, now: Time) {
+        let is_live = self
+            .sent_at
+            .is_some_and(|at| now < at + CONFIRM_TIMEOUT / 2);
+        let is_over = |pair: &Pair| !pair.is_confirmed && pair.since + CONFIRM_TIMEOUT <= now;
+        let over = self.pairs.iter().filter(|(_, pair)| is_over(pair));
+        for id in over.map(|(id, _)| *id).collect::<Vec<_>>() {
+            match is_live {
+                true => self.fail(now, id, Reason::Unreachable),
+                false => drop(self.close(id)),
+            }
+        }
+        if is_live {
+            self.pair_all(now);
+        }
+    }
+
+    fn send(&mut self, to: TabId, message: ToTab) {
+        self.outputs.push_back(Output::Send(to, message.encode()));
+    }
+
+    /// How many receivers have confirmed a relay.
+    fn confirmed(&self, relay: &Tab) -> usize {
+        let pairs = relay.relays.iter().filter_map(|id| self.pairs.get(id));
+        pairs.filter(|pair| pair.is_confirmed).count()
+    }
+
+    fn on_signal(&mut self, from: TabId, id: PairId, text: String) {
+        let Some(pair) = self.pairs.get_mut(&id).filter(|it| !it.is_confirmed) else {
+            return;
+        };
+        let both = [pair.relay, pair.receiver];
+        let side = both.iter().position(|tab| *tab == from);
+        if let Some(side) = side.filter(|side| pair.signals[*side] < SIGNALS) {
+            pair.signals[side] += 1;
+            self.send(both[1 - side], ToTab::Signal(id, text));
+        }
+    }
+
+    fn on_close(&mut self, now: Time, from: TabId, id: PairId, reason: Reason) {
+        let is_its = |pair: &&Pair| from == pair.relay || from == pair.receiver;
+        let Some(pair) = self.pairs.get(&id).filter(is_its) else {
+            return;
+        };
+        // The data channel of a pair that one tab has closed breaks at the other.
+        let has_broken = pair.is_confirmed && reason == Reason::Unreachable;
+        if reason == Reason::Declined || has_broken {
+            self.close(id);
+        } else {
+            let blames_relay = from == pair.receiver;
+            self.fail(
+                now,
+                id,
+                if blames_relay {
+                    reason
+                } else {
+                    Reason::Unreachable
+                },
+            );
+        }
+    }
+
+    /// Closes a pair that has failed, and suspends its relay if most of its receivers say so.
+    fn fail(&mut self, now: Time, id: PairId, reason: Reason) {
+        let Some(Pair {
+            relay, receiver, ..
+        }) = self.close(id)
+        else {
+            return;
+        };
+        let content = self.tabs.get(&relay).map_or(0, |it| self.confirmed(it));
+        let complainer = self.tabs.get_mut(&receiver);
+        let counts = complainer.is_some_and(|it| it.record.complain(now, relay, reason));
+        let Some(tab) = self.tabs.get_mut(&relay) else {
+            return;
+        };
+        if reason == Reason::Unreachable {
+            tab.record.avoid(now, receiver, reason);
+        }
+        if counts && tab.record.accuse(now, receiver, reason, content) {
+            for id in tab.relays.clone() {
+                self.close(id);
+            }
+        }
+    }
+
+    fn open(&mut self, now: Time, relay: TabId, receiver: TabId, stripe: u8) {
+        let id = self.next_pair;
+        self.next_pair = id.wrapping_add(1);
+        let pair = Pair {
+            relay,
+            receiver,
+            stripe,
+            since: now,
+            is_confirmed: false,
+            signals: [0; 2],
+        };
+        self.pairs.insert(id, pair);
+        if let Some(tab) = self.tabs.get_mut(&relay) {
+            tab.relays.insert(id);
+        }
+        if let Some(tab) = self.tabs.get_mut(&receiver) {
+            tab.receives[usize::from(stripe)] = Some(id);
+        }
+        self.send(receiver, ToTab::Pair(id, Role::Receiver, stripe));
+        self.send(relay, ToTab::Pair(id, Role::Relay, stripe));
+    }
+
+    fn close(&mut self, id: PairId) -> Option<Pair> {
+        let pair = self.pairs.remove(&id)?;
+        if let Some(tab) = self.tabs.get_mut(&pair.relay) {
+            tab.relays.remove(&id);
+            self.send(pair.relay, ToTab::Close(id));
+        }
+        if let Some(tab) = self.tabs.get_mut(&pair.receiver) {
+            tab.receives[usize::from(pair.stripe)] = None;
+            self.send(pair.receiver, ToTab::Close(id));
+        }
+        Some(pair)
+    }
+}

@@ -1,0 +1,102 @@
+//! What tabs say of each other. A complaint proves nothing, so it never costs anybody the stream.
+//!
+//! * **separation**: a pair has failed → these two are not paired again for a while.
+//! * **suspension**: at least two receivers complain of a relay, and they outnumber those that it serves → it relays nothing for a
+//!   minute, and twice as long each time. A connection that fails counts as half a complaint.
+//! * **budgets**: a tab's complaints count, and it gets new relays, only at a limited rate.
+
+use super::TabId;
+use crate::message::Reason;
+use hamlet_overlay::base::{
+    bucket::Bucket,
+    time::{Duration, Time},
+};
+use std::collections::BTreeMap;
+
+/// How long two tabs are kept apart after lateness, and after anything else.
+const APART_IF_LATE: Duration = Duration::from_secs(20);
+const APART: Duration = Duration::from_secs(300);
+/// How long a complaint counts.
+const COMPLAINT: Duration = Duration::from_secs(15);
+const SUSPENSION: Duration = Duration::from_secs(60);
+/// A tab earns one complaint, and one new relay, in this many seconds; and it begins with this many of each.
+const COMPLAINT_S: u64 = 20;
+const COMPLAINTS: u64 = 8;
+const PAIRING_S: u64 = 4;
+const PAIRINGS: u64 = 32;
+
+pub(super) struct Record {
+    /// Until when it does not receive from these tabs.
+    avoids: BTreeMap<TabId, Time>,
+    /// The complaints of it, in halves, and when each was made.
+    accusers: BTreeMap<TabId, (usize, Time)>,
+    suspended_until: Time,
+    suspensions: u32,
+    complaints: Bucket,
+    pairings: Bucket,
+}
+
+impl Record {
+    pub fn new() -> Record {
+        Record {
+            avoids: BTreeMap::new(),
+            accusers: BTreeMap::new(),
+            suspended_until: Time::ZERO,
+            suspensions: 0,
+            complaints: Bucket::new(1, COMPLAINTS * COMPLAINT_S),
+            pairings: Bucket::new(1, PAIRINGS * PAIRING_S),
+        }
+    }
+
+    pub fn is_suspended(&self, now: Time) -> bool {
+        now < self.suspended_until
+    }
+
+    pub fn avoids(&self, now: Time, relay: TabId) -> bool {
+        self.avoids.get(&relay).is_some_and(|until| now < *until)
+    }
+
+    /// Whether it may get another relay.
+    pub fn may_pair(&self, now: Time) -> bool {
+        { self.pairings }.take(PAIRING_S, now)
+    }
+
+    pub fn count_pairing(&mut self, now: Time) {
+        self.pairings.take(PAIRING_S, now);
+    }
+
+    pub fn avoid(&mut self, now: Time, relay: TabId, reason: Reason) {
+        let time = match reason {
+            Reason::Late => APART_IF_LATE,
+            _ => APART,
+        };
+        self.avoids.retain(|_, until| now < *until);
+        self.avoids.insert(relay, now + time);
+    }
+
+    /// It complains of a relay. Returns whether that counts.
+    pub fn complain(&mut self, now: Time, relay: TabId, reason: Reason) -> bool {
+        self.avoid(now, relay, reason);
+        self.complaints.take(COMPLAINT_S, now)
+    }
+
+    /// A receiver complains of it, while it serves `content` others. Returns whether it is suspended for that.
+    pub fn accuse(&mut self, now: Time, by: TabId, reason: Reason, content: usize) -> bool {
+        let halves = if reason == Reason::Unreachable { 1 } else { 2 };
+        self.accusers.retain(|_, (_, at)| now < *at + COMPLAINT);
+        self.accusers.insert(by, (halves, now));
+        let halves: usize = self.accusers.values().map(|(halves, _)| halves).sum();
+        let is_suspended = halves >= 4 && halves > 2 * content;
+        if is_suspended {
+            self.suspended_until = now + SUSPENSION * (1 << self.suspensions.min(6));
+            self.suspensions += 1;
+            self.accusers.clear();
+        }
+        is_suspended
+    }
+
+    /// Another tab has left.
+    pub fn forget(&mut self, other: TabId) {
+        self.avoids.remove(&other);
+    }
+}

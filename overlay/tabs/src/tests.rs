@@ -1,0 +1,321 @@
+//! Tabs and a planner that get single messages. `hamlet_simulator::tabs` runs whole audiences.
+
+use crate::{
+    coded::Coded,
+    message::{Reason, Role, ToNode, ToTab},
+    planner::{self, Planner, Violation},
+    stream::Stream,
+    tab::{Input, Mode, Output, REPAIR_AFTER, Tab},
+};
+use bytes::Bytes;
+use hamlet_overlay::base::{
+    coding::Coder,
+    digest::{Digest, Header, leaf},
+    hash::{Domain, Hash},
+    identity::{Ed25519Signer, Ed25519Verifier, Signer},
+    set::ShardSet,
+    time::{Duration, Time},
+};
+use proptest::prelude::*;
+use std::sync::Arc;
+
+const NETWORK: Hash = Hash([1; 32]);
+const K: u8 = 4;
+const ALL: ShardSet = ShardSet::below(K);
+const PAYLOAD: &[u8] = b"a quarter of a second of video";
+
+fn at(ms: u64) -> Time {
+    Time::ZERO + Duration::from_millis(ms)
+}
+
+fn signer(key: u8) -> Ed25519Signer {
+    Ed25519Signer::from_secret(&[key; 32])
+}
+
+fn stream(key: u8) -> Stream {
+    Stream::new(NETWORK, signer(key).id(), K, 8)
+}
+
+/// A segment that this key has signed, with these bytes in its shards.
+fn coded(key: u8, segment: u64, bytes: &[u8]) -> Coded {
+    let header = Header {
+        stream: 0,
+        segment,
+        length: PAYLOAD.len() as u32,
+        parity: 0,
+        random_access: true,
+        cut_unix_ms: 0,
+        payload: Domain::Payload.hash_one(PAYLOAD),
+        previous: None,
+    };
+    let coder = Coder::new(K, 8).unwrap();
+    let leaves = coder.encode(bytes).iter().map(|it| leaf(it)).collect();
+    let digest = Digest::sign(header, leaves, NETWORK, &signer(key));
+    Coded::new(digest.claim(), bytes, &coder)
+}
+
+fn messages(coded: &Coded, shards: ShardSet) -> Vec<Bytes> {
+    [coded.header.clone()]
+        .into_iter()
+        .chain(coded.shards(shards))
+        .collect()
+}
+
+fn from_node(tab: &mut Tab, ms: u64, messages: impl IntoIterator<Item = Bytes>) -> Vec<Output> {
+    give(tab, ms, messages.into_iter().map(Input::FromNode))
+}
+
+fn give(tab: &mut Tab, ms: u64, inputs: impl IntoIterator<Item = Input>) -> Vec<Output> {
+    inputs
+        .into_iter()
+        .for_each(|input| tab.handle(at(ms), input));
+    std::iter::from_fn(|| tab.poll()).collect()
+}
+
+/// A tab with a link for the source with key 1, at a node that describes the stream of this key.
+fn tab(mode: Mode, described: u8) -> Tab {
+    let mut tab = Tab::new(stream(1).fingerprint(), Arc::new(Ed25519Verifier), mode);
+    tab.handle(at(0), Input::Connected);
+    tab.handle(
+        at(0),
+        Input::FromNode(ToTab::Welcome(stream(described)).encode()),
+    );
+    tab
+}
+
+fn played(outputs: &[Output]) -> Vec<Vec<u8>> {
+    let played = outputs.iter().filter_map(|output| match output {
+        Output::Play(segment) => Some(segment.payload.concat()),
+        _ => None,
+    });
+    played.collect()
+}
+
+fn to_node(message: ToNode) -> Output {
+    Output::ToNode(message.encode())
+}
+
+#[test]
+fn a_node_that_sends_what_the_source_has_not_signed_is_dropped() {
+    let other = PAYLOAD.to_ascii_uppercase();
+    let true_one = messages(&coded(1, 5, PAYLOAD), ALL);
+    assert_eq!(
+        played(&from_node(&mut tab(Mode::Relay, 1), 0, true_one.clone())),
+        [PAYLOAD]
+    );
+    let other_shards = [&true_one[..1], &messages(&coded(1, 5, &other), ALL)[1..]].concat();
+    for (case, described, sent) in [
+        ("another source", 2, messages(&coded(2, 5, PAYLOAD), ALL)),
+        ("another signature", 1, messages(&coded(2, 5, PAYLOAD), ALL)),
+        ("other shards", 1, other_shards),
+        ("another payload", 1, messages(&coded(1, 5, &other), ALL)),
+    ] {
+        let outputs = from_node(&mut tab(Mode::Relay, described), 0, sent);
+        assert!(outputs.contains(&Output::InvalidNode), "{case}");
+        assert!(played(&outputs).is_empty(), "{case}");
+    }
+}
+
+#[test]
+fn a_segment_is_played_once() {
+    let sent = [5, 5, 4].map(|number| messages(&coded(1, number, PAYLOAD), ALL));
+    assert_eq!(
+        played(&from_node(&mut tab(Mode::Relay, 1), 0, sent.concat())).len(),
+        1
+    );
+}
+
+#[test]
+fn a_relay_is_confirmed_when_it_delivers_and_dropped_when_it_is_late() {
+    let mut tab = tab(Mode::Receive, 1);
+    from_node(&mut tab, 0, [ToTab::Pair(7, Role::Receiver, 0).encode()]);
+    let (first, rest) = (ShardSet::one(0), ALL.without(ShardSet::one(0)));
+    // Its shard may come before the header.
+    let segment = coded(1, 0, PAYLOAD);
+    give(
+        &mut tab,
+        0,
+        segment.shards(first).map(|it| Input::FromPeer(7, it)),
+    );
+    let outputs = from_node(&mut tab, 0, messages(&segment, rest));
+    assert!(outputs.contains(&to_node(ToNode::Confirm(7))));
+    assert_eq!(played(&outputs), [PAYLOAD]);
+    for number in 1..=3 {
+        let (segment, ms) = (coded(1, number, PAYLOAD), number * 1000);
+        from_node(&mut tab, ms, messages(&segment, rest));
+        assert_eq!(tab.wake_at(), Some(at(ms) + REPAIR_AFTER));
+        let outputs = give(&mut tab, ms + 700, [Input::Wake]);
+        assert!(outputs.contains(&to_node(ToNode::Want(number, first))));
+        assert_eq!(
+            outputs.contains(&to_node(ToNode::Close(7, Reason::Late))),
+            number == 3
+        );
+        assert_eq!(
+            played(&from_node(&mut tab, ms + 800, segment.shards(first))),
+            [PAYLOAD]
+        );
+    }
+}
+
+#[test]
+fn a_node_cannot_pair_a_tab_against_its_viewers_choice() {
+    for (mode, opened) in [(Mode::ServerOnly, 0), (Mode::Receive, 8), (Mode::Relay, 40)] {
+        let pairs = (0..200)
+            .map(|id| ToTab::Pair(id, [Role::Relay, Role::Receiver][id as usize % 2], 0).encode());
+        let mut tab = tab(mode, 1);
+        let outputs = from_node(&mut tab, 0, pairs);
+        assert_eq!(
+            outputs
+                .iter()
+                .filter(|it| matches!(it, Output::Open(..)))
+                .count(),
+            opened
+        );
+        let outputs = give(&mut tab, 0, [Input::Mode(Mode::ServerOnly)]);
+        assert_eq!(
+            outputs
+                .iter()
+                .filter(|it| matches!(it, Output::Close(_)))
+                .count(),
+            opened
+        );
+    }
+}
+
+#[test]
+fn a_relay_backs_off_when_its_probes_wait() {
+    let mut tab = tab(Mode::Relay, 1);
+    from_node(
+        &mut tab,
+        0,
+        (0..9).map(|id| ToTab::Pair(id, Role::Relay, 0).encode()),
+    );
+    give(&mut tab, 0, (0..9).map(Input::Opened));
+    // The node's clock is behind the tab's.
+    let mut receivers_after = |delay_ms: u64| {
+        from_node(&mut tab, 100, [ToTab::Echo(9000, 30 + delay_ms).encode()]);
+        tab.counts().receivers
+    };
+    assert_eq!(
+        [0, 200, 50, 200, 200, 200].map(&mut receivers_after),
+        [9, 9, 9, 9, 6, 6]
+    );
+}
+
+/// A planner with three tabs, of which the first relays to the second in pair 0.
+fn planner() -> Planner {
+    let mut planner = Planner::new(stream(1));
+    for (id, capacity) in [Some(1), Some(0), None].into_iter().enumerate() {
+        planner.join(id as u64);
+        planner
+            .receive(at(0), id as u64, &ToNode::Capacity(capacity).encode())
+            .unwrap();
+        assert_eq!(planner.next_segment(at(0), id as u64, 0), ALL);
+    }
+    planner.plan(at(0));
+    while planner.poll().is_some() {}
+    planner
+}
+
+fn answers(planner: &mut Planner, from: u64, message: ToNode) -> Vec<planner::Output> {
+    planner.receive(at(0), from, &message.encode()).unwrap();
+    std::iter::from_fn(|| planner.poll()).collect()
+}
+
+#[test]
+fn only_the_tabs_of_a_pair_have_a_say_in_it() {
+    let mut planner = planner();
+    let signal = || ToNode::Signal(0, "offer".into());
+    for message in [
+        signal(),
+        ToNode::Close(0, Reason::Invalid),
+        ToNode::Confirm(0),
+    ] {
+        assert_eq!(answers(&mut planner, 2, message), []);
+    }
+    let passed_on = planner::Output::Send(1, ToTab::Signal(0, "offer".into()).encode());
+    assert_eq!(answers(&mut planner, 0, signal()), [passed_on]);
+    answers(&mut planner, 0, ToNode::Confirm(0));
+    assert_eq!(planner.share_from_node(1), 1.0);
+    answers(&mut planner, 1, ToNode::Confirm(0));
+    assert_eq!(planner.share_from_node(1), 0.75);
+}
+
+#[test]
+fn a_tab_costs_one_stream_at_most() {
+    let mut planner = planner();
+    answers(&mut planner, 1, ToNode::Confirm(0));
+    let missing = ALL.without(planner.next_segment(at(0), 1, 1));
+    let want = |segment| ToNode::Want(segment, ShardSet::below(64));
+    assert_eq!(
+        answers(&mut planner, 1, want(1)),
+        [planner::Output::Repair(1, 1, missing)]
+    );
+    for segment in 0..3 {
+        assert_eq!(answers(&mut planner, 1, want(segment)), []);
+    }
+    let flood = (0..1000).try_for_each(|_| planner.receive(at(0), 1, &want(1).encode()));
+    assert_eq!(flood, Err(Violation::TooManyMessages));
+}
+
+/// One of these messages with a few bytes changed, or cut short.
+fn damaged(messages: Vec<Bytes>) -> impl Strategy<Value = Bytes> {
+    let changes = proptest::collection::vec(any::<(usize, u8)>(), 0..3);
+    let parts = (
+        proptest::sample::select(messages),
+        changes,
+        proptest::option::weighted(0.1, 0..40usize),
+    );
+    parts.prop_map(|(message, changes, length)| {
+        let mut bytes = message.to_vec();
+        for (place, byte) in changes {
+            bytes[place % message.len()] = byte;
+        }
+        bytes.truncate(length.unwrap_or(usize::MAX));
+        bytes.into()
+    })
+}
+
+fn from_tabs() -> Vec<Bytes> {
+    let messages = [
+        ToNode::Capacity(Some(9)),
+        ToNode::Probe(u64::MAX),
+        ToNode::Want(0, ALL),
+        ToNode::Confirm(1),
+        ToNode::Close(0, Reason::Late),
+        ToNode::Signal(1, "answer".into()),
+    ];
+    messages.iter().map(ToNode::encode).collect()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn whatever_relays_send_the_true_payload_is_played(
+        sent in proptest::collection::vec((0..4u32, damaged(messages(&coded(1, 0, PAYLOAD), ALL))), 0..12),
+    ) {
+        let (mut tab, segment) = (tab(Mode::Receive, 1), coded(1, 0, PAYLOAD));
+        from_node(&mut tab, 0, (0..K).map(|it| ToTab::Pair(it.into(), Role::Receiver, it).encode()));
+        from_node(&mut tab, 0, [segment.header.clone()]);
+        let mut outputs = give(&mut tab, 0, sent.into_iter().map(|(id, it)| Input::FromPeer(id, it)));
+        outputs.extend(from_node(&mut tab, 0, segment.shards(ALL)));
+        prop_assert_eq!(played(&outputs), [PAYLOAD]);
+    }
+
+    #[test]
+    fn whatever_tabs_send_one_that_wants_no_pairs_gets_none(
+        sent in proptest::collection::vec((0..2u64, 0..3000u64, damaged(from_tabs())), 0..60),
+    ) {
+        let (mut planner, mut ms) = (planner(), 0);
+        for (number, (from, pause_ms, bytes)) in (1..).zip(sent) {
+            ms += pause_ms;
+            if planner.receive(at(ms), from, &bytes).is_err() && pause_ms < 100 {
+                planner.leave(from);
+            }
+            prop_assert_eq!(planner.next_segment(at(ms), 2, number), ALL);
+            planner.plan(at(ms));
+            prop_assert!(std::iter::from_fn(|| planner.poll()).all(|it| it.tab() != 2));
+        }
+    }
+}

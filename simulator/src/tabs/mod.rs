@@ -1,0 +1,150 @@
+//! One node and the browser tabs that watch at it, in virtual time.
+//!
+//! The node's [planner](hamlet_tabs::planner) and the [tabs](hamlet_tabs::tab) are the real state machines. Messages wait in
+//! their sender's uplink and take 20 to 100 ms; a lost packet adds a round trip. Payloads are tiny, and take the time of real
+//! ones. The node admits tabs up to four fifths of its uplink, and those that wait miss the stream. Downlinks and congestion
+//! control are left out.
+
+mod network;
+mod world;
+
+use serde::Serialize;
+use std::time::Duration;
+
+/// How long the audience settles before it is measured.
+pub const WARM_UP: Duration = Duration::from_secs(60);
+
+/// What a Byzantine tab does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Fault {
+    /// It forwards damaged shards.
+    Pollute,
+    /// It connects, and forwards nothing.
+    Silent,
+    /// It forwards until the middle of the measurement, when all of its kind stop.
+    StopTogether,
+    /// It reports every relay as late.
+    Complain,
+}
+
+/// An audience.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Audience {
+    /// The seed of all randomness.
+    pub seed: u64,
+    /// How many tabs watch. Each stays for 2 to 20 minutes, and is replaced then. Uplinks have 2 to 20 Mbit/s.
+    pub tabs: usize,
+    /// The stream's rate.
+    pub bits_per_s: u64,
+    /// The node's uplink.
+    pub node_bits_per_s: u64,
+    /// The share of phones, which relay nothing.
+    pub phones: f64,
+    /// The share of Byzantine tabs, and the faults among which each draws its own.
+    pub byzantine: f64,
+    /// See `byzantine`.
+    pub faults: Vec<Fault>,
+    /// Whether all phones are honest, so that the fewest tabs relay. Otherwise the two shares are independent.
+    pub honest_phones: bool,
+    /// The share of pairs of tabs that cannot connect.
+    pub unreachable: f64,
+    /// The share of packets that are lost.
+    pub loss: f64,
+    /// How long it is measured.
+    pub duration: Duration,
+}
+
+impl Default for Audience {
+    fn default() -> Audience {
+        Audience {
+            seed: 1,
+            tabs: 200,
+            bits_per_s: 2_500_000,
+            node_bits_per_s: 250_000_000,
+            phones: 0.4,
+            byzantine: 0.3,
+            faults: vec![Fault::Pollute, Fault::Silent],
+            honest_phones: false,
+            unreachable: 0.2,
+            loss: 0.002,
+            duration: Duration::from_secs(240),
+        }
+    }
+}
+
+/// How an audience fared. All but the node's upload are figures of honest tabs.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Figures {
+    /// The seed.
+    pub seed: u64,
+    /// The share of shards that the node did not send.
+    pub from_peers_ratio: f64,
+    /// The share of segments played at most 1.5 s after the cut. They reach the node after 0.3 s.
+    pub on_time_ratio: f64,
+    /// The median time from the cut until a segment is played.
+    pub latency_p50_ms: u64,
+    /// Its 99th percentile.
+    pub latency_p99_ms: u64,
+    /// The node's mean upload, in multiples of the stream.
+    pub node_upload_streams: f64,
+    /// The same in its busiest second.
+    pub node_peak_streams: f64,
+    /// The 99th percentile of the queuing delay in relays' uplinks, at moments spread evenly.
+    pub uplink_queue_p99_ms: u64,
+}
+
+impl Audience {
+    /// Runs it, or a part of it if `is_interrupted` says so.
+    ///
+    /// # Panics
+    /// If a tab plays what the source has not published or out of order, or an honest party is accused of lying.
+    pub fn run(&self, is_interrupted: impl Fn() -> bool) -> Figures {
+        world::World::new(self).run(is_interrupted)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn small(seed: u64, faults: Vec<Fault>) -> Audience {
+        Audience {
+            seed,
+            tabs: 30,
+            faults,
+            duration: Duration::from_secs(30),
+            ..Audience::default()
+        }
+    }
+
+    #[test]
+    fn honest_tabs_play_on_time_and_carry_the_stream_whatever_the_others_do() {
+        let faults = [
+            Fault::Pollute,
+            Fault::Silent,
+            Fault::StopTogether,
+            Fault::Complain,
+        ];
+        for (seed, fault) in (0..8).zip(faults.into_iter().cycle()) {
+            let figures = small(seed, vec![fault]).run(|| false);
+            let is_good = figures.on_time_ratio >= 0.999 && figures.from_peers_ratio >= 0.6;
+            // Relays keep their queues near the length of a segment.
+            assert!(
+                is_good && figures.uplink_queue_p99_ms < 400,
+                "{fault:?}: {figures:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn one_seed_gives_one_result() {
+        let audience = Audience {
+            tabs: 8,
+            ..small(1, vec![Fault::Silent])
+        };
+        assert_eq!(audience.run(|| false), audience.run(|| false));
+    }
+}

@@ -1,0 +1,77 @@
+//! Uplinks, and the paths between hosts.
+
+use super::Audience;
+use crate::random::{Chance, Purpose, Randomness};
+use hamlet_overlay::base::time::{Duration, Time};
+
+/// The payload of a packet, and the headers around it.
+const PACKET_BYTES: u64 = 1200;
+const HEADER_BYTES: u64 = 70;
+
+/// A first-in, first-out queue that is never full.
+pub(super) struct Uplink {
+    bits_per_s: u64,
+    busy_until: Time,
+    pub sent_bytes: u64,
+}
+
+impl Uplink {
+    pub fn new(bits_per_s: u64) -> Uplink {
+        Uplink {
+            bits_per_s: bits_per_s.max(1),
+            busy_until: Time::ZERO,
+            sent_bytes: 0,
+        }
+    }
+
+    /// How long a packet would wait now.
+    pub fn queue(&self, now: Time) -> Duration {
+        self.busy_until.since(now)
+    }
+
+    /// When a message has left.
+    fn send(&mut self, now: Time, bytes: u64) -> Time {
+        let bytes = bytes + bytes.div_ceil(PACKET_BYTES) * HEADER_BYTES;
+        self.sent_bytes += bytes;
+        let takes = Duration::from_micros(bytes * 8_000_000 / self.bits_per_s);
+        self.busy_until = self.busy_until.max(now) + takes;
+        self.busy_until
+    }
+}
+
+/// The paths between hosts, which are known by their numbers.
+pub(super) struct Paths {
+    seed: u64,
+    unreachable: Chance,
+    loss: f64,
+    messages: u64,
+}
+
+impl Paths {
+    pub fn new(audience: &Audience) -> Paths {
+        Paths {
+            seed: audience.seed,
+            unreachable: Chance::new(audience.unreachable),
+            loss: audience.loss,
+            messages: 0,
+        }
+    }
+
+    pub fn connects(&self, a: u64, b: u64) -> bool {
+        let drawn = Randomness::new(self.seed, Purpose::Routers).at([a.min(b), a.max(b)]);
+        !self.unreachable.strikes(drawn)
+    }
+
+    pub fn latency(&self, a: u64, b: u64) -> Duration {
+        let latencies = Randomness::new(self.seed, Purpose::Latency);
+        Duration::from_micros(latencies.within([a.min(b), a.max(b)], &(20_000..=100_000)))
+    }
+
+    /// When a message arrives.
+    pub fn carry(&mut self, now: Time, uplink: &mut Uplink, [a, b]: [u64; 2], bytes: u64) -> Time {
+        self.messages += 1;
+        let drawn = Randomness::new(self.seed, Purpose::Loss).at([self.messages]);
+        let is_lost = Chance::new(self.loss * bytes.div_ceil(PACKET_BYTES) as f64).strikes(drawn);
+        uplink.send(now, bytes) + self.latency(a, b) * if is_lost { 3 } else { 1 }
+    }
+}
