@@ -11,15 +11,16 @@ use serde_json::Value;
 use std::{path::PathBuf, process::Command, time::Duration};
 use tokio::time::sleep;
 
-/// Lets a test make its tab Byzantine, by setting `fault`.
+/// Lets a test make its tab Byzantine, by setting `fault`; and keeps the video small, since it is drawn without a GPU.
 const FAULTS: &str = "{
+    addEventListener('load', () => Object.assign(video.style, { width: '160px', height: '90px' }));
     const send = RTCDataChannel.prototype.send;
     RTCDataChannel.prototype.send = function (bytes) {
         if (window.fault === 'pollute') bytes[bytes.length - 1] ^= 1;
         if (window.fault !== 'silent') send.call(this, bytes);
     };
 }";
-const PLAYS: &str = "player.state().state === 'playing' && player.state().frames > 30";
+const PLAYS: &str = "player.state().state === 'playing' && player.state().frames > 10";
 
 /// A node with a stream of 2.5 Mbit/s, whose frames are small enough for many tabs to decode.
 struct Show {
@@ -43,7 +44,7 @@ impl Show {
         let (code, _, error) = run(init);
         assert_eq!(code, 0, "{error}");
         let film = town.path("film.ts");
-        let words = "-v error -f lavfi -i testsrc2=size=160x90:rate=30:duration=8 -c:v libx264 -g 30 -pix_fmt yuv420p";
+        let words = "-v error -f lavfi -i testsrc2=size=160x90:rate=10:duration=8 -c:v libx264 -g 10 -bf 0 -pix_fmt yuv420p";
         let made = Command::new(ffmpeg)
             .args(words.split(' '))
             .arg(&film)
@@ -125,7 +126,7 @@ async fn two_tabs_feed_each_other_until_one_pollutes_or_opts_out() {
     let frames = honest.state().await["frames"].take();
     let state = honest
         .until(&format!(
-            "player.state().frames > {frames} + 90 && player.state()"
+            "player.state().frames > {frames} + 30 && player.state()"
         ))
         .await;
     assert!(
