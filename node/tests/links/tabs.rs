@@ -180,7 +180,8 @@ async fn six_tabs_carry_the_stream_while_one_pollutes_one_falls_silent_and_one_c
     for _ in 0..6 {
         viewers.push(show.playing(&link, FAULTS).await);
     }
-    let mut faulty = viewers.split_off(3);
+    // Those who come first are the relays.
+    let mut faulty: Vec<Viewer> = viewers.drain(..3).collect();
     let mut before = Vec::new();
     for viewer in &mut viewers {
         before.push(viewer.state().await);
@@ -200,6 +201,7 @@ async fn six_tabs_carry_the_stream_while_one_pollutes_one_falls_silent_and_one_c
         let bytes = |name: &str| {
             state["sharing"][name].as_f64().unwrap() - before["sharing"][name].as_f64().unwrap()
         };
+        assert!(bytes("invalid_senders") > 0.0);
         from_peers += bytes("from_peers_bytes");
         from_node += bytes("from_node_bytes");
         assert!(state["stalls"] == before["stalls"] && state["errors"] == 0);
