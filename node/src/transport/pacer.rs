@@ -3,6 +3,9 @@
 //! Nobody knows their upload rate, and a modem queues seconds of data before it drops any. So once the round trips of nearly
 //! all connections grow, the peer sends slower than they were acknowledged, and then probes upwards while they stay short. Its
 //! frames wait in its own queues, where urgent ones go first, and the household's other traffic passes.
+//!
+//! While the peer uses less than half of its rate, a short queue says nothing about that rate (RFC 7661). It then grows only by the
+//! smallest step, which lets a peer that has shed its load take some again.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -63,10 +66,11 @@ impl Pacer {
             self.rate = Some(CUT * self.rate.map_or(uplink, |rate| rate.min(uplink)));
             self.since_cut = 0;
         }
-        self.quiet = if sample.delay < QUIET {
-            self.quiet + 1
-        } else {
-            0
+        let is_used = self.rate.is_none_or(|rate| sent >= rate / 2.0);
+        self.quiet = match (sample.delay < QUIET, is_used) {
+            (true, true) => self.quiet + 1,
+            (true, false) => 1,
+            (false, _) => 0,
         };
         let floor = floor as f64;
         // The uplink was slower than the floor and is no longer, so nothing is known of it.
@@ -138,7 +142,18 @@ mod tests {
         line.run(1, 8_000_000, 10_000_000);
         assert_eq!(line.rate, None);
         line.run(20, 8_000_000, 2_000_000);
-        line.run(30, 8_000_000, 10_000_000);
+        line.run(15, 8_000_000, 10_000_000);
+        assert!(line.rate > Some(8_000_000), "{:?}", line.rate);
+        line.run(120, 8_000_000, 10_000_000);
         assert_eq!(line.rate, None);
+    }
+
+    #[test]
+    fn a_rate_that_is_not_used_grows_slowly() {
+        let mut line = Line::default();
+        line.run(20, 6_000_000, 2_000_000);
+        line.run(10, 600_000, 2_000_000);
+        let rate = line.rate.expect("the uplink is known to be slow");
+        assert!(rate < 2_500_000, "{rate}");
     }
 }

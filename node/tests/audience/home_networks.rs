@@ -275,11 +275,15 @@ fn a_viewer_whose_uplink_carries_half_the_stream_plays_and_keeps_its_ping() {
     let before = skipped(&viewers);
     let [least, median, p95, most] = std::thread::scope(|scope| {
         let ping = scope.spawn(|| slow.ping_ms(&source, 80));
-        // The rate is probed upwards between two cuts, so one sample says little.
-        wait("the rate of the slow uplink", || {
+        let mut rates = Vec::new();
+        while !ping.is_finished() {
             let rate = viewers[0].status()["connectivity"]["uplink_bits_per_s"].as_u64();
-            rate.filter(|rate| *rate < 3_000_000)
-        });
+            rates.push(rate.unwrap_or(u64::MAX));
+            sleep(Duration::from_secs(1));
+        }
+        rates.sort_unstable();
+        println!("paced to, in bit/s: {rates:?}");
+        assert!(rates[rates.len() * 3 / 4] < 3_000_000);
         ping.join().unwrap()
     });
     println!("ping in ms: least {least}, median {median}, 95 % {p95}, most {most}");
