@@ -10,7 +10,7 @@ use std::{net::SocketAddr, path::PathBuf, str::FromStr, time::Duration};
 
 #[derive(Args, Clone, Debug)]
 pub struct Options {
-    /// Number of peers, including the source
+    /// Number of peers, including the source: 8 to 1024
     #[arg(long, env = "HAMLET_DEMO_PEERS", default_value_t = 24, value_name = "N", value_parser = clap::value_parser!(u16).range(8..=1024))]
     pub peers: u16,
     /// Let the network grow from the first number of peers to the second, by one every two seconds, for example 1..60

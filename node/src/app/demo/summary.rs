@@ -262,7 +262,10 @@ impl fmt::Display for Summary {
             for (kind, count) in &self.refused {
                 write!(f, " {count} {}", kind.replace('_', " "))?;
             }
-            writeln!(f)?;
+            match self.refused.contains_key("duplicate") {
+                true => writeln!(f, " (duplicates are normal)")?,
+                false => writeln!(f)?,
+            }
         }
         Ok(())
     }
