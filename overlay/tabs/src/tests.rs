@@ -117,6 +117,57 @@ fn a_node_that_sends_what_the_source_has_not_signed_is_dropped() {
 }
 
 #[test]
+fn a_node_that_describes_an_impossible_code_is_dropped() {
+    for (k, n) in [(0, 8), (8, 8), (4, 200)] {
+        let mut tab = Tab::new(
+            stream(1).fingerprint(),
+            Arc::new(Ed25519Verifier),
+            Mode::Relay,
+        );
+        tab.handle(at(0), Input::Connected);
+        let welcome = ToTab::Welcome(Stream::new(NETWORK, signer(1).id(), k, n));
+        let outputs = from_node(&mut tab, 0, [welcome.encode()]);
+        assert_eq!(outputs, [Output::InvalidNode], "{k} of {n}");
+    }
+}
+
+#[test]
+fn a_tab_that_breaks_the_rules_of_its_pair_is_dropped_and_the_video_plays_on() {
+    let true_one = coded(1, 5, PAYLOAD);
+    let false_one = coded(1, 5, &PAYLOAD.to_ascii_uppercase());
+    for (case, role, segment, shard, times, is_dropped) in [
+        ("its stripe", Role::Receiver, &true_one, 0, 1, false),
+        ("false bytes", Role::Receiver, &false_one, 0, 1, true),
+        ("another stripe", Role::Receiver, &true_one, 1, 1, true),
+        ("a flood", Role::Receiver, &true_one, 0, 1000, true),
+        ("a shard for its relay", Role::Relay, &true_one, 0, 1, true),
+    ] {
+        let mut tab = tab(Mode::Relay, 1);
+        let pair = ToTab::Pair(7, role, 0).encode();
+        from_node(&mut tab, 0, [pair, true_one.header.clone()]);
+        let sent = (0..times).flat_map(|_| segment.shards(ShardSet::one(shard)));
+        let outputs = give(&mut tab, 0, sent.map(|it| Input::FromPeer(7, it)));
+        let close = to_node(ToNode::Close(7, Reason::Invalid));
+        assert_eq!(outputs.contains(&close), is_dropped, "{case}");
+        let outputs = from_node(&mut tab, 0, true_one.shards(ALL));
+        assert_eq!(played(&outputs), [PAYLOAD], "{case}");
+    }
+}
+
+#[test]
+fn a_segment_that_stays_incomplete_is_skipped() {
+    let mut tab = tab(Mode::Relay, 1);
+    from_node(
+        &mut tab,
+        0,
+        messages(&coded(1, 5, PAYLOAD), ShardSet::one(0)),
+    );
+    let outputs = from_node(&mut tab, 250, messages(&coded(1, 6, PAYLOAD), ALL));
+    assert!(played(&outputs).is_empty());
+    assert_eq!(played(&give(&mut tab, 3000, [Input::Wake])), [PAYLOAD]);
+}
+
+#[test]
 fn a_replay_is_verified_like_the_live_stream() {
     let claim = |key| match ToTab::decode(&coded(key, 5, PAYLOAD).header) {
         Ok(ToTab::Header(claim)) => claim,
@@ -293,6 +344,35 @@ fn only_the_tabs_of_a_pair_have_a_say_in_it() {
     assert_eq!(planner.share_from_node(1), 1.0);
     answers(&mut planner, 1, ToNode::Confirm(0));
     assert_eq!(planner.share_from_node(1), 0.75);
+}
+
+#[test]
+fn signalling_is_bounded() {
+    let mut planner = planner();
+    let passed_on =
+        (0..100).flat_map(|_| answers(&mut planner, 0, ToNode::Signal(0, "ice".into())));
+    assert_eq!(passed_on.count(), 24);
+}
+
+#[test]
+fn a_relay_is_suspended_when_two_receivers_complain_and_not_for_one() {
+    let mut planner = Planner::new(stream(1));
+    for (id, capacity) in [(0, 40), (1, 0), (2, 0), (3, 0), (4, 0)] {
+        planner.join(id);
+        answers(&mut planner, id, ToNode::Capacity(Some(capacity)));
+        planner.next_segment(at(0), id, 0);
+    }
+    // The pairs that the relay is told of.
+    let plan = |planner: &mut Planner| {
+        planner.plan(at(0));
+        let outputs = std::iter::from_fn(|| planner.poll());
+        outputs.filter(|it| it.tab() == 0).count()
+    };
+    assert_eq!(plan(&mut planner), 2);
+    answers(&mut planner, 1, ToNode::Close(0, Reason::Invalid));
+    assert_eq!(plan(&mut planner), 1);
+    answers(&mut planner, 2, ToNode::Close(1, Reason::Invalid));
+    assert_eq!(plan(&mut planner), 0);
 }
 
 #[test]
