@@ -152,8 +152,9 @@ mod tests {
     fn a_rate_that_is_not_used_grows_slowly() {
         let mut line = Line::default();
         line.run(20, 6_000_000, 2_000_000);
+        let before = line.rate.expect("the queue has grown");
         line.run(10, 600_000, 2_000_000);
-        let rate = line.rate.expect("the uplink is known to be slow");
-        assert!(rate < 2_500_000, "{rate}");
+        let after = line.rate.expect("the uplink is known to be slow");
+        assert!(after < before * 5 / 4, "{before} to {after}");
     }
 }
