@@ -18,7 +18,7 @@ pub enum Kind {
     Input,
     /// The node cannot be reached, or has stopped.
     Unreachable,
-    /// The network refuses: not a publisher, not the owner, over the rate, or no such stream.
+    /// The network refuses: not a publisher, not the owner, over the rate, no such stream or topic, or an expired offset.
     Refused,
     /// The disk is full or failing.
     Disk,

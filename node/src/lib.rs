@@ -73,7 +73,8 @@
 //!
 //! Everything fails with [`Error`]: a message that says what happened and what to do, and in its field `kind` an [`ErrorKind`]
 //! to match on. The compiler calls these types `Failure` and `Kind`. Messages are shared with the `hamlet` program, and name its
-//! commands and options.
+//! commands and options: `network init` and `network new` are [`Builder::create`] here, `node --join` is [`Builder::join`], and
+//! `--format bytes` is [`Publisher::publish_reader`].
 
 // Only the program opens a channel. The build with the program finds the code that is really unused.
 #![cfg_attr(not(feature = "app"), allow(dead_code))]

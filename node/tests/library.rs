@@ -1,6 +1,6 @@
 //! The node as a library, with nothing but what its documentation shows; and the node of earlier releases.
 
-use hamlet_node::{Builder, ErrorKind, Format, NewNetwork, NewTopic, Node, Record};
+use hamlet_node::{Builder, ErrorKind, Format, NewNetwork, NewTopic, Node, Rate, Record};
 use std::{net::TcpStream, time::Duration};
 use tempfile::{TempDir, tempdir};
 use tokio::{
@@ -191,12 +191,51 @@ async fn a_topic_that_was_deleted_and_created_again_is_another() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_leaves_its_network_stops() {
+    let folders = tempdir().unwrap();
+    let source = builder(&folders, "source").create(NewNetwork::open()).await;
+    let source = source.unwrap();
+    publish_clip(&source);
+    let viewer = builder(&folders, "viewer").http(([127, 0, 0, 1], 0));
+    let viewer = viewer.join(&source.join_address().unwrap()).await.unwrap();
+    let mut subscription = viewer.subscribe().await.unwrap();
+    let leave = async || {
+        let mut leave = tokio::process::Command::new(env!("CARGO_BIN_EXE_hamlet"));
+        let leave = leave
+            .args(["leave", "--folder"])
+            .arg(folders.path().join("viewer"));
+        leave.output().await.unwrap().status.success()
+    };
+    let left = async {
+        // It has to become a member first.
+        while !leave().await {
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
+        while subscription.next().await.is_some() {}
+    };
+    timeout(TIMEOUT, left).await.unwrap();
+    viewer.shutdown().await;
+}
+
 #[tokio::test]
 async fn wrong_options_are_named_before_anything_is_created() {
     let folders = tempdir().unwrap();
-    let wrong = builder(&folders, "node").listen("0.0.0.0:4711");
-    let failure = wrong.create(NewNetwork::open()).await.unwrap_err();
-    assert!(failure.error.starts_with("listen: "), "{failure}");
+    let (node, open, zero) = (
+        || builder(&folders, "node"),
+        NewNetwork::open,
+        Rate { bits_per_s: 0 },
+    );
+    for (node, network, option) in [
+        (node().listen("0.0.0.0:4711"), open().port(4711), "listen"),
+        (node().listen("/ip4/127.0.0.1/tcp/4711"), open(), "listen"),
+        (node(), open().host([0, 0, 0, 0]), "host"),
+        (node(), open().max_rate(zero), "max_rate"),
+        (node().upload_limit(zero), open(), "upload_limit"),
+    ] {
+        let failure = node.create(network).await.unwrap_err();
+        assert!(failure.error.starts_with(option), "{failure}");
+    }
     let failure = builder(&folders, "node").join("nowhere").await.unwrap_err();
     assert_eq!(failure.kind, ErrorKind::Input);
     assert!(!folders.path().join("node").exists());

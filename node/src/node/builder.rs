@@ -36,7 +36,8 @@ impl Node {
 
 impl Builder {
     /// Serves the page, players, the HTTP API and `hamlet` commands at this address; port 0 picks a free port. By default there
-    /// is no HTTP server.
+    /// is no HTTP server, and commands do not find the node. After `hamlet leave` the node stops: subscriptions end, and calls
+    /// fail. Its folder is free once it is dropped.
     pub fn http(mut self, address: impl Into<SocketAddr>) -> Builder {
         self.overrides.http = Some(address.into());
         self
@@ -74,7 +75,7 @@ impl Builder {
         self
     }
 
-    /// Shows this [invitation](Node::invite) to the network.
+    /// Shows this [invitation](Node::invite) to the network. It is needed at every start.
     pub fn invitation(mut self, invitation: impl Into<String>) -> Builder {
         self.invitation = Some(invitation.into());
         self
@@ -96,9 +97,19 @@ impl Builder {
     /// Creates a network in the data folder, and starts its first node.
     ///
     /// # Errors
-    /// If the folder has a network or a key already, or as [`open`](Builder::open). Then the folder is left as it was.
+    /// If the folder has a network (the file `genesis.toml`) or a key already, the network's address would not lead to this
+    /// node, or as [`open`](Builder::open). Then the folder is left as it was.
     pub async fn create(self, network: NewNetwork) -> Result<Node, Error> {
         self.settings()?;
+        if network.host.is_unspecified() {
+            let text = "name the IP address at which others reach this node, which listens on all of its own anyway";
+            return Err(wrong("host", text));
+        }
+        if network.port == 0 && !self.overrides.listen.is_empty() {
+            let text = "name the address at which others reach this node too, with `NewNetwork::host` and `NewNetwork::port`";
+            return Err(wrong("listen", text));
+        }
+        check_rate("max_rate", Some(network.max_rate))?;
         let folder = self.folder.clone();
         let before = entries(&folder);
         network.create(&folder)?;
@@ -140,14 +151,15 @@ impl Builder {
     /// If an option or a file in the folder is wrong, or the folder or a port is in use.
     pub async fn open(self) -> Result<Node, Error> {
         let http = self.overrides.http.map_or(Http::Off, |_| Http::Served);
-        Node::start_on(self.testbed.as_ref(), &self.folder, &self.settings()?, http).await
+        let (testbed, settings) = (self.testbed.as_ref(), self.settings()?);
+        let mut node = Node::start_on(testbed, &self.folder, &settings, http).await?;
+        node.guard.stop_after_leaving();
+        Ok(node)
     }
 
     /// The options, checked, over those of the folder.
     fn settings(&self) -> Result<Settings, Error> {
-        fn wrong(option: &str, error: impl fmt::Display) -> Error {
-            Error::new(Kind::Input, format!("{option}: {error}"))
-        }
+        check_rate("upload_limit", self.overrides.upload_limit)?;
         for address in &self.overrides.listen {
             parse_listener(address).map_err(|error| wrong("listen", error))?;
         }
@@ -163,6 +175,17 @@ impl Builder {
             file.invitation = Some(text.parse().map_err(|error| wrong("invitation", error))?);
         }
         Ok(Settings::resolve(&self.overrides, file))
+    }
+}
+
+fn wrong(option: &str, error: impl fmt::Display) -> Error {
+    Error::new(Kind::Input, format!("{option}: {error}"))
+}
+
+fn check_rate(option: &str, rate: Option<Rate>) -> Result<(), Error> {
+    match rate {
+        Some(Rate { bits_per_s: 0 }) => Err(wrong(option, "a rate is at least 1 bit/s")),
+        _ => Ok(()),
     }
 }
 

@@ -49,11 +49,14 @@ pub(super) struct Parts {
     pub http: Option<(Server, Access)>,
     /// Whether its end is logged.
     pub logs: bool,
+    /// Stops the service when the peer has left its network.
+    leaving: JoinSet<()>,
     lock: Lock,
 }
 
 impl Parts {
     async fn stop(mut self) {
+        self.leaving.shutdown().await;
         match self.service {
             Some(service) => service.stop().await,
             None => self.handle.shutdown().await,
@@ -91,6 +94,7 @@ impl Guard {
             kafka: JoinSet::new(),
             http: None,
             logs: false,
+            leaving: JoinSet::new(),
             lock,
         };
         Guard {
@@ -103,6 +107,17 @@ impl Guard {
         self.parts
             .as_mut()
             .expect("only the guard's end takes them")
+    }
+
+    /// For a node whose owner does not wait for [`Service::ended`].
+    pub fn stop_after_leaving(&mut self) {
+        let parts = self.parts();
+        if let Some(service) = parts.service.clone() {
+            parts.leaving.spawn(async move {
+                service.ended().await;
+                service.stop().await;
+            });
+        }
     }
 
     pub fn server(&self) -> Option<&Server> {

@@ -15,16 +15,20 @@ use tokio::{io::AsyncRead, task::JoinSet};
 /// Cuts a source into segments, signs them, and pushes them into the network.
 ///
 /// A node has one stream, so one source is published at a time. Each method runs until its source ends, the node stops, or its
-/// future is dropped. Segments over the stream's highest bit rate are dropped, and counted in [`Published`].
+/// future is dropped; the port of an encoder is free a moment after that. Segments over the stream's highest bit rate are dropped, and counted in [`Published`].
 ///
-/// All methods fail if the source is broken, the node is publishing already, or it stops. If it is no publisher of its network,
-/// they wait up to 20 s for the network's owner to add it, and then fail.
+/// A stream is live, so publishing does not wait for subscribers, and one that has joined within the last seconds can miss the
+/// beginning. Data that has to arrive belongs in a [topic](crate::Topic).
+///
+/// All methods fail if the source is broken, the node is publishing already, it stops, or it is no publisher of its network. A node
+/// that has just started first waits up to 20 s for the owner's list of publishers.
 #[derive(Clone, Debug)]
 pub struct Publisher(pub(crate) Weak<ingest::Publisher>);
 
 impl Publisher {
-    /// Publishes a source as `hamlet publish` names it: a file, or an address to listen on for an encoder (`udp://`, `srt://` or
-    /// `rtmp://`). Containers other than MPEG-TS, SRT and RTMP need ffmpeg.
+    /// Publishes a source as `hamlet publish` names it: a video file, or an address to listen on for an encoder (`udp://`, `srt://`
+    /// or `rtmp://`). SRT, RTMP and containers other than MPEG-TS need ffmpeg. Any other file is for
+    /// [`publish_reader`](Publisher::publish_reader) with [`Format::Bytes`].
     pub async fn publish_source(&self, name: impl AsRef<Path>) -> Result<Published, Error> {
         let allowed = self.allowed_rate(None).await?;
         let opening = source::Opening {

@@ -91,7 +91,8 @@ impl Node {
         Subscription::begin(&self.service, Some(uri)).await
     }
 
-    /// Creates a topic in this node's cluster, or opens it if it is there with the same settings.
+    /// Creates a topic in this node's cluster, or opens it if it is there with the same settings. A name has 1 to 100 letters,
+    /// digits, dots, dashes and underscores, and does not begin with a dot.
     ///
     /// # Errors
     /// If the network is not closed, the cluster has no quorum, or the topic exists with other settings.
@@ -99,10 +100,10 @@ impl Node {
         Topic::create(self.service.topics(), name, settings).await
     }
 
-    /// Opens a topic of this node's cluster, whichever member has created it.
+    /// Opens a topic of this node's cluster, whichever member has created it. It waits up to 10 s for a quorum.
     ///
     /// # Errors
-    /// If there is none of this name.
+    /// If there is none of this name, or this node does not have it and the cluster has no quorum.
     pub async fn topic(&self, name: &str) -> Result<Topic, Error> {
         Topic::open(self.service.topics(), name).await
     }

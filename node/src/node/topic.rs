@@ -155,13 +155,18 @@ impl Topic {
         wait_for_quorum(topics).await;
         if topics.view()?.shelf(name).is_err() {
             // Another member may have created it a moment ago.
-            topics
-                .read_barrier()
-                .await
-                .map_err(TopicError::into_failure)?;
+            topics.read_barrier().await.map_err(|error| {
+                let text = format!(
+                    "this node has no topic {name}, and its cluster does not answer: too few members are up, or this peer is none"
+                );
+                Error::new(error.into_failure().kind, text)
+            })?;
         }
         let view = topics.view()?;
-        let shelf = view.shelf(name).map_err(TopicError::into_failure)?;
+        let shelf = view.shelf(name).map_err(|error| {
+            let failure = error.into_failure();
+            Error::new(failure.kind, format!("{name}: {failure}"))
+        })?;
         Ok(Topic {
             topics: topics.clone(),
             name: name.to_owned(),
@@ -225,7 +230,7 @@ impl Topic {
     }
 
     /// The next records from this offset on, about 2 MiB at most. Waits until there is one, and returns none only at the end of a
-    /// topic that is closed. Cancel-safe.
+    /// topic that a Durable Streams client has closed. Cancel-safe.
     ///
     /// # Errors
     /// If the record at this offset has expired, the topic was deleted, or the node has stopped.

@@ -79,7 +79,7 @@ impl Topics {
     ) -> Result<Topics, Failure> {
         if network.genesis().admission != Admission::Closed {
             return Ok(Topics::without(
-                "topics need a closed network, whose operators choose the members: with 30 % Byzantine peers, a third of all randomly drawn clusters could corrupt a log. Create one with `hamlet network new`",
+                "topics need a closed network, whose operators choose the members: with 30 % Byzantine peers, a third of all randomly drawn clusters could corrupt a log. Create one with `hamlet network new`, or in Rust with `NewNetwork::closed`",
             ));
         }
         if network.genesis().rules == 0 {

@@ -144,12 +144,12 @@ pub struct Published {
     pub source: Summary,
     /// Segments that the network took.
     pub segments: u64,
-    /// Segments that were dropped because the stream was over the rate of its certificate.
+    /// Segments that were dropped because the stream was over its highest bit rate.
     pub over_rate_segments: u64,
     /// Segments that were dropped because their numbers could not be kept on the disk.
     #[serde(default)]
     pub unnumbered_segments: u64,
-    /// The rate of the certificate, in bits per second.
+    /// The highest bit rate that the network allows this stream, in bits per second.
     pub max_bits_per_s: u64,
 }
 

@@ -99,6 +99,10 @@ pub async fn raw(name: &Path) -> Result<Input, SourceError> {
         return Ok(stdin());
     }
     let path = name.to_owned();
+    if name.is_dir() {
+        let error = io::ErrorKind::IsADirectory.into();
+        return Err(SourceError::File { path, error });
+    }
     if is_pipe(name) {
         // Opening a pipe takes until somebody writes to it.
         return Ok(later(async move { file(&path).await }));

@@ -38,7 +38,7 @@ pub enum FolderError {
     Missing(PathBuf),
     /// Another process runs its peer.
     #[error(
-        "{}: another process runs the peer of this folder; stop it first, or use another folder", .0.display()
+        "{}: another process, or another node in this one, runs the peer of this folder; stop it first, or use another folder", .0.display()
     )]
     InUse(PathBuf),
     /// The system refuses.
