@@ -37,8 +37,12 @@ const OUTPUTS = /** @type {const} */ ([
  * @typedef {"buffer" | "length" | "start" | "handle" | "poll" | "pair" | "wake_at_ms" | "count"} Export
  */
 
-/** @type {WebAssembly.Module | undefined} */
-let compiled;
+async function compile() {
+  return WebAssembly.compile(await (await fetch(new URL("verifier.wasm", import.meta.url))).arrayBuffer());
+}
+
+/** It is compiled while the page still asks for its ticket. If that fails, `load` tries again. */
+const compiling = compile().catch(() => null);
 
 export class Verifier {
   #exports;
@@ -53,10 +57,7 @@ export class Verifier {
    * @param {Uint8Array} fingerprint
    */
   static async load(fingerprint) {
-    compiled ??= await WebAssembly.compile(
-      await (await fetch(new URL("verifier.wasm", import.meta.url))).arrayBuffer(),
-    );
-    const instance = await WebAssembly.instantiate(compiled);
+    const instance = await WebAssembly.instantiate((await compiling) ?? (await compile()));
     const verifier = new Verifier(/** @type {Exports} */ (instance.exports));
     verifier.#buffer(fingerprint.length).set(fingerprint);
     verifier.#exports.start();
