@@ -364,6 +364,7 @@ impl<T: Transport> Driver<T> {
             seen_at: self.reach.seen_at.clone(),
             forwarded: self.reach.forwarded.clone(),
             inbound_hosts: self.reach.inbound_hosts(),
+            external_addresses: self.origin.config.addresses.clone(),
             uplink_bits_per_s: self.uplink.measured,
             learners: peer.understanding(LEARNING),
             running_ms: self.clock.now().since(self.started).as_millis() as u64,
@@ -430,7 +431,10 @@ impl<T: Transport> Driver<T> {
         let Some(addresses) = self.reach.news(&self.origin) else {
             return;
         };
-        tracing::info!("others can reach this peer at {}", addresses.join(", "));
+        tracing::info!(
+            "telling others to reach this peer at {}",
+            addresses.join(", ")
+        );
         let since = SystemTime::now().duration_since(UNIX_EPOCH);
         let unix_ms = since.map_or(0, |since| since.as_millis() as u64);
         self.input(Input::Addresses { unix_ms, addresses });

@@ -62,6 +62,9 @@ pub struct PeerStatus {
     /// Whether it has had more to send than its connections carry for some seconds.
     #[serde(skip)]
     pub(crate) is_uplink_too_slow: bool,
+    /// The addresses at which its settings say that others reach it.
+    #[serde(skip)]
+    pub(crate) external_addresses: Vec<String>,
     /// The measured rate of its uplink, if that limits it.
     #[serde(skip)]
     pub(crate) uplink_bits_per_s: Option<u64>,

@@ -5,7 +5,7 @@ use crate::{
     config::{addresses, all_addresses},
     error::{Failure, Kind},
     storage::data::{Contact, Folder, SecretKey, genesis},
-    transport::swarm::{introduction, ip_towards, is_loopback, socket_of},
+    transport::swarm::{introduction, ip_towards, is_local, is_loopback, socket_of},
 };
 use futures::future::join_all;
 use hamlet_overlay::network::{admission::Admission, genesis::Network};
@@ -150,8 +150,14 @@ impl Notice {
     fn give(&mut self, contact: &Contact, why: &str) {
         if self.0.is_none_or(|at| at.elapsed() >= REMIND_EVERY) {
             self.0 = Some(Instant::now());
+            let hint = match socket_of(&contact.address).map(|at| at.ip()) {
+                Some(ip) if is_local(ip) && !ip.is_loopback() => {
+                    " A private address like this one works only within the source's own network."
+                }
+                _ => "",
+            };
             tracing::warn!(
-                "waiting for the source or peer at {} ({why}); joining goes on once its node runs and its port is open, by UDP or TCP (`hamlet doctor` there says how). Press Ctrl-C to give up",
+                "waiting for the source or peer at {} ({why}); joining goes on once its node runs and its port is open, by UDP or TCP (`hamlet doctor` there says how).{hint} Press Ctrl-C to give up",
                 contact.address
             );
         }

@@ -392,13 +392,12 @@ fn whole(body: Bytes) -> RequestBody {
 
 fn not_running(folder: &Folder) -> Failure {
     let path = folder.path().display();
-    let text = match folder.key().exists() && !folder.genesis().exists() {
-        true => format!(
-            "no node runs in {path}, which has joined no network yet. If `hamlet node --join` waits there, the source's node or its port is not reachable: run `hamlet doctor` at the source"
-        ),
-        false => format!(
-            "no node runs in {path}; start one with `hamlet node --folder {path}`, or name another folder with --folder"
-        ),
-    };
+    let mut text = format!(
+        "no node runs in {path}, or none that serves HTTP; start one with `hamlet node --folder {path}`, or name another folder with --folder"
+    );
+    if !folder.genesis().exists() {
+        text += ". This folder has joined no network yet: if a command waits to join one, the source's node or its port is not reachable, \
+                 and `hamlet doctor` at the source says why";
+    }
     Failure::new(Kind::Unreachable, text)
 }

@@ -227,7 +227,7 @@ impl Status {
             findings.push((diagnosis, Reception::of(&status, stream)));
         }
         let connectivity = Connectivity::of(&status, service.handle().id());
-        let report = status.report;
+        let (report, external) = (status.report, status.external_addresses.first());
         let stream = |number: StreamNumber, source: PeerId| {
             let counted = report.streams.get(&number).cloned().unwrap_or_default();
             let heard = heard.get(&number);
@@ -247,6 +247,12 @@ impl Status {
                 idle,
             };
             let state = state(&counted, heard, &waiting);
+            let own = source == service.handle().id();
+            // The genesis has the address that the source had when the network was created.
+            let address = uri.address(network).map(|first| match external {
+                Some(now) if own => format!("{uri}@{now}"),
+                _ => first,
+            });
             StreamStatus {
                 says: waiting.says(state, diagnosis.as_ref()),
                 diagnosis,
@@ -254,8 +260,8 @@ impl Status {
                 state,
                 player: format!("{base}/live.ts?stream={source}"),
                 uri: uri.to_string(),
-                address: uri.address(network),
-                own: source == service.handle().id(),
+                address,
+                own,
                 max_bits_per_s: network.publishers()[usize::from(number)].max_bits_per_s,
                 received: heard.is_some(),
                 players: heard.map_or(0, |heard| heard.players),

@@ -33,7 +33,7 @@ fn directives(level: &str) -> String {
     match level.to_ascii_lowercase().as_str() {
         level @ ("info" | "debug" | "trace") => {
             format!(
-                "warn,hamlet={level},hamlet_node={level},hamlet_overlay={level},mpeg2ts_reader=error"
+                "warn,hamlet={level},hamlet_node={level},hamlet_overlay={level},mpeg2ts_reader=error,yamux=error"
             )
         }
         _ => level

@@ -67,6 +67,18 @@ async fn one_command_gives_a_page_that_lasts_from_one_show_to_the_next() {
     let (code, _, error) =
         run(live.encoder(&format!("-i {} -t 1 -f null -", live.address("watch"))));
     assert_eq!(code, 0, "ffmpeg plays the page's address: {error}");
+
+    // The address to give out follows the settings, not the genesis.
+    let moved = "/dns4/localhost/udp/4711/quic-v1";
+    live.start(&["--address", moved]);
+    let status = live.ask(&["status"]);
+    assert!(
+        status["streams"][0]["address"]
+            .as_str()
+            .unwrap()
+            .ends_with(moved)
+    );
+    assert_eq!(status["connectivity"]["published"][0], moved);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Connectivity {
-    /// Its addresses in the genesis, which others have to reach; none unless it is a founder.
+    /// The addresses at which others have to reach it: those of its setting `address`, or else a founder's in the genesis.
     pub published: Vec<String>,
     /// How many hosts on the Internet have connected to it by QUIC since it started, up to 16.
     pub inbound_quic_hosts: usize,
@@ -28,7 +28,10 @@ impl Connectivity {
             .find(|one| one.id == me);
         let [inbound_quic_hosts, inbound_tcp_hosts] = status.inbound_hosts;
         Connectivity {
-            published: founder.map_or_else(Vec::new, |me| me.addresses.clone()),
+            published: match founder.filter(|_| status.external_addresses.is_empty()) {
+                Some(me) => me.addresses.clone(),
+                None => status.external_addresses.clone(),
+            },
             inbound_quic_hosts,
             inbound_tcp_hosts,
             uplink_bits_per_s: status.uplink_bits_per_s,

@@ -341,7 +341,7 @@ impl Symptoms {
             );
         }
         Reason::TooFewShards.because(
-            "segments are announced, but too few of their shards arrive: the source's uplink or this machine's connection is too slow",
+            "segments are announced, but too few of their shards arrive: the source's uplink or this machine's connection is too slow, or was just interrupted",
             "`hamlet doctor` at the source says whether it is its uplink; a lower rate helps in both cases",
         )
     }

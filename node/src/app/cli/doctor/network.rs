@@ -47,41 +47,56 @@ impl Seen<'_> {
             .filter(|route| route.way != Way::Relayed)
     }
 
-    /// Whether others reach the port of a founder.
+    /// The host and the port at which others are to reach this node, and the same as a socket address unless the host is a name.
+    fn published(&self) -> Option<(&str, &str, Option<SocketAddr>)> {
+        let address = self.connectivity.published.first()?;
+        let mut parts = address.split('/');
+        Some((parts.nth(2)?, parts.nth(1)?, socket_of(address)))
+    }
+
+    /// Whether others reach that port.
     fn port(&self) -> Option<Finding> {
         let Connectivity {
-            published,
             inbound_quic_hosts: quic,
             inbound_tcp_hosts: tcp,
             ..
         } = &self.connectivity;
-        let at = socket_of(published.first()?)?;
-        let (host, port) = (at.ip(), at.port());
-        if is_local(host) {
-            let whom = if host.is_loopback() {
-                "this machine"
-            } else {
-                "its own network"
-            };
-            return Some(Finding::fine(
-                "port",
-                format!(
-                    "{host} can be reached only from {whom}; `--host` in a new network takes a public address"
-                ),
-            ));
+        let (host, port, socket) = self.published()?;
+        let ip = socket.map(|it| it.ip());
+        if ip.is_some_and(|ip| ip.is_loopback()) {
+            let found = format!(
+                "{host} can be reached only from this machine; `--host` in a new network takes a public address"
+            );
+            return Some(Finding::fine("port", found));
         }
+        if ip.is_some_and(is_local) {
+            return Some(Finding {
+                remedy: format!(
+                    "for viewers elsewhere, have the router forward UDP and TCP port {port} to {host}, and name its public address: \
+                     `hamlet live --host ROUTER`, or `hamlet node --address /ip4/ROUTER/udp/{port}/quic-v1`"
+                ),
+                ..Finding::fine(
+                    "port",
+                    format!("{host} can be reached only from its own network"),
+                )
+            });
+        }
+        let at = socket.map_or_else(|| format!("{host}:{port}"), |it| it.to_string());
         let seen = self
             .seen_at
             .iter()
             .filter_map(|one| socket_of(one))
             .map(|at| at.ip());
-        let mut seen = seen.filter(|ip| !is_local(*ip) && ip.is_ipv4() == host.is_ipv4());
-        let is_seen_there = seen.clone().any(|ip| ip == host);
+        let mut seen =
+            seen.filter(|it| !is_local(*it) && ip.is_some_and(|ip| ip.is_ipv4() == it.is_ipv4()));
+        let is_seen_there = seen.clone().any(|it| Some(it) == ip);
         let moved = seen.next().filter(|_| !is_seen_there);
-        let open = |protocols: &str| match is_own(at) {
+        let here = socket.and_then(|it| ip_towards(it).ok());
+        let target = here.map_or_else(String::new, |ip| format!(" ({ip})"));
+        let open = |protocols: &str| match socket.is_some_and(is_own) {
             true => format!("open {protocols} port {port} in the firewall"),
             false => format!(
-                "have the router or cloud provider that holds {host} forward {protocols} port {port} to this machine, and open it in the firewall"
+                "have the router or cloud provider that holds {host} forward {protocols} port {port} to this machine{target}, and open it in the firewall"
             ),
         };
         Some(match (*quic, *tcp) {
@@ -89,7 +104,9 @@ impl Seen<'_> {
                 remedy: format!("if others wait for this node, {}", open("UDP and TCP")),
                 ..Finding::fine(
                     "port",
-                    format!("not confirmed: nobody has connected to {at} from outside yet"),
+                    format!(
+                        "not confirmed: nobody has connected to {at} from outside since this node started or its address changed"
+                    ),
                 )
             },
             (0, WITNESSES..) => Finding::wrong(
@@ -137,6 +154,11 @@ impl Seen<'_> {
                 false => format!("behind NAT: others see this machine at {seen}"),
             });
         }
+        if let Some((host, port, socket)) = self.published()
+            && socket.is_none_or(|at| !is_local(at.ip()))
+        {
+            return fine(format!("others are told to use port {port} of {host}"));
+        }
         let sees_udp = |route: &&Route| {
             !is_tcp(&route.address)
                 && socket_of(&route.address).is_some_and(|at| at.is_ipv4() && !is_local(at.ip()))
@@ -157,7 +179,9 @@ impl Seen<'_> {
             ),
             (1.., WITNESSES..) => Finding::wrong(
                 "router",
-                format!("symmetric NAT, here or at all others{detours}"),
+                format!(
+                    "symmetric NAT here, or symmetric NAT or blocked UDP at all others{detours}"
+                ),
                 remedy,
             ),
             _ => fine("too few peers are connected by UDP to tell the kind of NAT".to_owned()),
@@ -179,6 +203,9 @@ impl Seen<'_> {
                 "every direct connection is over TCP, so peers behind NAT cannot exchange video with this one",
                 "let UDP out of this machine and its network, and do not set prefer = \"tcp\"; if that is so, ask the source to open its UDP port. UDP is tried again within five minutes",
             ),
+            0 if !tcp.is_empty() => {
+                Finding::fine("UDP", "no connection uses it; peers have come by TCP")
+            }
             0 => Finding::fine("UDP", "too few peers are connected to say"),
             count => Finding::fine(
                 "UDP",
@@ -247,11 +274,39 @@ mod tests {
         assert_eq!(wrong(&[(Way::Accepted, TCP)], Seen::default()), [""; 0]);
     }
 
+    fn publishing(address: &str) -> Seen<'static> {
+        let mut seen = Seen::default();
+        seen.connectivity.published = vec![address.to_owned()];
+        seen
+    }
+
+    #[test]
+    fn a_forwarded_port_is_the_remedy_for_symmetric_nat() {
+        let routes = [(Way::Dialled, QUIC); 2];
+        assert_eq!(wrong(&routes, publishing(QUIC)), [""; 0]);
+    }
+
+    #[test]
+    fn a_private_address_and_a_dns_name_have_their_remedies() {
+        for (address, remedy) in [
+            (
+                "/ip4/192.168.1.10/udp/4711/quic-v1",
+                "port 4711 to 192.168.1.10",
+            ),
+            (
+                "/dns4/tv.example.org/udp/4711/quic-v1",
+                "tv.example.org forward UDP and TCP port 4711",
+            ),
+        ] {
+            let finding = publishing(address).port().unwrap();
+            assert!(finding.remedy.contains(remedy), "{finding:?}");
+        }
+    }
+
     #[test]
     fn a_source_that_is_reached_by_tcp_alone_is_told_so() {
         let source = |quic, tcp| {
-            let mut seen = Seen::default();
-            seen.connectivity.published = vec![QUIC.to_owned()];
+            let mut seen = publishing(QUIC);
             (
                 seen.connectivity.inbound_quic_hosts,
                 seen.connectivity.inbound_tcp_hosts,
