@@ -4,6 +4,7 @@
 
 mod bench;
 mod check;
+mod compare;
 mod free_riding;
 mod grid;
 mod hunt;
@@ -38,6 +39,7 @@ enum Command {
     Bench(Box<bench::Arguments>),
     #[command(alias = "torture")]
     Check(Box<check::Arguments>),
+    Compare(Box<compare::Arguments>),
     #[command(alias = "giving")]
     FreeRiding(Box<free_riding::Arguments>),
     Graph(Box<graph::Arguments>),
@@ -61,6 +63,7 @@ fn main() -> ExitCode {
     let outcome = match Lab::parse().command {
         Command::Bench(arguments) => bench::run(*arguments),
         Command::Check(arguments) => check::run(*arguments),
+        Command::Compare(arguments) => compare::run(*arguments),
         Command::FreeRiding(arguments) => free_riding::run(*arguments),
         Command::Graph(arguments) => graph::run(*arguments),
         Command::Grid(arguments) => grid::run(*arguments),

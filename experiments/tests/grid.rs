@@ -1,4 +1,4 @@
-//! `hamlet-lab grid` as a user runs it.
+//! `hamlet-lab grid` and `compare` as a user runs them.
 
 mod lab;
 
@@ -25,4 +25,42 @@ fn a_grid_of_the_first_release_goes_on() {
     let runs = rows[0]["runs"].as_array().unwrap();
     assert!(runs.len() == 2 && runs.contains(&run["run"]));
     assert_eq!(rows[1]["varied"]["byzantine"], "0.3");
+}
+
+#[test]
+fn a_comparison_writes_its_page_and_goes_on_from_what_it_kept() {
+    let lab = Lab::new();
+    lab.write("small.toml", "peers = 8\nseconds = 22\nrate = '50kbit'\n");
+    let compare = "compare small.toml --byzantine 0.3 0 --protocols hamlet rotor --keep kept.jsonl";
+    let (tables, _) = lab.run(&format!("{compare} --report page.html --plot plot.svg"));
+    let results = lab.json("page.json");
+    let [honest, attacked] = &results["worlds"].as_array().unwrap()[..] else {
+        panic!("{results}");
+    };
+    assert_eq!(attacked["byzantine_share"], 0.3);
+    for protocol in honest["protocols"].as_array().unwrap() {
+        let delivery = protocol["best"]["runs"][0]["delivery"].as_array().unwrap();
+        assert_eq!(delivery.last().unwrap()["on_time_ratio"], 1.0, "seed 1");
+    }
+    assert!(tables.contains("| Hamlet | 100.00 % |"), "{tables}");
+    let page = lab.read("page.html");
+    assert!(page.contains("small.toml, 30 % silent") && page.contains("By the share"));
+    assert!(!page.contains("NaN") && lab.read("plot.svg").contains(">Rotor</text>"));
+    let kept = lab.read("kept.jsonl");
+    assert_eq!(lab.run(compare).0, tables);
+    assert_eq!(lab.read("kept.jsonl"), kept);
+}
+
+#[test]
+fn a_comparison_refuses_what_the_rivals_cannot_share() {
+    Lab::new().refuses(
+        "compare --seconds 15 => seconds | give 30 or more
+        compare --behavior slander => slander | choose silent
+        compare --preset claim-nat => links.routers | leave it out
+        compare --also peace => no preset `peace` | crowd
+        compare --protocols bittorrent => choose from hamlet
+        compare --report nowhere/page.html => no folder nowhere
+        compare --report page.json => compare.html
+        compare --published --peers 9 => --peers",
+    );
 }

@@ -22,6 +22,7 @@ pub mod beacon;
 pub mod behaviour;
 pub mod calendar;
 pub mod churn;
+pub mod compare;
 mod compat;
 mod consistency;
 pub mod control;

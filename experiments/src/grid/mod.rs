@@ -1,6 +1,6 @@
 //! `hamlet-lab grid`: worlds under every combination of some options, over many seeds, as one table.
 
-mod kept;
+pub(crate) mod kept;
 mod table;
 
 use crate::{

@@ -26,7 +26,7 @@ use hamlet_simulator::{
 };
 use read::Source;
 use serde::{Deserialize, Serialize};
-use std::{error::Error, time::Duration};
+use std::{error::Error, path::Path, time::Duration};
 
 /// Everything about some worlds that differ in their seeds only.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -153,6 +153,12 @@ impl Default for Scenario {
 }
 
 impl Overrides {
+    /// The same options over the scenario in this file.
+    pub(crate) fn with_file(mut self, path: &Path) -> Overrides {
+        self.scenario = Some(path.to_owned());
+        self
+    }
+
     /// Whether the user only wants to know which presets there are.
     pub fn lists_presets(&self) -> bool {
         self.preset.as_deref() == Some("list")

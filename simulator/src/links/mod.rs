@@ -183,7 +183,13 @@ impl Lines {
     }
 
     /// The fate of a message over a link: from whom, to whom, and its number there.
-    fn fate(&self, place: [u32; 3], latency_micros: u32, bad: &mut bool, now: Time) -> Fate {
+    pub(crate) fn fate(
+        &self,
+        place: [u32; 3],
+        latency_micros: u32,
+        bad: &mut bool,
+        now: Time,
+    ) -> Fate {
         let [from, to, number] = place;
         let place = place.map(u64::from);
         if !self.losses.is_none() {

@@ -19,7 +19,7 @@ use hamlet_overlay::{
 use std::sync::Arc;
 
 /// The cost of a handshake to each end, in bytes: both together 4 KiB.
-const HANDSHAKE_BYTES: u64 = 2048;
+pub(crate) const HANDSHAKE_BYTES: u64 = 2048;
 /// How often peers look after links of which nothing is heard, in worlds where links fail.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
 

@@ -278,7 +278,7 @@ fn cast(seed: u64, network: &Network, ids: &[PeerId], sources: &[usize]) -> Cast
 }
 
 /// The peers that publish, in the order of their streams. More streams leave the first as they are.
-fn draw_sources(settings: &Settings) -> Vec<usize> {
+pub(crate) fn draw_sources(settings: &Settings) -> Vec<usize> {
     let (dice, last) = (
         Randomness::new(settings.seed, Purpose::Source),
         settings.peers as u64 - 1,
@@ -306,7 +306,7 @@ fn founders(settings: &Settings, sources: &[usize]) -> Vec<bool> {
     presence::founders(settings, &cast, &byzantine)
 }
 
-fn are_byzantine(kinds: &[Option<usize>]) -> Vec<bool> {
+pub(crate) fn are_byzantine(kinds: &[Option<usize>]) -> Vec<bool> {
     kinds.iter().map(Option::is_some).collect()
 }
 
@@ -339,7 +339,7 @@ fn found(settings: &Settings, ids: &[PeerId], sources: &[usize]) -> Result<Netwo
 
 /// Of every peer, which kind of [`Settings::adversaries`] it is. Byzantine are those of the lowest random
 /// numbers, so a larger share adds to a smaller one.
-fn draw_byzantine(settings: &Settings, cast: &Cast) -> Vec<Option<usize>> {
+pub(crate) fn draw_byzantine(settings: &Settings, cast: &Cast) -> Vec<Option<usize>> {
     let draw = Randomness::new(settings.seed, Purpose::Byzantine);
     let others = (0..settings.peers).filter(|peer| !cast.sources.contains(peer));
     let mut order: Vec<usize> = others.collect();

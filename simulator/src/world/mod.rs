@@ -33,6 +33,8 @@ use crate::{
 };
 use actor::Actor;
 use census::Observer;
+pub(crate) use connections::HANDSHAKE_BYTES;
+pub(crate) use founding::{are_byzantine, draw_byzantine, draw_sources};
 pub use giving::{Dealings, MEDIAN_MAX};
 use hamlet_consensus::epoch::Height;
 use hamlet_overlay::{
@@ -49,7 +51,7 @@ use std::{
 };
 
 /// The bytes that a frame's length takes on the wire.
-const LENGTH_BYTES: usize = 4;
+pub(crate) const LENGTH_BYTES: usize = 4;
 /// Violations kept in full; the others are counted.
 const MAX_VIOLATIONS_KEPT: usize = 20;
 
@@ -284,7 +286,7 @@ impl World {
     }
 
     /// The counts so far.
-    fn ledger(&self) -> Ledger {
+    pub(crate) fn ledger(&self) -> Ledger {
         let mut all = Ledger::new(self.truth.directory.len());
         for region in &self.regions {
             all.add(&region.ledger);

@@ -9,6 +9,7 @@ mod group;
 mod learning;
 mod tint;
 
+pub use axis::{Axis, label};
 pub use chart::{Chart, Series};
 pub use command::{Arguments, run};
 pub use figure::{Figure, Panel};
@@ -16,6 +17,9 @@ pub use learning::html;
 
 use crate::graph::picture::escape;
 use std::fmt::Write;
+
+/// The style sheet of reports.
+pub const STYLE: &str = include_str!("report.css");
 
 /// The parts of a report, from top to bottom.
 pub struct Report<'a> {
@@ -46,7 +50,7 @@ impl Report<'_> {
              <h1>{title}</h1>\n<p class=\"subtitle\">{subtitle}</p>\n</header>\n<main>\n",
             title = escape(&self.title),
             subtitle = escape(&self.subtitle),
-            css = include_str!("report.css"),
+            css = STYLE,
         );
         html.push_str("<section class=\"tiles\">\n");
         for (name, value) in &self.tiles {

@@ -1,0 +1,148 @@
+//! `hamlet-lab compare`: Hamlet beside its rivals, in the same worlds.
+
+mod plot;
+mod published;
+mod report;
+mod results;
+mod sweep;
+mod worlds;
+
+use crate::{Outcome, grid::kept::Kept, interrupt, json, parallel};
+use clap::Args;
+use hamlet_simulator::compare::{Contender, contenders};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+use worlds::Worlds;
+
+/// Compare Hamlet with BAR Gossip, FlightPath, gossipsub, Rotor and Plumtree in the same worlds
+///
+/// Every protocol gets the same peers, links, uplinks, churn and Byzantine peers. Hamlet runs whole, in the network of `hamlet network
+/// init`. Each rival runs with several choices of parameters, and its best in each world is shown. Plumtree needs a build with
+/// `--features plumtree`. Exit status: 130 after Ctrl-C, which shows what was finished.
+#[derive(Args)]
+#[command(after_help = "Examples:\n  \
+    hamlet-lab compare --preset claim --peers 100 --seconds 300 --byzantine 0 0.1 0.2 0.3 --seeds 1..3 --report compare.html\n  \
+    hamlet-lab compare --peers 100 --seconds 120 --also no-faults crowd next-show home --keep kept.jsonl\n  \
+    hamlet-lab compare --peers 100 --seconds 60 --behavior silent+mute polluter+mute --protocols hamlet rotor\n  \
+    hamlet-lab compare --published")]
+pub struct Arguments {
+    #[command(flatten)]
+    worlds: Worlds,
+    /// The protocols to run: hamlet, bar-gossip, flightpath, gossipsub, rotor, plumtree [default: all of this build]
+    #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    protocols: Vec<String>,
+    /// Check each rival's model against a figure that its authors published, in place of a comparison; exit status 1 if one
+    /// disagrees
+    #[arg(long, conflicts_with_all = ["Worlds", "report", "plot", "keep"])]
+    published: bool,
+    /// Where to write a page of plots and tables; without --json, the JSON goes beside it
+    #[arg(long, value_name = "PATH")]
+    report: Option<PathBuf>,
+    /// Where to write the report's first plot as SVG
+    #[arg(long, value_name = "PATH")]
+    plot: Option<PathBuf>,
+    /// Where to write the results of all variants and seeds as JSON; `-` is the standard output, and then there are no tables
+    #[arg(long, value_name = "PATH")]
+    json: Option<PathBuf>,
+    /// A file that keeps every finished run, so that the next call goes on from there; delete it when a protocol changes
+    #[arg(long, value_name = "PATH")]
+    keep: Option<PathBuf>,
+    /// How many runs go side by side; this changes no result [default: one per processor]
+    #[arg(long, value_name = "COUNT")]
+    threads: Option<usize>,
+}
+
+impl Arguments {
+    /// The protocols that are asked for, each with its place among all, which gives it its colour.
+    fn contenders(&self) -> Result<Vec<(usize, Contender)>, String> {
+        let all = contenders();
+        let names: Vec<&str> = all.iter().map(|contender| contender.name).collect();
+        let mut asked = self.protocols.iter().map(String::as_str);
+        match asked.find(|name| !names.contains(name)) {
+            Some("plumtree") => Err(
+                "this build has no Plumtree: build hamlet-lab with `--features plumtree`"
+                    .to_owned(),
+            ),
+            Some(name) => Err(format!(
+                "there is no protocol `{name}`: choose from {}",
+                names.join(", ")
+            )),
+            None => {
+                let is_asked = |name| {
+                    self.protocols.is_empty() || self.protocols.iter().any(|asked| asked == name)
+                };
+                let all = all.into_iter().enumerate();
+                Ok(all
+                    .filter(|(_, contender)| is_asked(contender.name))
+                    .collect())
+            }
+        }
+    }
+
+    fn json(&self) -> Option<PathBuf> {
+        let beside = self
+            .report
+            .as_ref()
+            .map(|report| report.with_extension("json"));
+        self.json.clone().or(beside)
+    }
+
+    /// Refuses before the runs what would fail after them.
+    fn check_paths(&self) -> Result<(), String> {
+        let json = self.json();
+        if json.is_some() && json == self.report {
+            return Err(
+                "the JSON would replace the report: name the report as in compare.html".to_owned(),
+            );
+        }
+        let folders = [&self.report, &self.plot, &json].into_iter().flatten();
+        let mut folders = folders.filter_map(|path| path.parent());
+        match folders.find(|folder| *folder != Path::new("") && !folder.is_dir()) {
+            Some(folder) => Err(format!(
+                "there is no folder {}: create it first",
+                folder.display()
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Runs the command.
+pub fn run(arguments: Arguments) -> Outcome {
+    let contenders = arguments.contenders()?;
+    let threads = arguments
+        .threads
+        .unwrap_or_else(parallel::processors)
+        .max(1);
+    let json = arguments.json();
+    arguments.check_paths()?;
+    interrupt::listen()?;
+    if arguments.published {
+        return published::run(&contenders, threads, json.as_deref());
+    }
+    let worlds = arguments.worlds.all()?;
+    let kept = Kept::open(arguments.keep.as_deref())?;
+    let comparison = sweep::run(&worlds, &contenders, kept, threads)?;
+    if json.as_deref() != Some(Path::new("-")) {
+        print!("{}", comparison.text());
+    }
+    if let Some(path) = &json {
+        json::write(path, &comparison)?;
+    }
+    if let Some(path) = &arguments.report {
+        write(path, &report::html(&comparison, &contenders))?;
+    }
+    if let Some(path) = &arguments.plot {
+        write(path, &report::summary(&comparison))?;
+    }
+    if interrupt::asked() {
+        eprintln!("interrupted: protocols whose runs were not all finished are left out");
+    }
+    Ok(interrupt::exit_code())
+}
+
+fn write(path: &Path, text: &str) -> Result<(), String> {
+    fs::write(path, text).map_err(|error| format!("cannot write {}: {error}", path.display()))
+}

@@ -1,0 +1,190 @@
+//! The comparison as one page: plots, a table for each world, and the models.
+
+use super::{
+    plot::{self, Curve, Panel, Scale},
+    results::{Comparison, Entry, Figure, Standings},
+};
+use hamlet_learning_lab::{graph::picture::escape, report::STYLE};
+use hamlet_simulator::compare::{Contender, DEADLINES_S};
+
+const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn and Byzantine peers. A segment is owed to the honest \
+    viewers that are there from 10 s before its cut until the deadline. Upload is the bytes sent over the bytes of the stream. \
+    The worst peer is the viewer with the fewest segments within 1.5 s, and the first segment is a newcomer's median wait. Marks are \
+    means over the seeds, and bars their range. Rivals get a free tracker, a head start of 20 s, and their best parameters for each \
+    world.";
+
+const TABLE_STYLE: &str = "th, td { width: auto; font: inherit; font-size: 14px; overflow-wrap: normal; }\n\
+    td.figure { white-space: nowrap; font-variant-numeric: tabular-nums; }\n";
+
+/// The plot that stands for the comparison: losses and upload in the first world, by the share of Byzantine peers.
+pub fn summary(comparison: &Comparison) -> String {
+    let series = series(comparison).into_iter().next().unwrap_or_default();
+    let panels = [Figure::OnTime(1.5), Figure::UploadMean].map(|figure| by_share(&series, figure));
+    plot::svg(&panels, 2, &caption(&series))
+}
+
+pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> String {
+    let mut cards = String::new();
+    for series in series(comparison).iter().filter(|series| series.len() > 1) {
+        let panels: Vec<Panel> = Figure::all()
+            .map(|figure| by_share(series, figure))
+            .collect();
+        cards += &card(
+            "By the share of Byzantine peers",
+            &plot::svg(&panels, 3, &caption(series)),
+        );
+    }
+    let panels: Vec<Panel> = comparison.worlds.iter().map(by_deadline).collect();
+    cards += &card(
+        "By the deadline",
+        &plot::svg(&panels, 3, "Lower is better."),
+    );
+    for world in &comparison.worlds {
+        cards += &card(&world.title(), &standings(world));
+    }
+    let model = |(_, contender): &(usize, Contender)| {
+        format!(
+            "<tr><th>{}</th><td>{}</td></tr>\n",
+            escape(contender.title),
+            escape(contender.model)
+        )
+    };
+    let models: String = contenders.iter().map(model).collect();
+    cards += &card("The models", &format!("<table>\n{models}</table>\n"));
+    format!(
+        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<title>Hamlet beside its rivals</title>\n\
+         <style>\n{STYLE}{TABLE_STYLE}</style>\n</head>\n<body>\n<header>\n<h1>Hamlet beside its rivals</h1>\n\
+         <p class=\"quiet\">{METHOD}</p>\n</header>\n<main>\n{cards}</main>\n</body>\n</html>\n"
+    )
+}
+
+fn card(title: &str, body: &str) -> String {
+    format!(
+        "<section class=\"card\">\n<h2>{}</h2>\n{body}</section>\n",
+        escape(title)
+    )
+}
+
+/// For each behaviour in the first world, that world with rising shares of Byzantine peers.
+fn series(comparison: &Comparison) -> Vec<Vec<&Standings>> {
+    let first = comparison.worlds.first().map(|first| &first.world);
+    let worlds = comparison
+        .worlds
+        .iter()
+        .filter(|world| Some(&world.world) == first);
+    let (faulty, honest): (Vec<_>, Vec<_>) = worlds.partition(|world| world.byzantine_share > 0.0);
+    if faulty.is_empty() {
+        return vec![honest];
+    }
+    let behaviours = faulty.chunk_by(|one, other| one.behavior == other.behavior);
+    behaviours
+        .map(|worlds| [&honest[..], worlds].concat())
+        .collect()
+}
+
+fn caption(series: &[&Standings]) -> String {
+    let of = |last: &&Standings| {
+        format!(
+            "World {}, Byzantine peers {}: {}. Lower is better.",
+            last.world,
+            last.behavior,
+            last.size()
+        )
+    };
+    series.last().map(of).unwrap_or_default()
+}
+
+fn by_share(series: &[&Standings], figure: Figure) -> Panel {
+    let percent = |world: &&Standings| 100.0 * world.byzantine_share;
+    let curve = |entry: &Entry| {
+        let point = |world: &&Standings| {
+            let same = world
+                .protocols
+                .iter()
+                .find(|other| other.place == entry.place)?;
+            Some((percent(world), same.best.values(figure)))
+        };
+        Curve {
+            protocol: (entry.title, entry.place),
+            points: series.iter().filter_map(point).collect(),
+        }
+    };
+    let upload = Scale::Linear("multiples of the stream");
+    let (title, scale) = match figure {
+        Figure::OnTime(deadline_s) => (format!("Deadline of {deadline_s} s"), Scale::Loss),
+        Figure::WorstPeer => ("Worst honest peer, at 1.5 s".to_owned(), Scale::Loss),
+        Figure::UploadMean => ("Mean upload of a viewer".to_owned(), upload),
+        Figure::UploadMax => ("Upload of the busiest viewer".to_owned(), upload),
+        Figure::UploadSource => ("Upload of the source".to_owned(), upload),
+        Figure::FirstSegment => (
+            "Time to the first segment".to_owned(),
+            Scale::Linear("seconds (median)"),
+        ),
+    };
+    Panel {
+        title,
+        x_unit: "Byzantine peers (%)",
+        x_ticks: series.iter().map(percent).collect(),
+        log_x: false,
+        scale,
+        curves: series
+            .iter()
+            .take(1)
+            .flat_map(|world| &world.protocols)
+            .map(curve)
+            .collect(),
+    }
+}
+
+fn by_deadline(world: &Standings) -> Panel {
+    let curve = |entry: &Entry| Curve {
+        protocol: (entry.title, entry.place),
+        points: DEADLINES_S
+            .map(|deadline_s| (deadline_s, entry.best.values(Figure::OnTime(deadline_s))))
+            .to_vec(),
+    };
+    Panel {
+        title: world.title(),
+        x_unit: "deadline (s)",
+        x_ticks: vec![0.1, 0.2, 0.5, 1.5, 5.0, 10.0, 20.0],
+        log_x: true,
+        scale: Scale::Loss,
+        curves: world.protocols.iter().map(curve).collect(),
+    }
+}
+
+/// A world's table with the best of each column in bold, and where a rival wins.
+fn standings(world: &Standings) -> String {
+    let heads: String = Figure::all()
+        .map(|figure| format!("<th>{}</th>", figure.name()))
+        .collect();
+    let mut html = format!("<table>\n<tr><th></th>{heads}<th>best parameters</th></tr>\n");
+    for entry in &world.protocols {
+        html += &format!("<tr><td class=\"figure\">{}</td>", escape(entry.title));
+        for figure in Figure::all() {
+            let value = entry.best.mean(figure);
+            let is_beaten = world
+                .protocols
+                .iter()
+                .any(|other| figure.beats(other.best.mean(figure), value));
+            html += &match is_beaten || value.is_none() {
+                true => format!("<td class=\"figure\">{}</td>", figure.show(value)),
+                false => format!("<td class=\"figure\"><b>{}</b></td>", figure.show(value)),
+            };
+        }
+        html += &format!(
+            "<td class=\"quiet\">{}</td></tr>\n",
+            escape(&entry.best.parameters)
+        );
+    }
+    let wins: String = world
+        .wins()
+        .iter()
+        .map(|win| format!("<br>{}", escape(win)))
+        .collect();
+    html + &format!(
+        "</table>\n<p><span class=\"quiet\">{}</span>{wins}</p>\n",
+        world.size()
+    )
+}
