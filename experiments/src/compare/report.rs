@@ -11,7 +11,7 @@ const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn a
     viewers that are there from 10 s before its cut until the deadline. Upload is the bytes sent over the bytes of the stream. \
     The worst peer is the viewer with the fewest segments within 1.5 s, and the first segment is a newcomer's median wait. Marks are \
     means over the seeds, and bars their range. Rivals get a free tracker, a head start of 20 s, and their best parameters for each \
-    world.";
+    world; delivery is that of the best parameters for each deadline.";
 
 const TABLE_STYLE: &str = "th, td { width: auto; font: inherit; font-size: 14px; overflow-wrap: normal; }\n\
     td.figure { white-space: nowrap; font-variant-numeric: tabular-nums; }\n";
@@ -103,7 +103,7 @@ fn by_share(series: &[&Standings], figure: Figure) -> Panel {
                 .protocols
                 .iter()
                 .find(|other| other.place == entry.place)?;
-            Some((percent(world), same.best.values(figure)))
+            Some((percent(world), same.variant(figure).values(figure)))
         };
         Curve {
             protocol: (entry.title, entry.place),
@@ -141,7 +141,14 @@ fn by_deadline(world: &Standings) -> Panel {
     let curve = |entry: &Entry| Curve {
         protocol: (entry.title, entry.place),
         points: DEADLINES_S
-            .map(|deadline_s| (deadline_s, entry.best.values(Figure::OnTime(deadline_s))))
+            .map(|deadline_s| {
+                (
+                    deadline_s,
+                    entry
+                        .variant(Figure::OnTime(deadline_s))
+                        .values(Figure::OnTime(deadline_s)),
+                )
+            })
             .to_vec(),
     };
     Panel {
@@ -163,11 +170,11 @@ fn standings(world: &Standings) -> String {
     for entry in &world.protocols {
         html += &format!("<tr><td class=\"figure\">{}</td>", escape(entry.title));
         for figure in Figure::all() {
-            let value = entry.best.mean(figure);
+            let value = entry.mean(figure);
             let is_beaten = world
                 .protocols
                 .iter()
-                .any(|other| figure.beats(other.best.mean(figure), value));
+                .any(|other| figure.beats(other.mean(figure), value));
             html += &match is_beaten || value.is_none() {
                 true => format!("<td class=\"figure\">{}</td>", figure.show(value)),
                 false => format!("<td class=\"figure\"><b>{}</b></td>", figure.show(value)),

@@ -117,6 +117,24 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// The variant that a figure is taken from: for a deadline the one that delivers most by then, and otherwise the best.
+    pub fn variant(&self, figure: Figure) -> &Tried {
+        let delivers_more = |one: &Tried, other: &Tried| {
+            matches!(figure, Figure::OnTime(_)) && one.mean(figure) > other.mean(figure)
+        };
+        self.others.iter().fold(&self.best, |most, other| {
+            if delivers_more(other, most) {
+                other
+            } else {
+                most
+            }
+        })
+    }
+
+    pub fn mean(&self, figure: Figure) -> Option<f64> {
+        self.variant(figure).mean(figure)
+    }
+
     /// Takes the variant that favours the protocol.
     pub fn best(place: usize, contender: &Contender, mut tried: Vec<Tried>) -> Option<Entry> {
         let most = tried.iter().map(Tried::delivery).fold(0.0, f64::max);
@@ -197,7 +215,7 @@ impl Standings {
         };
         let of = |rival: &Entry| {
             let won = Figure::all()
-                .filter(|&figure| figure.beats(rival.best.mean(figure), hamlet.best.mean(figure)));
+                .filter(|&figure| figure.beats(rival.mean(figure), hamlet.mean(figure)));
             let won: Vec<String> = won.map(Figure::name).collect();
             (!won.is_empty()).then(|| format!("{} beats Hamlet: {}.", rival.title, won.join(", ")))
         };
@@ -219,7 +237,7 @@ impl Comparison {
             .chain(names.iter().map(String::as_str))
             .collect();
         let row = |entry: &Entry| {
-            let cells = Figure::all().map(|figure| figure.show(entry.best.mean(figure)));
+            let cells = Figure::all().map(|figure| figure.show(entry.mean(figure)));
             [entry.title.to_owned()].into_iter().chain(cells).collect()
         };
         let of = |world: &Standings| {
@@ -260,6 +278,8 @@ mod tests {
         ];
         let entry = Entry::best(1, &contenders()[1], all).unwrap();
         assert_eq!((&*entry.best.parameters, entry.others.len()), ("fair", 2));
+        assert_eq!(entry.mean(Figure::UploadMean), Some(3.0));
+        assert_eq!(entry.mean(Figure::OnTime(5.0)), Some(1.0));
     }
 
     #[test]

@@ -22,6 +22,9 @@ use std::collections::BTreeMap;
 /// For how long the founders run before Hamlet's world begins. The network's clock is ahead of that world's by as much.
 pub(super) const HEAD_START: Duration = Duration::from_secs(20);
 
+/// Founders start one after another, within this much of the head start.
+pub(super) const FOUNDING: Duration = Duration::from_secs(10);
+
 /// The length of the calendar's windows, in microseconds.
 const WINDOW_MICROS: u64 = 4_000;
 
@@ -47,7 +50,7 @@ struct Station<M> {
     is_there: bool,
     uplink: Uplink<M>,
     downlink: Downlink,
-    /// Whether its messages are in a burst of losses, by receiver; only those that are.
+    /// The receivers to which its messages are in a burst of losses.
     bursts: Vec<Peer>,
     /// When the handshake with each other end is over.
     connections: BTreeMap<Peer, Time>,
@@ -102,8 +105,7 @@ impl<M, T> Network<M, T> {
         let source = self.audience.source;
         self.enter(Time::ZERO, source, source, Event::Starts);
         self.enter(self.cut(0), source, source, Event::Cuts(0));
-        // Founders start one after another, in the first half of the head start.
-        let apart = HEAD_START / 2 / self.settings.peers as u32;
+        let apart = FOUNDING / self.settings.peers as u32;
         for (peer, who) in (0..).zip(self.audience.peers.clone()) {
             let starts = match who.comes {
                 Time::ZERO => Time::ZERO + apart * (peer + 1),

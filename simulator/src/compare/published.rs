@@ -70,7 +70,7 @@ fn world(
     settings
 }
 
-/// Convergence counts updates, so each of the 50 updates of a round is a segment.
+/// Convergence counts updates, so each of the 50 updates of a round is a segment. The push size is uncertain; 2 gives 0.989.
 fn bar_gossip(silent: f64) -> Anchor {
     let (figure, published, least) = match silent > 0.0 {
         false => (
@@ -90,7 +90,8 @@ fn bar_gossip(silent: f64) -> Anchor {
             round: Duration::from_secs(1),
             lifetime: Duration::from_secs(10),
             updates: 1,
-            push_size: 2,
+            push_size: 20,
+            junk_alone: true,
         }),
         read: |measures| measures.within(10.0)?.on_time_ratio,
     }
@@ -107,7 +108,8 @@ fn flightpath() -> Anchor {
         variant: Variant::of::<flightpath::FlightPath>(flightpath::Parameters {
             round: Duration::from_secs(2),
             imbalance_percent: 10,
-            trouble_rounds: 5,
+            trouble_rounds: 2,
+            tail: 0,
         }),
         read: |measures| measures.within(20.0)?.on_time_ratio,
     }

@@ -29,17 +29,22 @@ pub struct Parameters {
     pub updates: u32,
     /// The most updates of one optimistic push.
     pub push_size: usize,
+    /// Whether a push may be paid in junk alone.
+    pub junk_alone: bool,
 }
 
 pub fn sweep() -> Vec<Parameters> {
     let mut sweep = Vec::new();
     for (round_ms, lifetime_s) in [(1000, 10), (1000, 20), (500, 10), (500, 20)] {
-        for (updates, push_size) in [(1, 2), (12, 2), (12, 20)] {
+        for (updates, push_size, junk_alone) in
+            [(1, 2, false), (1, 2, true), (12, 20, false), (12, 20, true)]
+        {
             sweep.push(Parameters {
                 round: Duration::from_millis(round_ms),
                 lifetime: Duration::from_secs(lifetime_s),
                 updates,
                 push_size,
+                junk_alone,
             });
         }
     }
@@ -50,11 +55,16 @@ impl fmt::Display for Parameters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "round {} s, lifetime {} s, updates per segment {}, push size {}",
+            "round {} s, lifetime {} s, updates per segment {}, push size {}{}",
             self.round.as_secs_f64(),
             self.lifetime.as_secs(),
             self.updates,
-            self.push_size
+            self.push_size,
+            if self.junk_alone {
+                ", junk alone pays"
+            } else {
+                ""
+            }
         )
     }
 }
@@ -186,7 +196,7 @@ impl BarGossip {
         })
     }
 
-    /// Young updates for old ones and junk. A peer with no old update to give declines.
+    /// Young updates for old ones and junk.  
     fn answer_push(&mut self, context: &mut Context<Self>, theirs: &History) -> Option<Deal> {
         let mine = self.store.history(context);
         let (coding, age) = (self.store.coding, self.parameters.round * PUSH_AGE);
@@ -196,7 +206,8 @@ impl BarGossip {
         let mut second = self.useful(context, (&mine, theirs), mine.batches.start..young.start);
         second.truncate(first.len());
         let junk = (first.len() - second.len()) * coding.update_bytes(context);
-        (!second.is_empty()).then_some(Deal {
+        let is_paid = !second.is_empty() || (self.parameters.junk_alone && junk > 0);
+        is_paid.then_some(Deal {
             first,
             second,
             junk_bytes: (junk as f64 * JUNK_COST) as usize,

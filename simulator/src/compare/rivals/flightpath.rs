@@ -5,7 +5,7 @@
 //!
 //! * **Reservations.** A trade is booked a round ahead. A peer accepts one, and more only from peers that plead.
 //! * **Splitting need.** What one trade promises is not asked of another.
-//! * **Tail inversion.** The two oldest rounds that a peer needs come first, then the newest.
+//! * **Tail inversion.** The oldest rounds that a peer needs come first, then the newest.
 //! * **Imbalance.** Over all their trades, one partner gives up to a share more than it has received.
 //! * **Trouble detector.** A peer that lags books a second trade.
 
@@ -27,8 +27,6 @@ const LIFETIME: Duration = Duration::from_secs(20);
 const MOST_ACCEPTED: u32 = 3;
 /// After how many refusals a peer pleads, and after how many it gives up.
 const REFUSALS: (u8, u8) = (2, 5);
-/// How many of the oldest rounds come first.
-const TAIL: usize = 2;
 
 #[derive(Clone, Copy)]
 pub struct Parameters {
@@ -37,16 +35,21 @@ pub struct Parameters {
     pub imbalance_percent: usize,
     /// A peer lags if it has not decoded a round that is this many rounds old.
     pub trouble_rounds: u32,
+    /// How many of the oldest rounds that a peer needs come first.
+    pub tail: usize,
 }
 
 pub fn sweep() -> Vec<Parameters> {
     let mut sweep = Vec::new();
     for round_ms in [2000, 1000, 500] {
-        for (imbalance_percent, trouble_rounds) in [(10, 5), (10, 2), (30, 5), (30, 2)] {
+        for (imbalance_percent, trouble_rounds, tail) in
+            [(10, 5, 2), (10, 2, 0), (30, 5, 2), (30, 5, 0), (30, 2, 0)]
+        {
             sweep.push(Parameters {
                 round: Duration::from_millis(round_ms),
                 imbalance_percent,
                 trouble_rounds,
+                tail,
             });
         }
     }
@@ -57,10 +60,11 @@ impl fmt::Display for Parameters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "round {} s, imbalance {} %, trouble after {} rounds",
+            "round {} s, imbalance {} %, trouble after {} rounds, tail {}",
             self.round.as_secs_f64(),
             self.imbalance_percent,
-            self.trouble_rounds
+            self.trouble_rounds,
+            self.tail
         )
     }
 }
@@ -227,7 +231,7 @@ impl FlightPath {
         let mut batches: Vec<u32> = batches
             .filter(|&batch| of(batch).next().is_some())
             .collect();
-        let tail = TAIL.min(batches.len());
+        let tail = self.parameters.tail.min(batches.len());
         batches[tail..].reverse();
         batches.into_iter().flat_map(of).collect()
     }

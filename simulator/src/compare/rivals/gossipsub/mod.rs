@@ -11,6 +11,7 @@ mod score;
 
 use crate::compare::{
     audience::{Conduct, Peer, Segment},
+    network::FOUNDING,
     protocol::{Context, Protocol},
 };
 use fixedbitset::FixedBitSet;
@@ -55,7 +56,7 @@ pub struct Parameters {
 
 pub fn sweep() -> Vec<Parameters> {
     let mut sweep = Vec::new();
-    for degree in [[6, 8, 12], [4, 6, 12], [3, 4, 6]] {
+    for degree in [[6, 8, 12], [4, 6, 12], [3, 4, 6], [2, 3, 4]] {
         for (heartbeat_ms, expects_deliveries) in
             [(1000, false), (1000, true), (250, false), (250, true)]
         {
@@ -152,7 +153,10 @@ impl Protocol for Gossipsub {
             next_opportunity: context.now() + OPPORTUNISTIC_EVERY,
         };
         peer.dial(context);
-        context.wake_in(parameters.heartbeat, Timer::Heartbeat);
+        // Founders wait until all have connected. Meshes that grow with each arrival end up near D_high, which costs upload.
+        let founded = (Time::ZERO + FOUNDING).since(context.now());
+        let phase = Duration::from_micros(context.below(parameters.heartbeat.as_micros() as u64));
+        context.wake_in(founded + parameters.heartbeat + phase, Timer::Heartbeat);
         peer
     }
 
@@ -265,13 +269,13 @@ impl Gossipsub {
         }
     }
 
-    /// A peer has connected or answered. A mesh that is too small does not wait for the heartbeat.
+    /// A peer has connected or answered. During the stream, a mesh that is too small does not wait for the heartbeat.
     fn subscribed(&mut self, context: &mut Context<Self>, peer: Peer, low: usize) {
         let neighbour = self.neighbours.entry(peer).or_default();
         neighbour.is_subscribed = true;
         if !neighbour.is_dialled {
             context.send_control(peer, Message::Subscribe, CONTROL_BYTES.0);
-        } else if self.mesh().len() < low {
+        } else if context.segments_at(context.now()) > 0 && self.mesh().len() < low {
             self.graft(context, 1, 0.0);
         }
     }
