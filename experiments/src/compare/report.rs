@@ -11,7 +11,7 @@ const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn a
     viewers that are there from 10 s before its cut until the deadline. Upload is the bytes sent over the bytes of the stream. \
     The worst peer is the viewer with the fewest segments within 1.5 s, and the first segment is a newcomer's median wait. Marks are \
     means over the seeds, and bars their range. Rivals get a free tracker, a head start of 20 s, and their best parameters for each \
-    world; delivery is that of the best parameters for each deadline.";
+    world. Each figure of delivery comes from the parameters that are best at it, so no single choice need reach a whole row.";
 
 const TABLE_STYLE: &str = "th, td { width: auto; font: inherit; font-size: 14px; overflow-wrap: normal; }\n\
     td.figure { white-space: nowrap; font-variant-numeric: tabular-nums; }\n";
@@ -164,7 +164,7 @@ fn by_deadline(world: &Standings) -> Panel {
 /// A world's table with the best of each column in bold, and where a rival wins.
 fn standings(world: &Standings) -> String {
     let heads: String = Figure::all()
-        .map(|figure| format!("<th>{}</th>", figure.name()))
+        .map(|figure| format!("<th>{}</th>", figure.name().replacen(' ', "<br>", 1)))
         .collect();
     let mut html = format!("<table>\n<tr><th></th>{heads}<th>best parameters</th></tr>\n");
     for entry in &world.protocols {

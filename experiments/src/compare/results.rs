@@ -4,9 +4,12 @@ use super::worlds::World;
 use hamlet_runner::table;
 use hamlet_simulator::compare::{Contender, Measures};
 use serde::Serialize;
+use std::iter;
 
 /// The deadlines of the tables, in seconds. Variants are ranked by their mean delivery at these.
 pub const DEADLINES_S: [f64; 4] = [1.5, 5.0, 10.0, 20.0];
+/// A deadline below those of the tables, at which a rival may win by its latency.
+const LOW_LATENCY_S: f64 = 0.5;
 /// Among variants whose delivery is this near the best, the one that uploads least is taken.
 const EQUAL_DELIVERY: f64 = 0.0005;
 
@@ -117,10 +120,10 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// The variant that a figure is taken from: for a deadline the one that delivers most by then, and otherwise the best.
+    /// The variant that a figure is taken from: for delivery the one that is best in that figure, and otherwise `best`.
     pub fn variant(&self, figure: Figure) -> &Tried {
         let delivers_more = |one: &Tried, other: &Tried| {
-            matches!(figure, Figure::OnTime(_)) && one.mean(figure) > other.mean(figure)
+            figure.is_delivery() && one.mean(figure) > other.mean(figure)
         };
         self.others.iter().fold(&self.best, |most, other| {
             if delivers_more(other, most) {
@@ -214,8 +217,9 @@ impl Standings {
             return Vec::new();
         };
         let of = |rival: &Entry| {
-            let won = Figure::all()
-                .filter(|&figure| figure.beats(rival.mean(figure), hamlet.mean(figure)));
+            let figures = iter::once(Figure::OnTime(LOW_LATENCY_S)).chain(Figure::all());
+            let won =
+                figures.filter(|&figure| figure.beats(rival.mean(figure), hamlet.mean(figure)));
             let won: Vec<String> = won.map(Figure::name).collect();
             (!won.is_empty()).then(|| format!("{} beats Hamlet: {}.", rival.title, won.join(", ")))
         };
