@@ -39,7 +39,7 @@ async fn measure(live: &Live, page: &str) -> [u64; 2] {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes three minutes"]
-async fn a_channel_has_less_delay_than_mediamtx_and_starts_about_as_soon() {
+async fn a_channel_has_less_delay_than_mediamtx_and_starts_sooner() {
     let (Some(mediamtx), Some(live)) = (tool("mediamtx"), Live::new(&[])) else {
         return;
     };
@@ -70,6 +70,5 @@ async fn a_channel_has_less_delay_than_mediamtx_and_starts_about_as_soon() {
         );
     }
     assert!(hamlet[1] < rival[1]);
-    // The first frames are level, not earlier: a tab first loads the module that verifies.
-    assert!(hamlet[0] < rival[0] * 5 / 4);
+    assert!(hamlet[0] < rival[0]);
 }
