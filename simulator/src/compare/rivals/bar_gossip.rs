@@ -196,7 +196,7 @@ impl BarGossip {
         })
     }
 
-    /// Young updates for old ones and junk.  
+    /// Young updates for old ones and junk.
     fn answer_push(&mut self, context: &mut Context<Self>, theirs: &History) -> Option<Deal> {
         let mine = self.store.history(context);
         let (coding, age) = (self.store.coding, self.parameters.round * PUSH_AGE);
