@@ -5,11 +5,30 @@
 
 use crate::hash::{self, Hash};
 use serde::{Deserialize, Serialize};
-use std::{fmt, str::FromStr};
+use std::{cmp::Ordering, fmt, str::FromStr};
 
 /// A peer's identity: its Ed25519 public key. A source's identity is also the key of its stream.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct PeerId(pub [u8; 32]);
+
+/// The order of the bytes. The first eight nearly always decide it, which spares a call of `memcmp`.
+impl Ord for PeerId {
+    #[inline]
+    fn cmp(&self, other: &PeerId) -> Ordering {
+        let word = |id: &PeerId| id.0.first_chunk().copied().map(u64::from_be_bytes);
+        match word(self).cmp(&word(other)) {
+            Ordering::Equal if self != other => self.0.cmp(&other.0),
+            order => order,
+        }
+    }
+}
+
+impl PartialOrd for PeerId {
+    #[inline]
+    fn partial_cmp(&self, other: &PeerId) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl fmt::Display for PeerId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -88,5 +107,19 @@ pub trait Verifier: Send + Sync {
         claims
             .iter()
             .all(|(by, statement, signature)| self.verify(*by, *statement, signature))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PeerId;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn keys_are_ordered_as_their_bytes(one: [u8; 32], mut other: [u8; 32], shared in 0usize..=32) {
+            other[..shared].copy_from_slice(&one[..shared]);
+            prop_assert_eq!(PeerId(one).cmp(&PeerId(other)), one.cmp(&other));
+        }
     }
 }

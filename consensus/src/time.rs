@@ -35,6 +35,7 @@ impl Time {
 impl Add<Duration> for Time {
     type Output = Time;
 
+    #[inline]
     fn add(self, by: Duration) -> Time {
         let micros = u64::try_from(by.as_micros()).unwrap_or(u64::MAX);
         Time(self.0.saturating_add(micros))
@@ -50,6 +51,7 @@ impl AddAssign<Duration> for Time {
 impl Sub<Duration> for Time {
     type Output = Time;
 
+    #[inline]
     fn sub(self, by: Duration) -> Time {
         let micros = u64::try_from(by.as_micros()).unwrap_or(u64::MAX);
         Time(self.0.saturating_sub(micros))
