@@ -33,7 +33,7 @@ impl Agreement {
         self.look_for_offered();
         self.begin_calling();
         let members = self.epochs.newest().members();
-        self.silence.begin(members, self.now);
+        self.silence.begin(members, self.me, self.now);
         self.neighbour_sync.tell(self.now);
     }
 

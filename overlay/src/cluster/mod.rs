@@ -238,7 +238,7 @@ impl Agreement {
         };
         let epochs = EpochManager::start(founding, signs, state, settings, &stored, now)?;
         let mut silence = Silence::new(network.parameters().silence_ms);
-        silence.begin(epochs.newest().members(), now);
+        silence.begin(epochs.newest().members(), signer.id(), now);
         let mut agreement = Box::new(Agreement {
             me: signer.id(),
             network: network.id(),

@@ -5,7 +5,6 @@ use crate::base::{
     identity::PeerId,
     time::{Duration, Time},
 };
-use std::collections::BTreeMap;
 
 /// How long it waits before it reports again.
 const AGAIN: Duration = Duration::from_secs(4);
@@ -16,7 +15,9 @@ const ASLEEP: Duration = Duration::from_secs(3);
 pub(super) struct Silence {
     /// How long a fellow may be silent, if that is limited.
     limit: Option<Duration>,
-    heard: BTreeMap<PeerId, Time>,
+    /// The fellows in ascending order, and when each was heard. The times lie apart, since every input looks at all.
+    fellows: Vec<PeerId>,
+    heard: Vec<Time>,
     /// When this member was last active.
     awake: Time,
     said: Ordered,
@@ -26,7 +27,8 @@ impl Silence {
     pub fn new(limit_ms: Option<u32>) -> Silence {
         Silence {
             limit: limit_ms.map(|ms| Duration::from_millis(ms.into())),
-            heard: BTreeMap::new(),
+            fellows: Vec::new(),
+            heard: Vec::new(),
             awake: Time::ZERO,
             said: Ordered::default(),
         }
@@ -34,34 +36,35 @@ impl Silence {
 
     /// A peer was heard.
     pub fn heard_from(&mut self, peer: PeerId, now: Time) {
-        if let Some(heard) = self.heard.get_mut(&peer) {
-            *heard = now;
+        if let Ok(place) = self.fellows.binary_search(&peer) {
+            self.heard[place] = now;
         }
     }
 
     /// An epoch of these members begins. The silence of new ones counts from now on.
-    pub fn begin(&mut self, members: &[PeerId], now: Time) {
-        let known = std::mem::take(&mut self.heard);
-        let since = |peer: &PeerId| known.get(peer).copied().unwrap_or(now);
-        self.heard = members.iter().map(|peer| (*peer, since(peer))).collect();
+    pub fn begin(&mut self, members: &[PeerId], me: PeerId, now: Time) {
+        let mut fellows: Vec<PeerId> = members.iter().copied().filter(|peer| *peer != me).collect();
+        fellows.sort_unstable();
+        let since =
+            |peer| (self.fellows.binary_search(peer)).map_or(now, |place| self.heard[place]);
+        self.heard = fellows.iter().map(since).collect();
+        self.fellows = fellows;
     }
 
     /// Notes that this member is active. Returns whether it was asleep before.
     fn pass(&mut self, now: Time) -> bool {
         let asleep = self.awake + ASLEEP < now;
         if asleep {
-            self.heard.values_mut().for_each(|heard| *heard = now);
+            self.heard.fill(now);
         }
         self.awake = now;
         asleep
     }
 
     /// The fellows that will have been silent for too long at this time, and since when.
-    fn silent(&self, at: Time) -> impl Iterator<Item = (PeerId, Time)> {
-        let heard = self.limit.into_iter().flat_map(|limit| {
-            let heard = self.heard.iter();
-            heard.map(move |(peer, heard)| (*peer, *heard + limit))
-        });
+    fn silent(&self, at: Time) -> impl Iterator<Item = (&PeerId, Time)> {
+        let heard = self.fellows.iter().zip(&self.heard);
+        let heard = heard.filter_map(|(peer, heard)| Some((peer, *heard + self.limit?)));
         heard.filter(move |(_, since)| *since <= at)
     }
 }
@@ -73,7 +76,7 @@ impl Agreement {
             return Time::NEVER;
         };
         let stated: Vec<PeerId> = state.unheard_by(self.me).collect();
-        let is_new = |peer: &PeerId| *peer != self.me && stated.binary_search(peer).is_err();
+        let is_new = |peer: &PeerId| stated.binary_search(peer).is_err();
         let silent = self.silence.silent(Time::NEVER);
         let new = silent.filter(|(peer, _)| is_new(peer));
         let heard = stated.iter().any(|peer| !self.is_silent(*peer));
@@ -93,11 +96,11 @@ impl Agreement {
         };
         let stated: Vec<PeerId> = state.unheard_by(self.me).collect();
         let mut silent = self.silence.silent(self.now);
-        silent.any(|(peer, _)| peer != self.me && !stated.contains(&peer))
+        silent.any(|(peer, _)| !stated.contains(peer))
     }
 
     fn is_silent(&self, fellow: PeerId) -> bool {
-        (self.silence.silent(self.now)).any(|(peer, _)| peer == fellow)
+        (self.silence.silent(self.now)).any(|(peer, _)| *peer == fellow)
     }
 
     /// Reports its silent fellows, if they have changed.
@@ -109,9 +112,8 @@ impl Agreement {
             return;
         }
         self.silence.said = Ordered::new(self.log_height(), self.now + AGAIN);
-        let silent = self.silence.silent(self.now).map(|(peer, _)| peer);
-        let silent = silent.filter(|peer| *peer != self.me).collect();
-        let order = self.say(Saying::Silent(silent));
+        let silent = self.silence.silent(self.now).map(|(peer, _)| *peer);
+        let order = self.say(Saying::Silent(silent.collect()));
         self.propose(self.now, &order);
     }
 }

@@ -40,6 +40,12 @@ impl LinkSet {
         *self.word(link) &= !(1 << (link % 64));
     }
 
+    /// Adds or removes a link.
+    pub fn set(&mut self, link: LinkId, is_in: bool) {
+        self.remove(link);
+        *self.word(link) |= u64::from(is_in) << (link % 64);
+    }
+
     fn word(&mut self, link: LinkId) -> &mut u64 {
         let Some(place) = (link / 64).checked_sub(1) else {
             return &mut self.first;
@@ -108,6 +114,11 @@ impl Links {
     /// When anything last arrived from a peer, if there is a link to it.
     pub fn heard(&self, peer: PeerId) -> Option<Time> {
         self.number(peer).map(|link| self.heard[link])
+    }
+
+    /// When anything last arrived over a link.
+    pub fn heard_over(&self, link: LinkId) -> Time {
+        self.heard[link]
     }
 
     fn number(&self, peer: PeerId) -> Option<LinkId> {

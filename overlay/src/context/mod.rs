@@ -3,6 +3,7 @@
 pub mod ablation;
 pub(crate) mod free_riders;
 pub(crate) mod links;
+mod places;
 pub mod report;
 pub mod segment_ops;
 pub(crate) mod slot_table;
@@ -21,6 +22,7 @@ use crate::{
         ablation::Ablated,
         free_riders::FreeRiders,
         links::{LinkId, Links},
+        places::Places,
         report::Report,
         segment_ops::SegmentOps,
         slot_table::SlotTable,
@@ -60,6 +62,7 @@ pub(crate) struct PeerContext {
     pub ablated: Ablated,
     /// The slot tables of the epochs held, the newest last.
     tables: Vec<Arc<SlotTable>>,
+    places: Places,
     /// Peers that agreement needs a link to, whatever the view says.
     pub contacts: Vec<PeerId>,
     /// Peers that subscriptions need a link to, in ascending order.
@@ -104,6 +107,7 @@ impl PeerContext {
             report: Report::default(),
             ablated: Ablated::default(),
             tables: Vec::new(),
+            places: Places::default(),
             contacts: Vec::new(),
             mesh: Vec::new(),
             admitted: BTreeMap::new(),
@@ -144,34 +148,36 @@ impl PeerContext {
 
     /// Whether this peer is a member, and that of a link is one too, of the same or a neighbouring cluster.
     pub fn has_duties(&self, link: LinkId) -> bool {
-        let table = self.newest();
-        !table.mine.is_empty() && table.epoch.cluster_of(self.links.peer(link)).is_some()
+        !self.newest().mine.is_empty() && self.places.around.contains(link)
     }
 
     /// Whether slots link this peer with another: they are members of one cluster, or hold equal slots of neighbouring
     /// ones.
     pub fn shares_slots(&self, link: LinkId) -> bool {
         let table = self.newest();
-        let is_member = || table.is_member(self.links.peer(link));
-        !table.mine.is_empty() && (table.outward.binary_search(&link).is_ok() || is_member())
+        let is_member = !table.slots_of(link).is_empty();
+        !table.mine.is_empty() && (is_member || table.outward.binary_search(&link).is_ok())
     }
 
     /// Whether the peer of a link is known to belong to the network.
     pub fn is_admitted(&self, link: LinkId) -> bool {
-        let peer = self.links.peer(link);
-        self.admitted.contains_key(&peer) || self.view.newest().cluster_of(peer).is_some()
+        self.places.around.contains(link) || self.admitted.contains_key(&self.links.peer(link))
     }
 
     /// Whether the roster of the term gives the peer of a link a place, in whichever cluster.
     pub fn is_listed(&self, link: LinkId) -> bool {
-        let roster = self.view.founding.roster();
-        roster.is_some_and(|roster| roster.member(self.links.peer(link)).is_some())
+        self.places.listed.contains(link)
     }
 
     /// Whether anything has come from a peer in the last moments. A peer that has crashed seems connected for longer.
     pub fn is_active(&self, peer: PeerId) -> bool {
         let heard = self.links.heard(peer);
         heard.is_some_and(|heard| self.now < heard + ACTIVE)
+    }
+
+    /// The same for the peer of a link.
+    pub fn is_link_active(&self, link: LinkId) -> bool {
+        self.now < self.links.heard_over(link) + ACTIVE
     }
 
     /// Whether the peer of a link has said that it passes nothing on.
@@ -213,6 +219,9 @@ impl PeerContext {
         // long again.
         let quarantine = self.view.kept() * 2;
         let change = self.links.want(&wanted, self.now, quarantine);
+        let new = change.connect.iter();
+        let new = new.filter_map(|&peer| self.links.find(peer));
+        self.places.follow(&self.view, &self.links, new);
         self.reused.extend(change.reused);
         self.released.extend(&change.release);
         self.outputs

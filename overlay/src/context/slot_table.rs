@@ -1,10 +1,7 @@
 //! The holders of an epoch's slots, as links. Every arriving shard is looked up here.
 
 use crate::{
-    base::{
-        identity::PeerId,
-        set::{Set64, SlotSet},
-    },
+    base::{identity::PeerId, set::SlotSet},
     context::links::{LinkId, Links},
     network::{
         genesis::Publisher,
@@ -24,6 +21,8 @@ pub(crate) struct SlotTable {
     /// For each slot of this peer's cluster, the link to its holder; [`NOBODY`] for own slots. Small, because every
     /// arriving shard is looked up here.
     holders: Vec<u32>,
+    /// For each link, the slots of this peer's cluster that it holds.
+    held: Vec<SlotSet>,
     /// Links to fellows and to guests of the cluster, which receive like fellows but hold no slots.
     pub fellows: Vec<LinkId>,
     /// Links to guests alone.
@@ -54,9 +53,11 @@ impl SlotTable {
         let mine = epoch.own.slots_of(me);
         let slots = |publisher: &Publisher| epoch.own.slots_of(publisher.stream);
         let holder = |slot| links.find(epoch.own.holder(slot));
-        let holders = (0..n)
-            .map(|slot| holder(slot).map_or(NOBODY, |link| link as u32))
-            .collect();
+        let (mut holders, mut held) = (vec![NOBODY; n.into()], vec![SlotSet::EMPTY; links.len()]);
+        for (slot, link) in (0..n).filter_map(|slot| Some((slot, holder(slot)?))) {
+            holders[usize::from(slot)] = link as u32;
+            held[link].insert(slot);
+        }
         let across: Vec<Vec<LinkId>> = (0..n)
             .map(|slot| match mine.contains(slot) {
                 true => epoch
@@ -77,6 +78,7 @@ impl SlotTable {
             epoch: epoch.clone(),
             mine,
             holders,
+            held,
             fellows,
             guests,
             across,
@@ -115,9 +117,7 @@ impl SlotTable {
 
     /// The slots of this peer's cluster that a link holds.
     pub fn slots_of(&self, link: LinkId) -> SlotSet {
-        let held = (0u32..).zip(&self.holders);
-        let held = held.map(|(slot, &holder)| u64::from(holder as LinkId == link) << slot);
-        Set64(held.fold(0, |all, one| all | one))
+        self.held.get(link).copied().unwrap_or_default()
     }
 
     /// Whether `from` relays `slot` to this peer: as its holder in the same cluster, or as its holder in a

@@ -68,6 +68,8 @@ pub struct Peer {
     terms: Terms,
     wake_at: Time,
     wake_wanted: bool,
+    /// When something is due next that is not a stream's.
+    others_due: Time,
 }
 
 impl Peer {
@@ -92,6 +94,7 @@ impl Peer {
             terms: Terms::default(),
             wake_at: Time::NEVER,
             wake_wanted: false,
+            others_due: Time::ZERO,
         }
     }
 
@@ -226,6 +229,11 @@ impl Peer {
         match input {
             Input::Wake => {
                 streams.act(context);
+                self.wake_at = Time::NEVER;
+                if context.now < self.others_due && self.is_undisturbed() {
+                    return self.wake_by(self.streams.next_wake().min(self.others_due));
+                }
+                let (context, streams, join) = (&mut self.context, &self.streams, &mut self.join);
                 context.settle_view();
                 join.wake(context);
                 if let Some(home) = join
@@ -236,7 +244,6 @@ impl Peer {
                     home.note_weak_uplink();
                 }
                 self.review_mesh();
-                self.wake_at = Time::NEVER;
             }
             Input::Connected(peer, version) => self.set_connected(peer, Some(version), false),
             Input::Relayed(peer, version) => self.set_connected(peer, Some(version), true),
@@ -307,8 +314,8 @@ impl Peer {
         self.set_wake();
     }
 
-    /// Whether nothing but streams needs attention after a frame of theirs, as nearly always. A peer in the mesh is woken
-    /// often enough for all else.
+    /// Whether nothing but streams needs attention after a frame or timer of theirs, as nearly always. A peer in the
+    /// mesh is woken often enough for all else.
     fn is_undisturbed(&self) -> bool {
         let context = &self.context;
         self.mesh.due() < Time::NEVER && context.found.is_empty() && context.view.coming().is_none()
@@ -377,8 +384,7 @@ impl Peer {
     }
 
     fn set_wake(&mut self) {
-        let mut next = (self.streams.next_wake())
-            .min(self.context.view.settles_at())
+        let mut next = (self.context.view.settles_at())
             .min(self.mesh.due())
             .min(self.terms.due())
             .min(self.switches_at())
@@ -386,7 +392,8 @@ impl Peer {
         if self.join.home.is_some() {
             next = next.min(self.pool.due()).min(self.locations.due());
         }
-        self.wake_by(next);
+        self.others_due = next;
+        self.wake_by(next.min(self.streams.next_wake()));
     }
 
     fn wake_by(&mut self, next: Time) {

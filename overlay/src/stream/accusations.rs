@@ -29,6 +29,7 @@ struct Ballot {
 /// The slots of members with too many votes against them.
 fn accused(ballots: &[Ballot]) -> SlotSet {
     let accusers = || ballots.iter().filter(|ballot| !ballot.refused.is_empty());
+    let named = accusers().fold(SlotSet::EMPTY, |all, ballot| all.union(ballot.refused));
     let share = |ballot: &Ballot, held| {
         let against = ballot.refused.intersection(held).len();
         VOTE * u32::from(against) / u32::from(ballot.refused.len())
@@ -38,6 +39,7 @@ fn accused(ballots: &[Ballot]) -> SlotSet {
         against * 3 > VOTE * ballots.len() as u32
     };
     let held = ballots.iter().map(|ballot| ballot.held);
+    let held = held.filter(|held| !held.intersection(named).is_empty());
     held.filter(accused).fold(SlotSet::EMPTY, SlotSet::union)
 }
 

@@ -5,7 +5,8 @@
 //! * **shard wants**: a receiver is owed the `k + extra` lowest shards among those that the source gave out and whose
 //!   slots it does not call silent.
 //! * **list carriers**: the relays of the two lowest such shards among the first [`LISTS`] owe it the list of leaves as
-//!   well. These shards travel between clusters together with the list.
+//!   well; only the first if the list is long and the receiver wants no reserve. These shards travel between clusters
+//!   together with the list.
 //! * **column forwarding**: a relay sends its shard to the holder of the same slot in every neighbouring cluster.
 //! * **substitutes**: a late shard is requested from the next slot that the receiver does not call silent. Peers from
 //!   before subscriptions send such shards unasked to a receiver with hardly enough working slots.
@@ -28,8 +29,10 @@ use crate::{
 
 /// The shards that travel between clusters together with the list of all leaves.
 pub const LISTS: u8 = 6;
-/// This many carriers owe a receiver the list of leaves.
+/// At most this many carriers owe a receiver the list of leaves.
 pub const CARRIERS: u8 = 2;
+/// From this `k` on a list is worth saving: it is a fiftieth of a segment of 1 Mbit/s.
+const LONG_LIST: u8 = 16;
 /// A silent slot is tried in one segment of this many.
 pub const TRIAL: u64 = 8;
 /// A refused fellow is served in one segment of this many.
@@ -140,9 +143,10 @@ impl Rotation {
 
     /// The shards whose relays owe a receiver the list of leaves.
     pub fn lists(self, wants: &ShardWants, parity: u8) -> ShardSet {
+        let is_calm = wants.extra == 0 && self.k >= LONG_LIST;
         self.owed(wants, parity)
             .intersection(ShardSet::below(LISTS))
-            .lowest(CARRIERS)
+            .lowest(if is_calm { 1 } else { CARRIERS })
     }
 }
 
@@ -175,6 +179,22 @@ mod tests {
         assert_eq!(rotation.imported(&wants(17, 1), 16), four);
         let all = |slot| rotation.substituted(&wants(17, 1), 16, SlotSet::one(slot));
         assert_eq!((all(17), all(18)), (four, ShardSet::EMPTY));
+    }
+
+    #[test]
+    fn a_long_list_has_a_second_carrier_only_for_a_receiver_that_wants_a_reserve() {
+        let carriers = |k, extra| {
+            let wants = ShardWants {
+                extra,
+                ..ShardWants::default()
+            };
+            let rotation = Rotation { by: 3, n: 2 * k, k };
+            rotation.lists(&wants, k).len()
+        };
+        assert_eq!(
+            [carriers(16, 0), carriers(16, 1), carriers(4, 0)],
+            [1, 2, 2]
+        );
     }
 
     proptest! {

@@ -15,6 +15,9 @@ use crate::{
 const FIRST_SEGMENTS: u16 = 6;
 /// A member of a new term may request this many: it lacks only what its new relays withhold.
 const TERM_SEGMENTS: u16 = 3;
+/// A neighbour that gives nothing may request a shard of this many segments in a row, and then of one in [`RARELY`].
+const LOAN: u8 = 16;
+const RARELY: SegmentNumber = 8;
 /// A link gives that has sent a shard within this time.
 const GIVES: Duration = Duration::from_secs(30);
 
@@ -25,6 +28,8 @@ pub(super) struct LinkState {
     pub early: Option<(SegmentNumber, ShardSet)>,
     /// When it last sent a shard from a neighbouring cluster.
     pub gave: Option<Time>,
+    /// How much of its [`LOAN`] it has used.
+    borrowed: u8,
     /// How many requests it has left unanswered since its last answer.
     pub unanswered: u8,
     /// The slots on which it wants announcements instead of shards, and those on which we told it so.
@@ -190,7 +195,7 @@ impl Stream {
     /// of a segment; others a shard now and then; those that are short or accused, or refuse this peer and never
     /// deliver, nothing.
     /// Neighbours get a shard of every segment even if they did not deliver lately: a cluster that lives on its
-    /// neighbours comes last in every column, and has nothing to give.
+    /// neighbours comes last in every column, and has nothing to give. Those that can subscribe get it as a [`LOAN`].
     pub(super) fn refill_allowances(&mut self, context: &PeerContext, newest: SegmentNumber) {
         let table = context.newest_table();
         let k = u16::from(self.k);
@@ -229,16 +234,24 @@ impl Stream {
                 state.unanswered /= 2;
             }
         }
+        let is_rare_turn = |link: LinkId| {
+            newest.is_multiple_of(RARELY) || !context.links.understands(link, SUBSCRIPTIONS)
+        };
         // Guests have no duties either. Those that can subscribe need few requests.
         for &link in &table.guests {
-            if newest.is_multiple_of(8) || !context.links.understands(link, SUBSCRIPTIONS) {
+            if is_rare_turn(link) {
                 self.refill(link, 1, small);
             }
         }
         for &link in &table.outward {
-            match self.link(link).gave_lately(context.now) {
-                true => self.refill(link, across, large),
-                false => self.refill(link, 1, small),
+            let has_requested = *self.allowance(link) < small;
+            let state = self.link(link);
+            state.borrowed = state.borrowed.saturating_sub(is_rare_turn(link).into());
+            if state.gave_lately(context.now) {
+                self.refill(link, across, large);
+            } else if has_requested && state.borrowed < LOAN {
+                state.borrowed += 1;
+                self.refill(link, 1, small);
             }
         }
         self.refill_mesh(context, newest);

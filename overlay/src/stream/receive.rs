@@ -420,6 +420,7 @@ impl Stream {
         self.carry(context, number);
         // Own shards that came with a path may go to neighbours with the list now.
         self.on_verified(context, number, verified);
+        self.provide(context, number);
     }
 
     /// Continues with newly verified shards.

@@ -33,7 +33,9 @@ impl Stream {
             self.relay_across(context, number, shard);
             self.relay_inside(context, number, shard);
         }
-        self.provide(context, number);
+        if self.is_granted(number, shards) {
+            self.provide(context, number);
+        }
         self.answer_waiting(context, number);
     }
 

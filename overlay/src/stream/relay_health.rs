@@ -6,8 +6,8 @@
 //!   relay owes this peer only trials then, and later shards are owed instead.
 //! * **slot recovery**: a silent slot is relied on again once it delivers and its share of misses is under a fifth, or
 //!   after [`CLEARED`] deliveries in a row, whatever came before.
-//! * **reserve shards**: if segments often need repair though no further slot is silent (loss, jitter), the receiver
-//!   wants one or two shards more.
+//! * **reserve shards**: for [`WARY`] segments after a slot that it relied on has missed, the receiver wants `k/16` shards
+//!   more. If segments often need repair though no further slot is silent (loss, jitter), it wants one or two.
 //! * **newcomer defaults**: until it has judged [`FIRST`] segments a receiver wants the largest reserve. Of fellows
 //!   that never delivered to it, it believes what most others say.
 //! * **contradicting relay**: the slots of a peer that sent something false are silent from then on.
@@ -27,6 +27,8 @@ use std::sync::Arc;
 
 /// A receiver knows its relays after this many segments.
 const FIRST: u8 = 8;
+/// A miss makes a receiver want a reserve for this many segments.
+const WARY: u8 = 32;
 /// A delivery counts in a relay's favour for this long.
 pub(super) const MEMORY: Duration = Duration::from_secs(90);
 /// Shares are counted in 1/1024.
@@ -51,8 +53,9 @@ pub(crate) struct RelayHealth {
     judged: u8,
     /// The largest reserve that a receiver may want; newcomers do.
     reserve_max: u8,
-    /// The reserve that every receiver wants: of many shards, one is often much later than the others.
+    /// The reserve that it wants after a miss, and for how many more segments.
     reserve: u8,
+    wary: u8,
 }
 
 #[derive(Clone, Copy)]
@@ -84,6 +87,7 @@ impl RelayHealth {
             judged: 0,
             reserve_max: reserve_max(k),
             reserve: k / 16,
+            wary: 0,
         }
     }
 
@@ -150,10 +154,11 @@ impl RelayHealth {
     /// The wants to tell fellows.
     pub fn wants(&self) -> ShardWants {
         let first = if self.knows() { 0 } else { self.reserve_max };
-        let reserve = STRAIN.iter().filter(|&&limit| self.strain > limit).count() as u8;
+        let wary = if self.wary > 0 { self.reserve } else { 0 };
+        let strained = STRAIN.iter().filter(|&&limit| self.strain > limit).count() as u8;
         ShardWants {
             silent: self.silent,
-            extra: first.max(self.reserve).max(reserve).min(self.reserve_max),
+            extra: first.max(wary).max(strained).min(self.reserve_max),
             ..ShardWants::default()
         }
     }
@@ -174,6 +179,9 @@ impl RelayHealth {
                 self.silent.remove(slot);
             }
         } else {
+            if !self.silent.contains(slot) {
+                self.wary = WARY;
+            }
             record.misses += (WHOLE - record.misses) / 3;
             record.misses_long += (WHOLE - record.misses_long) / 16;
             if record.misses > SILENT || record.misses_long > UNRELIABLE {
@@ -185,6 +193,7 @@ impl RelayHealth {
     /// Records whether a segment had to be repaired.
     pub fn note_repair(&mut self, repaired: bool) {
         self.judged = FIRST.min(self.judged + 1);
+        self.wary = self.wary.saturating_sub(1);
         match repaired {
             true => self.strain += (WHOLE - self.strain) / 32,
             false => self.strain -= self.strain.div_ceil(32),
@@ -353,6 +362,24 @@ mod tests {
         assert_eq!(anew.silent(), [0, 6].into_iter().collect());
         assert!(anew.proven(3, at(2)) && !anew.proven(5, at(2)));
         assert!(anew.knows());
+    }
+
+    #[test]
+    fn a_reserve_is_wanted_for_a_while_after_a_miss_but_not_for_silent_slots() {
+        let mut health = RelayHealth::new(16, 32);
+        let mut reserves = |segments, gave| -> Vec<u8> {
+            let judge = |_| {
+                health.note(3, gave);
+                health.note_repair(false);
+                health.wants().extra
+            };
+            (0..segments).map(judge).collect()
+        };
+        assert_eq!(reserves(FIRST, true).last(), Some(&0));
+        let missed = reserves(2 * WARY, false);
+        let (first, last) = missed.split_at(usize::from(WARY) + 1);
+        assert!(first.iter().all(|&reserve| reserve == 1), "{missed:?}");
+        assert!(last.iter().all(|&reserve| reserve == 0), "{missed:?}");
     }
 
     #[test]

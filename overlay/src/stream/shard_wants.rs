@@ -82,27 +82,33 @@ impl Stream {
         wants.refused = wants.refused.intersection(slots);
         wants.extra = wants.extra.min(reserve_max(self.k));
         // The sender may be in an epoch already that this peer has not heard of.
+        let ballot = |stream: &Stream| {
+            let wants = stream.wants_of(from, context.newest()).unwrap_or_default();
+            (wants.refused, wants.refused.intersection(wants.silent))
+        };
+        let before = ballot(self);
         let [newer, older] = self.wants(from);
         match newer {
             Some((named, _)) if *named != epoch => *older = newer.replace((epoch, wants)),
             _ => *newer = Some((epoch, wants)),
         }
-        self.note_refusers(context);
-        self.count_accusations(context.newest());
+        if ballot(self) != before {
+            self.note_refusers(context);
+            self.count_accusations(context.newest());
+        }
     }
 
     /// The slots of fellows that owe this peer only trials, by what they told it.
     pub(super) fn refusers_of(&self, context: &PeerContext, table: &SlotTable) -> SlotSet {
-        let refuses = |slot: &u8| {
-            let wants = table
-                .holder(*slot)
-                .and_then(|link| self.wants_of(link, table));
+        if self.is_source(context) {
+            return SlotSet::EMPTY;
+        }
+        let refuses = |link: &&LinkId| {
+            let wants = self.wants_of(**link, table);
             wants.is_some_and(|wants| !wants.refused.intersection(table.mine).is_empty())
         };
-        match self.is_source(context) {
-            true => SlotSet::EMPTY,
-            false => (0..self.n).filter(refuses).collect(),
-        }
+        let refusers = table.fellows.iter().filter(refuses);
+        refusers.fold(SlotSet::EMPTY, |all, &link| all.union(table.slots_of(link)))
     }
 
     /// Asks fellows about relays that never delivered anything to this peer.

@@ -116,24 +116,20 @@ impl Stream {
             segment: number,
         });
         self.carry(context, number);
-        self.give_out(context, number, &table, missing > 0);
+        self.give_out(context, number, &table);
         self.provide(context, number);
         self.offer(context, number);
         self.play(context);
         Ok(())
     }
 
-    /// Sends each shard to its relay in this peer's cluster and to the same slot in one neighbouring cluster (parity
-    /// only while slots are silent). It goes to two neighbours if some fellows call the relay silent, and not to the
-    /// relay at all if most do, unless fewer than `k` slots would be left: then this peer may have been late itself, and
-    /// relays that get nothing could never show otherwise.
-    fn give_out(
-        &mut self,
-        context: &mut PeerContext,
-        number: SegmentNumber,
-        table: &SlotTable,
-        faults: bool,
-    ) {
+    /// Sends each shard to its relay in this peer's cluster and to the same slot in one neighbouring cluster. Parity is
+    /// no exception: a slot's shards change with every segment, and its tree would be grafted and pruned each time.
+    ///
+    /// A shard goes to two neighbours if some fellows call the relay silent, and not to the relay at all if most do,
+    /// unless fewer than `k` slots would be left: then this peer may have been late itself, and relays that get nothing
+    /// could never show otherwise.
+    fn give_out(&mut self, context: &mut PeerContext, number: SegmentNumber, table: &SlotTable) {
         let Some(segment) = self.window.get(&number) else {
             return;
         };
@@ -152,15 +148,14 @@ impl Stream {
         };
         for shard in rotation.given_out(parity).iter() {
             let slot = rotation.slot(shard);
-            let mut copies = usize::from(shard < self.k || faults);
-            match table.holder(slot) {
+            let mut copies = match table.holder(slot) {
                 Some(relay) if context.links.carries_shards(relay) && !silent.contains(slot) => {
                     self.give(context, number, shard, &[relay], Class::Live, true);
-                    copies += usize::from(doubtful.contains(slot)) * (2 - copies);
+                    1 + usize::from(doubtful.contains(slot))
                 }
                 // A source is no relay of its own stream, so its own slots have only neighbours.
-                _ => copies = 2,
-            }
+                _ => 2,
+            };
             if context.ablated.lacks(Mechanism::SecondCopies) {
                 copies = 0;
             }

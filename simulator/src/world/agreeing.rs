@@ -72,20 +72,18 @@ impl Region {
         if truth.byzantine[peer] || actor.is_away() {
             return;
         }
-        let newest = actor.view().newest().clone();
+        let newest = actor.view().newest();
+        let known = actor.agreeing.as_ref().and_then(|one| one.known.as_ref());
+        if known.is_some_and(|known| Arc::ptr_eq(known, newest)) {
+            return;
+        }
+        let newest = newest.clone();
         // Streams follow a new term a little later than agreement does.
         let is_in_term = newest.own.term() == actor.view().founding.term_tag();
         let places = actor.places(newest.own.id).filter(|_| is_in_term);
         let Some(agreeing) = &mut actor.agreeing else {
             return;
         };
-        if agreeing
-            .known
-            .as_ref()
-            .is_some_and(|known| Arc::ptr_eq(known, &newest))
-        {
-            return;
-        }
         agreeing.known = Some(newest.clone());
         let me = truth.directory.id(peer);
         if newest.own.place(me).is_some()

@@ -123,13 +123,14 @@ impl ClusterState {
 
     /// Whether the next epoch could be governed by newer rules, or tell neighbours that one could.
     pub(super) fn has_new_versions(&self) -> bool {
-        if self.constants.numbers.rules == 0 {
-            return false;
-        }
-        let next = self.next_versions(&self.next_members(), &[]);
         let Versions {
             rules, executable, ..
         } = self.upgrade.versions;
+        let is_upgrading = executable != rules || !self.upgrade.executable.is_empty();
+        if self.constants.numbers.rules == 0 || !is_upgrading {
+            return false;
+        }
+        let next = self.next_versions(&self.next_members(), &[]);
         next.rules > rules || next.executable > executable
     }
 }

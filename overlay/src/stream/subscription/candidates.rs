@@ -55,10 +55,12 @@ impl Stream {
     pub(super) fn choose_candidates(&mut self, context: &PeerContext, counted: SlotSet) {
         let now = context.now;
         let is_short = self.providers.is_short();
+        let trial = if is_short { SHORT_TRIAL } else { TRIAL };
         let may_replace = self.providers.replace_at <= now;
+        let replaces = || may_replace && self.least_useful(now, trial).is_some();
         let starves =
             self.decoded_at.is_some_and(|at| at + STARVING <= now) && self.rate.is_live(now);
-        if self.providers.all.len() >= CANDIDATES && !may_replace && !starves {
+        if self.providers.all.len() >= CANDIDATES && !starves && !replaces() {
             return;
         }
         let table = context.newest();
@@ -77,21 +79,20 @@ impl Stream {
             let tried = self.links.get(link).and_then(|state| state.tried);
             let distance = peer.0[0] ^ context.me.0[0];
             (
-                !context.is_active(peer),
+                !context.is_link_active(link),
                 tried,
                 peer != self.source,
-                table.is_member(peer),
+                !table.slots_of(link).is_empty(),
                 distance,
                 link,
             )
         };
         let mut others: Vec<_> = (0..context.links.len()).filter(may).map(order).collect();
         others.sort_unstable();
-        let trial = if is_short { SHORT_TRIAL } else { TRIAL };
         let mut replaced = 0;
         for (.., link) in others {
             let is_full = self.providers.all.len() >= CANDIDATES;
-            let is_urgent = is_full && starves && context.is_active(context.links.peer(link));
+            let is_urgent = is_full && starves && context.is_link_active(link);
             if let Some(gone) = is_urgent.then(|| self.unheard(context)).flatten() {
                 self.providers.remove(gone);
             } else if is_full {
@@ -112,8 +113,7 @@ impl Stream {
     /// A candidate that has sent nothing lately, and so may have crashed.
     fn unheard(&self, context: &PeerContext) -> Option<LinkId> {
         let mut all = self.providers.all.iter();
-        let is_unheard = |link: LinkId| !context.is_active(context.links.peer(link));
-        let found = all.find(|(link, one)| one.slots.is_empty() && is_unheard(**link));
+        let found = all.find(|(link, one)| one.slots.is_empty() && !context.is_link_active(**link));
         found.map(|(link, _)| *link)
     }
 

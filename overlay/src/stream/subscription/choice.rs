@@ -5,7 +5,7 @@
 //! * **improvement**: an offer is clearly earlier than its latest shard → it subscribes there too. Of more
 //!   subscriptions than it needs it gives up those whose shards come last.
 
-use super::{receiver::TIMEOUT, share};
+use super::{offer::Timing, receiver::TIMEOUT, share};
 use crate::{
     base::{
         set::{ShardSet, SlotSet},
@@ -73,23 +73,23 @@ impl Stream {
         self.providers.count();
     }
 
-    /// All slots that candidates offer.
-    fn choices(&self, context: &PeerContext) -> Vec<Choice> {
+    /// Those of the `wanted` slots that a candidate offers.
+    fn choices<'a>(
+        &self,
+        context: &PeerContext,
+        (link, timing): (LinkId, &'a Timing),
+        wanted: SlotSet,
+    ) -> impl Iterator<Item = Choice> + use<'a> {
         let length_us = context.view.parameters.segment().as_micros() as i64;
-        let mut choices = Vec::new();
-        for (link, _, timing) in self.providers.offers(context.now) {
-            // Receivers take different ones of equal slots, so that together they have them all.
-            let first = context.me.0[link % 32] % self.n;
-            for slot in (0..self.n).map(|step| (first + step) % self.n) {
-                let Some(at) = timing.of_slot(slot) else {
-                    continue;
-                };
-                let since_zero = (timing.segment as i64).saturating_mul(length_us);
-                let at_us = (at.as_micros() as i64).saturating_sub(since_zero);
-                choices.push(Choice { link, slot, at_us });
-            }
-        }
-        choices
+        let since_zero = (timing.segment as i64).saturating_mul(length_us);
+        // Receivers take different ones of equal slots, so that together they have them all.
+        let before = SlotSet::below(context.me.0[link % 32] % self.n);
+        let wanted = wanted.intersection(SlotSet::below(self.n));
+        let slots = (wanted.without(before).iter()).chain(wanted.intersection(before).iter());
+        slots.filter_map(move |slot| {
+            let at_us = (timing.of_slot(slot)?.as_micros() as i64).saturating_sub(since_zero);
+            Some(Choice { link, slot, at_us })
+        })
     }
 
     fn avoids(&self, link: LinkId, now: Time) -> bool {
@@ -98,24 +98,25 @@ impl Stream {
             .is_some_and(|state| now < state.avoid_until)
     }
 
-    /// The choices in the order in which to rely on them.
-    fn best_choices(&self, context: &PeerContext) -> Vec<Choice> {
+    /// The offers of the `wanted` slots, in the order in which to rely on them. `first` ranks links before all else.
+    fn best_choices<K: Copy + Ord>(
+        &self,
+        context: &PeerContext,
+        wanted: SlotSet,
+        first: impl Fn(LinkId) -> K,
+    ) -> Vec<Choice> {
         let now = context.now;
-        let mut choices = self.choices(context);
-        choices.sort_by_cached_key(|choice| {
-            let gives = self
-                .links
-                .get(choice.link)
-                .is_some_and(|one| one.gives(now));
-            let is_source = context.links.peer(choice.link) == self.source;
+        let mut choices = Vec::new();
+        for (link, _, timing) in self.providers.offers(now) {
+            let gives = self.links.get(link).is_some_and(|one| one.gives(now));
+            let is_source = context.links.peer(link) == self.source;
+            let rank = (first(link), self.avoids(link, now), is_source);
             let doubt = if gives { 0 } else { UNPROVEN_US };
-            (
-                self.avoids(choice.link, now),
-                is_source,
-                choice.at_us.saturating_add(doubt),
-            )
-        });
-        choices
+            let offered = self.choices(context, (link, timing), wanted);
+            choices.extend(offered.map(|one| ((rank, one.at_us.saturating_add(doubt)), one)));
+        }
+        choices.sort_by_key(|(order, _)| *order);
+        choices.into_iter().map(|(_, choice)| choice).collect()
     }
 
     /// Whether only the source offers anything. Its shards need no reserve.
@@ -162,7 +163,8 @@ impl Stream {
         };
         let mut taken = self.providers.slots().without(counted);
         if taken.len() < wanted {
-            let (share, mut choices) = (share(self.k), self.best_choices(context));
+            let open = SlotSet::below(self.n).without(taken.union(counted));
+            let (share, mut choices) = (share(self.k), self.best_choices(context, open, |_| ()));
             choices.retain(|one| self.may_load(context, one.link, counted));
             if is_sole {
                 // The source may be sending these anyway.
@@ -183,8 +185,10 @@ impl Stream {
             for (most, is_spare, any) in passes {
                 for &Choice { link, slot, .. } in &choices {
                     let is_new = !taken.union(counted).contains(slot);
-                    let may = is_new && taken.len() < wanted && (any || !self.avoids(link, now));
-                    let Some(one) = self.providers.all.get_mut(&link).filter(|_| may) else {
+                    if !is_new || taken.len() >= wanted || !any && self.avoids(link, now) {
+                        continue;
+                    }
+                    let Some(one) = self.providers.all.get_mut(&link) else {
                         continue;
                     };
                     let has_room = match is_spare {
@@ -214,17 +218,23 @@ impl Stream {
         }
         self.providers.improve_at = now + length * 4;
         let mut mine = self.by_delay();
-        let delay = |choice: Choice| {
-            let number = self.providers.all.get(&choice.link)?.timing(now)?.segment;
-            let begun_us = self.window.get(&number)?.first_seen.as_micros() as i64;
-            let since_zero = (number as i64).saturating_mul(length.as_micros() as i64);
-            Some((choice.at_us + since_zero - begun_us, choice))
-        };
-        let choices = self.choices(context).into_iter();
-        let choices = choices.filter(|one| !counted.contains(one.slot));
-        let choices = choices.filter(|one| !self.avoids(one.link, now));
-        let choices = choices.filter(|one| self.may_load(context, one.link, counted));
-        let mut choices: Vec<(i64, Choice)> = choices.filter_map(delay).collect();
+        let latest = mine.last().map_or(0, |&(delay, ..)| i64::from(delay));
+        let open = SlotSet::below(self.n).without(counted);
+        let mut choices: Vec<(i64, Choice)> = Vec::new();
+        for (link, one, timing) in self.providers.offers(now) {
+            let may = one.spare > 0
+                && one.slots.len() < share(self.k)
+                && !self.avoids(link, now)
+                && self.may_load(context, link, counted);
+            let Some(segment) = self.window.get(&timing.segment).filter(|_| may) else {
+                continue;
+            };
+            let since_zero = (timing.segment as i64).saturating_mul(length.as_micros() as i64);
+            let begun_us = segment.first_seen.as_micros() as i64;
+            let offered = self.choices(context, (link, timing), open);
+            let delays = offered.map(|choice| (choice.at_us + since_zero - begun_us, choice));
+            choices.extend(delays.filter(|(delay, _)| delay + EARLIER_US < latest));
+        }
         choices.sort_by_key(|(delay, _)| *delay);
         let mut tried = SlotSet::EMPTY;
         for (delay, Choice { link, slot, .. }) in choices {
@@ -261,14 +271,15 @@ impl Stream {
         if need == 0 || self.providers.all.is_empty() {
             return chosen;
         }
-        let mut choices = self.best_choices(context);
         // A provider that is late with its own shards most likely has no others.
+        let at_hand = segment.at_hand();
         let is_late = |link: LinkId| {
             let mut expected = segment.arrivals.expected.iter();
-            expected
-                .any(|&(of, shards)| of == link && !shards.without(segment.at_hand()).is_empty())
+            expected.any(|&(of, shards)| of == link && !shards.without(at_hand).is_empty())
         };
-        choices.sort_by_cached_key(|one| (is_late(one.link), self.unanswered(one.link).min(2)));
+        let slots = missing.iter().map(|shard| segment.rotation.slot(shard));
+        let first = |link| (is_late(link), self.unanswered(link).min(2));
+        let choices = self.best_choices(context, slots.collect(), first);
         for most in [reserve_max(self.k), self.k] {
             for &Choice { link, slot, .. } in &choices {
                 let shard = segment.rotation.shard(slot);

@@ -61,6 +61,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Default)]
 pub(in crate::stream) struct Subscribers {
     all: BTreeMap<LinkId, Subscriber>,
+    /// At least the slots that are granted to any of them. Every arriving shard asks for these.
+    slots: SlotSet,
     /// The segment that offers describe.
     pub(super) timing: Option<Timing>,
     room: Room,
@@ -207,14 +209,14 @@ impl Stream {
 
     pub(super) fn rank(&self, context: &PeerContext, link: LinkId) -> Rank {
         let (now, peer, table) = (context.now, context.links.peer(link), context.newest());
-        let state = self.links.get(link).copied().unwrap_or_default();
+        let state = self.links.get(link);
         let unwelcome = self.refused.union(self.accused);
         if !table.slots_of(link).intersection(unwelcome).is_empty() {
             return Rank::Refused;
         }
         // It may have been evicted for an uplink that has recovered since.
         let was_evicted = context.free_riders.contains(peer, now);
-        match (state.gives(now), state.probes) {
+        match state.map_or((false, 0), |state| (state.gives(now), state.probes)) {
             (true, _) if was_evicted => Rank::Watches,
             (true, _) => Rank::Gives,
             _ if context.only_watches(link) && !was_evicted => Rank::Watches,
@@ -384,6 +386,8 @@ impl Stream {
                 }
             }
         }
+        let granted = self.subscribers.all.values().map(|one| one.granted.slots);
+        self.subscribers.slots = granted.fold(SlotSet::EMPTY, SlotSet::union);
         cut
     }
 
@@ -496,9 +500,17 @@ impl Stream {
         }
     }
 
+    /// Whether a subscriber may be owed one of these shards of a segment.
+    pub(in crate::stream) fn is_granted(&self, number: SegmentNumber, shards: ShardSet) -> bool {
+        self.window.get(&number).is_some_and(|segment| {
+            let granted = segment.rotation.shards(self.subscribers.slots);
+            !granted.intersection(shards).is_empty()
+        })
+    }
+
     /// Sends subscribers what is at hand of a segment and they lack: the list of leaves, and the shards of their slots.
     pub(in crate::stream) fn provide(&mut self, context: &mut PeerContext, number: SegmentNumber) {
-        if self.subscribers.is_empty() {
+        if self.subscribers.slots.is_empty() {
             return;
         }
         let Some(segment) = self.window.get(&number) else {
