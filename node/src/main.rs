@@ -4,6 +4,10 @@ use clap::Parser;
 use hamlet_node::app::cli::Cli;
 use std::process::ExitCode;
 
+/// Every packet and frame is allocated on one thread and freed on another, which the system's allocator does slowly.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     let cli = Cli::parse();
     let runtime = match tokio::runtime::Runtime::new() {

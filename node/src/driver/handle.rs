@@ -17,9 +17,10 @@ use hamlet_overlay::{
         roster::amendment::{AmendError, Amendment},
         view::{SegmentNumber, StreamNumber},
     },
+    stream::Reception,
     topic,
 };
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 
 /// Messages about learning that may wait.
@@ -58,6 +59,7 @@ pub(super) enum Request {
     ),
     Claim(StreamNumber, SegmentNumber, oneshot::Sender<Option<Claim>>),
     Status(oneshot::Sender<PeerStatus>),
+    Receptions(oneshot::Sender<BTreeMap<StreamNumber, Reception>>),
     Say(Saying, oneshot::Sender<Option<Order>>),
     Agreement(oneshot::Sender<AgreementStatus>),
     Learn(mpsc::Sender<(PeerId, Bytes)>),
@@ -157,6 +159,11 @@ impl PeerHandle {
     /// The status of the peer.
     pub async fn status(&self) -> Result<PeerStatus, Stopped> {
         self.ask(Request::Status).await
+    }
+
+    /// How the peer receives each stream: a cheap part of its status.
+    pub(crate) async fn receptions(&self) -> Result<BTreeMap<StreamNumber, Reception>, Stopped> {
+        self.ask(Request::Receptions).await
     }
 
     /// Submits a statement to the peer's cluster. Returns the order, if the peer is a member.

@@ -25,6 +25,7 @@ use hamlet_overlay::{
         roster::amendment::{AmendError, Amendment},
         view::{self, SegmentNumber, StreamNumber, View},
     },
+    stream::Reception,
     topic::{self, Ledger},
 };
 use std::{
@@ -262,6 +263,7 @@ impl<T: Transport> Driver<T> {
             Request::Status(answer) => {
                 let _ = answer.send(self.status());
             }
+            Request::Receptions(answer) => drop(answer.send(self.receptions())),
             Request::Say(saying, answer) => {
                 let _ = answer.send(self.say(saying));
             }
@@ -332,6 +334,12 @@ impl<T: Transport> Driver<T> {
         receiver
     }
 
+    fn receptions(&self) -> BTreeMap<StreamNumber, Reception> {
+        let streams = (0..=StreamNumber::MAX).take(self.terms.borrow().publishers().len());
+        let reception = |stream| Some((stream, self.made.peer.reception(stream)?));
+        streams.filter_map(reception).collect()
+    }
+
     fn status(&self) -> PeerStatus {
         let Made {
             peer, peer_cache, ..
@@ -341,9 +349,6 @@ impl<T: Transport> Driver<T> {
         let addresses = wanted
             .iter()
             .filter_map(|peer| Some((*peer, self.addresses.get(peer)?.clone())));
-        let network = self.terms.borrow().clone();
-        let streams = (0..=StreamNumber::MAX).take(network.publishers().len());
-        let receptions = streams.filter_map(|stream| Some((stream, peer.reception(stream)?)));
         let links = wanted.iter().map(|&peer| LinkStatus {
             peer,
             connected: self.connected.contains(&peer),
@@ -352,10 +357,10 @@ impl<T: Transport> Driver<T> {
             peer: self.origin.me.to_string(),
             links: links.collect(),
             addresses: addresses.collect(),
-            receptions: receptions.collect(),
+            receptions: self.receptions(),
             is_uplink_too_slow: self.uplink.is_too_slow(),
             routes: self.routes.clone(),
-            network,
+            network: self.terms.borrow().clone(),
             around: self.around(),
             places: peer.state().map(|state| state.places()),
             clusters: peer.state().map(|state| state.clusters()),

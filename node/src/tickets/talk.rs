@@ -40,7 +40,7 @@ impl Tickets {
             tokio::select! {
                 _ = looks.tick() => {
                     let before = std::mem::replace(&mut linked, handle.listeners().await?);
-                    for (stream, reception) in handle.status().await?.receptions {
+                    for (stream, reception) in handle.receptions().await? {
                         self.state().rates.measure(stream, reception.bits_per_s);
                     }
                     looked += 1;
