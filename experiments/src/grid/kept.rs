@@ -16,6 +16,9 @@ pub struct Kept {
     file: Option<(PathBuf, File)>,
 }
 
+/// How every line begins. Only such a line is taken for a torn one.
+const LINE_START: &str = r#"{"scenario":"#;
+
 /// A line of the file.
 #[derive(Serialize, Deserialize)]
 struct Line {
@@ -42,17 +45,22 @@ impl Kept {
         let mut file = options.read(true).append(true).create(true).open(path)?;
         let mut text = String::new();
         file.read_to_string(&mut text)?;
-        let whole = text.rfind('\n').map_or(0, |end| end + 1);
-        file.set_len(whole as u64)?;
+        let mut whole = text.rfind('\n').map_or(0, |end| end + 1);
+        let last = &text[whole..];
+        if !last.starts_with(LINE_START) && !LINE_START.starts_with(last) {
+            whole = text.len();
+        }
         let mut worlds = BTreeMap::new();
         for (number, line) in (1..).zip(text[..whole].lines()) {
             let Line { scenario, run } = serde_json::from_str(line).map_err(|problem| {
-                let problem =
-                    format!("line {number} is no result of a world ({problem}); delete it");
+                let problem = format!(
+                    "line {number} is no result of a world ({problem}); name another file, or delete that line"
+                );
                 io::Error::new(io::ErrorKind::InvalidData, problem)
             })?;
             worlds.insert(scenario, run);
         }
+        file.set_len(whole as u64)?;
         let file = Some((path.to_owned(), file));
         Ok(Kept { worlds, file })
     }
@@ -101,11 +109,20 @@ mod tests {
         assert_eq!(kept.get("two"), None);
         kept.add("two".to_owned(), json!(2)).unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), whole);
-        fs::write(&path, "nonsense\n").unwrap();
-        let problem = Kept::open(Some(&path)).err().unwrap();
-        assert!(
-            problem.contains("line 1") && problem.contains("kept.jsonl"),
-            "{problem}"
-        );
+    }
+
+    #[test]
+    fn another_kind_of_file_is_refused_and_stays_as_it_is() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("kept.jsonl");
+        for text in ["nonsense\n", "notes\nlast line", "only line", "a\n{"] {
+            fs::write(&path, text).unwrap();
+            let problem = Kept::open(Some(&path)).err().unwrap();
+            assert!(
+                problem.contains("line 1") && problem.contains("kept.jsonl"),
+                "{problem}"
+            );
+            assert_eq!(fs::read_to_string(&path).unwrap(), text);
+        }
     }
 }
