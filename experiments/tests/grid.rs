@@ -61,6 +61,9 @@ fn a_comparison_refuses_what_the_rivals_cannot_share() {
         compare --protocols bittorrent => choose from hamlet
         compare --report nowhere/page.html => no folder nowhere
         compare --report page.json => compare.html
+        compare --keep ./a.json --report a.html => would replace | --keep
+        compare --report . => --report needs the name of a file
+        compare --preset no-faults --seconds 30 --behavior polluter => --byzantine
         compare --published --peers 9 => --peers",
     );
 }

@@ -27,12 +27,15 @@ impl Protocol for Flooding {
     /// How many peers a newcomer connects to.
     type Parameters = usize;
     type Message = Message;
+    /// Flooding needs none. `Context::wake_in` sets a timer, and `Protocol::wake` gets it.
     type Timer = ();
 
+    /// Connections with handshakes, not datagrams.
     const CONNECTS: bool = true;
 
     fn start(&degree: &usize, context: &mut Context<Self>) -> Flooding {
         let mut peer = Flooding::default();
+        // Random peers from the tracker. A `Hello` has one byte.
         for neighbour in context.sample(degree, |_| true) {
             context.send_control(neighbour, Message::Hello, 1);
             peer.neighbours.insert(neighbour);
@@ -73,7 +76,8 @@ fn main() -> Result<(), compare::Error> {
         ..Settings::usual(200, Duration::from_secs(30))
     };
     for degree in 1..=4 {
-        let measures = compare::run::<Flooding>(&settings, &degree, &mut |_| true)?;
+        let mut goes_on = |_progress| true;
+        let measures = compare::run::<Flooding>(&settings, &degree, &mut goes_on)?;
         let on_time = measures.within(1.5).and_then(|within| within.on_time_ratio);
         println!(
             "degree {degree}: {:.1} % within 1.5 s, upload {:.2}",

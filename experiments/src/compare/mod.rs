@@ -59,8 +59,16 @@ impl Arguments {
     fn contenders(&self) -> Result<Vec<(usize, Contender)>, String> {
         let all = contenders();
         let names: Vec<&str> = all.iter().map(|contender| contender.name).collect();
-        let mut asked = self.protocols.iter().map(String::as_str);
-        match asked.find(|name| !names.contains(name)) {
+        let asked: Vec<String> = self
+            .protocols
+            .iter()
+            .map(|name| name.to_lowercase())
+            .collect();
+        match asked
+            .iter()
+            .map(String::as_str)
+            .find(|name| !names.contains(name))
+        {
             Some("plumtree") => Err(
                 "this build has no Plumtree: build hamlet-lab with `--features plumtree`"
                     .to_owned(),
@@ -70,9 +78,7 @@ impl Arguments {
                 names.join(", ")
             )),
             None => {
-                let is_asked = |name| {
-                    self.protocols.is_empty() || self.protocols.iter().any(|asked| asked == name)
-                };
+                let is_asked = |name| asked.is_empty() || asked.iter().any(|asked| asked == name);
                 let all = all.into_iter().enumerate();
                 Ok(all
                     .filter(|(_, contender)| is_asked(contender.name))
@@ -91,21 +97,35 @@ impl Arguments {
 
     /// Refuses before the runs what would fail after them.
     fn check_paths(&self) -> Result<(), String> {
-        let json = self.json();
-        if json.is_some() && json == self.report {
-            return Err(
-                "the JSON would replace the report: name the report as in compare.html".to_owned(),
-            );
+        let json = self.json().filter(|path| path != Path::new("-"));
+        let outputs = [
+            ("--report", &self.report),
+            ("--plot", &self.plot),
+            ("--keep", &self.keep),
+            ("the JSON", &json),
+        ];
+        let mut files: Vec<(&str, PathBuf)> = Vec::new();
+        for (option, path) in outputs {
+            let Some(path) = path else { continue };
+            let name = path.file_name().filter(|name| *name != "-");
+            let name = name.filter(|_| !path.is_dir());
+            let name = name.ok_or_else(|| {
+                format!("{option} needs the name of a file, not {}", path.display())
+            })?;
+            let folder = path.parent().filter(|folder| *folder != Path::new(""));
+            let folder = folder.unwrap_or(Path::new("."));
+            let file = folder
+                .canonicalize()
+                .map_err(|_| format!("there is no folder {}: create it first", folder.display()))?
+                .join(name);
+            if let Some((other, _)) = files.iter().find(|(_, known)| *known == file) {
+                return Err(format!(
+                    "{option} would replace the file of {other}: name them as in compare.html, plot.svg and kept.jsonl"
+                ));
+            }
+            files.push((option, file));
         }
-        let folders = [&self.report, &self.plot, &json].into_iter().flatten();
-        let mut folders = folders.filter_map(|path| path.parent());
-        match folders.find(|folder| *folder != Path::new("") && !folder.is_dir()) {
-            Some(folder) => Err(format!(
-                "there is no folder {}: create it first",
-                folder.display()
-            )),
-            None => Ok(()),
-        }
+        Ok(())
     }
 }
 
@@ -125,6 +145,10 @@ pub fn run(arguments: Arguments) -> Outcome {
     let worlds = arguments.worlds.all()?;
     let kept = Kept::open(arguments.keep.as_deref())?;
     let comparison = sweep::run(&worlds, &contenders, kept, threads)?;
+    if comparison.worlds.is_empty() {
+        eprintln!("interrupted before any protocol had finished a world");
+        return Ok(interrupt::exit_code());
+    }
     if json.as_deref() != Some(Path::new("-")) {
         print!("{}", comparison.text());
     }
@@ -137,8 +161,8 @@ pub fn run(arguments: Arguments) -> Outcome {
     if let Some(path) = &arguments.plot {
         write(path, &report::summary(&comparison))?;
     }
-    if interrupt::asked() {
-        eprintln!("interrupted: protocols whose runs were not all finished are left out");
+    if comparison.interrupted {
+        eprintln!("{}", results::INTERRUPTED);
     }
     Ok(interrupt::exit_code())
 }

@@ -2,7 +2,7 @@
 
 use super::{
     plot::{self, Curve, Panel, Scale},
-    results::{Comparison, Entry, Figure, Standings},
+    results::{Comparison, Entry, Figure, INTERRUPTED, Standings, VARIANTS},
 };
 use hamlet_learning_lab::{graph::picture::escape, report::STYLE};
 use hamlet_simulator::compare::{Contender, DEADLINES_S};
@@ -10,8 +10,8 @@ use hamlet_simulator::compare::{Contender, DEADLINES_S};
 const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn and Byzantine peers. A segment is owed to the honest \
     viewers that are there from 10 s before its cut until the deadline. Upload is the bytes sent over the bytes of the stream. \
     The worst peer is the viewer with the fewest segments within 1.5 s, and the first segment is a newcomer's median wait. Marks are \
-    means over the seeds, and bars their range. Rivals get a free tracker, a head start of 20 s, and their best parameters for each \
-    world. Each figure of delivery comes from the parameters that are best at it, so no single choice need reach a whole row.";
+    means over the seeds, and bars their range. Curves are shifted sideways a little, so that equal values stay visible. Rivals \
+    get a free tracker and a head start of 20 s.";
 
 const TABLE_STYLE: &str = "th, td { width: auto; font: inherit; font-size: 14px; overflow-wrap: normal; }\n\
     td.figure { white-space: nowrap; font-variant-numeric: tabular-nums; }\n";
@@ -25,6 +25,9 @@ pub fn summary(comparison: &Comparison) -> String {
 
 pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> String {
     let mut cards = String::new();
+    if comparison.interrupted {
+        cards += &card("Incomplete", &format!("<p>{INTERRUPTED}</p>\n"));
+    }
     for series in series(comparison).iter().filter(|series| series.len() > 1) {
         let panels: Vec<Panel> = Figure::all()
             .map(|figure| by_share(series, figure))
@@ -55,7 +58,7 @@ pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> Strin
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<title>Hamlet beside its rivals</title>\n\
          <style>\n{STYLE}{TABLE_STYLE}</style>\n</head>\n<body>\n<header>\n<h1>Hamlet beside its rivals</h1>\n\
-         <p class=\"quiet\">{METHOD}</p>\n</header>\n<main>\n{cards}</main>\n</body>\n</html>\n"
+         <p class=\"quiet\">{METHOD} {VARIANTS}</p>\n</header>\n<main>\n{cards}</main>\n</body>\n</html>\n"
     )
 }
 
@@ -166,7 +169,8 @@ fn standings(world: &Standings) -> String {
     let heads: String = Figure::all()
         .map(|figure| format!("<th>{}</th>", figure.name().replacen(' ', "<br>", 1)))
         .collect();
-    let mut html = format!("<table>\n<tr><th></th>{heads}<th>best parameters</th></tr>\n");
+    let mut html =
+        format!("<table>\n<tr><th></th>{heads}<th>parameters of the mean upload</th></tr>\n");
     for entry in &world.protocols {
         html += &format!("<tr><td class=\"figure\">{}</td>", escape(entry.title));
         for figure in Figure::all() {
@@ -191,7 +195,8 @@ fn standings(world: &Standings) -> String {
         .map(|win| format!("<br>{}", escape(win)))
         .collect();
     html + &format!(
-        "</table>\n<p><span class=\"quiet\">{}</span>{wins}</p>\n",
-        world.size()
+        "</table>\n<p><span class=\"quiet\">{}; {}</span>{wins}</p>\n",
+        world.size(),
+        world.sample()
     )
 }

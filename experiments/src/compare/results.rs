@@ -2,16 +2,18 @@
 
 use super::worlds::World;
 use hamlet_runner::table;
-use hamlet_simulator::compare::{Contender, Measures};
+use hamlet_simulator::compare::{self, Contender, Measures};
 use serde::Serialize;
-use std::iter;
 
 /// The deadlines of the tables, in seconds. Variants are ranked by their mean delivery at these.
 pub const DEADLINES_S: [f64; 4] = [1.5, 5.0, 10.0, 20.0];
-/// A deadline below those of the tables, at which a rival may win by its latency.
-const LOW_LATENCY_S: f64 = 0.5;
-/// Among variants whose delivery is this near the best, the one that uploads least is taken.
+/// Costs are taken from variants whose delivery is this near the best.
 const EQUAL_DELIVERY: f64 = 0.0005;
+
+pub const VARIANTS: &str = "Each figure of a rival comes from the parameters that are best at it, so no single choice need reach a \
+    whole row. For upload and the first segment only parameters count that deliver within 0.05 % of the most.";
+pub const INTERRUPTED: &str =
+    "Interrupted: protocols whose runs were not all finished are left out.";
 
 /// A column of the tables.
 #[derive(Clone, Copy, PartialEq)]
@@ -120,16 +122,16 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// The variant that a figure is taken from: for delivery the one that is best in that figure, and otherwise `best`.
+    /// The variant that is best in a figure; for a cost, among those that deliver about the most.
     pub fn variant(&self, figure: Figure) -> &Tried {
-        let delivers_more = |one: &Tried, other: &Tried| {
-            figure.is_delivery() && one.mean(figure) > other.mean(figure)
-        };
-        self.others.iter().fold(&self.best, |most, other| {
-            if delivers_more(other, most) {
-                other
-            } else {
-                most
+        let all = self.others.iter().chain([&self.best]);
+        let most = all.map(Tried::delivery).fold(0.0, f64::max);
+        let counts = |one: &&Tried| figure.is_delivery() || one.delivery() >= most - EQUAL_DELIVERY;
+        let others = self.others.iter().filter(counts);
+        others.fold(&self.best, |best, other| {
+            match figure.beats(other.mean(figure), best.mean(figure)) {
+                true => other,
+                false => best,
             }
         })
     }
@@ -138,7 +140,7 @@ impl Entry {
         self.variant(figure).mean(figure)
     }
 
-    /// Takes the variant that favours the protocol.
+    /// `best` is the variant with the least mean upload among those that deliver about the most.
     pub fn best(place: usize, contender: &Contender, mut tried: Vec<Tried>) -> Option<Entry> {
         let most = tried.iter().map(Tried::delivery).fold(0.0, f64::max);
         let upload = |at: &usize| tried[*at].mean(Figure::UploadMean).unwrap_or(0.0);
@@ -207,7 +209,21 @@ impl Standings {
         )
     }
 
-    /// For each rival that beats Hamlet, a sentence that says in which figures.
+    /// How much its figures rest on, over all seeds.
+    pub fn sample(&self) -> String {
+        let runs = self
+            .protocols
+            .iter()
+            .take(1)
+            .flat_map(|entry| &entry.best.runs);
+        let scored = runs.clone().filter_map(|run| run.within(DEADLINES_S[0]));
+        let owed: u64 = scored.map(|delivery| delivery.owed).sum();
+        let newcomers: usize = runs.map(|run| run.newcomers).sum();
+        format!("{owed} segments owed, {newcomers} newcomers")
+    }
+
+    /// For each rival that beats Hamlet, a sentence that says in which figures. Of the deadlines below those of the tables it
+    /// names the one at which the rival leads most.
     pub fn wins(&self) -> Vec<String> {
         let Some(hamlet) = self
             .protocols
@@ -217,10 +233,23 @@ impl Standings {
             return Vec::new();
         };
         let of = |rival: &Entry| {
-            let figures = iter::once(Figure::OnTime(LOW_LATENCY_S)).chain(Figure::all());
-            let won =
-                figures.filter(|&figure| figure.beats(rival.mean(figure), hamlet.mean(figure)));
-            let won: Vec<String> = won.map(Figure::name).collect();
+            let lead = |figure: &Figure| {
+                rival.mean(*figure).unwrap_or(0.0) - hamlet.mean(*figure).unwrap_or(0.0)
+            };
+            let short = compare::DEADLINES_S
+                .into_iter()
+                .filter(|&short| short < DEADLINES_S[0]);
+            let short = short
+                .map(Figure::OnTime)
+                .max_by(|one, other| lead(one).total_cmp(&lead(other)));
+            let won = short.into_iter().chain(Figure::all()).filter_map(|figure| {
+                let (its, ours) = (rival.mean(figure), hamlet.mean(figure));
+                let (name, shown) = (figure.name(), [its, ours].map(|value| figure.show(value)));
+                figure
+                    .beats(its, ours)
+                    .then(|| format!("{name} ({})", shown.join(" against ")))
+            });
+            let won: Vec<String> = won.collect();
             (!won.is_empty()).then(|| format!("{} beats Hamlet: {}.", rival.title, won.join(", ")))
         };
         self.protocols.iter().filter_map(of).collect()
@@ -229,6 +258,8 @@ impl Standings {
 
 #[derive(Serialize)]
 pub struct Comparison {
+    /// Whether Ctrl-C left protocols or worlds out.
+    pub interrupted: bool,
     pub worlds: Vec<Standings>,
 }
 
@@ -247,9 +278,14 @@ impl Comparison {
         let of = |world: &Standings| {
             let table = table::markdown(&heads, world.protocols.iter().map(row));
             let wins: String = world.wins().iter().map(|win| format!("{win}\n")).collect();
-            format!("{} ({})\n\n{table}\n{wins}\n", world.title(), world.size())
+            format!(
+                "{} ({}; {})\n\n{table}\n{wins}\n",
+                world.title(),
+                world.size(),
+                world.sample()
+            )
         };
-        self.worlds.iter().map(of).collect()
+        self.worlds.iter().map(of).collect::<String>() + VARIANTS + "\n"
     }
 }
 
@@ -284,6 +320,20 @@ mod tests {
         assert_eq!((&*entry.best.parameters, entry.others.len()), ("fair", 2));
         assert_eq!(entry.mean(Figure::UploadMean), Some(3.0));
         assert_eq!(entry.mean(Figure::OnTime(5.0)), Some(1.0));
+    }
+
+    #[test]
+    fn each_cost_comes_from_the_best_variant_that_delivers_about_the_most() {
+        let mut modest_source = tried("modest source", 1.0, 4.0);
+        modest_source.runs[0].source_upload_ratio = 2.0;
+        let all = vec![
+            tried("lossy", 0.99, 1.0),
+            tried("fair", 1.0, 3.0),
+            modest_source,
+        ];
+        let entry = Entry::best(1, &contenders()[1], all).unwrap();
+        assert_eq!(entry.mean(Figure::UploadMean), Some(3.0));
+        assert_eq!(entry.mean(Figure::UploadSource), Some(2.0));
     }
 
     #[test]

@@ -59,6 +59,7 @@ pub fn run(
     };
     let worlds = worlds.iter().map(standings);
     Ok(Comparison {
+        interrupted: interrupt::asked(),
         worlds: worlds.filter(|world| !world.protocols.is_empty()).collect(),
     })
 }

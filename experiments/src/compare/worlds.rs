@@ -58,6 +58,10 @@ impl Worlds {
                 worlds.push(self.world(first, share, behavior.clone())?);
             }
         }
+        let is_honest = |world: &World| world.scenario.byzantine() == 0.0;
+        if !self.behavior.is_empty() && worlds.iter().all(is_honest) {
+            return Err("--behavior needs Byzantine peers: give --byzantine 0.3 too".into());
+        }
         for preset in &self.also {
             worlds.push(self.world(Some(preset), None, None)?);
         }
