@@ -44,11 +44,14 @@ pub(super) struct Pacer {
     /// Samples since the last cut, and quiet ones in a row.
     since_cut: usize,
     quiet: u32,
+    /// Whether the last cut ended at the floor, and no sample was quiet since. The rate does not tell: the floor follows the stream.
+    is_at_floor: bool,
 }
 
 impl Pacer {
     /// Takes the next sample. Returns the rate in bits per second, which stays above `floor`.
     pub fn sample(&mut self, sample: Sample, floor: u64) -> Option<u64> {
+        let floor = floor as f64;
         let before = self.recent.back().map_or(Duration::ZERO, |last| last.delay);
         if self.recent.len() == SAMPLES {
             self.recent.pop_front();
@@ -65,6 +68,7 @@ impl Pacer {
             let uplink = sent * FULL.div_duration_f64(sample.delay).max(1.0);
             self.rate = Some(CUT * self.rate.map_or(uplink, |rate| rate.min(uplink)));
             self.since_cut = 0;
+            self.is_at_floor = self.rate <= Some(floor);
         }
         let is_used = self.rate.is_none_or(|rate| sent >= rate / 2.0);
         self.quiet = match (sample.delay < QUIET, is_used) {
@@ -72,10 +76,9 @@ impl Pacer {
             (true, false) => 1,
             (false, _) => 0,
         };
-        let floor = floor as f64;
         // The uplink was slower than the floor and is no longer, so nothing is known of it.
-        let was_below = self.recent.iter().any(|one| one.delay > FULL) && self.rate <= Some(floor);
-        if was_below && self.quiet > 0 {
+        let has_recovered = self.quiet > 0 && std::mem::take(&mut self.is_at_floor);
+        if has_recovered && self.recent.iter().any(|one| one.delay > FULL) {
             self.rate = None;
         }
         let growth = MOST_GROWTH.min(GROWTH * f64::from(self.quiet));
@@ -146,6 +149,17 @@ mod tests {
         assert!(line.rate > Some(8_000_000), "{:?}", line.rate);
         line.run(120, 8_000_000, 10_000_000);
         assert_eq!(line.rate, None);
+    }
+
+    #[test]
+    fn a_recovery_is_noticed_though_the_floor_has_just_sunk() {
+        let mut line = Line::default();
+        line.run(20, 8_000_000, 300_000);
+        let quiet = Sample {
+            delay: Duration::ZERO,
+            bytes: 20_000,
+        };
+        assert_eq!(line.pacer.sample(quiet, FLOOR - 1_000), None);
     }
 
     #[test]
