@@ -171,7 +171,7 @@ impl Delivery {
         }
     }
 
-    /// Whether every living receiver was given everything.
+    /// Whether every living receiver has decoded and was given everything. The two reports come in any order.
     pub fn is_complete(&self) -> bool {
         self.pending.iter().all(|published| {
             self.receivers
@@ -181,7 +181,7 @@ impl Delivery {
                     receiver
                         .arrivals
                         .get(&published.segment)
-                        .is_some_and(|arrival| arrival.delivered.is_some())
+                        .is_some_and(|arrival| arrival.delivered.and(arrival.restored).is_some())
                 })
         })
     }
@@ -346,6 +346,15 @@ mod tests {
         );
         assert!(!delivery.bytes_identical());
         assert_eq!(delivery.latency().max, None);
+    }
+
+    #[test]
+    fn a_segment_is_awaited_until_the_time_of_its_decoding_is_known() {
+        let mut delivery = delivery(1, 1);
+        delivery.saw(0, Seen::Delivered(0, payload(0)));
+        assert!(!delivery.is_complete());
+        delivery.saw(0, Seen::Restored(0, ms(20)));
+        assert!(delivery.is_complete());
     }
 
     #[test]

@@ -80,7 +80,7 @@ pub async fn run(
     .map_err(failed)?;
     let mut stop = pin!(stop);
     let begun = tokio::select! {
-        connected = runtime.connect() => { connected?; true }
+        connected = runtime.connect(options) => { connected?; true }
         () = &mut stop => false,
     };
     let summary = if begun {

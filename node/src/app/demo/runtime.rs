@@ -40,6 +40,8 @@ use tokio::{
 pub const STREAM: u16 = 0;
 /// How long peers may take to connect before the stream begins.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Peers tell changed shard wants every 200 ms. Until then relays that have just connected owe them nothing.
+const WANTS_TOLD: Duration = Duration::from_millis(400);
 /// How long the link to watch lasts.
 const LINK_LASTS: Duration = Duration::from_secs(30 * 86_400);
 /// How many events of receivers may wait.
@@ -269,8 +271,8 @@ impl Runtime {
         front.map_or(0, |peer| self.table.number(peer.handle.id()))
     }
 
-    /// Waits until every peer has all its links.
-    pub async fn connect(&self) -> Result<(), Failure> {
+    /// Waits until every peer has all its links, and has said on them which shards it wants.
+    pub async fn connect(&self, options: &Options) -> Result<(), Failure> {
         let start = Instant::now();
         let mut told = start;
         for peer in &self.peers {
@@ -295,6 +297,7 @@ impl Runtime {
                 sleep(Duration::from_millis(50)).await;
             }
         }
+        sleep(WANTS_TOLD + options.link_delay.unwrap_or_default()).await;
         Ok(())
     }
 
