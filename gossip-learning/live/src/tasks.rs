@@ -76,12 +76,16 @@ impl Tasks {
         self.parts.values()
     }
 
+    /// Whether nothing will be due until a task is joined.
+    pub fn is_idle(&self) -> bool {
+        self.parts.is_empty() && self.told.names.is_empty()
+    }
+
     /// Whether there is something to do at this time.
     pub fn is_due(&self, unix_ms: u64) -> bool {
         let known = self.told.names.iter().eq(self.parts.keys());
-        let is_silent = self.parts.is_empty() && known;
         let round = || self.parts.values().any(|part| part.is_due(unix_ms));
-        !is_silent && (!known || unix_ms >= self.told.again_unix_ms || round())
+        !self.is_idle() && (!known || unix_ms >= self.told.again_unix_ms || round())
     }
 
     /// Does what is due, and returns what to send. `linked` are the peers that understand learning, `around` the clusters

@@ -57,6 +57,8 @@ pub struct Learning {
     tasks: Mutex<Tasks>,
     /// Told when rounds begin: owners of models may wait for that.
     rounds: Notify,
+    /// Told when a task is joined: a node without tasks does not wake for ticks.
+    joined: Notify,
 }
 
 impl Learning {
@@ -74,6 +76,7 @@ impl Learning {
             folder: folder.to_owned(),
             tasks: Mutex::default(),
             rounds: Notify::new(),
+            joined: Notify::new(),
             handle: handle.clone(),
         });
         for store in Store::list(folder)? {
@@ -168,6 +171,7 @@ impl Learning {
         }
         store.accept()?;
         tasks.join(made);
+        self.joined.notify_one();
         Ok(progress)
     }
 
@@ -251,6 +255,7 @@ impl Learning {
     async fn run(self: Arc<Learning>, mut frames: mpsc::Receiver<(PeerId, Bytes)>) {
         let (mut ticks, mut keeping) = (interval(TICK), interval(KEEP_EVERY));
         loop {
+            let is_idle = self.tasks().is_idle();
             let done = tokio::select! {
                 frame = frames.recv() => match frame {
                     Some((from, body)) => {
@@ -259,7 +264,11 @@ impl Learning {
                     }
                     None => return,
                 },
-                _ = ticks.tick() => self.act().await,
+                _ = ticks.tick(), if !is_idle => self.act().await,
+                () = self.joined.notified() => {
+                    ticks.reset_immediately();
+                    Ok(())
+                }
                 _ = keeping.tick() => {
                     self.keep().await;
                     Ok(())
