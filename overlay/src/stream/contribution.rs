@@ -11,6 +11,9 @@
 //!   least), or if fewer than [`TIMELY`] of [`REMEMBERED`] were timely; but not if the last two came and one of them
 //!   was timely. A fellow with uplink relief only has to deliver something. A free rider that returns is refused until
 //!   its last two shards came.
+//! * **outage**: this peer skips two segments in a row → it clears the records of fellows that sent anything lately, and
+//!   counts them again from [`LATER`] segments after the newest. A congested source starves some relays more than others.
+//!   Once refused, these could neither decode nor deliver when it has recovered.
 //!
 //! # How far eviction for free-riding reaches
 //!
@@ -67,6 +70,8 @@ pub(super) struct Contribution {
     is_relieved: bool,
     /// Whether it was evicted here for free-riding, and has not delivered since it returned.
     is_free_rider: bool,
+    /// The first segment that counts after an outage.
+    counts_from: SegmentNumber,
 }
 
 /// The fate of a shard that a fellow owed.
@@ -141,7 +146,7 @@ impl Stream {
         let slots = std::mem::take(&mut segment.owed).without(segment.table.mine);
         let (gave, mut timely) = (segment.gave, segment.timely);
         let silent = segment.wants.silent;
-        let table = segment.table.clone();
+        let (number, table) = (segment.number, segment.table.clone());
         if slots.intersection(gave).len() * 2 < slots.len() {
             return;
         }
@@ -152,6 +157,7 @@ impl Stream {
             if let Some(link) = table
                 .holder(slot)
                 .filter(|&link| context.links.carries_shards(link))
+                && number >= self.link(link).contribution.counts_from
             {
                 let delivery = match (timely.contains(slot), gave.contains(slot)) {
                     (true, _) => Delivery::Timely,
@@ -164,6 +170,21 @@ impl Stream {
                     self.link(link).contribution.note(delivery, context.now);
                 }
             }
+        }
+        self.refuse(context.newest());
+    }
+
+    /// Clears the records of fellows that may have had nothing to relay during an outage.
+    pub(super) fn excuse_outage(&mut self, context: &PeerContext) {
+        let counts_from = self.newest.map_or(0, |newest| newest + LATER);
+        for state in self.links.iter_mut().filter(|one| one.gives(context.now)) {
+            state.contribution = Contribution {
+                gave: 0,
+                timely: 0,
+                owed: 0,
+                counts_from,
+                ..state.contribution
+            };
         }
         self.refuse(context.newest());
     }

@@ -234,7 +234,9 @@ impl Stream {
         }
         self.report.skipped += 1;
         self.playout.has_played = true;
-        self.playout.discontinuity = true;
+        if std::mem::replace(&mut self.playout.discontinuity, true) {
+            self.excuse_outage(context);
+        }
         context.event(Event::Skipped {
             stream: self.number,
             segment: number,

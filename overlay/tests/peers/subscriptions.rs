@@ -139,6 +139,25 @@ fn whatever_peers_came_to_think_of_each_other_delivery_returns_with_good_links()
 }
 
 #[test]
+fn no_member_is_refused_for_shards_that_a_congested_source_did_not_send() {
+    for seed in 0..20 {
+        let mut dice = Dice::new(seed, 0);
+        let mut town = live(1, 7, Admission::Open);
+        let (all, source) = (town.founders(), town.source());
+        // Some connections suffer much more than others.
+        let losses: Vec<_> = all.iter().map(|to| (*to, 30 + dice.below(90))).collect();
+        for _ in 0..48 {
+            let stalled = losses.iter().filter(|(_, loss)| dice.below(100) < *loss);
+            town.course.withheld = stalled.map(|(to, _)| (source, *to)).collect();
+            town.run_for(Duration::from_millis(250));
+        }
+        town.course.withheld.clear();
+        town.run_for(seconds(3));
+        assert!(fewest_played(&mut town, &all, 5) >= 20, "seed {seed}");
+    }
+}
+
+#[test]
 fn keys_that_give_nothing_take_the_stream_from_nobody_who_gives() {
     let mut town = stalled();
     let mut givers: Vec<PeerId> = (1..4).map(|number| viewer(&mut town, number)).collect();
