@@ -52,6 +52,30 @@ fn a_comparison_writes_its_page_and_goes_on_from_what_it_kept() {
 }
 
 #[test]
+fn a_comparison_takes_its_scenario_as_it_is() {
+    let lab = Lab::new();
+    let groups = "[{ share = 0.2, behavior = 'silent' }, { share = 0.2, behavior = 'polluter' }]";
+    let scenario = format!("peers = 8\nseconds = 22\nseeds = '2..3'\nadversaries = {groups}\n");
+    lab.write("mixed.toml", &scenario);
+    let (tables, _) = lab.run("compare mixed.toml --protocols rotor");
+    assert!(tables.contains("seeds 2..3"), "{tables}");
+    lab.refuses(
+        "compare mixed.toml --byzantine 0.4 => groups of adversaries | --behavior
+        compare mixed.toml --json mixed.toml => would replace | the scenario",
+    );
+}
+
+#[test]
+fn nobody_wins_where_nothing_is_scored() {
+    let lab = Lab::new();
+    let compare = "compare --peers 8 --seconds 22 --byzantine 1 --protocols hamlet rotor";
+    let (tables, _) = lab.run(&format!("{compare} --report page.html"));
+    assert!(tables.contains("nothing is scored"), "{tables}");
+    assert!(!tables.contains("beats"), "{tables}");
+    assert!(!lab.read("page.html").contains("NaN"));
+}
+
+#[test]
 fn a_comparison_refuses_what_the_rivals_cannot_share() {
     Lab::new().refuses(
         "compare --seconds 15 => seconds | give 30 or more

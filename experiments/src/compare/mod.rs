@@ -40,7 +40,7 @@ pub struct Arguments {
     /// Where to write a page of plots and tables; without --json, the JSON goes beside it
     #[arg(long, value_name = "PATH")]
     report: Option<PathBuf>,
-    /// Where to write the report's first plot as SVG
+    /// Where to write two of the report's plots as SVG: missed segments and mean upload, by the share of Byzantine peers
     #[arg(long, value_name = "PATH")]
     plot: Option<PathBuf>,
     /// Where to write the results of all variants and seeds as JSON; `-` is the standard output, and then there are no tables
@@ -105,6 +105,9 @@ impl Arguments {
             ("the JSON", &json),
         ];
         let mut files: Vec<(&str, PathBuf)> = Vec::new();
+        if let Some(Ok(input)) = self.worlds.scenario.as_ref().map(fs::canonicalize) {
+            files.push(("the scenario", input));
+        }
         for (option, path) in outputs {
             let Some(path) = path else { continue };
             let name = path.file_name().filter(|name| *name != "-");

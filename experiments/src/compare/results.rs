@@ -10,7 +10,8 @@ pub const DEADLINES_S: [f64; 4] = [1.5, 5.0, 10.0, 20.0];
 /// Costs are taken from variants whose delivery is this near the best.
 const EQUAL_DELIVERY: f64 = 0.0005;
 
-pub const VARIANTS: &str = "Each figure of a rival comes from the parameters that are best at it, so no single choice need reach a \
+pub const VARIANTS: &str = "Figures are means over the seeds, also those of the worst and the busiest peer. \
+    Each figure of a rival comes from the parameters that are best at it, so no single choice need reach a \
     whole row. For upload and the first segment only parameters count that deliver within 0.05 % of the most.";
 pub const INTERRUPTED: &str =
     "Interrupted: protocols whose runs were not all finished are left out.";
@@ -45,8 +46,10 @@ impl Figure {
         .to_owned()
     }
 
-    /// Its value in one run. A first segment that never came is infinitely late.
+    /// Its value in one run, if any segment was owed in that. A first segment that never came is infinitely late.
     fn of(self, run: &Measures) -> Option<f64> {
+        run.within(DEADLINES_S[0])
+            .filter(|scored| scored.owed > 0)?;
         match self {
             Figure::OnTime(deadline_s) => run.within(deadline_s)?.on_time_ratio,
             Figure::WorstPeer => run.within(DEADLINES_S[0])?.on_time_ratio_worst_peer,
@@ -190,7 +193,10 @@ impl Standings {
                 "{}, {} % {}",
                 self.world,
                 (self.byzantine_share * 1e4).round() / 100.0,
-                self.behavior
+                match self.behavior.contains(", ") {
+                    true => format!("Byzantine: {}", self.behavior),
+                    false => self.behavior.clone(),
+                }
             ),
             false => format!("{}, all honest", self.world),
         }
@@ -219,7 +225,10 @@ impl Standings {
         let scored = runs.clone().filter_map(|run| run.within(DEADLINES_S[0]));
         let owed: u64 = scored.map(|delivery| delivery.owed).sum();
         let newcomers: usize = runs.map(|run| run.newcomers).sum();
-        format!("{owed} segments owed, {newcomers} newcomers")
+        match owed {
+            0 => "nothing is scored: give more --seconds or more honest peers".to_owned(),
+            _ => format!("{owed} segments owed, {newcomers} newcomers"),
+        }
     }
 
     /// For each rival that beats Hamlet, a sentence that says in which figures. Of the deadlines below those of the tables it

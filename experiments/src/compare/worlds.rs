@@ -14,7 +14,7 @@ use std::{error::Error, path::PathBuf, time::Duration};
 pub struct Worlds {
     /// A TOML file with the first world
     #[arg(value_name = "SCENARIO", conflicts_with = "preset")]
-    scenario: Option<PathBuf>,
+    pub(super) scenario: Option<PathBuf>,
     /// The first world; `hamlet-lab simulate --preset list` names all [default: claim]
     #[arg(long, value_name = "NAME")]
     preset: Option<String>,
@@ -34,9 +34,9 @@ pub struct Worlds {
     /// For how long the source publishes in every world; the last 20 s are not scored [default: its own]
     #[arg(long, value_parser = units::seconds)]
     seconds: Option<Duration>,
-    /// The seeds of every world: 7, or 1..3
-    #[arg(long, value_name = "A..B", default_value = "1")]
-    seeds: Seeds,
+    /// The seeds of every world: 7, or 1..3 [default: the file's, or 1]
+    #[arg(long, value_name = "A..B")]
+    seeds: Option<Seeds>,
 }
 
 /// A scenario with a name.
@@ -53,6 +53,13 @@ impl Worlds {
         let mut worlds = Vec::new();
         let first = self.preset.as_deref().unwrap_or("claim");
         let first = self.scenario.is_none().then_some(first);
+        let is_mixed = |world: World| world.scenario.adversaries.len() > 1;
+        let needs_behavior = !shares.is_empty() && self.behavior.is_empty();
+        if needs_behavior && self.world(first, None, None).is_ok_and(is_mixed) {
+            return Err(
+                "--byzantine would replace this world's groups of adversaries by one: give its --behavior too".into(),
+            );
+        }
         for behavior in each(&self.behavior) {
             for share in each(&shares) {
                 worlds.push(self.world(first, share, behavior.clone())?);
@@ -85,10 +92,11 @@ impl Worlds {
         share: Option<String>,
         behavior: Option<String>,
     ) -> Result<World, Box<dyn Error>> {
+        let seeds = self.seeds.as_ref().map(Seeds::to_string);
         let options = [
             ("preset", preset.map(str::to_owned)),
             ("network", Some("init".to_owned())),
-            ("seeds", Some(self.seeds.to_string())),
+            ("seeds", seeds.or(preset.map(|_| "1".to_owned()))),
             ("peers", self.peers.map(|peers| peers.to_string())),
             (
                 "seconds",
