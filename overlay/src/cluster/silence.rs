@@ -15,7 +15,7 @@ const ASLEEP: Duration = Duration::from_secs(3);
 pub(super) struct Silence {
     /// How long a fellow may be silent, if that is limited.
     limit: Option<Duration>,
-    /// The fellows in ascending order, and when each was heard. The times lie apart, since every input looks at all.
+    /// The other members in ascending order, and when each was heard. The times lie apart, since every input looks at all.
     fellows: Vec<PeerId>,
     heard: Vec<Time>,
     /// When this member was last active.

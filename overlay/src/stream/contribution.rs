@@ -11,7 +11,7 @@
 //!   least), or if fewer than [`TIMELY`] of [`REMEMBERED`] were timely; but not if the last two came and one of them
 //!   was timely. A fellow with uplink relief only has to deliver something. A free rider that returns is refused until
 //!   its last two shards came.
-//! * **outage**: this peer skips two segments in a row → it clears the records of fellows that sent anything lately, and
+//! * **outage**: this peer skips two segments in a row → it clears the records of members that sent anything lately, and
 //!   counts them again from [`LATER`] segments after the newest. A congested source starves some relays more than others.
 //!   Once refused, these could neither decode nor deliver when it has recovered.
 //!
@@ -174,7 +174,7 @@ impl Stream {
         self.refuse(context.newest());
     }
 
-    /// Clears the records of fellows that may have had nothing to relay during an outage.
+    /// Clears the records of cluster members that may have had nothing to relay during an outage.
     pub(super) fn excuse_outage(&mut self, context: &PeerContext) {
         let counts_from = self.newest.map_or(0, |newest| newest + LATER);
         for state in self.links.iter_mut().filter(|one| one.gives(context.now)) {

@@ -126,7 +126,7 @@ impl Stream {
     /// Sends each shard to its relay in this peer's cluster and to the same slot in one neighbouring cluster. Parity is
     /// no exception: a slot's shards change with every segment, and its tree would be grafted and pruned each time.
     ///
-    /// A shard goes to two neighbours if some fellows call the relay silent, and not to the relay at all if most do,
+    /// A shard goes to two neighbours if some members call the relay silent, and not to the relay at all if most do,
     /// unless fewer than `k` slots would be left: then this peer may have been late itself, and relays that get nothing
     /// could never show otherwise.
     fn give_out(&mut self, context: &mut PeerContext, number: SegmentNumber, table: &SlotTable) {
