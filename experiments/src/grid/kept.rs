@@ -112,6 +112,16 @@ mod tests {
     }
 
     #[test]
+    fn figures_are_read_back_to_the_last_digit() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("kept.jsonl");
+        let figures: Value = (1..1000).map(|number| 1.0 / f64::from(number)).collect();
+        let mut kept = Kept::open(Some(&path)).unwrap();
+        kept.add("one".to_owned(), figures.clone()).unwrap();
+        assert_eq!(Kept::open(Some(&path)).unwrap().get("one"), Some(&figures));
+    }
+
+    #[test]
     fn another_kind_of_file_is_refused_and_stays_as_it_is() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("kept.jsonl");
