@@ -80,6 +80,7 @@ fn a_comparison_refuses_what_the_rivals_cannot_share() {
     Lab::new().refuses(
         "compare --seconds 15 => seconds | give 30 or more
         compare --behavior slander => slander | choose silent
+        compare --behavior slient => slient | choose silent
         compare --preset claim-nat => links.routers | leave it out
         compare --also peace => no preset `peace` | crowd
         compare --protocols bittorrent => choose from hamlet

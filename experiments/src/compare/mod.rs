@@ -19,8 +19,8 @@ use worlds::Worlds;
 /// Compare Hamlet with BAR Gossip, FlightPath, gossipsub, Rotor and Plumtree in the same worlds
 ///
 /// Every protocol gets the same peers, links, uplinks, churn and Byzantine peers. Hamlet runs whole, in the network of `hamlet network
-/// init`. Each rival runs with several choices of parameters, and its best in each world is shown. Plumtree needs a build with
-/// `--features plumtree`. Exit status: 130 after Ctrl-C, which shows what was finished.
+/// init`. Each rival runs with several choices of parameters, and each figure is that of its best choice. Plumtree needs a build
+/// with `--features plumtree`. Exit status: 130 after Ctrl-C, which shows what was finished.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
     hamlet-lab compare --preset claim --peers 100 --seconds 300 --byzantine 0 0.1 0.2 0.3 --seeds 1..3 --report compare.html\n  \

@@ -12,7 +12,9 @@ const EQUAL_DELIVERY: f64 = 0.0005;
 
 pub const VARIANTS: &str = "Figures are means over the seeds, also those of the worst and the busiest peer. \
     Each figure of a rival comes from the parameters that are best at it, so no single choice need reach a \
-    whole row. For upload and the first segment only parameters count that deliver within 0.05 % of the most.";
+    whole row. For upload and the first segment only parameters count whose mean delivery at the four deadlines is \
+    within 0.05 % of the best. Of the deadlines under 1.5 s, a win names the one at which the rival leads most. \
+    A dash means that the run was too short for a deadline, or had no newcomer.";
 pub const INTERRUPTED: &str =
     "Interrupted: protocols whose runs were not all finished are left out.";
 
@@ -227,7 +229,7 @@ impl Standings {
         let newcomers: usize = runs.map(|run| run.newcomers).sum();
         match owed {
             0 => "nothing is scored: give more --seconds or more honest peers".to_owned(),
-            _ => format!("{owed} segments owed, {newcomers} newcomers"),
+            _ => format!("segments owed: {owed}, newcomers: {newcomers}"),
         }
     }
 

@@ -23,7 +23,7 @@ pub struct Worlds {
     byzantine: Vec<f64>,
     /// What they do: silent, withholding or polluter, with +mute if they also sit out Hamlet's agreement; the first world runs
     /// with each [default: its own]
-    #[arg(long, value_name = "BEHAVIOR", num_args = 1.., value_delimiter = ',')]
+    #[arg(long, value_name = "BEHAVIOR", num_args = 1.., value_delimiter = ',', value_parser = behavior)]
     behavior: Vec<AdversarySpec>,
     /// More presets, each with its own Byzantine peers: no-faults, crowd, next-show, home
     #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
@@ -117,6 +117,12 @@ impl Worlds {
         compare::check(&scenario.settings(0)).map_err(|problem| format!("{name}: {problem}"))?;
         Ok(World { name, scenario })
     }
+}
+
+/// Reads a behaviour. The parser's own error would list all of them, also those that the rivals lack.
+fn behavior(text: &str) -> Result<AdversarySpec, &'static str> {
+    text.parse()
+        .map_err(|_| "choose silent, withholding or polluter, with or without +mute")
 }
 
 /// The values of an option, or once none.
