@@ -62,6 +62,14 @@ impl Stream {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{
+        base::{identity::SimulatedAuthority, time::Time},
+        context::{PeerContext, segment_ops::Compute},
+        message::ShardWants,
+        network::{genesis::Parameters, view::View},
+        test_kit::{genesis, id},
+    };
+    use std::sync::Arc;
 
     /// Members with a slot each; some refuse others.
     fn ballots(count: u8, refused: impl Fn(u8) -> SlotSet) -> Vec<Ballot> {
@@ -83,6 +91,36 @@ mod tests {
         };
         assert_eq!(starving(10), SlotSet::EMPTY);
         assert_eq!(starving(11), SlotSet::one(20));
+    }
+
+    #[test]
+    fn a_vote_ends_with_its_connection_and_with_distrust() {
+        let ends: [fn(&mut Stream, &mut PeerContext, LinkId); 2] = [
+            |stream, context, link| stream.link_changed(context, link, false),
+            Stream::distrust,
+        ];
+        for end in ends {
+            let network = genesis((0..32).map(id), Parameters::for_peers(32));
+            let view = View::founding(&network.found().unwrap(), id(1)).unwrap();
+            let mut stream = Stream::new(0, &view, 0);
+            let authority = SimulatedAuthority::new([1; 32]);
+            let (signer, ops) = (Box::new(authority.signer(id(1))), Arc::new(Compute));
+            let mut context = PeerContext::new(view, signer, Arc::new(authority), ops, Time::ZERO);
+            let table = context.newest_table();
+            let (&culprit, others) = table.fellows.split_first().unwrap();
+            let slots = table.slots_of(culprit);
+            let wants = ShardWants {
+                silent: slots,
+                refused: slots,
+                ..ShardWants::default()
+            };
+            for &link in &others[..=table.fellows.len() / 3] {
+                stream.on_wants(&mut context, link, table.epoch.own.wire_name(), wants);
+            }
+            assert_eq!(stream.accused, slots);
+            end(&mut stream, &mut context, others[0]);
+            assert_eq!(stream.accused, SlotSet::EMPTY);
+        }
     }
 
     #[test]

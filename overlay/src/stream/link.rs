@@ -131,8 +131,9 @@ impl Stream {
     }
 
     pub fn link_changed(&mut self, context: &mut PeerContext, link: LinkId, connected: bool) {
-        *self.wants(link) = [None; 2];
-        self.note_refusers(context);
+        if std::mem::take(self.wants(link)) != [None; 2] {
+            self.count_refusals(context);
+        }
         self.end_subscriptions(context, link);
         // A member of the roster has a cluster to catch up from.
         if context.is_listed(link) && !context.shares_slots(link) {
@@ -175,7 +176,7 @@ impl Stream {
         }
         self.relay_health
             .distrust(context.newest_table().slots_of(link));
-        self.note_refusers(context);
+        self.count_refusals(context);
         self.end_subscriptions(context, link);
         let mut waiting = Vec::new();
         for (&number, segment) in self.window.range_mut(..SegmentNumber::MAX) {

@@ -434,8 +434,7 @@ impl Stream {
             state.told_lazy = state.told_lazy.intersection(kept);
         }
         self.refuse(&new);
-        self.note_refusers(context);
-        self.count_accusations(&new);
+        self.count_refusals(context);
         self.shed_load(context);
         self.tell_wants(context);
     }

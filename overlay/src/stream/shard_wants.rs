@@ -93,8 +93,7 @@ impl Stream {
             _ => *newer = Some((epoch, wants)),
         }
         if ballot(self) != before {
-            self.note_refusers(context);
-            self.count_accusations(context.newest());
+            self.count_refusals(context);
         }
     }
 
@@ -130,7 +129,10 @@ impl Stream {
         self.decried = (0..self.n).filter(most).collect();
     }
 
-    pub(super) fn note_refusers(&mut self, context: &PeerContext) {
+    /// Notes which members refuse this peer, and which are accused. Both change whenever a member's wants begin or cease
+    /// to count.
+    pub(super) fn count_refusals(&mut self, context: &PeerContext) {
+        self.count_accusations(context.newest());
         let refusers = self.refusers_of(context, context.newest());
         if std::mem::replace(&mut self.refusers, refusers) != refusers {
             self.wake_at(context.now);
