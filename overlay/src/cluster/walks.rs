@@ -72,11 +72,13 @@ impl Agreement {
 
     /// When this member has to ask for a walk because its lease runs out.
     fn walk_at(&self) -> Time {
+        let Some(lease) = self.lease_ms.filter(|_| self.walking.papers.is_some()) else {
+            return Time::NEVER;
+        };
         let may = |state: &&ClusterState| !state.has_asked(self.me) && state.may_leave(self.me);
         let state = self.state().filter(|_| self.is_member()).filter(may);
         let until = state.and_then(|state| state.lease_of(self.me));
-        let lease = self.lease_ms.filter(|_| self.walking.papers.is_some());
-        let at = until.zip(lease).map(|(until, lease)| {
+        let at = until.map(|until| {
             let left = u64::from(lease) * ASK_WITH_LEFT / 100;
             until.saturating_sub(left)
         });

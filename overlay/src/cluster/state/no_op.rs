@@ -56,6 +56,8 @@ impl ClusterState {
             }) if saying != SayingFront::Key => {
                 self.is_old(epoch, saying) || self.is_heard(by, number, saying)
             }
+            // A member's first key is news, and its point need not be decoded to see that.
+            Ok(Front::Said { by, .. }) if !self.shared.keys.contains_key(&by) => false,
             // Bytes that are no order never change anything.
             _ => Order::decode(command, self.rules()).is_none_or(|order| self.is_known(&order)),
         }
