@@ -471,7 +471,7 @@ impl Message {
     /// The frame of a message with its body.
     pub fn frame_with(&self, body: Bytes) -> Frame {
         Frame {
-            head: wire::encode(self).into(),
+            head: wire::encode_head(self),
             body,
         }
     }

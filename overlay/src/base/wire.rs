@@ -6,7 +6,7 @@
 
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
+use serde::{Serialize, de::DeserializeOwned};
 
 pub use hamlet_consensus::wire::{Malformed, encode, run};
 
@@ -44,6 +44,15 @@ impl Frame {
     /// Whether there is nothing in it.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+}
+
+/// Encodes the head of a frame. Nearly all are short, and take one allocation.
+pub(crate) fn encode_head<T: Serialize>(value: &T) -> Bytes {
+    let mut short = [0; 128];
+    match bincode::serde::encode_into_slice(value, &mut short, CONFIG) {
+        Ok(length) => Bytes::copy_from_slice(&short[..length]),
+        Err(_) => encode(value).into(),
     }
 }
 
