@@ -71,6 +71,9 @@ pub(crate) struct Links {
     connected: LinkSet,
     /// The connected links that lead through a relay, and carry no shards.
     relayed: LinkSet,
+    /// The links whose peers have shown their credentials, and those of them that only watch.
+    admitted: LinkSet,
+    watchers: LinkSet,
     /// Notices for each link, to be sent after the present input.
     notices: Vec<Vec<Notice>>,
     /// Peers with the numbers of their links: a hash table with open addressing by key. Its length is a power of two,
@@ -119,6 +122,35 @@ impl Links {
     /// When anything last arrived over a link.
     pub fn heard_over(&self, link: LinkId) -> Time {
         self.heard[link]
+    }
+
+    /// The peer of a link has shown its credential, and said whether it only watches.
+    pub fn admit(&mut self, link: LinkId, watches: bool) {
+        self.admitted.insert(link);
+        self.watchers.set(link, watches);
+    }
+
+    /// Forgets that a peer has shown its credential, even if its link is no longer wanted.
+    pub fn dismiss(&mut self, peer: PeerId) {
+        if let Some(link) = self.number(peer) {
+            self.admitted.remove(link);
+            self.watchers.remove(link);
+        }
+    }
+
+    /// Whether the peer of a link has shown its credential.
+    pub fn is_admitted(&self, link: LinkId) -> bool {
+        self.admitted.contains(link)
+    }
+
+    /// Whether the peer of a link has said that it passes nothing on.
+    pub fn only_watches(&self, link: LinkId) -> bool {
+        self.watchers.contains(link)
+    }
+
+    /// The links whose peers have shown their credentials.
+    pub fn admitted(&self) -> impl Iterator<Item = LinkId> {
+        (0..self.len()).filter(|&link| self.is_admitted(link))
     }
 
     fn number(&self, peer: PeerId) -> Option<LinkId> {
@@ -230,6 +262,7 @@ impl Links {
 
     fn give_anew(&mut self, link: LinkId, peer: PeerId) {
         self.unwanted.pop_front();
+        self.dismiss(self.peers[link]);
         self.peers[link] = peer;
         self.heard[link] = Time::ZERO;
         self.fill_table();

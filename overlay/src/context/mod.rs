@@ -67,8 +67,8 @@ pub(crate) struct PeerContext {
     pub contacts: Vec<PeerId>,
     /// Peers that subscriptions need a link to, in ascending order.
     mesh: Vec<PeerId>,
-    /// Linked peers that have shown their credentials, and whether each only watches.
-    pub admitted: BTreeMap<PeerId, bool>,
+    /// Peers that the view needs a link to, in ascending order.
+    needed: Vec<PeerId>,
     /// Whether this peer only watches.
     pub watches: bool,
     pub upload: Upload,
@@ -110,7 +110,7 @@ impl PeerContext {
             places: Places::default(),
             contacts: Vec::new(),
             mesh: Vec::new(),
-            admitted: BTreeMap::new(),
+            needed: Vec::new(),
             watches: false,
             upload: Upload::default(),
             guests: Vec::new(),
@@ -136,7 +136,7 @@ impl PeerContext {
     pub fn set_mesh(&mut self, peers: Vec<PeerId>) {
         if self.mesh != peers {
             self.mesh = peers;
-            self.follow_view();
+            self.want_links();
         }
     }
 
@@ -161,7 +161,7 @@ impl PeerContext {
 
     /// Whether the peer of a link is known to belong to the network.
     pub fn is_admitted(&self, link: LinkId) -> bool {
-        self.places.around.contains(link) || self.admitted.contains_key(&self.links.peer(link))
+        self.places.around.contains(link) || self.links.is_admitted(link)
     }
 
     /// Whether the roster of the term gives the peer of a link a place, in whichever cluster.
@@ -178,11 +178,6 @@ impl PeerContext {
     /// The same for the peer of a link.
     pub fn is_link_active(&self, link: LinkId) -> bool {
         self.now < self.links.heard_over(link) + ACTIVE
-    }
-
-    /// Whether the peer of a link has said that it passes nothing on.
-    pub fn only_watches(&self, link: LinkId) -> bool {
-        self.admitted.get(&self.links.peer(link)) == Some(&true)
     }
 
     /// A cluster member was just evicted for free-riding, or gave nothing in a term. One that had crashed delivered nothing either, but is no free rider.
@@ -205,9 +200,15 @@ impl PeerContext {
         self.follow_view();
     }
 
-    /// Wants the links that view, agreement and mesh need, and assigns slots to them.
+    /// Wants the links that the view needs now that it has changed.
     pub fn follow_view(&mut self) {
-        let mut wanted = self.view.links(self.me);
+        self.needed = self.view.links(self.me);
+        self.want_links();
+    }
+
+    /// Wants the links that view, agreement and mesh need, and assigns slots to them.
+    fn want_links(&mut self) {
+        let mut wanted = self.needed.clone();
         for &contact in self.contacts.iter().chain(&self.mesh) {
             if let Err(place) = wanted.binary_search(&contact)
                 && contact != self.me

@@ -164,7 +164,12 @@ impl Join {
         let Some(home) = self.home.as_deref().filter(|home| home.is_member()) else {
             return Vec::new();
         };
-        let may_subscribe = |peer: &PeerId| context.admitted.contains_key(peer);
+        let links = &context.links;
+        let may_subscribe = |peer: &PeerId| {
+            links
+                .find(*peer)
+                .is_some_and(|link| links.is_admitted(link))
+        };
         let new: Vec<PeerId> = home.new_members().collect();
         let relays = home.size().saturating_sub(new.len());
         let mut visiting = self.visitors.guests.oldest_first();

@@ -14,6 +14,7 @@ use crate::{
         time::{Duration, Time},
     },
     cluster::Papers,
+    context::links::LinkId,
     io::{Output, Refusal},
     message::{MAX_REFERRED, Message},
     network::{address_record::AddressRecord, admission::Credential},
@@ -128,11 +129,12 @@ impl Peer {
     /// A linked peer shows that the network admits it.
     pub(super) fn on_hello(
         &mut self,
-        from: PeerId,
+        link: LinkId,
         credential: &Credential,
         watches: bool,
         body: &[u8],
     ) -> Result<(), Refusal> {
+        let from = self.context.links.peer(link);
         let record: AddressRecord = wire::decode(body).map_err(|_| Refusal::Malformed)?;
         if self.mesh.papers.is_none() || self.mesh.known.contains_key(&from) {
             return Ok(());
@@ -161,7 +163,7 @@ impl Peer {
                 allowance,
             },
         );
-        self.context.admitted.insert(from, watches);
+        self.context.links.admit(link, watches);
         self.streams.review_soon(&self.context);
         Ok(())
     }
@@ -188,14 +190,16 @@ impl Peer {
     /// The linked peers that pass streams on: active ones first, and in another order each time.
     fn relays(&mut self) -> Vec<PeerId> {
         self.mesh.turn += 1;
-        let all = self.context.admitted.iter();
-        let mut all: Vec<PeerId> = all
-            .filter(|(_, watches)| !**watches)
-            .map(|(peer, _)| *peer)
-            .collect();
-        let (context, mesh) = (&self.context, &self.mesh);
-        all.sort_by_cached_key(|&peer| (!context.is_active(peer), mesh.shuffled(context.me, peer)));
-        all
+        let (context, links) = (&self.context, &self.context.links);
+        let order = |link: LinkId| {
+            let peer = links.peer(link);
+            let place = self.mesh.shuffled(context.me, peer);
+            (!context.is_link_active(link), place, peer)
+        };
+        let all = links.admitted().filter(|&link| !links.only_watches(link));
+        let mut all: Vec<_> = all.map(order).collect();
+        all.sort_unstable();
+        all.into_iter().map(|(.., peer)| peer).collect()
     }
 
     /// A linked peer asks for others.
@@ -261,14 +265,16 @@ impl Peer {
         self.mesh.review_at = now + REVIEW_EVERY;
         self.mesh.dials.retain(|_, (until, _)| now < *until);
         for (_, culprit, _) in self.pool.known().filter(|(.., until)| now < *until) {
-            self.context.admitted.remove(&culprit);
+            self.context.links.dismiss(culprit);
             self.mesh.known.remove(&culprit);
         }
-        let network = &self.context.view.founding;
-        self.context
-            .admitted
-            .retain(|peer, _| !network.excludes(*peer));
-        self.mesh.known.retain(|peer, _| !network.excludes(*peer));
+        let (network, links) = (&self.context.view.founding, &mut self.context.links);
+        let admitted = links.admitted().map(|link| links.peer(link));
+        let excluded: Vec<PeerId> = admitted.filter(|peer| network.excludes(*peer)).collect();
+        for peer in excluded {
+            links.dismiss(peer);
+            self.mesh.known.remove(&peer);
+        }
         let (appetite, sources) = self.streams.appetite(&self.context);
         self.dial_sources(&sources);
         self.ask_for_peers(appetite, &sources);

@@ -358,7 +358,7 @@ impl Peer {
         self.addresses.disconnected(peer);
         self.mesh.disconnected(peer);
         self.terms.disconnected(peer);
-        self.context.admitted.remove(&peer);
+        self.context.links.dismiss(peer);
         self.join.forget(peer);
     }
 

@@ -81,7 +81,7 @@ impl Peer {
             Message::Hello {
                 credential,
                 watches,
-            } => self.on_hello(from, &credential, watches, &body),
+            } => self.on_hello(link, &credential, watches, &body),
             Message::FindPeers { count } => self.on_find_peers(from, count),
             Message::Referral => self.on_referral(from, &body),
             Message::Evidence(evidence) => self.on_evidence(from, *evidence),

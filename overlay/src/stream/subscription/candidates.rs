@@ -70,7 +70,7 @@ impl Stream {
                 && !self.providers.all.contains_key(&link)
                 && !self.distrusts(link)
                 && context.is_admitted(link)
-                && !context.only_watches(link)
+                && !context.links.only_watches(link)
                 && self.may_load(context, link, counted)
         };
         // Members of the own cluster come last: they lack the same shards.

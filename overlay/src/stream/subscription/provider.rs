@@ -219,7 +219,7 @@ impl Stream {
         match state.map_or((false, 0), |state| (state.gives(now), state.probes)) {
             (true, _) if was_evicted => Rank::Watches,
             (true, _) => Rank::Gives,
-            _ if context.only_watches(link) && !was_evicted => Rank::Watches,
+            _ if context.links.only_watches(link) && !was_evicted => Rank::Watches,
             (false, 0..=1) => Rank::Untested,
             _ if self.must_prove(context, link) => Rank::Refused,
             _ => Rank::Takes,
@@ -455,7 +455,7 @@ impl Stream {
     fn probe(&mut self, context: &mut PeerContext, link: LinkId) {
         let now = context.now;
         let delivered = self.link(link).delivered;
-        let is_excused = context.only_watches(link) && !self.must_prove(context, link);
+        let is_excused = context.links.only_watches(link) && !self.must_prove(context, link);
         if delivered.is_some_and(|at| now < at + PROBE_AFTER) || is_excused {
             return;
         }
