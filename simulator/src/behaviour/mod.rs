@@ -96,14 +96,14 @@ impl Behaviour for Chain {
 impl Chain {
     /// Takes an output past the behaviours from `place` on.
     fn outward(&mut self, place: usize, at: &Place, output: Output, outputs: &mut Vec<Output>) {
-        let mut passing = vec![output];
+        let first = outputs.len();
+        outputs.push(output);
         for behaviour in &mut self.0[place..] {
-            let mut next = Vec::new();
-            for output in passing {
-                behaviour.output(at, output, &mut next);
+            // Each takes the outputs of the one before from the front, and adds its own at the end.
+            for _ in first..outputs.len() {
+                let output = outputs.remove(first);
+                behaviour.output(at, output, outputs);
             }
-            passing = next;
         }
-        outputs.append(&mut passing);
     }
 }
