@@ -6,6 +6,8 @@ import struct
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
 from threading import Event
 
 import confluent_kafka
@@ -59,10 +61,21 @@ class KafkaPython:
         consumer.close()
 
 
+def ask(broker, key, version, body=b""):
+    """The response of this very broker; a client would ask any that it knows."""
+    request = struct.pack(">hhih", key, version, 7, -1) + body
+    with socket.create_connection(tuple(broker.split(":")), 30) as connection:
+        connection.sendall(struct.pack(">i", len(request)) + request)
+        return connection.recv(1000)[4:]
+
+
 def wait_for_the_first_broker(town):
-    for peer in (0, 1):
-        admin = confluent_kafka.admin.AdminClient({"bootstrap.servers": town.broker(peer), "log_level": 2})
-        town.until(lambda admin=admin: admin.list_topics(timeout=30).controller_id, 0)
+    def controller(peer):
+        metadata, no_topics = 3, struct.pack(">i", 0)
+        with suppress(ConnectionError):
+            return ask(town.broker(peer), metadata, 1, no_topics)[-8:-4]
+
+    town.until(lambda: [controller(0), controller(1)], [struct.pack(">i", 0)] * 2)
 
 
 @pytest.fixture(autouse=True)
@@ -157,12 +170,7 @@ def test_kcat(town):
 
 
 def test_other_requests_are_refused_in_the_way_of_the_protocol(town):
-    def answer(key, version, body=b""):
-        request = struct.pack(">hhih", key, version, 7, -1) + body
-        with socket.create_connection(tuple(town.broker().split(":")), 30) as connection:
-            connection.sendall(struct.pack(">i", len(request)) + request)
-            return connection.recv(1000)[4:]
-
+    answer = partial(ask, town.broker())
     create_topics, metadata, versions, unsupported = 19, 3, 18, 35
     assert answer(create_topics, 0) == answer(metadata, 9) == answer(metadata, 1, b"\x7f\xff\xff\xff") == b""
     town.until(lambda: 'api="19" version=0' in town.log() and 'api="Metadata" version=9' in town.log())
