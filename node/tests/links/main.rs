@@ -21,9 +21,7 @@ use std::{
 };
 use tools::tool;
 use town::{Town, run, wait};
-
-/// How long the page may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+use viewer::PATIENCE;
 
 /// A node with a stream, which others reach over the network, and its address.
 fn node(town: &Town) -> (town::Process, town::Process, String) {

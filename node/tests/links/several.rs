@@ -1,12 +1,13 @@
 //! Links that name several nodes, and pages of other sites.
 
 use super::{
-    PATIENCE, ask,
+    ask,
     tools::tool,
     town::{Process, Town, wait},
+    viewer::until,
 };
 use hamlet_node::app::bench::browser::{Browser, Page};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::time::{Duration, Instant};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -93,26 +94,6 @@ impl Stage {
             "{seen}"
         );
         seen["still"].as_f64().unwrap()
-    }
-}
-
-/// The value of an expression in a page, once it has one.
-pub async fn until(browser: &mut Browser, page: &Page, expression: &str) -> Value {
-    let begun = Instant::now();
-    loop {
-        match browser
-            .evaluate(page, &format!("({expression}) || null"))
-            .await
-        {
-            Ok(value) if !value.is_null() => return value,
-            _ if begun.elapsed() < PATIENCE => sleep(Duration::from_millis(100)).await,
-            _ => panic!(
-                "{expression}: {:?}",
-                browser
-                    .evaluate(page, "[window.seen, player.state()]")
-                    .await
-            ),
-        }
     }
 }
 

@@ -1,10 +1,19 @@
 //! Somebody with a Chromium.
 
-use crate::{hosts::Host, several::until};
+use crate::hosts::Host;
 use hamlet_node::app::bench::browser::{Browser, Page};
 use serde_json::Value;
-use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::Command,
+    time::{Duration, Instant},
+};
+use tokio::time::sleep;
 
+/// How long the page may take.
+pub const PATIENCE: Duration = Duration::from_secs(60);
 /// Keeps the video small, since it is drawn without a GPU.
 pub const SMALL: &str = "addEventListener('load', () => Object.assign(video.style, { width: '160px', height: '90px' }))";
 pub const PLAYS: &str = "player.state().state === 'playing' && player.state().frames > 10";
@@ -66,5 +75,25 @@ impl Viewer {
     pub async fn says(&mut self, id: &str, text: &str) {
         let says = format!("document.getElementById('{id}').textContent.includes({text:?})");
         self.until(&says).await;
+    }
+}
+
+/// The value of an expression in a page, once it has one.
+pub async fn until(browser: &mut Browser, page: &Page, expression: &str) -> Value {
+    let begun = Instant::now();
+    loop {
+        match browser
+            .evaluate(page, &format!("({expression}) || null"))
+            .await
+        {
+            Ok(value) if !value.is_null() => return value,
+            _ if begun.elapsed() < PATIENCE => sleep(Duration::from_millis(100)).await,
+            _ => panic!(
+                "{expression}: {:?}",
+                browser
+                    .evaluate(page, "[window.seen, player.state()]")
+                    .await
+            ),
+        }
     }
 }
