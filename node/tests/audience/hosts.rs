@@ -32,6 +32,12 @@ impl Host {
         self.entry.is_none()
     }
 
+    /// Takes a network device from the host that runs the test, and renames it.
+    fn take(&self, device: &str, name: &str) {
+        let (_, process) = self.entry.as_ref().unwrap();
+        Host::this().sh(&format!("ip link set {device} netns {process} name {name}"));
+    }
+
     /// The same command on this host.
     pub fn runs(&self, command: Command) -> Command {
         let Some((nsenter, process)) = &self.entry else {
@@ -87,7 +93,7 @@ pub enum Nat {
     Forwarding,
 }
 
-/// A process that keeps a network namespace alive.
+/// A process that keeps a network namespace alive. It ends with its standard input, even if the test is killed.
 struct Namespace(Child);
 
 impl Drop for Namespace {
@@ -133,7 +139,8 @@ impl Internet {
     /// A host without any cable, and its process.
     fn namespace(&mut self, outside: String) -> (Host, u32) {
         let child = Command::new(&self.unshare)
-            .args(["--net", "sleep", "600"])
+            .args(["--net", "cat"])
+            .stdin(Stdio::piped())
             .spawn()
             .unwrap();
         let id = child.id();
@@ -163,12 +170,26 @@ impl Internet {
 
     /// A host at a public IPv4 address.
     pub fn public(&mut self) -> Host {
-        let host = self.plug(format!("203.0.113.{}", self.namespaces.len()));
-        host.sh(&format!(
-            "ip address add {}/24 dev wan; ip route add default dev wan",
-            host.outside
-        ));
+        let host = self.plug(self.next_ipv4());
+        add_ipv4(&host);
         host
+    }
+
+    /// The same with two network devices as the ends of its cable. The caller carries packets between them.
+    #[allow(dead_code)] // Only the tests of `lines` emulate cables.
+    pub fn public_over(&mut self, at_host: &str, at_switch: &str) -> Host {
+        let (host, id) = self.namespace(self.next_ipv4());
+        self.switch.take(at_switch, &format!("p{id}"));
+        self.switch
+            .sh(&format!("ip link set p{id} master switch up"));
+        host.take(at_host, "wan");
+        host.sh("ip link set wan up");
+        add_ipv4(&host);
+        host
+    }
+
+    fn next_ipv4(&self) -> String {
+        format!("203.0.113.{}", self.namespaces.len())
     }
 
     /// A host that has a public IPv6 address alone.
@@ -227,6 +248,13 @@ impl Internet {
         ));
         host
     }
+}
+
+fn add_ipv4(host: &Host) {
+    host.sh(&format!(
+        "ip address add {}/24 dev wan; ip route add default dev wan",
+        host.outside
+    ));
 }
 
 fn add_ipv6(host: &Host, ip: &str) {
