@@ -1,0 +1,91 @@
+//! The source is on a home line.
+
+use super::{SCORED_S, WARM_UP_S};
+use crate::{
+    line::{CABLE, MOBILE, OVERSEAS, WIFI},
+    network::Network,
+    score::Delays,
+    show::{Node, Show},
+    tcp,
+    wall_clock::{now, sleep_until, window},
+};
+use std::{env, thread};
+
+#[test]
+#[ignore = "takes ten minutes, or HAMLET_CHURN_SECONDS"]
+fn all_at_home_play_with_two_silent_viewers_and_one_replaced_each_minute() {
+    /// A newcomer is owed every frame from this long after the start of its node.
+    const JOIN_S: f64 = 5.0;
+    let seconds: u32 = env::var("HAMLET_CHURN_SECONDS").map_or(600, |it| it.parse().unwrap());
+    let Some(mut network) = Network::new() else {
+        return;
+    };
+    let show = Show::begin(network.public(WIFI), 6.0);
+    let lines = [CABLE, WIFI, OVERSEAS, MOBILE, OVERSEAS, MOBILE];
+    let honest = lines.map(|line| show.node(network.home(line)));
+    let _silent = [CABLE, WIFI].map(|line| show.node_with(network.home(line), &["--mute"]));
+    let scored = window(WARM_UP_S, seconds.into());
+
+    let mut present = Vec::from(honest.map(|node| (node, scored.start)));
+    let (mut delays, mut errors) = (Delays::default(), Vec::new());
+    let mut score = |(node, since): &(Node, f64), until| {
+        delays.extend(show.delays(node, &(*since..until)));
+        errors.extend(node.player.errors());
+    };
+    let streams = thread::scope(|scope| {
+        let streams = scope.spawn(|| show.run(&scored));
+        for (minute, line) in (0..seconds / 60).zip(lines.into_iter().cycle()) {
+            score(
+                &present.remove(0),
+                scored.start + f64::from(60 * minute + 30),
+            );
+            let site = network.home(line);
+            let since = now() + JOIN_S;
+            present.push((show.node(site), since));
+        }
+        streams.join().unwrap()
+    });
+    present.iter().for_each(|viewer| score(viewer, scored.end));
+    println!("all honest viewers: {delays}");
+    assert!(delays.on_time() >= 0.995, "{delays}");
+    assert!(streams <= 2.5, "{streams}");
+    assert_eq!(errors.first(), None);
+}
+
+#[test]
+#[ignore = "takes 90 s"]
+fn the_streamer_keeps_a_low_ping() {
+    let Some(mut network) = Network::new() else {
+        return;
+    };
+    let (source, server) = (network.public(CABLE), network.backbone());
+    let [_, idle, ..] = source.host.ping_ms(&server, 3);
+    let show = Show::begin(source, 6.0);
+    let nodes = [CABLE; 8].map(|line| show.node(network.home(line)));
+    let scored = window(WARM_UP_S, SCORED_S);
+    let [_, median, p95, most] = thread::scope(|scope| {
+        scope.spawn(|| show.run(&scored));
+        sleep_until(scored.start);
+        show.source.host.ping_ms(&server, SCORED_S as u32)
+    });
+    println!("ping in ms: idle {idle}; median {median}, 95 % {p95}, most {most}");
+    show.assert_all_play(&nodes, &scored);
+    assert!(p95 - idle <= 60.0);
+}
+
+#[test]
+#[ignore = "takes 90 s"]
+fn a_backup_and_the_show_share_the_uplink() {
+    let Some(mut network) = Network::new() else {
+        return;
+    };
+    let server = network.backbone();
+    let show = Show::begin(network.public(CABLE), 6.0);
+    let nodes = [CABLE; 4].map(|line| show.node(network.home(line)));
+    let scored = window(WARM_UP_S, SCORED_S);
+    sleep_until(scored.start);
+    let mbit = tcp::upload(&show.source.host, &server, "cubic", SCORED_S as u32).unwrap();
+    println!("the backup gets {mbit:.1} Mbit/s");
+    show.assert_all_play(&nodes, &scored);
+    assert!(mbit >= 3.0);
+}

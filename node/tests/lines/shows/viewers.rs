@@ -1,0 +1,74 @@
+//! One viewer has a bad line or a busy processor.
+
+use super::{SCORED_S, WARM_UP_S};
+use crate::{
+    hosts::Nat,
+    line::{CABLE, Line, SERVER, WIFI},
+    network::Network,
+    show::Show,
+    wall_clock::{now, sleep_until, window},
+};
+use std::thread;
+
+#[test]
+#[ignore = "takes two minutes"]
+fn a_slow_downlink_gets_part_of_the_video_harms_nobody_and_recovers() {
+    let Some(mut network) = Network::new() else {
+        return;
+    };
+    let show = Show::begin(network.public(SERVER), 6.0);
+    let [slow, others @ ..] = [CABLE; 4].map(|line| show.node(network.home(line)));
+    let shortage = window(WARM_UP_S, SCORED_S);
+    sleep_until(shortage.start);
+    slow.site.set(Line {
+        down_mbit: 4.0,
+        ..CABLE
+    });
+    show.run(&shortage);
+    // Scored before the line recovers, so that a backlog which arrives then does not count.
+    let during = show.delays(&slow, &shortage);
+    slow.site.set(CABLE);
+    let recovered = window(5.0, 15.0);
+    show.run(&recovered);
+    let after = show.delays(&slow, &recovered);
+
+    show.assert_all_play(&others, &(shortage.start..recovered.end));
+    assert!(during.received() >= 0.35, "during the shortage: {during}");
+    assert!(after.on_time() >= 0.99, "after it: {after}");
+    slow.player.assert_decodes();
+}
+
+#[test]
+#[ignore = "takes 90 s"]
+fn a_viewer_on_wifi_without_udp_plays() {
+    let Some(mut network) = Network::new() else {
+        return;
+    };
+    let show = Show::begin(network.public(SERVER), 6.0);
+    let node = show.node(network.behind(Nat::TcpOnly, WIFI));
+    let scored = window(WARM_UP_S, SCORED_S);
+    show.run(&scored);
+    show.assert_all_play(&[node], &scored);
+}
+
+#[test]
+#[ignore = "takes 90 s"]
+fn a_viewer_that_is_stopped_most_of_the_time_harms_nobody() {
+    let Some(mut network) = Network::new() else {
+        return;
+    };
+    let show = Show::begin(network.public(CABLE), 6.0);
+    let [stopped, others @ ..] = [CABLE; 4].map(|line| show.node(network.home(line)));
+    let scored = window(WARM_UP_S, SCORED_S);
+    thread::scope(|scope| {
+        scope.spawn(|| show.run(&scored));
+        sleep_until(scored.start);
+        while now() < scored.end {
+            for (signal, seconds) in [("-STOP", 1.8), ("-CONT", 0.2)] {
+                stopped.process.signal(signal);
+                sleep_until(now() + seconds);
+            }
+        }
+    });
+    show.assert_all_play(&others, &scored);
+}
