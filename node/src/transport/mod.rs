@@ -18,6 +18,7 @@ pub mod counters;
 pub mod link;
 mod pacer;
 pub mod swarm;
+pub(crate) mod tcp;
 
 #[doc(hidden)]
 pub use {

@@ -15,7 +15,7 @@ use super::{
     staggered::Staggered,
     wire::{CountingTcp, Silence},
 };
-use crate::transport::{TransportError, counters::Counters};
+use crate::transport::{TransportError, counters::Counters, tcp::tune_for_live};
 use futures::StreamExt;
 use libp2p::{
     Multiaddr, Swarm, Transport as _,
@@ -86,6 +86,7 @@ pub fn build(
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
         .map(move |socket, _| {
             notice_silence(&socket.0);
+            tune_for_live(&socket.0);
             CountingTcp {
                 socket,
                 counters: counting.clone(),
