@@ -14,6 +14,7 @@ use std::{path::PathBuf, time::Duration};
 #[command(after_help = "Examples:\n  \
     hamlet-lab tabs --seeds 1..3\n  \
     hamlet-lab tabs --honest-phones\n  \
+    hamlet-lab tabs --tabs 50 --uplink 20Mbit --no-upload-limit --crowd 0.5\n  \
     hamlet-lab tabs --faults stop-together --json -")]
 pub struct Arguments {
     /// How many tabs watch
@@ -25,6 +26,12 @@ pub struct Arguments {
     /// The node's uplink, of which it plans to use four fifths at most
     #[arg(long, value_name = "RATE", default_value = "250Mbit")]
     uplink: units::Rate,
+    /// The node is told nothing of its uplink
+    #[arg(long)]
+    no_upload_limit: bool,
+    /// The share of the tabs that arrive in the first 10 s of the measurement
+    #[arg(long, value_name = "SHARE", default_value = "0", value_parser = units::share)]
+    crowd: f64,
     /// The share of phones, which relay nothing
     #[arg(long, value_name = "SHARE", default_value = "0.4", value_parser = units::share)]
     phones: f64,
@@ -79,6 +86,8 @@ impl Arguments {
         audience.tabs = self.tabs.into();
         audience.bits_per_s = self.rate.bits_per_s;
         audience.node_bits_per_s = self.uplink.bits_per_s;
+        audience.has_upload_limit = !self.no_upload_limit;
+        audience.crowd = self.crowd;
         audience.phones = self.phones;
         audience.byzantine = self.byzantine;
         audience.faults = self.faults.iter().map(fault).collect();

@@ -40,6 +40,10 @@ pub struct Audience {
     pub bits_per_s: u64,
     /// The node's uplink.
     pub node_bits_per_s: u64,
+    /// Whether the node has an upload limit, of four fifths of its uplink. Otherwise it is told nothing of its uplink.
+    pub has_upload_limit: bool,
+    /// The share of the tabs that arrive as a flash crowd, in the first 10 s of the measurement.
+    pub crowd: f64,
     /// The share of phones, which relay nothing.
     pub phones: f64,
     /// The share of Byzantine tabs, and the faults among which each draws its own.
@@ -63,6 +67,8 @@ impl Default for Audience {
             tabs: 200,
             bits_per_s: 2_500_000,
             node_bits_per_s: 250_000_000,
+            has_upload_limit: true,
+            crowd: 0.0,
             phones: 0.4,
             byzantine: 0.3,
             faults: vec![Fault::Pollute, Fault::Silent],

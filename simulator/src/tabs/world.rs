@@ -35,6 +35,8 @@ const TO_NODE: Duration = Duration::from_millis(300);
 const DEADLINE: Duration = Duration::from_millis(1500);
 /// The first tabs arrive within this time.
 const ARRIVALS_MS: u64 = 20_000;
+/// A flash crowd arrives within this time.
+const CROWD_MS: u64 = 10_000;
 /// The node's upload limit, as a share of its uplink; and when a tab that it has refused tries again.
 const UPLOAD_LIMIT: f64 = 0.8;
 const RETRY_AFTER: Duration = Duration::from_secs(2);
@@ -134,7 +136,12 @@ impl World<'_> {
         self.enter(Time::ZERO + TO_NODE, Event::Segment);
         self.enter(Time::ZERO, Event::Plan);
         self.enter(Time::ZERO + WARM_UP, Event::Sample);
-        for _ in 0..self.audience.tabs {
+        let crowd = (self.audience.tabs as f64 * self.audience.crowd) as usize;
+        for _ in 0..crowd {
+            let at = Time::ZERO + WARM_UP + Duration::from_millis(self.dice.below(CROWD_MS));
+            self.enter(at, Event::Arrive { is_first: false });
+        }
+        for _ in crowd..self.audience.tabs {
             let at = Time::ZERO + Duration::from_millis(self.dice.below(ARRIVALS_MS));
             self.enter(at, Event::Arrive { is_first: true });
         }
@@ -247,7 +254,8 @@ impl World<'_> {
         let Some(viewer) = self.viewers.get_mut(&id) else {
             return;
         };
-        if planned > UPLOAD_LIMIT * self.audience.node_bits_per_s as f64 {
+        let limit = UPLOAD_LIMIT * self.audience.node_bits_per_s as f64;
+        if self.audience.has_upload_limit && planned > limit {
             return self.enter(self.now + RETRY_AFTER, Event::Connect(id));
         }
         viewer.is_admitted = true;
