@@ -7,7 +7,10 @@ use super::{
     limits::Limits,
     tls::{self, Stream},
 };
-use crate::{tickets::Visitor, transport::swarm::is_local};
+use crate::{
+    tickets::Visitor,
+    transport::{swarm::is_local, tcp::tune_for_live},
+};
 use axum::{
     Extension, Router,
     body::Body,
@@ -118,6 +121,7 @@ pub(super) async fn mark_visitor(
 
 /// Has the system drop a client that acknowledges nothing, whether there is data for it or not.
 fn configure(socket: &TcpStream, stall_timeout: Duration) -> io::Result<()> {
+    tune_for_live(socket);
     // Without it, the end of a response may wait for an acknowledgement.
     socket.set_nodelay(true)?;
     let socket = SockRef::from(socket);
