@@ -11,7 +11,8 @@ use hamlet_overlay::base::{
 };
 use hamlet_tabs::{
     coded::Coded,
-    message::{Reason, Role, ToNode, ToTab},
+    hub::Hub,
+    message::{Reason, Role, ToNode, ToTab, VERSION},
     planner::Planner,
     stream::Stream,
     tab::{Input, Mode, Output, Tab},
@@ -79,6 +80,7 @@ pub fn to_planner() -> Vec<Vec<u8>> {
 
 /// Whatever two tabs send, a third that wants no pairs gets the whole stream and hears nothing of them.
 pub fn planner(bytes: &[u8]) {
+    hub(bytes);
     let (mut planner, mut now) = (Planner::new(stream()), Time::ZERO);
     (0..3).for_each(|id| planner.join(id));
     while planner.poll().is_some() {}
@@ -92,6 +94,26 @@ pub fn planner(bytes: &[u8]) {
         assert_eq!(planner.next_segment(now, 2, segment), ALL);
         planner.plan(now);
         assert!(std::iter::from_fn(|| planner.poll()).all(|it| it.tab() != 2));
+    }
+}
+
+/// Whatever one tab reports, another is served.
+fn hub(bytes: &[u8]) {
+    let (mut hub, mut now) = (Hub::default(), Time::ZERO);
+    (0..2).for_each(|id| hub.join(now, id, (), stream(), VERSION));
+    for (pause, message) in messages(bytes) {
+        now += Duration::from_millis(u64::from(pause) * 40);
+        if hub.receive(now, 0, message).is_err() {
+            hub.leave(now, 0);
+        }
+        hub.plan(now);
+        let [_, bytes] = [0, 1].map(|id| {
+            hub.offer(now, id, &SEGMENT, PAYLOAD.len());
+            std::iter::from_fn(|| hub.poll(now, id))
+                .map(|it| it.payload_bytes)
+                .sum::<usize>()
+        });
+        assert!(bytes >= PAYLOAD.len());
     }
 }
 

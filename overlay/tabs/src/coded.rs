@@ -7,6 +7,7 @@ use hamlet_overlay::base::{
     digest::{Claim, SegmentNumber, Tree, leaf},
     set::ShardSet,
 };
+use std::sync::Arc;
 
 /// A segment as the messages that a node sends to its tabs.
 #[derive(Clone, Debug)]
@@ -16,7 +17,9 @@ pub struct Coded {
     pub number: SegmentNumber,
     /// Its signed header.
     pub header: Bytes,
-    shards: Vec<Bytes>,
+    pub(crate) random_access: bool,
+    pub(crate) cut_unix_ms: u64,
+    shards: Arc<[Bytes]>,
 }
 
 impl Coded {
@@ -36,6 +39,8 @@ impl Coded {
         });
         Coded {
             number: segment,
+            random_access: claim.signed.header.random_access,
+            cut_unix_ms: claim.signed.header.cut_unix_ms,
             header: ToTab::Header(claim).encode(),
             shards: shards.collect(),
         }

@@ -1,8 +1,8 @@
 //! Browser tabs that verify a stream and relay it to each other.
 //!
 //! Each tab has a connection to one node, which sends it every signed header. A segment's data shards form up to eight
-//! *stripes*. A tab gets each stripe from the node, or from a *relay*: another tab that gets that stripe from the node.
-//! Whatever is late comes from the node.
+//! *stripes*. A tab gets each stripe from the node, or from a *relay*: another tab that gets that stripe from the node or,
+//! while the node's uplink is short, from such a relay. Whatever is late comes from the node.
 //!
 //! | module | what is in it |
 //! | --- | --- |
@@ -11,9 +11,10 @@
 //! | [`coded`] | a segment with the proofs of its shards |
 //! | [`tab`] | a tab: it verifies, plays, forwards, and backs off when its uplink is full |
 //! | [`replay`] | stored segments, which a tab requests from its node |
-//! | [`planner`] | a node: it pairs relays with receivers, and says which shards to send itself |
+//! | [`planner`] | one audience at a node: it pairs relays with receivers, and says which shards the node sends |
+//! | [`hub`] | a node: it measures its uplink, shares it among all its tabs, and drops what is stale |
 //!
-//! Both are state machines without IO. The browser, the node and the simulator drive the same ones.
+//! All are state machines without IO. The browser, the node and the simulator drive the same ones.
 //!
 //! # Why it is safe
 //!
@@ -24,8 +25,10 @@
 //!
 //! The node sends a stripe until the tab has confirmed that a relay delivers it, and afterwards whatever the tab requests.
 //! So other tabs can delay a segment by [`tab::REPAIR_AFTER`] and a round trip, and no tab costs the node more than one stream.
+//! If the uplink cannot carry that for all, the tabs that cost most wait until they have relays, and the others play on.
 
 pub mod coded;
+pub mod hub;
 pub mod message;
 pub mod planner;
 pub mod replay;

@@ -11,6 +11,8 @@ use hamlet_overlay::base::{
 };
 use serde::{Deserialize, Serialize};
 
+/// The version of a tab, which it names when it connects. From 1 on it knows [`ToTab::Resume`], and forwards shards from relays.
+pub const VERSION: u8 = 1;
 /// The longest message from a tab to its node, in bytes. It holds the SDP of a data channel.
 pub const MAX_TO_NODE_BYTES: usize = 4096;
 /// The most receivers of one tab: with eight stripes, five times the stream.
@@ -71,6 +73,8 @@ pub enum ToTab {
     Close(PairId),
     /// WebRTC signalling from the other tab of a pair.
     Signal(PairId, String),
+    /// The tab has waited, and is served from the next segment on. Those before stay incomplete.
+    Resume,
 }
 
 /// A message from a tab.
@@ -79,7 +83,7 @@ pub enum ToTab {
 pub enum ToNode {
     /// How many receivers the tab takes; `None` if it connects with no other tab.
     Capacity(Option<u8>),
-    /// The tab's clock in milliseconds, to measure the queuing delay of its uplink.
+    /// The tab's clock in milliseconds when a header came. It measures the queuing delay in both directions.
     Probe(u64),
     /// These shards are late.
     Want(SegmentNumber, ShardSet),

@@ -20,11 +20,11 @@ use hamlet_overlay::base::{
 use std::sync::Arc;
 
 const NETWORK: Hash = Hash([1; 32]);
-const K: u8 = 4;
+pub(crate) const K: u8 = 4;
 const ALL: ShardSet = ShardSet::below(K);
-const PAYLOAD: &[u8] = b"a quarter of a second of video";
+pub(crate) const PAYLOAD: &[u8] = b"a quarter of a second of video";
 
-fn at(ms: u64) -> Time {
+pub(crate) fn at(ms: u64) -> Time {
     Time::ZERO + Duration::from_millis(ms)
 }
 
@@ -32,12 +32,12 @@ fn signer(key: u8) -> Ed25519Signer {
     Ed25519Signer::from_secret(&[key; 32])
 }
 
-fn stream(key: u8) -> Stream {
+pub(crate) fn stream(key: u8) -> Stream {
     Stream::new(NETWORK, signer(key).id(), K, 8)
 }
 
 /// A segment that this key has signed, with these bytes in its shards.
-fn coded(key: u8, segment: u64, bytes: &[u8]) -> Coded {
+pub(crate) fn coded(key: u8, segment: u64, bytes: &[u8]) -> Coded {
     let header = Header {
         stream: 0,
         segment,
@@ -165,6 +165,18 @@ fn a_segment_that_stays_incomplete_is_skipped() {
     let outputs = from_node(&mut tab, 250, messages(&coded(1, 6, PAYLOAD), ALL));
     assert!(played(&outputs).is_empty());
     assert_eq!(played(&give(&mut tab, 3000, [Input::Wake])), [PAYLOAD]);
+}
+
+#[test]
+fn a_tab_that_has_waited_plays_as_soon_as_it_is_served() {
+    let mut tab = tab(Mode::Relay, 1);
+    from_node(
+        &mut tab,
+        0,
+        [coded(1, 5, PAYLOAD).header, ToTab::Resume.encode()],
+    );
+    let outputs = from_node(&mut tab, 250, messages(&coded(1, 6, PAYLOAD), ALL));
+    assert_eq!(played(&outputs), [PAYLOAD]);
 }
 
 #[test]

@@ -4,9 +4,11 @@
 //! * **repair**: a tab gets the shards that it requests, each once.
 //! * **signalling**: only between the tabs of a pair, until that is confirmed.
 //! * **timeout**: a pair is not confirmed within [`CONFIRM_TIMEOUT`] → close it.
+//! * **excuse**: a relay is late while the node's uplink is scarce, or times out while that is congested → it is not blamed.
 //!
-//! `pairing` chooses the pairs, and `record` keeps what tabs say of each other.
+//! `pairing` chooses the pairs, `hops` bounds their depth, and `record` keeps what tabs say of each other.
 
+mod hops;
 mod pairing;
 mod record;
 
@@ -28,6 +30,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 pub const PLAN_EVERY: Duration = Duration::from_millis(250);
 /// How long a pair has to connect and deliver.
 pub const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
+/// While the uplink is scarce it has twice the usual time, and this at least.
+const SHORTEST_TIMEOUT: Duration = Duration::from_millis(2500);
 /// The least share of a stream that a node plans for a tab, which leaves upload for repairs.
 pub const LEAST_SHARE: f64 = 0.1;
 /// How many messages a tab may send in a second, and at once.
@@ -71,6 +75,25 @@ pub enum Violation {
     TooManyMessages,
 }
 
+/// The state of an uplink that has a known limit.
+#[derive(Clone, Copy)]
+pub(crate) struct Scarcity {
+    /// How many whole streams it carries.
+    pub streams: usize,
+    /// How many more roots the node feeds; negative if there are too many.
+    pub spare_copies: isize,
+    pub is_congested: bool,
+}
+
+/// What the hub knows of a tab.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Standing {
+    /// Whether the node sends it only the stripes that it relays.
+    pub waits: bool,
+    /// Whether it forwards shards that come from other tabs.
+    pub forwards_relayed: bool,
+}
+
 struct Pair {
     relay: TabId,
     receiver: TabId,
@@ -82,6 +105,7 @@ struct Pair {
 }
 
 struct Tab {
+    standing: Standing,
     capacity: Option<u8>,
     /// The pair in which it receives each stripe, and those in which it relays.
     receives: [Option<PairId>; MAX_STRIPES as usize],
@@ -99,6 +123,9 @@ pub struct Planner {
     tabs: BTreeMap<TabId, Tab>,
     pairs: BTreeMap<PairId, Pair>,
     next_pair: PairId,
+    scarcity: Option<Scarcity>,
+    /// How long pairs have lately taken until they were confirmed.
+    setup: Duration,
     /// When a relay may next be relieved.
     relieve_at: Time,
     /// When a segment was last sent: without any, no pair can be confirmed.
@@ -114,6 +141,8 @@ impl Planner {
             tabs: BTreeMap::new(),
             pairs: BTreeMap::new(),
             next_pair: 0,
+            scarcity: None,
+            setup: CONFIRM_TIMEOUT / 2,
             relieve_at: Time::ZERO,
             sent_at: None,
             outputs: VecDeque::new(),
@@ -128,6 +157,7 @@ impl Planner {
     /// A tab has connected.
     pub fn join(&mut self, id: TabId) {
         let tab = Tab {
+            standing: Standing::default(),
             capacity: None,
             receives: Default::default(),
             relays: BTreeSet::new(),
@@ -175,7 +205,27 @@ impl Planner {
 
     /// The share of the stream that a tab gets from the node, without repairs.
     pub fn share_from_node(&self, id: TabId) -> f64 {
-        f64::from(self.shards_from_node(id).len()) / f64::from(self.stream.k)
+        self.share_of(self.shards_from_node(id))
+    }
+
+    pub(crate) fn share_of(&self, shards: ShardSet) -> f64 {
+        f64::from(shards.len()) / f64::from(self.stream.k)
+    }
+
+    /// The shards that a tab gets from the node and relays.
+    pub(crate) fn first_copies(&self, id: TabId) -> ShardSet {
+        self.relayed_by(id).intersection(self.shards_from_node(id))
+    }
+
+    pub(crate) fn relayed_by(&self, id: TabId) -> ShardSet {
+        let pairs = self.tabs.get(&id).into_iter().flat_map(|it| &it.relays);
+        let relayed =
+            pairs.filter_map(|id| Some(self.stream.shards_of(self.pairs.get(id)?.stripe)));
+        relayed.fold(ShardSet::EMPTY, ShardSet::union)
+    }
+
+    pub(crate) fn set_standing(&mut self, id: TabId, standing: Standing) {
+        self.tabs.entry(id).and_modify(|it| it.standing = standing);
     }
 
     /// How many tabs relay.
@@ -212,7 +262,12 @@ impl Planner {
                 }
             }
             ToNode::Confirm(id) => {
-                if let Some(pair) = self.pairs.get_mut(&id).filter(|it| it.receiver == from) {
+                if let Some(pair) = self
+                    .pairs
+                    .get_mut(&id)
+                    .filter(|it| it.receiver == from && !it.is_confirmed)
+                {
+                    self.setup = (self.setup * 15 + now.since(pair.since)) / 16;
                     pair.is_confirmed = true;
                 }
             }
@@ -224,10 +279,19 @@ impl Planner {
 
     /// Closes pairs that have timed out, and makes new ones.
     pub fn plan(&mut self, now: Time) {
+        self.plan_within(now, None);
+    }
+
+    pub(crate) fn plan_within(&mut self, now: Time, scarcity: Option<Scarcity>) {
+        self.scarcity = scarcity;
         let is_live = self
             .sent_at
             .is_some_and(|at| now < at + CONFIRM_TIMEOUT / 2);
-        let is_over = |pair: &Pair| !pair.is_confirmed && pair.since + CONFIRM_TIMEOUT <= now;
+        let timeout = match scarcity {
+            Some(_) => (self.setup * 2).clamp(SHORTEST_TIMEOUT, CONFIRM_TIMEOUT),
+            None => CONFIRM_TIMEOUT,
+        };
+        let is_over = |pair: &Pair| !pair.is_confirmed && pair.since + timeout <= now;
         let over = self.pairs.iter().filter(|(_, pair)| is_over(pair));
         for id in over.map(|(id, _)| *id).collect::<Vec<_>>() {
             match is_live {
@@ -293,6 +357,15 @@ impl Planner {
         else {
             return;
         };
+        let excuses = |it: Scarcity| {
+            reason == Reason::Late || (reason == Reason::Unreachable && it.is_congested)
+        };
+        if self.scarcity.is_some_and(excuses) {
+            self.tabs
+                .entry(receiver)
+                .and_modify(|it| it.record.avoid(now, relay, Reason::Late));
+            return;
+        }
         let content = self.tabs.get(&relay).map_or(0, |it| self.confirmed(it));
         let complainer = self.tabs.get_mut(&receiver);
         let counts = complainer.is_some_and(|it| it.record.complain(now, relay, reason));

@@ -5,9 +5,18 @@
 //! * **new relay**: the relays of a stripe lack room → the willing tab with the fewest stripes becomes one.
 //! * **relief**: the other relays of a stripe have room for the receivers of its smallest one, and that is very small or another
 //!   stripe lacks relays → its pairs are closed.
+//!
+//! While the node's uplink is scarce:
+//!
+//! * **haste**: slow start begins with four receivers, and only very small relays are relieved.
+//! * **fan-out**: no relay gets more than twice an even share, since the node stands in when it leaves or backs off.
+//! * **second hop**: the node feeds enough roots → a new relay keeps the relay that it has. It feeds too many → the smallest root
+//!   of a stripe is paired with another. Under congestion, one that feeds no served tab is dropped.
+//! * **turns**: tabs that are served are paired first. The others get two pending pairs of a stripe for each stream that the
+//!   uplink carries, since signalling takes upload too.
 
 use super::{Planner, Tab, TabId};
-use crate::message::PairId;
+use crate::message::{MAX_RECEIVERS, PairId};
 use hamlet_overlay::base::{
     set::Set64,
     time::{Duration, Time},
@@ -27,13 +36,15 @@ struct Load {
     stripes: Set64,
     confirmed: usize,
     pending: usize,
+    /// How many may be pending.
+    window: usize,
     /// How many more receivers it takes in all.
     room: usize,
 }
 
 impl Load {
     fn takes_one_now(&self) -> bool {
-        self.room > 0 && self.pending < 2 + self.confirmed / 4
+        self.room > 0 && self.pending < self.window
     }
 
     /// The room that it can be trusted with.
@@ -47,9 +58,24 @@ impl Load {
     }
 }
 
+impl Tab {
+    fn usable_capacity(&self, now: Time) -> usize {
+        self.capacity
+            .filter(|_| !self.record.is_suspended(now))
+            .map_or(0, usize::from)
+    }
+}
+
 impl Planner {
     pub(super) fn pair_all(&mut self, now: Time) {
-        let loads = self.tabs.iter().map(|(id, tab)| self.load(now, *id, tab));
+        if self.spare_copies() < 0 && self.scarcity.is_some_and(|it| it.is_congested) {
+            (0..self.stream.stripes()).for_each(|stripe| self.prune(stripe));
+        }
+        let fan_out = self.fan_out(now);
+        let loads = self
+            .tabs
+            .iter()
+            .map(|(id, tab)| self.load(now, *id, tab, fan_out));
         let mut loads: Vec<Load> = loads
             .filter(|it| it.room > 0 || !it.stripes.is_empty())
             .collect();
@@ -58,16 +84,20 @@ impl Planner {
         stripes.sort_by_cached_key(|stripe| Reverse(self.waiting(now, *stripe).len()));
         let mut lacking = Set64::EMPTY;
         for &stripe in &stripes {
+            if self.spare_copies() < 0 {
+                self.descend(now, stripe, &mut loads);
+            }
             if self.pair_stripe(now, stripe, &mut loads) >= WORTH_A_COPY {
                 lacking.insert(stripe);
             }
         }
         if self.relieve_at <= now {
-            let most = if lacking.is_empty() {
+            let most = if lacking.is_empty() || self.scarcity.is_some() {
                 VERY_SMALL
             } else {
                 usize::MAX
             };
+
             let mut rich = stripes
                 .into_iter()
                 .rev()
@@ -78,16 +108,63 @@ impl Planner {
         }
     }
 
-    fn load(&self, now: Time, id: TabId, tab: &Tab) -> Load {
-        let capacity = tab.capacity.filter(|_| !tab.record.is_suspended(now));
+    fn first_receivers(&self) -> usize {
+        if self.scarcity.is_some() { 4 } else { 2 }
+    }
+
+    fn is_served(&self, id: TabId) -> bool {
+        self.tabs.get(&id).is_some_and(|it| !it.standing.waits)
+    }
+
+    /// Pairs one root of a stripe with another, which saves the node a copy.
+    fn descend(&mut self, now: Time, stripe: u8, loads: &mut [Load]) {
+        let is_root = |it: &Load| {
+            it.stripes.contains(stripe)
+                && it.confirmed > 0
+                && self.upstream(it.tab, stripe).is_none()
+        };
+        let roots = loads.iter().enumerate().filter(|(_, it)| is_root(it));
+        let Some((at, upper)) = roots
+            .filter(|(_, it)| it.takes_one_now())
+            .max_by_key(|(_, it)| it.likely_room())
+        else {
+            return;
+        };
+        let fits = |it: &&Load| {
+            is_root(it)
+                && self.accepts(now, it.tab, upper.tab)
+                && self.can_descend(it.tab, stripe)
+                && self
+                    .tabs
+                    .get(&it.tab)
+                    .is_some_and(|tab| tab.record.may_pair(now))
+        };
+        if let Some(&Load { tab, .. }) = loads.iter().filter(fits).min_by_key(|it| it.confirmed) {
+            self.pair(now, &mut loads[at], tab, stripe);
+        }
+    }
+
+    /// The most receivers that a relay is given.
+    fn fan_out(&self, now: Time) -> usize {
+        let supply: usize = self.tabs.values().map(|it| it.usable_capacity(now)).sum();
+        let demand = self.tabs.len() * usize::from(self.stream.stripes());
+        let even = usize::from(MAX_RECEIVERS) * demand / supply.max(1);
+        self.scarcity.map_or(usize::MAX, |_| 2 * even)
+    }
+
+    fn load(&self, now: Time, id: TabId, tab: &Tab, fan_out: usize) -> Load {
         let pairs = tab.relays.iter().filter_map(|id| self.pairs.get(id));
         let confirmed = self.confirmed(tab);
         Load {
             tab: id,
+            window: self.first_receivers() + confirmed / 4,
             stripes: pairs.map(|pair| pair.stripe).collect(),
             confirmed,
             pending: tab.relays.len() - confirmed,
-            room: usize::from(capacity.unwrap_or(0)).saturating_sub(tab.relays.len()),
+            room: tab
+                .usable_capacity(now)
+                .min(fan_out)
+                .saturating_sub(tab.relays.len()),
         }
     }
 
@@ -100,11 +177,28 @@ impl Planner {
                 && tab.record.may_pair(now)
         };
         let tabs = self.tabs.iter().filter(|(_, tab)| waits(tab));
-        tabs.map(|(id, _)| *id).collect()
+        let (mut served, rest): (Vec<_>, Vec<_>) =
+            tabs.map(|(id, _)| *id).partition(|id| self.is_served(*id));
+        let pending = self
+            .pairs
+            .values()
+            .filter(|it| it.stripe == stripe && !it.is_confirmed);
+        let turns = self.scarcity.map_or(0, |it| {
+            it.streams
+                .saturating_add(1)
+                .saturating_mul(2)
+                .saturating_sub(pending.count())
+        });
+        served.extend(rest.into_iter().take(turns));
+        served
     }
 
     /// The pairs in which a tab relays a stripe, with their receivers.
-    fn receivers(&self, relay: &Tab, stripe: u8) -> impl Iterator<Item = (PairId, TabId)> {
+    pub(super) fn receivers(
+        &self,
+        relay: &Tab,
+        stripe: u8,
+    ) -> impl Iterator<Item = (PairId, TabId)> {
         relay.relays.iter().filter_map(move |id| {
             let pair = self.pairs.get(id).filter(|pair| pair.stripe == stripe)?;
             Some((*id, pair.receiver))
@@ -155,8 +249,13 @@ impl Planner {
             let planner = &*self;
             all.filter(move |receiver| planner.accepts(now, *receiver, relay))
         };
+        let is_free =
+            |id| self.can_pass_on(id, stripe) || (unserved.contains(&id) && self.is_served(id));
+        let is_first = loads.iter().all(|it| !it.stripes.contains(stripe));
+        let saves = || unserved.iter().filter(|id| self.is_served(**id)).count() >= 2;
+        let affords_copy = is_first || self.spare_copies() > 0 || saves();
         let is_worth = |load: &&mut Load| {
-            let least = if unserved.contains(&load.tab) {
+            let least = if unserved.contains(&load.tab) || self.can_pass_on(load.tab, stripe) {
                 1
             } else {
                 WORTH_A_COPY
@@ -164,17 +263,24 @@ impl Planner {
             !load.stripes.contains(stripe)
                 && load.pending == 0
                 && load.room >= least
+                && (affords_copy || is_free(load.tab))
                 && receivers(load.tab).nth(least - 1).is_some()
         };
         let order = |load: &&mut Load| {
-            let is_served = !unserved.contains(&load.tab);
-            (load.stripes.len(), Reverse(load.room), is_served)
+            let has_relay = !unserved.contains(&load.tab);
+            (load.stripes.len(), Reverse(load.room), has_relay)
         };
         let Some(relay) = loads.iter_mut().filter(is_worth).min_by_key(order) else {
             return;
         };
-        let first: Vec<TabId> = receivers(relay.tab).take(relay.room.min(2)).collect();
-        let own = self.tabs.get(&relay.tab);
+        let first: Vec<TabId> = receivers(relay.tab)
+            .take(relay.room.min(self.first_receivers()))
+            .collect();
+        let copies = isize::from(!self.can_pass_on(relay.tab, stripe));
+        if let Some(scarcity) = &mut self.scarcity {
+            scarcity.spare_copies = scarcity.spare_copies.saturating_sub(copies);
+        }
+        let own = self.tabs.get(&relay.tab).filter(|_| copies > 0);
         if let Some(pair) = own.and_then(|tab| tab.receives[usize::from(stripe)]) {
             self.close(pair);
         }
@@ -187,7 +293,11 @@ impl Planner {
     fn relieve(&mut self, now: Time, stripe: u8, loads: &[Load], most: usize) -> bool {
         let relays = || loads.iter().filter(|it| it.stripes.contains(stripe));
         let pairs = |load: &Load| {
-            let tab = self.tabs.get(&load.tab).filter(|_| load.pending == 0)?;
+            let is_root = self.upstream(load.tab, stripe).is_none();
+            let tab = self
+                .tabs
+                .get(&load.tab)
+                .filter(|_| is_root && load.pending == 0)?;
             Some((load.tab, self.receivers(tab, stripe).collect::<Vec<_>>()))
         };
         let smallest = relays().filter_map(pairs).min_by_key(|(_, it)| it.len());

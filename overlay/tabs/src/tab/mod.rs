@@ -2,7 +2,7 @@
 //!
 //! * **verification**: a header needs the signature of the source that the link names, a shard its Merkle path, a payload
 //!   its hash. A node or relay that sends anything else is dropped.
-//! * **forwarding**: a new shard from the node goes at once to the receivers of its stripe.
+//! * **forwarding**: a new shard goes at once to the receivers of its stripe.
 //! * **confirmation**: a relay has delivered its stripe of a segment in time → tell the node, which then stops sending it.
 //! * **repair**: shards are missing at their deadline, at most [`REPAIR_AFTER`] after their header, or their relay is gone →
 //!   request them from the node. Deadlines are also checked at every message, since browsers throttle the timers of hidden tabs.
@@ -12,6 +12,8 @@
 mod timeout;
 mod uplink;
 mod window;
+
+pub(crate) use window::SKIP_AFTER;
 
 use crate::{
     message::{MAX_TO_NODE_BYTES, PairId, Reason, Role, Shard, ToNode, ToTab},
@@ -128,7 +130,7 @@ struct Pair {
     misses: u8,
     /// The shards that the relay has sent of segments that are not due.
     delivered: BTreeMap<SegmentNumber, ShardSet>,
-    early: VecDeque<Shard>,
+    early: VecDeque<(Shard, Bytes)>,
     allowance: Bucket,
 }
 
@@ -183,7 +185,7 @@ impl Tab {
                 }
             }
             Input::FromPeer(id, bytes) => {
-                let taken = self.on_peer(now, id, &bytes);
+                let taken = self.on_peer(now, id, bytes);
                 self.close_if_invalid(id, taken);
             }
             Input::Signal(id, text) if self.pairs.contains_key(&id) => {
@@ -234,6 +236,18 @@ impl Tab {
     fn receivers(&self) -> u8 {
         let open = self.pairs.values().filter(|it| it.is_open);
         open.filter(|it| it.role == Role::Relay).count() as u8
+    }
+
+    /// Whether it relays a stripe that it gets from another tab.
+    fn is_second_hop(&self) -> bool {
+        let relays = |stripe| {
+            self.pairs
+                .values()
+                .any(|it| it.role == Role::Relay && it.stripe == stripe)
+        };
+        self.pairs
+            .values()
+            .any(|it| it.is_confirmed && relays(it.stripe))
     }
 
     fn tell(&mut self, message: ToNode) {
@@ -287,7 +301,8 @@ impl Tab {
             }
             ToTab::Echo(sent_ms, came_ms) => {
                 let delay_ms = came_ms.wrapping_sub(sent_ms) as i64;
-                self.uplink.measure(now, delay_ms, self.receivers());
+                self.uplink
+                    .measure(now, delay_ms, self.receivers(), self.is_second_hop());
             }
             ToTab::Pair(id, role, stripe) => self.open(id, role, stripe),
             ToTab::Close(id) => drop(self.remove(id)),
@@ -295,6 +310,7 @@ impl Tab {
                 self.outputs.push_back(Output::Signal(id, text));
             }
             ToTab::Signal(..) => {}
+            ToTab::Resume => self.window.give_up(),
         }
         Ok(())
     }
@@ -387,30 +403,35 @@ impl Tab {
         }
     }
 
-    fn on_peer(&mut self, now: Time, id: PairId, bytes: &[u8]) -> Result<(), Invalid> {
+    fn on_peer(&mut self, now: Time, id: PairId, bytes: Bytes) -> Result<(), Invalid> {
         let Some((stream, pair)) = self.stream.zip(self.pairs.get_mut(&id)) else {
             return Ok(());
         };
         if pair.role != Role::Receiver || !pair.allowance.take(1, now) {
             return Err(Invalid);
         }
-        match ToTab::decode(bytes) {
+        match ToTab::decode(&bytes) {
             Ok(ToTab::Shard(shard)) if stream.stripe_of(shard.number) == pair.stripe => {
                 if let Some(since) = self.window.since(shard.segment) {
                     self.timeout.measure(now.since(since));
                 }
-                self.take_shard(&stream, id, shard)
+                self.take_shard(&stream, id, (shard, bytes))
             }
             _ => Err(Invalid),
         }
     }
 
-    fn take_shard(&mut self, stream: &Stream, id: PairId, shard: Shard) -> Result<(), Invalid> {
+    fn take_shard(
+        &mut self,
+        stream: &Stream,
+        id: PairId,
+        (shard, message): (Shard, Bytes),
+    ) -> Result<(), Invalid> {
         let Some(pair) = self.pairs.get_mut(&id) else {
             return Ok(());
         };
         if Some(shard.segment) > self.window.newest() {
-            pair.early.push_back(shard);
+            pair.early.push_back((shard, message));
             if pair.early.len() > EARLY_SHARDS {
                 pair.early.pop_front();
             }
@@ -418,10 +439,12 @@ impl Tab {
         }
         if self.window.add(stream, &shard)? == Some(true) {
             self.counts.from_peers_bytes += shard.bytes.len() as u64;
+            self.forward(stream.stripe_of(shard.number), &message);
         }
-        if !self.window.awaited().any(|(it, _)| it == shard.segment) {
+        let is_awaited = self.window.awaited().any(|(it, _)| it == shard.segment);
+        let Some(pair) = self.pairs.get_mut(&id).filter(|_| is_awaited) else {
             return Ok(());
-        }
+        };
         let delivered = pair.delivered.entry(shard.segment).or_default();
         delivered.insert(shard.number);
         if *delivered == stream.shards_of(pair.stripe) && !pair.is_confirmed {

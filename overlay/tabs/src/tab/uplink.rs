@@ -8,10 +8,14 @@ use hamlet_overlay::base::time::{Duration, Time};
 
 /// The uplink is full if two probes in a row wait longer than this, in milliseconds.
 const TARGET_MS: i64 = 80;
+/// A relay on the second hop forwards out of step with its probes, which may wait behind one segment.
+const SECOND_HOP_TARGET_MS: i64 = 200;
 /// The lowest delay is kept for one to two of these, since clocks drift and routes change.
 const BASE_WINDOW: Duration = Duration::from_secs(60);
 /// How long the queue may take to drain before the tab backs off again.
 const DRAIN: Duration = Duration::from_millis(1500);
+/// A queue that is this much below its peak is draining.
+const DRAINED_MS: i64 = 40;
 /// After backing off it takes one more receiver this often.
 const INCREASE_EVERY: Duration = Duration::from_secs(20);
 
@@ -21,7 +25,10 @@ pub(super) struct Uplink {
     /// The lowest delays of this window and the one before. They include the offset between the clocks.
     base_ms: [i64; 2],
     window_ends: Time,
-    was_delayed: bool,
+    /// How long the last probe has waited.
+    queued_ms: i64,
+    /// The recent peak of that, which fades.
+    highest_ms: i64,
 }
 
 impl Uplink {
@@ -31,7 +38,8 @@ impl Uplink {
             changed: None,
             base_ms: [i64::MAX; 2],
             window_ends: Time::ZERO,
-            was_delayed: false,
+            queued_ms: 0,
+            highest_ms: 0,
         }
     }
 
@@ -45,17 +53,29 @@ impl Uplink {
     }
 
     /// Takes the one-way delay of a probe, while the tab has this many receivers.
-    pub fn measure(&mut self, now: Time, delay_ms: i64, receivers: u8) {
+    pub fn measure(&mut self, now: Time, delay_ms: i64, receivers: u8, is_second_hop: bool) {
         if now >= self.window_ends {
             self.base_ms = [i64::MAX, self.base_ms[0]];
             self.window_ends = now + BASE_WINDOW;
         }
         self.base_ms[0] = self.base_ms[0].min(delay_ms);
         let queued_ms = delay_ms.saturating_sub(self.base_ms[0].min(self.base_ms[1]));
-        let is_delayed = queued_ms > TARGET_MS;
-        if std::mem::replace(&mut self.was_delayed, is_delayed) && is_delayed {
-            self.back_off(now, receivers);
-        } else if self.changed.is_some_and(|at| at + INCREASE_EVERY <= now) {
+        let before_ms = std::mem::replace(&mut self.queued_ms, queued_ms);
+        let target_ms = if is_second_hop {
+            SECOND_HOP_TARGET_MS
+        } else {
+            TARGET_MS
+        };
+        if queued_ms.min(before_ms) > target_ms {
+            self.highest_ms = self.highest_ms.max(queued_ms);
+            if queued_ms > self.highest_ms - DRAINED_MS {
+                self.back_off(now, receivers);
+            }
+            self.highest_ms -= DRAINED_MS / 4;
+            return;
+        }
+        self.highest_ms = 0;
+        if self.changed.is_some_and(|at| at + INCREASE_EVERY <= now) {
             self.capacity = MAX_RECEIVERS.min(self.capacity + 1);
             self.changed = Some(now);
         }

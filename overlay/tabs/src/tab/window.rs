@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// The most segments that are kept, played or not.
 const SEGMENTS: usize = 64;
 /// A segment that is still incomplete after this time is skipped.
-const SKIP_AFTER: Duration = Duration::from_secs(3);
+pub(crate) const SKIP_AFTER: Duration = Duration::from_secs(3);
 
 /// Something that the source has not signed.
 pub(super) struct Invalid;
@@ -59,11 +59,18 @@ pub(super) struct Window {
     segments: BTreeMap<SegmentNumber, Assembly>,
     /// The last segment that was played.
     played: Option<SegmentNumber>,
+    /// Up to this segment, incomplete ones are not waited for.
+    given_up: Option<SegmentNumber>,
 }
 
 impl Window {
     pub fn newest(&self) -> Option<SegmentNumber> {
         self.segments.keys().next_back().copied()
+    }
+
+    /// Waits no longer for the segments that have begun.
+    pub fn give_up(&mut self) {
+        self.given_up = self.newest();
     }
 
     /// When the header of a segment came.
@@ -116,7 +123,9 @@ impl Window {
         let is_complete = |one: &Assembly| one.have == stream.data_shards();
         let unplayed = self.played.map_or(0, |last| last.saturating_add(1));
         let mut rest = self.segments.range_mut(unplayed..);
-        let next = rest.find(|(_, one)| is_complete(one) || now < one.since + SKIP_AFTER);
+        let is_awaited =
+            |number, one: &Assembly| Some(number) > self.given_up && now < one.since + SKIP_AFTER;
+        let next = rest.find(|(number, one)| is_complete(one) || is_awaited(**number, one));
         let Some((&number, assembly)) = next.filter(|(_, one)| !one.shards.is_empty()) else {
             return Ok(None);
         };

@@ -1,0 +1,163 @@
+//! What waits to be sent to one tab: signalling first, then the shards of segments that have begun, then further segments.
+//!
+//! A segment that has begun is finished. Stale ones are dropped whole, up to the next keyframe.
+
+use crate::{coded::Coded, planner::REPAIRABLE, tab::SKIP_AFTER};
+use bytes::Bytes;
+use hamlet_overlay::base::{
+    digest::SegmentNumber,
+    set::ShardSet,
+    time::{Duration, Time},
+};
+use std::collections::VecDeque;
+
+/// A segment that has waited this long gives way to a newer keyframe.
+const STALE: Duration = Duration::from_millis(750);
+/// The most segments, and the most other messages, that wait.
+const SEGMENTS: usize = 128;
+const SIGNALLING: usize = 2048;
+
+/// A message for a tab.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Outgoing {
+    /// Its bytes.
+    pub message: Bytes,
+    /// How many bytes of the stream it holds.
+    pub payload_bytes: usize,
+    /// The segment of a header or a shard.
+    pub segment: Option<SegmentNumber>,
+    /// For a header, when its segment was offered.
+    pub offered: Option<Time>,
+}
+
+impl Outgoing {
+    fn of(message: Bytes) -> Outgoing {
+        Outgoing {
+            message,
+            payload_bytes: 0,
+            segment: None,
+            offered: None,
+        }
+    }
+}
+
+pub(super) struct Offer {
+    pub coded: Coded,
+    pub shard_bytes: usize,
+    pub at: Time,
+}
+
+struct Begun {
+    offer: Offer,
+    at: Time,
+    has_sent_header: bool,
+    unsent: ShardSet,
+}
+
+#[derive(Default)]
+pub(super) struct Outbox {
+    signalling: VecDeque<Bytes>,
+    has_overflowed: bool,
+    begun: VecDeque<Begun>,
+    offers: VecDeque<Offer>,
+    needs_keyframe: bool,
+}
+
+impl Outbox {
+    pub fn signal(&mut self, message: Bytes) {
+        self.has_overflowed |= self.signalling.len() == SIGNALLING;
+        if !self.has_overflowed {
+            self.signalling.push_back(message);
+        }
+    }
+
+    /// Whether signalling was lost.
+    pub fn has_overflowed(&self) -> bool {
+        self.has_overflowed
+    }
+
+    pub fn has_video(&self) -> bool {
+        !self.offers.is_empty() || self.begun.iter().any(|it| !it.unsent.is_empty())
+    }
+
+    pub fn offer(&mut self, offer: Offer) {
+        self.needs_keyframe &= !offer.coded.random_access;
+        if !self.needs_keyframe {
+            self.offers.push_back(offer);
+        }
+    }
+
+    /// Drops stale segments. Returns whether there were any.
+    pub fn drop_stale(&mut self, now: Time) -> bool {
+        let Some(age) = self.offers.front().map(|it| now.since(it.at)) else {
+            return false;
+        };
+        let is_hopeless = age >= SKIP_AFTER || self.offers.len() > SEGMENTS;
+        let stale = match self.offers.iter().rposition(|it| it.coded.random_access) {
+            Some(keyframe @ 1..) if age >= STALE || is_hopeless => keyframe,
+            _ if is_hopeless => self.offers.len(),
+            _ => return false,
+        };
+        self.offers.drain(..stale);
+        self.needs_keyframe = self.offers.is_empty();
+        true
+    }
+
+    /// The segment that is to [begin](Outbox::begin) next.
+    pub fn take_offer(&mut self) -> Option<Offer> {
+        self.offers.pop_front()
+    }
+
+    pub fn begin(&mut self, now: Time, offer: Offer, unsent: ShardSet) {
+        if self.begun.len() == REPAIRABLE {
+            self.begun.pop_front();
+        }
+        self.begun.push_back(Begun {
+            offer,
+            at: now,
+            has_sent_header: false,
+            unsent,
+        });
+    }
+
+    /// Adds shards to a segment, unless the tab has given that up.
+    pub fn repair(&mut self, now: Time, number: SegmentNumber, shards: ShardSet) {
+        let mut awaited = self.begun.iter_mut().filter(|it| now < it.at + SKIP_AFTER);
+        if let Some(begun) = awaited.find(|it| it.offer.coded.number == number) {
+            begun.unsent = begun.unsent.union(shards);
+        }
+    }
+
+    /// The next message, short of beginning another segment.
+    pub fn pop(&mut self) -> Option<Outgoing> {
+        let signalling = self.signalling.pop_front().map(Outgoing::of);
+        signalling.or_else(|| self.begun.iter_mut().find_map(Begun::pop))
+    }
+}
+
+impl Begun {
+    fn pop(&mut self) -> Option<Outgoing> {
+        let Offer {
+            coded,
+            shard_bytes,
+            at,
+        } = &self.offer;
+        let segment = Some(coded.number);
+        if !std::mem::replace(&mut self.has_sent_header, true) {
+            return Some(Outgoing {
+                segment,
+                offered: Some(*at),
+                ..Outgoing::of(coded.header.clone())
+            });
+        }
+        let shard = self.unsent.lowest(1);
+        self.unsent = self.unsent.without(shard);
+        let message = coded.shards(shard).next()?;
+        Some(Outgoing {
+            segment,
+            payload_bytes: *shard_bytes,
+            ..Outgoing::of(message)
+        })
+    }
+}

@@ -1,0 +1,136 @@
+//! What a node knows of the path to one tab.
+//!
+//! A tab answers each header with its clock. That acknowledges everything before the header, and gives its one-way delay.
+
+use hamlet_overlay::base::time::{Duration, Time};
+use std::collections::VecDeque;
+
+/// Queuing delay is what exceeds the least delay of this time, so a standing queue of other traffic soon counts no more.
+const BASE_WINDOW: Duration = Duration::from_secs(10);
+/// Rate and trend are those of at least this time.
+const RECENT: Duration = Duration::from_millis(700);
+/// The most headers that are remembered, with and without an answer.
+const HEADERS: usize = 256;
+/// A path lags if its queue is this long and has recently grown by this much, or if it is far longer.
+const QUEUE_MS: i64 = 100;
+const GROWTH_MS: i64 = 40;
+const LONG_QUEUE_MS: i64 = 600;
+/// How much of the stream may be in flight beyond a round trip.
+const FLIGHT: Duration = Duration::from_millis(500);
+
+#[derive(Clone, Copy)]
+struct Header {
+    offered: Time,
+    sent: Time,
+    bytes_before: u64,
+}
+
+struct Sample {
+    header: Header,
+    /// From the offer until it arrived, plus the offset between the clocks.
+    delay_ms: i64,
+}
+
+/// The state of a path.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Reading {
+    pub queue: Duration,
+    /// Whether it carries less than it is offered.
+    pub lags: bool,
+    /// What it carries; never more than was sent, whatever the tab claims.
+    pub bytes_per_s: f64,
+}
+
+#[derive(Default)]
+pub(super) struct Path {
+    sent_bytes: u64,
+    in_flight: VecDeque<Header>,
+    samples: VecDeque<Sample>,
+    /// That of the last header, without the queue towards the tab.
+    round_trip: Option<Duration>,
+    /// The least delay and the shortest round trip so far.
+    empty: Option<(i64, Duration)>,
+}
+
+impl Path {
+    pub fn count_sent(&mut self, bytes: usize) {
+        self.sent_bytes += bytes as u64;
+    }
+
+    /// The header of a segment that was offered at this time is sent.
+    pub fn begin(&mut self, now: Time, offered: Time) {
+        if self.in_flight.len() < HEADERS {
+            self.in_flight.push_back(Header {
+                offered,
+                sent: now,
+                bytes_before: self.sent_bytes,
+            });
+        }
+    }
+
+    /// The oldest header in flight has arrived, at this time of the tab's clock.
+    pub fn acknowledge(&mut self, now: Time, clock_ms: u64) {
+        let Some(header) = self.in_flight.pop_front() else {
+            return;
+        };
+        let delay_ms = clock_ms.min(1 << 48) as i64 - (header.offered.as_micros() / 1000) as i64;
+        self.samples
+            .retain(|it| header.offered < it.header.offered + BASE_WINDOW);
+        self.samples.push_back(Sample { header, delay_ms });
+        if self.samples.len() > HEADERS {
+            self.samples.pop_front();
+        }
+        let took = now.since(header.sent);
+        let (least_ms, shortest) = self.empty.get_or_insert((delay_ms, took));
+        (*least_ms, *shortest) = (delay_ms.min(*least_ms), took.min(*shortest));
+        let queue = Duration::from_millis(delay_ms.abs_diff(*least_ms));
+        // Clocks that drift apart look like a queue.
+        self.round_trip = Some(
+            now.since(header.offered)
+                .saturating_sub(queue)
+                .max(*shortest),
+        );
+    }
+
+    /// Whether another segment would only wait in buffers, from which it cannot be dropped.
+    pub fn is_full(&self) -> bool {
+        let ends = self.in_flight.front().zip(self.in_flight.back());
+        ends.zip(self.round_trip)
+            .is_some_and(|((oldest, newest), round_trip)| {
+                oldest.offered + round_trip + FLIGHT <= newest.offered
+            })
+    }
+
+    /// Its state, if it has carried live video lately.
+    pub fn read(&self, now: Time) -> Option<Reading> {
+        let mut samples = self.samples.iter().rev().peekable();
+        let last = samples
+            .next()
+            .filter(|it| now < it.header.sent + BASE_WINDOW / 2)?;
+        let before = *samples.peek()?;
+        let first = samples.find(|it| it.header.offered + RECENT <= last.header.offered)?;
+
+        let base_ms = self.samples.iter().map(|it| it.delay_ms).min()?;
+        // One late header follows a keyframe, or a lost packet.
+        let queue_ms = last.delay_ms.min(before.delay_ms) - base_ms;
+        let growth_ms = last.delay_ms - first.delay_ms;
+        let drains = last.delay_ms + GROWTH_MS < before.delay_ms;
+        // A single step is the queue of other traffic.
+        let steps_ms = [
+            before.delay_ms - first.delay_ms,
+            last.delay_ms - before.delay_ms,
+        ];
+        let grows = queue_ms > QUEUE_MS && steps_ms.iter().all(|it| *it > GROWTH_MS / 2);
+        let seconds = last
+            .header
+            .offered
+            .since(first.header.offered)
+            .as_secs_f64()
+            + growth_ms.max(0) as f64 / 1000.0;
+        Some(Reading {
+            queue: Duration::from_millis(queue_ms as u64).min(FLIGHT),
+            lags: !drains && (grows || queue_ms > LONG_QUEUE_MS),
+            bytes_per_s: (last.header.bytes_before - first.header.bytes_before) as f64 / seconds,
+        })
+    }
+}

@@ -1,0 +1,136 @@
+//! What viewers and the streamer are told.
+
+use super::Hub;
+use crate::planner::TabId;
+use hamlet_overlay::base::time::{Duration, Time};
+use serde::Serialize;
+
+/// A shortage is reported for this long after it was seen.
+const REPORTED: Duration = Duration::from_secs(5);
+
+/// For this long after it, replays and better qualities get only what is known to be spare. Then they may try for more.
+const RESTRAINT: Duration = Duration::from_secs(60);
+
+/// Why a tab gets less than the stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Bottleneck {
+    /// The node's uplink.
+    Uplink,
+    /// The tab's own line or processor: the node gets more through to others.
+    Viewer,
+    /// Either: there are too few other tabs to tell.
+    Unknown,
+}
+
+/// How one tab fares.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Condition {
+    /// The share of the stream that it does not get from other tabs, without repairs.
+    pub share_from_node: f64,
+    /// The rate of that share, with repairs.
+    pub bits_per_s: u64,
+    /// Whether nothing of the uplink is left for it.
+    pub waits: bool,
+    /// When its connection last carried less than it was offered.
+    pub lagged_at: Option<Time>,
+    /// What has held it back lately, if anything has.
+    pub bottleneck: Option<Bottleneck>,
+}
+
+/// How all tabs of a node fare.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Summary {
+    /// How many are connected.
+    pub tabs: usize,
+    /// Those of them that relay.
+    pub relaying: usize,
+    /// Those for which nothing of the uplink is left.
+    pub waiting: usize,
+    /// The sum of the shares that they do not get from each other.
+    pub streams_from_node: f64,
+    /// The bytes of streams that the node has sent.
+    pub sent_bytes: u64,
+    /// The bytes that it did not have to send. What was dropped or withheld does not count.
+    pub saved_bytes: u64,
+    /// While the uplink is short, the rate of a stream at which it would serve all.
+    pub fitting_bits_per_s: Option<u64>,
+}
+
+pub(super) fn is_recent(now: Time, at: Option<Time>) -> bool {
+    at.is_some_and(|at| now < at + REPORTED)
+}
+
+impl<K: Copy + Ord> Hub<K> {
+    /// What live tabs leave of the uplink: nothing while any waits, and `None` unless it was short lately.
+    pub fn spare_bits_per_s(&self, now: Time) -> Option<u64> {
+        self.waited_at.filter(|at| now < *at + RESTRAINT)?;
+        let spare = self.spare?.in_all;
+        Some(if is_recent(now, self.waited_at) {
+            0
+        } else {
+            (8.0 * spare) as u64
+        })
+    }
+
+    /// How a tab fares.
+    pub fn condition(&self, now: Time, id: TabId) -> Option<Condition> {
+        let session = self.sessions.get(&id)?;
+        let bottleneck = if session.waits || session.is_interrupted {
+            Some(Bottleneck::Uplink)
+        } else if !is_recent(now, session.lagged_at) {
+            None
+        } else if is_recent(now, self.waited_at) {
+            Some(Bottleneck::Uplink)
+        } else if self.is_mostly_fluent {
+            Some(Bottleneck::Viewer)
+        } else {
+            Some(Bottleneck::Unknown)
+        };
+        Some(Condition {
+            share_from_node: self
+                .audiences
+                .get(&session.audience)?
+                .planner
+                .share_from_node(id),
+            bits_per_s: (8.0 * self.cost(id, session).served) as u64,
+            waits: session.waits,
+            lagged_at: session.lagged_at,
+            bottleneck,
+        })
+    }
+
+    /// How all fare.
+    pub fn summary(&self, now: Time) -> Summary {
+        let all = || {
+            self.sessions
+                .keys()
+                .filter_map(|id| self.condition(now, *id))
+        };
+        let streams_from_node: f64 = all().map(|it| it.share_from_node).sum();
+        let budget = self
+            .uplink
+            .measured_budget()
+            .filter(|_| is_recent(now, self.waited_at));
+        let rate = self
+            .audiences
+            .values()
+            .map(|it| it.rate.bytes_per_s())
+            .fold(0.0, f64::max);
+        let fitting = budget
+            .map(|it| it / streams_from_node.max(1.0))
+            .filter(|it| *it < rate);
+        Summary {
+            tabs: self.sessions.len(),
+            relaying: self.audiences.values().map(|it| it.planner.relays()).sum(),
+            waiting: all().filter(|it| it.waits).count(),
+            streams_from_node,
+            sent_bytes: self.sent_bytes,
+            saved_bytes: self.owed_bytes.saturating_sub(self.sent_bytes),
+            fitting_bits_per_s: fitting.map(|it| (8.0 * it) as u64),
+        }
+    }
+}

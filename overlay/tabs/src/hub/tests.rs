@@ -1,0 +1,241 @@
+//! A hub whose tabs do not pair, behind one uplink and a downlink each. Rates are multiples of the stream.
+
+use super::{Bottleneck, Hub};
+use crate::{
+    coded::Coded,
+    message::{ToNode, ToTab, VERSION},
+    tests::{K, PAYLOAD, at, coded, stream},
+};
+use hamlet_consensus::test_kit::Dice;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::Range,
+};
+
+const SEEDS: Range<u64> = 0..8;
+const SEGMENT_MS: u64 = 250;
+const SEGMENT_BYTES: usize = 80_000;
+const KEYFRAME_EVERY: u64 = 8;
+
+#[derive(Default)]
+struct Viewer {
+    downlink: f64,
+    latency_ms: u64,
+    busy_until_ms: u64,
+    /// Whether it claims that each header has come later than the one before.
+    lies: bool,
+    /// When the headers in flight arrive.
+    headers: VecDeque<u64>,
+    /// Of each segment, how many shards have come, and how long after its cut the last one.
+    got: BTreeMap<u64, (u8, u64)>,
+    resumes: usize,
+}
+
+struct World {
+    hub: Hub<()>,
+    dice: Dice,
+    segment: Coded,
+    now_ms: u64,
+    uplink: f64,
+    busy_until_ms: u64,
+    /// The queue that other traffic keeps in the uplink.
+    foreign_queue_ms: u64,
+    viewers: Vec<Viewer>,
+}
+
+impl World {
+    fn new(seed: u64, uplink: f64, tabs: usize) -> World {
+        println!("seed {seed}");
+        let mut world = World {
+            hub: Hub::default(),
+            dice: Dice::new(seed, 0),
+            segment: coded(1, 0, PAYLOAD),
+            now_ms: 0,
+            uplink,
+            busy_until_ms: 0,
+            foreign_queue_ms: 0,
+            viewers: Vec::new(),
+        };
+        (0..tabs).for_each(|_| world.join(VERSION));
+        world.run(4);
+        world
+    }
+
+    fn join(&mut self, version: u8) {
+        self.hub.join(
+            at(self.now_ms),
+            self.viewers.len() as u64,
+            (),
+            stream(1),
+            version,
+        );
+        self.viewers.push(Viewer {
+            downlink: 20.0,
+            latency_ms: self.dice.within(10, 100),
+            ..Viewer::default()
+        });
+    }
+
+    /// Returns the share of this time's segments that each tab gets within 1.5 s.
+    fn run(&mut self, seconds: u64) -> Vec<f64> {
+        let first = self.now_ms / SEGMENT_MS;
+        (0..seconds * 100).for_each(|_| self.step());
+        let count = (self.now_ms / SEGMENT_MS - first) as f64;
+        let on_time = |it: &Viewer| {
+            it.got
+                .range(first..)
+                .filter(|(_, (shards, ms))| *shards == K && *ms <= 1500)
+                .count()
+        };
+        self.viewers
+            .iter()
+            .map(|it| on_time(it) as f64 / count)
+            .collect()
+    }
+
+    fn step(&mut self) {
+        let now = at(self.now_ms);
+        self.hub.plan(now);
+        self.segment.number = self.now_ms / SEGMENT_MS;
+        self.segment.cut_unix_ms = self.now_ms;
+        self.segment.random_access = self.segment.number.is_multiple_of(KEYFRAME_EVERY);
+        for (id, viewer) in (0..).zip(&mut self.viewers) {
+            if self.now_ms.is_multiple_of(SEGMENT_MS) {
+                self.hub.offer(now, id, &self.segment, SEGMENT_BYTES);
+            }
+            while let Some(ms) = viewer
+                .headers
+                .pop_front_if(|ms| *ms + viewer.latency_ms <= self.now_ms)
+            {
+                let probe = ToNode::Probe(if viewer.lies { ms * 9 } else { ms });
+                self.hub.receive(now, id, &probe.encode()).unwrap();
+            }
+        }
+        while (0..self.viewers.len())
+            .filter_map(|id| self.send(id))
+            .count()
+            > 0
+        {}
+        self.now_ms += 10;
+    }
+
+    fn send(&mut self, id: usize) -> Option<()> {
+        let (sent, viewer) = (
+            self.hub.poll(at(self.now_ms), id as u64)?,
+            &mut self.viewers[id],
+        );
+        let takes_ms = |rate: f64| {
+            (sent.payload_bytes as f64 / SEGMENT_BYTES as f64 / rate * SEGMENT_MS as f64) as u64
+        };
+        self.busy_until_ms = self.busy_until_ms.max(self.now_ms) + takes_ms(self.uplink);
+        let reaches_ms =
+            self.busy_until_ms + self.foreign_queue_ms + viewer.latency_ms + self.dice.below(20);
+        viewer.busy_until_ms = viewer.busy_until_ms.max(reaches_ms) + takes_ms(viewer.downlink);
+        match (sent.segment, sent.offered) {
+            (_, Some(_)) => viewer.headers.push_back(viewer.busy_until_ms),
+            (Some(number), _) => {
+                let got = viewer.got.entry(number).or_default();
+                *got = (got.0 + 1, viewer.busy_until_ms - number * SEGMENT_MS);
+            }
+            _ => viewer.resumes += usize::from(sent.message == ToTab::Resume.encode()),
+        }
+        Some(())
+    }
+
+    fn bottleneck(&self, id: u64) -> Option<Bottleneck> {
+        self.hub.condition(at(self.now_ms), id)?.bottleneck
+    }
+}
+
+#[test]
+fn on_a_short_uplink_the_first_play_on_and_the_others_wait_while_it_lasts() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 5.0, 3);
+        for version in [VERSION, VERSION, VERSION, VERSION, 0] {
+            world.join(version);
+            assert_eq!(world.run(2)[..3], [1.0; 3]);
+        }
+        assert_eq!(world.run(120)[..3], [1.0; 3]);
+        assert_eq!(world.bottleneck(7), Some(Bottleneck::Uplink));
+        assert_eq!(world.hub.spare_bits_per_s(at(world.now_ms)), Some(0));
+        let summary = world.hub.summary(at(world.now_ms));
+        // An eighth of the uplink is 1.6 Mbit/s.
+        assert!(
+            matches!(summary.fitting_bits_per_s, Some(1_200_000..1_600_000)),
+            "{summary:?}"
+        );
+
+        world.uplink = 20.0;
+        world.run(30);
+        assert_eq!(world.run(130), [1.0; 8]);
+        assert_eq!(world.hub.spare_bits_per_s(at(world.now_ms)), None);
+        assert!(world.viewers[6].resumes > 0 && world.viewers[7].resumes == 0);
+    }
+}
+
+#[test]
+fn a_slow_line_gets_whole_fresh_segments_from_a_keyframe_on_and_harms_nobody() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 20.0, 2);
+        world.viewers[0].downlink = 0.66;
+        assert_eq!(world.run(60)[1], 1.0);
+        let got = &world.viewers[0].got;
+        assert!(got.len() >= 150, "{got:?}");
+        for (number, (shards, ms)) in got {
+            let decodes = number.is_multiple_of(KEYFRAME_EVERY) || got.contains_key(&(number - 1));
+            assert!(
+                decodes && *shards == K && *ms <= 3000,
+                "{number} of {got:?}"
+            );
+        }
+        assert_eq!(
+            [0, 1].map(|id| world.bottleneck(id)),
+            [Some(Bottleneck::Viewer), None]
+        );
+    }
+}
+
+#[test]
+fn a_lone_viewer_is_not_blamed_for_the_uplink() {
+    let mut world = World::new(0, 0.66, 1);
+    world.run(20);
+    assert_eq!(world.bottleneck(0), Some(Bottleneck::Unknown));
+}
+
+#[test]
+fn false_reports_of_half_of_the_tabs_make_nobody_wait() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 20.0, 6);
+        world.viewers[..3].iter_mut().for_each(|it| it.lies = true);
+        assert_eq!(world.run(60), [1.0; 6]);
+    }
+}
+
+#[test]
+fn the_queue_of_a_backup_starves_nobody() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 8.0, 4);
+        for second in 0..60 {
+            world.foreign_queue_ms = 250 + second % 10 * 15;
+            assert_eq!(world.run(1), [1.0; 4], "second {second}");
+        }
+    }
+}
+
+#[test]
+fn signalling_overtakes_video() {
+    let World {
+        mut hub,
+        segment,
+        now_ms,
+        ..
+    } = World::new(0, 20.0, 1);
+    let now = at(now_ms);
+    hub.offer(now, 0, &segment, SEGMENT_BYTES);
+    assert_eq!(hub.poll(now, 0).unwrap().message, segment.header);
+    hub.receive(now, 0, &ToNode::Probe(7).encode()).unwrap();
+    assert_eq!(
+        hub.poll(now, 0).unwrap().message,
+        ToTab::Echo(7, now_ms).encode()
+    );
+}

@@ -1,0 +1,141 @@
+//! How much a node's uplink has for tabs. Rates are in bytes per second.
+//!
+//! * **congestion**: most paths lag, and two at least → the capacity is what all carry together. So neither one bad line nor a
+//!   minority's false reports count, and other traffic counts only by what it takes.
+//! * **backlog**: what is sent above the capacity adds up in a virtual queue, which shows overload before any tab can.
+//! * **probing**: tabs wait → the capacity grows, ever faster. It rests twice as long each time that this finds nothing.
+//! * **expiry**: no tab has waited for a quarter of an hour → the capacity is unknown again, and limits nothing.
+
+use super::path::Reading;
+use hamlet_overlay::base::time::{Duration, Time};
+
+/// The share of the capacity that is planned. The rest is for keyframes, and for relays that leave.
+const PLANNED: f64 = 0.85;
+/// With a longer backlog the uplink is overloaded, and then full.
+const BACKLOG: Duration = Duration::from_millis(350);
+const FULL: Duration = Duration::from_millis(600);
+/// How far ahead the backlog is predicted.
+const HORIZON: Duration = Duration::from_millis(750);
+/// How long a change takes to show in the paths.
+const FEEDBACK: Duration = Duration::from_millis(1500);
+/// How long tabs wait without congestion until probing begins, at first and at most.
+const REST: Duration = Duration::from_secs(2);
+const LONGEST_REST: Duration = Duration::from_secs(16);
+/// After each second of probing, the capacity grows faster by this share a second.
+const ACCELERATION: f64 = 0.02;
+const EXPIRY: Duration = Duration::from_secs(900);
+
+struct Estimate {
+    capacity: f64,
+    backlog_bytes: f64,
+    /// When it was last congested, and what it carried then.
+    congested_at: Time,
+    carried: f64,
+    /// The most that it has carried since.
+    proven: f64,
+    rest: Duration,
+    resting_since: Time,
+    probed_s: f64,
+    needed_at: Time,
+    updated_at: Time,
+}
+
+#[derive(Default)]
+pub(super) struct Uplink(Option<Estimate>);
+
+impl Uplink {
+    /// The rate that may be planned; `None` without a known limit.
+    pub fn budget(&self) -> Option<f64> {
+        self.0.as_ref().map(|it| it.capacity * PLANNED)
+    }
+
+    /// The same without what probing has added.
+    pub fn measured_budget(&self) -> Option<f64> {
+        self.0.as_ref().map(|it| it.proven * PLANNED)
+    }
+
+    /// Whether the backlog would soon be too long at this rate.
+    pub fn is_overloaded(&self, rate: f64) -> bool {
+        self.0.as_ref().is_some_and(|it| {
+            it.backlog_bytes + (rate - it.capacity).max(0.0) * HORIZON.as_secs_f64()
+                > it.capacity * BACKLOG.as_secs_f64()
+        })
+    }
+
+    /// Whether the backlog is so long that a repair would come too late, and delay everybody.
+    pub fn is_full(&self) -> bool {
+        self.0
+            .as_ref()
+            .is_some_and(|it| it.backlog_bytes > it.capacity * FULL.as_secs_f64())
+    }
+
+    pub fn is_congested(&self, now: Time) -> bool {
+        self.0
+            .as_ref()
+            .is_some_and(|it| now < it.congested_at + FEEDBACK)
+    }
+
+    pub fn count_sent(&mut self, bytes: usize) {
+        if let Some(estimate) = &mut self.0 {
+            estimate.backlog_bytes += bytes as f64;
+        }
+    }
+
+    /// Takes the paths that are under load, what all paths carry, and whether any tab waits.
+    pub fn update(&mut self, now: Time, loaded: &[Reading], carried: f64, is_needed: bool) {
+        let lagging = loaded.iter().filter(|it| it.lags).count();
+        if lagging >= 2 && 2 * lagging > loaded.len() && !self.is_congested(now) {
+            let mut queues: Vec<Duration> = loaded.iter().map(|it| it.queue).collect();
+            queues.sort_unstable();
+            self.on_congestion(now, carried, queues[(queues.len() - 1) / 2]);
+        }
+        if let Some(estimate) = &mut self.0 {
+            estimate.advance(now, carried, is_needed);
+        }
+        self.0.take_if(|it| it.needed_at + EXPIRY <= now);
+    }
+
+    fn on_congestion(&mut self, now: Time, carried: f64, queue: Duration) {
+        let rest = match self.0.as_ref().filter(|it| carried < 1.25 * it.carried) {
+            Some(last) if last.probed_s > 0.0 => LONGEST_REST.min(last.rest * 2),
+            Some(last) => last.rest,
+            None => REST,
+        };
+        self.0 = Some(Estimate {
+            capacity: carried,
+            // The queue has grown since the tabs measured it.
+            backlog_bytes: carried * 2.0 * queue.as_secs_f64(),
+            congested_at: now,
+            carried,
+            proven: carried,
+            rest,
+            resting_since: now,
+            probed_s: 0.0,
+            needed_at: now,
+            updated_at: now,
+        });
+    }
+}
+
+impl Estimate {
+    fn advance(&mut self, now: Time, carried: f64, is_needed: bool) {
+        let seconds = now.since(self.updated_at).min(FEEDBACK).as_secs_f64();
+        self.updated_at = now;
+        self.proven = self.proven.max(carried);
+        self.capacity = self.capacity.max(self.proven);
+        // Outboxes drop what would wait much longer.
+        let most = self.capacity * FULL.as_secs_f64();
+        self.backlog_bytes = (self.backlog_bytes - self.capacity * seconds).clamp(0.0, most);
+        if is_needed {
+            self.needed_at = now;
+            if self.resting_since + self.rest <= now {
+                self.probed_s += seconds;
+                self.capacity *= 1.0 + ACCELERATION * self.probed_s * seconds;
+            }
+        } else if self.needed_at + REST <= now {
+            (self.resting_since, self.probed_s) = (now, 0.0);
+            // What probing has added counts only as far as it was used.
+            self.capacity = self.proven;
+        }
+    }
+}
