@@ -1,9 +1,9 @@
 //! One node and the browser tabs that watch at it, in virtual time.
 //!
-//! The node's [planner](hamlet_tabs::planner) and the [tabs](hamlet_tabs::tab) are the real state machines. Messages wait in
+//! The node's [hub](hamlet_tabs::hub) and the [tabs](hamlet_tabs::tab) are the real state machines. Messages wait in
 //! their sender's uplink and take 20 to 100 ms; a lost packet adds a round trip. Payloads are tiny, and take the time of real
-//! ones. The node admits tabs up to four fifths of its uplink, and those that wait miss the stream. Downlinks and congestion
-//! control are left out.
+//! ones. Tabs that wait, for the upload limit or for the uplink, miss the stream. Every segment begins with a keyframe.
+//! Downlinks, congestion control and the buffer that a new player fetches are left out.
 
 mod network;
 mod world;
@@ -142,6 +142,37 @@ mod tests {
                 is_good && figures.uplink_queue_p99_ms < 400,
                 "{fault:?}: {figures:?}"
             );
+        }
+    }
+
+    #[test]
+    fn a_flash_crowd_plays_at_a_node_that_is_not_told_its_uplink() {
+        for seed in 1..=3 {
+            let audience = Audience {
+                tabs: 50,
+                node_bits_per_s: 20_000_000,
+                has_upload_limit: false,
+                crowd: 0.5,
+                byzantine: 0.0,
+                ..small(seed, vec![Fault::Silent])
+            };
+            // Whoever has to wait does so within this half minute.
+            let figures = audience.run(|| false);
+            assert!(figures.on_time_ratio >= 0.94, "{figures:?}");
+        }
+    }
+
+    #[test]
+    fn a_second_hop_carries_more_tabs_than_the_relays_that_the_node_can_feed() {
+        for seed in 1..=3 {
+            let audience = Audience {
+                node_bits_per_s: 8_000_000,
+                has_upload_limit: false,
+                byzantine: 0.0,
+                ..small(seed, vec![Fault::Silent])
+            };
+            let figures = audience.run(|| false);
+            assert!(figures.on_time_ratio >= 0.9, "{figures:?}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! Drives the planner and the tabs, and measures them.
+//! Drives the hub and the tabs, and measures them.
 
 use super::{
     Audience, Fault, Figures, WARM_UP,
@@ -12,7 +12,6 @@ use hamlet_overlay::{
         digest::{Digest, Header, SegmentNumber, leaf},
         hash::{Domain, Hash},
         identity::{PeerId, SimulatedAuthority},
-        set::ShardSet,
         time::{Duration, Time},
     },
     io::Segment,
@@ -20,12 +19,16 @@ use hamlet_overlay::{
 };
 use hamlet_tabs::{
     coded::Coded,
-    message::{PairId, Reason, Role, ToNode},
-    planner::{self, LEAST_SHARE, PLAN_EVERY, Planner, TabId},
+    hub::{Hub, Outgoing},
+    message::{PairId, Reason, Role, ToNode, VERSION},
+    planner::{LEAST_SHARE, PLAN_EVERY, TabId},
     stream::Stream,
     tab::{Input, Mode, Output, Tab},
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 const NODE: u64 = 0;
 const NETWORK: Hash = Hash([1; 32]);
@@ -74,7 +77,7 @@ struct Viewer {
 
 #[derive(Default)]
 struct Tally {
-    /// The segments that were cut while tabs watched or waited for admission, and those whose headers they were sent.
+    /// The segments that were cut while tabs watched or waited for admission, and those that they were served.
     owed: u64,
     begun: u64,
     shards_from_node: u64,
@@ -94,9 +97,9 @@ pub(super) struct World<'a> {
     now: Time,
     agenda: Agenda<Event>,
     paths: Paths,
-    planner: Planner,
+    hub: Hub<()>,
     uplink: Uplink,
-    segments: Vec<Coded>,
+    published: SegmentNumber,
     viewers: BTreeMap<TabId, Viewer>,
     arrived: u64,
     /// The relay and the receiver of each pair, once they know of it.
@@ -122,9 +125,9 @@ impl World<'_> {
             now: Time::ZERO,
             agenda: Agenda::default(),
             paths: Paths::new(audience),
-            planner: Planner::new(stream),
+            hub: Hub::default(),
             uplink: Uplink::new(audience.node_bits_per_s),
-            segments: Vec::new(),
+            published: 0,
             viewers: BTreeMap::new(),
             arrived: 0,
             pairs: BTreeMap::new(),
@@ -151,7 +154,7 @@ impl World<'_> {
                 break;
             }
             self.happen(event);
-            self.drain_planner();
+            self.drain_hub();
         }
         self.figures()
     }
@@ -171,7 +174,7 @@ impl World<'_> {
                 self.enter(self.now + self.parameters.segment(), Event::Segment);
             }
             Event::Plan => {
-                self.planner.plan(self.now);
+                self.hub.plan(self.now);
                 self.enter(self.now + PLAN_EVERY, Event::Plan);
             }
             Event::Sample => {
@@ -186,11 +189,11 @@ impl World<'_> {
             Event::Connect(id) => self.connect(id),
             Event::Leave(id) => {
                 self.viewers.remove(&id);
-                self.planner.leave(id);
+                self.hub.leave(self.now, id);
                 self.arrive(false);
             }
             Event::AtNode(from, bytes) => {
-                let taken = self.planner.receive(self.now, from, &bytes);
+                let taken = self.hub.receive(self.now, from, &bytes);
                 assert_eq!(taken, Ok(()), "seed {}", self.audience.seed);
             }
             Event::AtTab(id, input) => self.input(id, input),
@@ -249,7 +252,8 @@ impl World<'_> {
     fn connect(&mut self, id: TabId) {
         let shares = self
             .admitted()
-            .map(|it| self.planner.share_from_node(it).max(LEAST_SHARE));
+            .filter_map(|id| self.hub.condition(self.now, id))
+            .map(|it| it.share_from_node.max(LEAST_SHARE));
         let planned = (shares.sum::<f64>() + 1.0) * self.audience.bits_per_s as f64;
         let Some(viewer) = self.viewers.get_mut(&id) else {
             return;
@@ -260,7 +264,7 @@ impl World<'_> {
         }
         viewer.is_admitted = true;
         self.input(id, Input::Connected);
-        self.planner.join(id);
+        self.hub.join(self.now, id, (), self.stream, VERSION);
     }
 
     fn cut_at(&self, number: SegmentNumber) -> Time {
@@ -277,7 +281,8 @@ impl World<'_> {
     }
 
     fn publish(&mut self) {
-        let number = self.segments.len() as u64;
+        let number = self.published;
+        self.published += 1;
         let payload = payload(number);
         let header = Header {
             stream: 0,
@@ -285,7 +290,7 @@ impl World<'_> {
             length: payload.len() as u32,
             parity: 0,
             random_access: true,
-            cut_unix_ms: 0,
+            cut_unix_ms: self.cut_at(number).as_micros() / 1000,
             payload: Domain::Payload.hash_one(&payload),
             previous: None,
         };
@@ -297,18 +302,14 @@ impl World<'_> {
             .collect();
         let digest = Digest::sign(header, leaves, NETWORK, &self.authority.signer(SOURCE));
         let coded = Coded::new(digest.claim(), &payload, &self.coder);
-        let header = coded.header.clone();
-        self.segments.push(coded);
+        let bytes = self.shard_bytes() as usize * usize::from(self.parameters.k);
         let owed = self
             .viewers
             .keys()
             .filter(|id| self.is_measured(**id, number));
         self.tally.owed += owed.count() as u64;
         for id in self.admitted().collect::<Vec<_>>() {
-            self.tally.begun += u64::from(self.is_measured(id, number));
-            let shards = self.planner.next_segment(self.now, id, number);
-            self.send_to_tab(id, header.clone(), 0);
-            self.send_shards(id, number, shards);
+            self.hub.offer(self.now, id, &coded, bytes);
         }
     }
 
@@ -318,22 +319,25 @@ impl World<'_> {
         segment / u64::from(self.parameters.k)
     }
 
-    fn send_shards(&mut self, to: TabId, number: SegmentNumber, shards: ShardSet) {
-        if self.is_measured(to, number) {
-            self.tally.shards_from_node += u64::from(shards.len());
+    fn send_to_tab(&mut self, to: TabId, outgoing: Outgoing) {
+        let Outgoing {
+            message,
+            payload_bytes,
+            segment,
+            offered,
+            ..
+        } = outgoing;
+        let is_served = || self.hub.condition(self.now, to).is_some_and(|it| !it.waits);
+        if segment.is_some_and(|number| self.is_measured(to, number)) && is_served() {
+            match offered {
+                Some(_) => self.tally.begun += 1,
+                None => self.tally.shards_from_node += 1,
+            }
         }
-        let messages: Vec<Bytes> = self.segments[number as usize].shards(shards).collect();
-        for message in messages {
-            self.send_to_tab(to, message, self.shard_bytes());
-        }
-    }
-
-    /// Sends a message that would be `more` bytes longer in reality.
-    fn send_to_tab(&mut self, to: TabId, message: Bytes, more: u64) {
         let Some(viewer) = self.viewers.get_mut(&to) else {
             return;
         };
-        let bytes = message.len() as u64 + more;
+        let bytes = (message.len() + payload_bytes) as u64;
         let at = self
             .paths
             .carry(self.now, &mut self.uplink, [NODE, to], bytes);
@@ -355,12 +359,13 @@ impl World<'_> {
         self.enter(at, Event::AtNode(from, message));
     }
 
-    fn drain_planner(&mut self) {
-        while let Some(output) = self.planner.poll() {
-            match output {
-                planner::Output::Send(to, message) => self.send_to_tab(to, message, 0),
-                planner::Output::Repair(to, number, shards) => self.send_shards(to, number, shards),
-                other => unreachable!("{other:?} is not simulated"),
+    /// Connections take turns, as they do in a real uplink.
+    fn drain_hub(&mut self) {
+        let mut ready: VecDeque<TabId> = std::iter::from_fn(|| self.hub.next_ready()).collect();
+        while let Some(id) = ready.pop_front() {
+            if let Some(outgoing) = self.hub.poll(self.now, id) {
+                self.send_to_tab(id, outgoing);
+                ready.push_back(id);
             }
         }
     }
