@@ -2,7 +2,8 @@
 
 import { Channels } from "./channels.js";
 import { Qualities } from "./qualities.js";
-import { Input, Verifier } from "./verifier.js";
+import { Sockets } from "./sockets.js";
+import { Input, VERSION, Verifier } from "./verifier.js";
 
 /** How long a request for a part waits, as at a node. */
 const PART_WAIT_MS = 500;
@@ -35,9 +36,9 @@ export class Feed {
   #channels = new Channels((input, pair, bytes) => this.#tell(input, pair, bytes));
   /** @type {Mode} */
   #mode;
-  /** @type {WebSocket | null} */
-  #socket = null;
-  /** The node of that socket, and whether the player has got a part from it. */
+  /** @type {Sockets | null} */
+  #sockets = null;
+  /** The node of those sockets, and whether the player has got a part from it. */
   #origin = "";
   #hasDelivered = false;
   #heard = 0;
@@ -57,6 +58,8 @@ export class Feed {
   /** Why the video is not verified, if it is not. @type {"browser" | "node" | null} */
   unverified = null;
   qualities = new Qualities();
+  /** What the node says holds this tab back: "uplink", "viewer" or "unknown". @type {string | null} */
+  bottleneck = null;
   /** The quality that the node has been asked for. @type {number | null} */
   #wanted = null;
   /** Whether the node is the source, whether another tab has ever relayed, and when the last segments were cut. */
@@ -99,7 +102,8 @@ export class Feed {
 
   /** The playout delay that is enough if nothing has to be waited for: no other node, no other tab, no change of quality. */
   get enoughDelayMs() {
-    const isDirect = this.#socket && this.#isAtSource && !this.#hasPaired && this.qualities.playing === null;
+    const isDirect =
+      this.#sockets?.count === 1 && this.#isAtSource && !this.#hasPaired && this.qualities.playing === null;
     const lengths = this.#cuts.slice(1).map((cut, at) => cut - this.#cuts[at]);
     return isDirect && lengths.length ? Math.max(...lengths) + MARGIN_MS : Number.POSITIVE_INFINITY;
   }
@@ -134,7 +138,7 @@ export class Feed {
    */
   async part(address, place, signal) {
     try {
-      const isElsewhere = !this.#socket || this.#origin !== address.origin;
+      const isElsewhere = !this.#sockets || this.#origin !== address.origin;
       if (isElsewhere || (!place && this.#hasDelivered)) await this.#connect(address, signal);
       if (!this.#parts.length && !this.#ended) {
         await new Promise((resolve) => {
@@ -156,8 +160,8 @@ export class Feed {
   }
 
   close() {
-    if (this.#socket) Object.assign(this.#socket, { onmessage: null, onclose: null }).close();
-    this.#socket = null;
+    this.#sockets?.close();
+    [this.#sockets, this.bottleneck] = [null, null];
     this.#channels.closeAll();
   }
 
@@ -172,24 +176,27 @@ export class Feed {
     url.protocol = url.protocol.replace("http", "ws");
     const quality = this.#wanted ?? this.qualities.chosen ?? this.qualities.playing;
     if (quality !== null) url.searchParams.set("quality", String(quality));
+    url.searchParams.set("version", String(VERSION));
     this.#cuts = [];
     this.qualities.reset();
-    const socket = new WebSocket(url);
-    socket.binaryType = "arraybuffer";
-    [this.#socket, this.#ended, this.#parts, this.#hasDelivered] = [socket, null, [], false];
+    const sockets = new Sockets(
+      url,
+      (message) =>
+        message instanceof ArrayBuffer
+          ? this.#tell(Input.fromNode, 0, new Uint8Array(message))
+          : this.#onText(message, url),
+      () => this.#end(failure("connecting", "Reconnecting to the node.")),
+    );
+    [this.#sockets, this.#ended, this.#parts, this.#hasDelivered] = [sockets, null, [], false];
     this.#origin = address.origin;
     this.#tell(Input.connected);
-    socket.onmessage = ({ data }) =>
-      typeof data === "string" ? this.#onText(data, url) : this.#tell(Input.fromNode, 0, new Uint8Array(data));
     const isOpen = await new Promise((resolve, reject) => {
-      socket.onopen = () => resolve(true);
-      socket.onclose = () => resolve(false);
+      sockets.opened.then(resolve);
       signal.addEventListener("abort", reject, { once: true });
     });
     if (!isOpen) throw await this.#explain(address, signal);
     this.#heard = performance.now();
     this.#withoutSocket.delete(address.origin);
-    socket.onclose = () => this.#end(failure("connecting", "Reconnecting to the node."));
   }
 
   /**
@@ -217,11 +224,11 @@ export class Feed {
   }
 
   /**
-   * @param {string} text
+   * @param {Record<string, unknown>} message
    * @param {URL} url
    */
-  #onText(text, url) {
-    const { stun_port, quality, is_source, sent_ms, left, status, error } = JSON.parse(text);
+  #onText(message, url) {
+    const { quality, is_source, sent_ms, left, status, error } = message;
     this.#heard = performance.now();
     if (error) this.#end(failure(status === 503 ? "waiting" : "failed", String(error)));
     else if (sent_ms !== undefined) this.qualities.arrives(Number(sent_ms));
@@ -231,19 +238,35 @@ export class Feed {
       this.qualities.begins(quality ? Number(quality) : null);
       this.#tell(Input.quality);
       this.#tell(Input[this.#mode]);
-    } else this.#channels.iceServers = stun_port ? [{ urls: `stun:${url.hostname}:${Number(stun_port)}` }] : [];
+    } else this.#onHeartbeat(message, url);
+  }
+
+  /**
+   * @param {Record<string, unknown>} heartbeat
+   * @param {URL} url
+   */
+  #onHeartbeat({ stun_port, waits, bottleneck, room_bits_per_s }, url) {
+    this.#channels.iceServers = stun_port ? [{ urls: `stun:${url.hostname}:${Number(stun_port)}` }] : [];
+    this.bottleneck = bottleneck ? String(bottleneck) : null;
+    this.qualities.uplink(waits === true, Number(room_bits_per_s ?? Number.POSITIVE_INFINITY));
+    if (waits) this.#adapt();
   }
 
   /** @param {number} cutUnixMs */
   #onSegment(cutUnixMs) {
     this.#cuts = [...this.#cuts.slice(-15), cutUnixMs];
+    this.#adapt();
+  }
+
+  /** Asks for another quality, or for a probe, if one is due. */
+  #adapt() {
     const { qualities } = this;
     if (this.#wanted === null) {
       this.#wanted = qualities.change();
       const wish = this.#wanted ? { quality: this.#wanted } : { probe: qualities.probe() };
       // Its relays have the old quality, and what they owe has to come before the new.
       if (wish.quality) this.#tell(Input.server);
-      if (wish.quality || wish.probe) this.#socket?.send(JSON.stringify(wish));
+      if (wish.quality || wish.probe) this.#sockets?.send(JSON.stringify(wish));
     }
     if (this.#wanted && qualities.isSlow) this.#end(failure("connecting", "Changing to a lower quality."));
   }
@@ -269,7 +292,7 @@ export class Feed {
   #carryOut({ kind, pair, bytes }) {
     switch (kind) {
       case "toNode":
-        if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(bytes);
+        this.#sockets?.send(bytes);
         break;
       case "toPeer":
         this.#channels.send(pair, bytes);

@@ -2,6 +2,7 @@
 //
 // * down: segments wait longer and longer in the downlink → the best quality that the line has just carried.
 // * up: two probes in a row find room for a better one. A probe is a burst of padding, as in WebRTC.
+// * short uplink: the node keeps the tab waiting → the next lower video. It goes up only as far as the node has room.
 // * The node changes at its next keyframe. Only a long backlog is dropped, by connecting anew.
 
 /** The quality without video. */
@@ -22,6 +23,8 @@ const PROBE = { seconds: 0.5, least: 12_000, most: 256 << 10, messages: 8, timed
 /** A change up has failed if one down follows within this time. Each failure doubles the time until the next probe. */
 const HOLDS_MS = 15_000;
 const LATEST_PROBE_MS = 60_000;
+/** A tab that has to wait gives its relays this many heartbeats to connect. */
+const WAITS = 3;
 
 /** @typedef {{ quality: number, bits_per_s: number }} Offered */
 
@@ -41,6 +44,9 @@ export class Qualities {
   #begunAt = 0;
   #wentUpAt = Number.NEGATIVE_INFINITY;
   #failures = 0;
+  /** For how many heartbeats the node has kept it waiting, and the rate that the node has for it. */
+  #waited = 0;
+  #room = Number.POSITIVE_INFINITY;
 
   /** A new connection begins. */
   reset() {
@@ -53,7 +59,16 @@ export class Qualities {
    * @param {number | null} quality
    */
   begins(quality) {
-    [this.playing, this.#rates, this.#begunAt] = [quality, [0, 0], performance.now()];
+    [this.playing, this.#rates, this.#begunAt, this.#waited] = [quality, [0, 0], performance.now(), 0];
+  }
+
+  /**
+   * Takes what a heartbeat says of the node's uplink.
+   * @param {boolean} waits
+   * @param {number} room In bits per second.
+   */
+  uplink(waits, room) {
+    [this.#waited, this.#room] = [waits ? this.#waited + 1 : 0, room];
   }
 
   /**
@@ -96,7 +111,7 @@ export class Qualities {
 
   /** The bytes of a probe that is due; otherwise 0. */
   probe() {
-    const isBest = this.playing === null || this.playing >= (this.offered.at(-1)?.quality ?? 0);
+    const isBest = this.playing === null || this.playing >= this.#bestWithin(this.#room);
     const isBusy = this.#probe.bytes > 0 || this.#queueMs > QUEUE_MS / 2;
     if (this.chosen !== null || isBest || isBusy || performance.now() < this.#probe.at) return 0;
     this.#probe.bytes = Math.round(Math.min(Math.max((this.#rate / 8) * PROBE.seconds, PROBE.least), PROBE.most));
@@ -133,6 +148,9 @@ export class Qualities {
 
   /** @param {number} playing */
   #lower(playing) {
+    if (this.#waited > WAITS) {
+      return this.offered.filter(({ quality }) => AUDIO < quality && quality < playing).at(-1)?.quality ?? null;
+    }
     const [now, pace] = [performance.now(), this.#pace ?? 1];
     const hasProbed = this.#probe.bytes > 0 || now - this.#probe.endedAt < 2000;
     if (!this.isSlow && (hasProbed || this.#queueMs < QUEUE_MS || pace > 0.9)) return null;
@@ -148,7 +166,7 @@ export class Qualities {
 
   /** @param {number} playing */
   #higher(playing) {
-    const best = this.#bestWithin(Math.min(...this.#rates));
+    const best = this.#bestWithin(Math.min(...this.#rates, this.#room));
     if (best <= playing) return null;
     this.#wentUpAt = performance.now();
     return best;

@@ -1,5 +1,8 @@
 // The WebAssembly module that verifies, relays and remuxes. `../verifier/src/lib.rs` has the same numbers.
 
+/** As in `overlay/tabs/src/message.rs`. */
+export const VERSION = 1;
+
 export const Input = {
   connected: 0,
   fromNode: 1,

@@ -30,7 +30,7 @@ macro_rules! asset {
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 
-const ASSETS: [Asset; 29] = [
+const ASSETS: [Asset; 30] = [
     asset!("/page/page.css", "text/css; charset=utf-8", "page.css"),
     asset!("/page/chart.js", JAVASCRIPT, "chart.js"),
     asset!("/page/demo.js", JAVASCRIPT, "demo.js"),
@@ -63,6 +63,7 @@ const ASSETS: [Asset; 29] = [
     asset!("/tab/channels.js", JAVASCRIPT, "../tab/channels.js"),
     asset!("/tab/feed.js", JAVASCRIPT, "../tab/feed.js"),
     asset!("/tab/sharing.js", JAVASCRIPT, "../tab/sharing.js"),
+    asset!("/tab/sockets.js", JAVASCRIPT, "../tab/sockets.js"),
     asset!("/tab/verifier.js", JAVASCRIPT, "../tab/verifier.js"),
 ];
 

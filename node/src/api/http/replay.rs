@@ -57,6 +57,14 @@ pub(super) async fn read(
             )
         })?;
     let bits_per_s = archive.kept().map_or(0, |kept| kept.bits_per_s);
+    if service
+        .tabs()
+        .spare_bits_per_s()
+        .is_some_and(|spare| spare < bits_per_s)
+    {
+        let why = "the streamer's uplink is short, and live video comes first; the replay goes on when there is room";
+        return Err(Failure::new(Kind::Unreachable, why).into());
+    }
     let admit = |bytes| {
         tickets
             .admit_replay(&ticket, request.player, bytes, bits_per_s)

@@ -5,14 +5,18 @@
 //! | from the node | when |
 //! | --- | --- |
 //! | `{"quality": …, "is_source": …}` | before the first message of each quality |
-//! | `{"stun_port": …}` | every second, since scripts do not see pings |
+//! | a [`Heartbeat`] | every second, since scripts do not see pings |
 //! | `{"sent_ms": …}` | before each segment; the tab learns the queuing delay of its downlink from it |
+//! | `{"via": …}` | in place of a shard that comes on an extra [socket](Sockets) |
 //! | `{"padding": …, "left": …}` | [`PADDINGS`] in a row, as a probe |
 //! | `{"status": …, "error": …}` | if the node ends the session, since scripts cannot read an HTTP error |
 
 use super::api::{Refused, bad_request};
 use crate::{
-    api::{service::Service, tabs::Member},
+    api::{
+        service::Service,
+        tabs::{Closed, Member, Sockets, Tabs},
+    },
     media::{
         playback::{Player, Proven},
         quality::Quality,
@@ -30,25 +34,22 @@ use axum::{
     http::StatusCode,
     response::Response,
 };
-use bytes::Bytes;
-use futures::SinkExt;
-use hamlet_overlay::base::set::ShardSet;
+use futures::FutureExt;
+use hamlet_overlay::{base::time::Time, network::view::SegmentNumber};
 use hamlet_tabs::{
+    hub::{Bottleneck, Condition},
     message::MAX_TO_NODE_BYTES,
-    planner::{Output, REPAIRABLE},
 };
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::{
-    collections::VecDeque,
+    future::poll_fn,
     sync::{Arc, Weak},
+    task::{Context, Poll},
     time::Duration,
 };
 use tokio::{
-    sync::{
-        mpsc,
-        oneshot::{self, error::TryRecvError},
-    },
+    sync::oneshot::{self, error::TryRecvError},
     time::{Instant, MissedTickBehavior, interval, timeout},
 };
 
@@ -62,6 +63,22 @@ const MAX_PROBE_BYTES: usize = 256 << 10;
 /// How often a tab may have a wish, and how many it may have at once.
 const WISH_EVERY: Duration = Duration::from_millis(250);
 const WISHES_AT_ONCE: u32 = 8;
+/// A tab gets extra sockets if it lags at two checks within this time.
+const LAGS_WITHIN: Duration = Duration::from_secs(3);
+
+/// How a session fares. Released pages take every text message that they do not know for one of these.
+#[derive(Serialize)]
+struct Heartbeat {
+    stun_port: Option<u16>,
+    /// Whether nothing of the uplink is left for the tab.
+    waits: bool,
+    bottleneck: Option<Bottleneck>,
+    /// The highest rate that the uplink has for it, if that was short lately.
+    room_bits_per_s: Option<u64>,
+    /// The secret with which it may open this many extra sockets.
+    session: Option<String>,
+    extra_sockets: usize,
+}
 
 /// A tab's text message.
 #[derive(Deserialize)]
@@ -83,6 +100,12 @@ pub(super) struct Request {
     quality: Option<Quality>,
     /// A tab that connects again under the same number keeps its seat.
     player: Option<u64>,
+    /// The tab's [version](hamlet_tabs::message::VERSION).
+    #[serde(default)]
+    version: u8,
+    /// For an extra socket, the secret of its session and its number.
+    session: Option<u64>,
+    socket: Option<u8>,
 }
 
 /// Why a session ends.
@@ -98,6 +121,12 @@ impl From<Refusal> for End {
     }
 }
 
+impl From<Closed> for End {
+    fn from(_: Closed) -> End {
+        End::Closed
+    }
+}
+
 pub(super) async fn connect(
     State(service): State<Arc<Service>>,
     request: Result<Query<Request>, QueryRejection>,
@@ -109,7 +138,9 @@ pub(super) async fn connect(
         .max_frame_size(MAX_TO_NODE_BYTES)
         .read_buffer_size(MAX_TO_NODE_BYTES);
     Ok(upgrade.on_upgrade(async move |mut socket| {
-        if let Err(End::Refused(why)) =
+        if let Some((secret, number)) = request.session.zip(request.socket) {
+            service.tabs().switchboard.connect(secret, (number, socket));
+        } else if let Err(End::Refused(why)) =
             serve(service, &mut socket, request, from.map(|it| it.0)).await
         {
             let status = match why {
@@ -117,32 +148,14 @@ pub(super) async fn connect(
                 _ => StatusCode::FORBIDDEN,
             };
             let text = json!({ "status": status.as_u16(), "error": why.to_string() });
+            let farewell = async {
+                socket.send(Message::text(text.to_string())).await?;
+                socket.send(Message::Close(None)).await
+            };
             // It is closed in any case.
-            let _ = send(
-                &mut socket,
-                [Message::text(text.to_string()), Message::Close(None)],
-            )
-            .await;
+            let _ = timeout(TIMEOUT, farewell).await;
         }
     }))
-}
-
-async fn send(
-    socket: &mut WebSocket,
-    messages: impl IntoIterator<Item = Message>,
-) -> Result<(), End> {
-    let messages: Vec<Message> = messages.into_iter().collect();
-    let sending = async {
-        for message in messages {
-            socket.feed(message).await?;
-        }
-        socket.flush().await
-    };
-    timeout(TIMEOUT, sending)
-        .await
-        .ok()
-        .and_then(Result::ok)
-        .ok_or(End::Closed)
 }
 
 /// A place under the viewer limit, until this is dropped.
@@ -163,15 +176,16 @@ impl Drop for Seat {
 struct Session<'a> {
     /// A session must not keep a node from stopping.
     service: Weak<Service>,
-    socket: &'a mut WebSocket,
+    tabs: Arc<Tabs>,
+    sockets: Sockets<'a>,
     ticket: Ticket,
     seat: Seat,
-    /// How many shards hold a payload.
-    k: u8,
+    version: u8,
     /// The pings that it has not answered.
     pings: u64,
-    heartbeat: Message,
-    begun: Instant,
+    stun_port: Option<u16>,
+    begun: Time,
+    lagged_at: Option<Time>,
     /// When it may next have a wish, and the quality that it gets from the next keyframe on.
     wish_at: Instant,
     wanted: Option<Quality>,
@@ -181,9 +195,8 @@ struct Session<'a> {
 struct Feed {
     player: Player<Proven>,
     member: Member,
-    mail: mpsc::Receiver<Output>,
-    /// The segments that it may request.
-    recent: VecDeque<Arc<Proven>>,
+    /// The keyframe with which another quality begins, once all before it is sent.
+    ends_at: Option<SegmentNumber>,
 }
 
 async fn serve(
@@ -202,61 +215,61 @@ async fn serve(
         viewer,
         lost,
     };
-    let heartbeat = json!({ "stun_port": service.tabs().stun_port().await });
+
     let mut session = Session {
         service: Arc::downgrade(&service),
-        socket,
+        tabs: service.tabs().clone(),
+        sockets: Sockets::new(socket),
         ticket,
         seat,
-        k: service.network().parameters().k,
+        version: request.version,
         pings: 0,
-        heartbeat: Message::text(heartbeat.to_string()),
-        begun: Instant::now(),
+        stun_port: service.tabs().stun_port().await,
+        begun: service.tabs().now(),
+        lagged_at: None,
         wish_at: Instant::now(),
         wanted: None,
     };
     drop(service);
-    send(
-        session.socket,
-        [session.heartbeat.clone(), sent_ms(Duration::ZERO)],
-    )
-    .await?;
-    let behind = Duration::from_millis(request.delay_ms.into());
+    session.send_heartbeat(Condition::default());
+    session.send_time(session.begun);
+    // A player's buffer is not worth a scarce uplink.
+    let behind = match session.tabs.spare_bits_per_s() {
+        Some(_) => Duration::ZERO,
+        None => Duration::from_millis(request.delay_ms.into()),
+    };
     let mut feed = session.feed(request.quality, behind).await?;
     let (mut checks, mut heard) = (interval(CHECK_EVERY), Instant::now());
     checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        if let Some(keyframe) = feed.ends_at.filter(|_| !feed.member.has_video()) {
+            // Its share of the uplink is free for the next quality.
+            drop(feed.member);
+            let wanted = session.wanted.take();
+            feed = session.feed(wanted, Duration::ZERO).await?;
+            feed.player = feed.player.past(keyframe.saturating_sub(1));
+        }
         tokio::select! {
-            // The planner's first output has to precede the first segment.
             biased;
-            _ = &mut session.seat.lost => return Err(End::Closed),
-            output = feed.mail.recv() => session.carry_out(&feed, output.ok_or(End::Closed)?).await?,
-            _ = checks.tick() => session.check(&feed, heard).await?,
-            message = session.socket.recv() => {
-                heard = Instant::now();
-                match message {
-                    Some(Ok(Message::Binary(bytes))) => feed.member.receive(&bytes).map_err(|_| End::Closed)?,
-                    Some(Ok(Message::Text(text))) => session.grant(&text).await?,
-                    Some(Ok(Message::Pong(_))) if session.take_ping() => {}
-                    _ => return Err(End::Closed),
+            _ = checks.tick() => session.check(&feed, heard)?,
+            played = feed.player.next(), if feed.ends_at.is_none() => {
+                let segment = played.ok_or(End::Closed)?.piece;
+                match session.wanted.is_some() && segment.random_access {
+                    true => feed.ends_at = Some(segment.coded.number),
+                    false => feed.member.offer(&segment.coded, segment.bytes),
                 }
             }
-            played = feed.player.next() => {
-                let segment = played.ok_or(End::Closed)?.piece;
-                match session.wanted.take_if(|_| segment.random_access) {
-                    None => session.begin(&mut feed, segment).await?,
-                    wanted => {
-                        feed = session.feed(wanted, Duration::ZERO).await?;
-                        feed.player = feed.player.past(segment.coded.number.saturating_sub(1));
-                    }
+            message = poll_fn(|cx| session.poll_exchange(cx, &feed.member)) => {
+                heard = Instant::now();
+                match message? {
+                    Message::Binary(bytes) => feed.member.receive(&bytes).map_err(|_| End::Closed)?,
+                    Message::Text(text) => session.grant(&text)?,
+                    Message::Pong(_) if session.take_ping() => {}
+                    _ => return Err(End::Closed),
                 }
             }
         }
     }
-}
-
-fn sent_ms(since_begun: Duration) -> Message {
-    Message::text(json!({ "sent_ms": since_begun.as_millis() as u64 }).to_string())
 }
 
 impl Session<'_> {
@@ -269,9 +282,10 @@ impl Session<'_> {
         let stream = service.stream_for_tabs(number).ok_or(Refusal::Foreign)?;
         let proven = service.playback().proven(number, wanted, behind).await;
         let (player, quality) = proven.map_err(|_| End::Closed)?;
-        let (member, mail) = service
-            .tabs()
-            .join((self.ticket.name(), quality), stream.in_quality(quality));
+        let link = (self.ticket.name(), quality);
+        let member = self
+            .tabs
+            .join(link, stream.in_quality(quality), self.version);
         let source = service
             .handle()
             .network()
@@ -280,33 +294,32 @@ impl Session<'_> {
             .map(|it| it.stream);
         let text =
             json!({ "quality": quality, "is_source": source == Some(service.handle().id()) });
-        drop(service);
-        send(self.socket, [Message::text(text.to_string())]).await?;
+        self.sockets.send_json(text);
         Ok(Feed {
             player,
             member,
-            mail,
-            recent: VecDeque::new(),
+            ends_at: None,
         })
     }
 
-    async fn grant(&mut self, wish: &str) -> Result<(), End> {
+    fn grant(&mut self, wish: &str) -> Result<(), End> {
         let now = Instant::now();
         self.wish_at = self.wish_at.max(now) + WISH_EVERY;
+        // A tab awaits one probe before it asks for the next.
+        let has_room = self
+            .sockets
+            .unflushed()
+            .is_none_or(|(_, bytes)| bytes < 2 * MAX_PROBE_BYTES);
         let wish = serde_json::from_str(wish).ok();
         match wish.filter(|_| self.wish_at <= now + WISH_EVERY * WISHES_AT_ONCE) {
             Some(Wish::Quality(quality)) => self.wanted = Some(quality),
-            Some(Wish::Probe(bytes @ ..=MAX_PROBE_BYTES)) => {
+            Some(Wish::Probe(bytes @ ..=MAX_PROBE_BYTES)) if has_room => {
                 self.seat.tickets.charge(self.seat.viewer, bytes)?;
                 let padding = " ".repeat(bytes / PADDINGS);
-                let messages = (0..PADDINGS)
-                    .rev()
-                    .map(|left| json!({ "padding": padding, "left": left }));
-                send(
-                    self.socket,
-                    messages.map(|it| Message::text(it.to_string())),
-                )
-                .await?;
+                for left in (0..PADDINGS).rev() {
+                    self.sockets
+                        .send_json(json!({ "padding": padding, "left": left }));
+                }
             }
             _ => return Err(End::Closed),
         }
@@ -320,69 +333,74 @@ impl Session<'_> {
         was_unanswered
     }
 
-    async fn check(&mut self, feed: &Feed, heard: Instant) -> Result<(), End> {
-        if heard.elapsed() > TIMEOUT {
+    fn check(&mut self, feed: &Feed, heard: Instant) -> Result<(), End> {
+        let is_stuck = self
+            .sockets
+            .unflushed()
+            .is_some_and(|(since, _)| since.elapsed() > TIMEOUT);
+        if is_stuck || heard.elapsed() > TIMEOUT {
             return Err(End::Closed);
         }
         let Seat {
             tickets, viewer, ..
         } = &self.seat;
+        let condition = feed.member.condition();
         tickets.check_again(&self.ticket)?;
-        tickets.seat_for_share(&self.ticket, viewer.1, feed.member.share_from_node())?;
+        tickets.seat_for_share(&self.ticket, viewer.1, condition.share_from_node)?;
+        let lags =
+            std::mem::replace(&mut self.lagged_at, condition.lagged_at).zip(condition.lagged_at);
+        if self.version >= 1
+            && lags.is_some_and(|(before, last)| before < last && last < before + LAGS_WITHIN)
+        {
+            self.sockets
+                .widen(&self.tabs.switchboard, condition.bits_per_s);
+        }
         self.pings += 1;
-        send(
-            self.socket,
-            [Message::Ping(Bytes::new()), self.heartbeat.clone()],
-        )
-        .await
+        self.sockets.ping();
+        self.send_heartbeat(condition);
+        Ok(())
     }
 
-    async fn carry_out(&mut self, feed: &Feed, output: Output) -> Result<(), End> {
-        match output {
-            Output::Send(_, bytes) => send(self.socket, [Message::Binary(bytes)]).await,
-            Output::Repair(_, number, shards) => {
-                match feed
-                    .recent
-                    .iter()
-                    .find(|it| it.coded.number == number)
-                    .cloned()
-                {
-                    Some(segment) => self.send_shards(feed, None, &segment, shards).await,
-                    None => Ok(()),
+    fn send_heartbeat(&mut self, condition: Condition) {
+        let (secret, extra_sockets) = self.sockets.granted().unzip();
+        let heartbeat = Heartbeat {
+            stun_port: self.stun_port,
+            waits: condition.waits,
+            bottleneck: condition.bottleneck,
+            room_bits_per_s: self
+                .tabs
+                .spare_bits_per_s()
+                .map(|it| it.saturating_add(condition.bits_per_s)),
+            session: secret.map(|it| it.to_string()),
+            extra_sockets: extra_sockets.unwrap_or(0),
+        };
+        self.sockets.send_json(json!(heartbeat));
+    }
+
+    fn send_time(&mut self, at: Time) {
+        let sent_ms = at.since(self.begun).as_millis() as u64;
+        self.sockets.send_json(json!({ "sent_ms": sent_ms }));
+    }
+
+    /// Sends as much as the sockets take, until the tab says something.
+    fn poll_exchange(&mut self, cx: &mut Context, member: &Member) -> Poll<Result<Message, End>> {
+        if self.seat.lost.poll_unpin(cx).is_ready() {
+            return Poll::Ready(Err(End::Closed));
+        }
+        while self.sockets.poll_ready(cx)?.is_ready()
+            && let Poll::Ready(outgoing) = member.poll_next(cx)
+        {
+            if let Some(at) = outgoing.offered {
+                self.send_time(at);
+            }
+            match outgoing.payload_bytes {
+                0 => self.sockets.send(Message::Binary(outgoing.message)),
+                bytes => {
+                    self.seat.tickets.charge(self.seat.viewer, bytes)?;
+                    self.sockets.send_shard(outgoing.message)?;
                 }
             }
-            _ => Ok(()),
         }
-    }
-
-    async fn begin(&mut self, feed: &mut Feed, segment: Arc<Proven>) -> Result<(), End> {
-        let shards = feed
-            .member
-            .next_segment(segment.coded.number, segment.bytes);
-        if feed.recent.len() == REPAIRABLE {
-            feed.recent.pop_front();
-        }
-        feed.recent.push_back(segment.clone());
-        self.send_shards(feed, Some(segment.coded.header.clone()), &segment, shards)
-            .await
-    }
-
-    async fn send_shards(
-        &mut self,
-        feed: &Feed,
-        header: Option<Bytes>,
-        segment: &Proven,
-        shards: ShardSet,
-    ) -> Result<(), End> {
-        let bytes = segment.bytes * usize::from(shards.len()) / usize::from(self.k);
-        self.seat.tickets.charge(self.seat.viewer, bytes)?;
-        feed.member.count_sent(bytes);
-        let time = header.as_ref().map(|_| sent_ms(self.begun.elapsed()));
-        let messages = header.into_iter().chain(segment.coded.shards(shards));
-        send(
-            self.socket,
-            time.into_iter().chain(messages.map(Message::Binary)),
-        )
-        .await
+        self.sockets.poll_receive(cx).map_err(End::from)
     }
 }

@@ -1,33 +1,34 @@
-//! The browser tabs that watch at this node: a [planner](hamlet_tabs::planner) for each link and quality, and a STUN server.
+//! The browser tabs that watch at this node: their [hub](hamlet_tabs::hub), their sockets, and a STUN server.
 //!
 //! Tabs are paired only with those of the same link, so nobody else learns their addresses.
 
+mod sockets;
 mod stun;
 
+pub(crate) use sockets::{Closed, Sockets};
+
 use crate::driver::Clock;
-use hamlet_overlay::{
-    base::{set::ShardSet, time::Time},
-    network::view::{SegmentNumber, StreamNumber},
-};
+use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
 use hamlet_tabs::{
-    planner::{Output, PLAN_EVERY, Planner, TabId, Violation},
+    coded::Coded,
+    hub::{Condition, Hub, Outgoing},
+    planner::{TabId, Violation},
     stream::{Quality, Stream},
 };
 use serde::{Deserialize, Serialize};
+use sockets::Switchboard;
 use std::{
     collections::BTreeMap,
     fmt,
     net::SocketAddr,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
+    task::{Context, Poll, Waker},
 };
 use stun::Stun;
-use tokio::sync::{OnceCell, mpsc};
-
-/// How many of the planner's outputs may wait for one tab; with more it is disconnected.
-const MAILBOX: usize = 2048;
+use tokio::sync::OnceCell;
 
 /// The name of a link's ticket, and the quality that its tabs play.
 type LinkName = ((StreamNumber, u64), Option<Quality>);
@@ -35,20 +36,20 @@ type LinkName = ((StreamNumber, u64), Option<Quality>);
 /// The tabs of all links.
 pub(crate) struct Tabs {
     clock: Clock,
-    audiences: Mutex<BTreeMap<LinkName, Audience>>,
+    shared: Mutex<Shared>,
+    pub switchboard: Switchboard,
     joined: AtomicU64,
-    /// The bytes of the stream that tabs were to play, and those of them that the node sent.
-    owed_bytes: AtomicU64,
-    sent_bytes: AtomicU64,
+
     /// Where the STUN server is to listen, from the first tab on.
     stun_address: Option<SocketAddr>,
     stun: OnceCell<Option<Stun>>,
 }
 
-struct Audience {
-    planner: Planner,
-    plan_at: Time,
-    mailboxes: BTreeMap<TabId, mpsc::Sender<Output>>,
+#[derive(Default)]
+struct Shared {
+    hub: Hub<LinkName>,
+    /// The sessions that wait for a message to send.
+    idle: BTreeMap<TabId, Waker>,
 }
 
 /// The tabs at a node.
@@ -65,16 +66,24 @@ pub struct TabsStatus {
     pub sent_bytes: u64,
     /// The bytes that it did not have to send.
     pub saved_bytes: u64,
+    /// Whether the node's uplink does not carry the stream to all of them.
+    #[serde(default)]
+    pub uplink_is_short: bool,
+    /// Those of them that wait, because nothing of the uplink is left.
+    #[serde(default)]
+    pub waiting: usize,
+    /// While the uplink is short, the rate of a stream that it would carry to all.
+    pub fitting_bits_per_s: Option<u64>,
 }
 
 impl Tabs {
     pub fn new(stun_address: Option<SocketAddr>) -> Tabs {
         Tabs {
             clock: Clock::start(),
-            audiences: Mutex::default(),
+            shared: Mutex::default(),
+            switchboard: Switchboard::new(),
             joined: AtomicU64::new(0),
-            owed_bytes: AtomicU64::new(0),
-            sent_bytes: AtomicU64::new(0),
+
             stun_address,
             stun: OnceCell::new(),
         }
@@ -86,53 +95,54 @@ impl Tabs {
         Some(self.stun.get_or_init(start).await.as_ref()?.port())
     }
 
-    /// Adds a tab to the audience of a link. Returns its membership, and what the planner wants sent to it.
-    pub fn join(
-        self: &Arc<Self>,
-        link: LinkName,
-        stream: Stream,
-    ) -> (Member, mpsc::Receiver<Output>) {
-        let (id, (mailbox, mail)) = (self.joined.fetch_add(1, Relaxed), mpsc::channel(MAILBOX));
-        let mut audiences = self.audiences();
-        let audience = audiences.entry(link).or_insert_with(|| Audience {
-            planner: Planner::new(stream),
-            plan_at: Time::ZERO,
-            mailboxes: BTreeMap::new(),
-        });
-        audience.mailboxes.insert(id, mailbox);
-        audience.with(self.clock.now(), |planner, _| planner.join(id));
-        let tabs = self.clone();
-        (Member { tabs, link, id }, mail)
+    /// Adds a tab of this version to the audience of a link.
+    pub fn join(self: &Arc<Self>, link: LinkName, stream: Stream, version: u8) -> Member {
+        let id = self.joined.fetch_add(1, Relaxed);
+        self.with(|it, now| it.hub.join(now, id, link, stream, version));
+        Member {
+            tabs: self.clone(),
+            id,
+        }
+    }
+
+    /// The time by the hub's clock.
+    pub fn now(&self) -> Time {
+        self.clock.now()
+    }
+
+    /// What live tabs leave of the uplink; `None` unless it was short lately.
+    pub fn spare_bits_per_s(&self) -> Option<u64> {
+        self.with(|it, now| it.hub.spare_bits_per_s(now))
     }
 
     pub fn status(&self) -> TabsStatus {
-        let sent_bytes = self.sent_bytes.load(Relaxed);
-        let mut status = TabsStatus {
-            sent_bytes,
-            saved_bytes: self.owed_bytes.load(Relaxed).saturating_sub(sent_bytes),
-            ..TabsStatus::default()
-        };
-        let mut streams = 0.0;
-        for Audience {
-            planner, mailboxes, ..
-        } in self.audiences().values()
-        {
-            status.watching += mailboxes.len();
-            status.relaying += planner.relays();
-            streams += mailboxes
-                .keys()
-                .map(|id| planner.share_from_node(*id))
-                .sum::<f64>();
+        let summary = self.with(|it, now| it.hub.summary(now));
+
+        TabsStatus {
+            watching: summary.tabs,
+            relaying: summary.relaying,
+            from_peers_ratio: (summary.tabs > 0)
+                .then(|| 1.0 - summary.streams_from_node / summary.tabs as f64),
+            sent_bytes: summary.sent_bytes,
+            saved_bytes: summary.saved_bytes,
+            uplink_is_short: summary.fitting_bits_per_s.is_some(),
+            waiting: summary.waiting,
+            fitting_bits_per_s: summary.fitting_bits_per_s,
         }
-        status.from_peers_ratio =
-            (status.watching > 0).then(|| 1.0 - streams / status.watching as f64);
-        status
     }
 
-    fn audiences(&self) -> MutexGuard<'_, BTreeMap<LinkName, Audience>> {
-        self.audiences
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    /// Works with the hub, and wakes the sessions for which it has messages. Tabs come by often enough to keep its time.
+    fn with<T>(&self, work: impl FnOnce(&mut Shared, Time) -> T) -> T {
+        let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = self.now();
+        shared.hub.plan(now);
+        let result = work(&mut shared, now);
+        while let Some(id) = shared.hub.next_ready() {
+            if let Some(session) = shared.idle.remove(&id) {
+                session.wake();
+            }
+        }
+        result
     }
 }
 
@@ -142,79 +152,52 @@ impl fmt::Debug for Tabs {
     }
 }
 
-impl Audience {
-    /// Works with the planner, and posts what it wants. Tabs come by often enough to keep its time.
-    fn with<T>(&mut self, now: Time, work: impl FnOnce(&mut Planner, Time) -> T) -> T {
-        if self.plan_at <= now {
-            self.plan_at = now + PLAN_EVERY;
-            self.planner.plan(now);
-        }
-        let result = work(&mut self.planner, now);
-        while let Some(output) = self.planner.poll() {
-            let to = output.tab();
-            if self
-                .mailboxes
-                .get(&to)
-                .is_some_and(|it| it.try_send(output).is_err())
-            {
-                self.mailboxes.remove(&to);
-            }
-        }
-        result
-    }
-}
-
 /// A tab in its audience, until this is dropped.
 pub(crate) struct Member {
     tabs: Arc<Tabs>,
-    link: LinkName,
     id: TabId,
 }
 
 impl Member {
-    fn with<T>(&self, work: impl FnOnce(&mut Planner, Time) -> T) -> Option<T> {
-        let mut audiences = self.tabs.audiences();
-        Some(
-            audiences
-                .get_mut(&self.link)?
-                .with(self.tabs.clock.now(), work),
-        )
-    }
-
     /// Takes a message from the tab.
     pub fn receive(&self, bytes: &[u8]) -> Result<(), Violation> {
-        self.with(|planner, now| planner.receive(now, self.id, bytes))
-            .unwrap_or(Ok(()))
+        self.tabs
+            .with(|it, now| it.hub.receive(now, self.id, bytes))
     }
 
-    /// The shards that the node sends it of its next segment, which has this many bytes.
-    pub fn next_segment(&self, number: SegmentNumber, bytes: usize) -> ShardSet {
-        self.tabs.owed_bytes.fetch_add(bytes as u64, Relaxed);
-        self.with(|planner, now| planner.next_segment(now, self.id, number))
+    /// Queues its next segment, which has this many bytes.
+    pub fn offer(&self, coded: &Coded, bytes: usize) {
+        self.tabs
+            .with(|it, now| it.hub.offer(now, self.id, coded, bytes));
+    }
+
+    pub fn has_video(&self) -> bool {
+        self.tabs.with(|it, _| it.hub.has_video(self.id))
+    }
+
+    /// Waits for the next message to send to it.
+    pub fn poll_next(&self, cx: &mut Context) -> Poll<Outgoing> {
+        self.tabs.with(|it, now| {
+            let Some(outgoing) = it.hub.poll(now, self.id) else {
+                it.idle.insert(self.id, cx.waker().clone());
+                return Poll::Pending;
+            };
+            Poll::Ready(outgoing)
+        })
+    }
+
+    pub fn condition(&self) -> Condition {
+        self.tabs
+            .with(|it, now| it.hub.condition(now, self.id))
             .unwrap_or_default()
-    }
-
-    /// Counts bytes of the stream that the node has sent it.
-    pub fn count_sent(&self, bytes: usize) {
-        self.tabs.sent_bytes.fetch_add(bytes as u64, Relaxed);
-    }
-
-    /// The share of the stream that it gets from the node.
-    pub fn share_from_node(&self) -> f64 {
-        self.with(|planner, _| planner.share_from_node(self.id))
-            .unwrap_or(1.0)
     }
 }
 
 impl Drop for Member {
     fn drop(&mut self) {
-        let mut audiences = self.tabs.audiences();
-        if let Some(audience) = audiences.get_mut(&self.link) {
-            audience.mailboxes.remove(&self.id);
-            audience.with(self.tabs.clock.now(), |planner, _| planner.leave(self.id));
-            if audience.mailboxes.is_empty() {
-                audiences.remove(&self.link);
-            }
-        }
+        self.tabs.with(|it, now| {
+            it.idle.remove(&self.id);
+            it.hub.leave(now, self.id);
+        });
     }
 }

@@ -1,0 +1,92 @@
+// The WebSockets to a node, as one ordered row of messages. Where one TCP connection is too slow, the node grants extra ones for
+// shards, and says `{"via": …}` on the first in place of each.
+
+/** The most extra sockets, and the most messages that wait on one socket for those of another. */
+const EXTRAS = 12;
+const WAITING = 4096;
+
+/** @typedef {ArrayBuffer | Record<string, unknown>} Message */
+
+export class Sockets {
+  /** @type {{ socket: WebSocket, waiting: Message[] }[]} */
+  #all = [];
+  #url;
+  #onMessage;
+  #onClose;
+  /** Whether the first one has opened. @type {Promise<boolean>} */
+  opened;
+
+  /**
+   * @param {URL} url
+   * @param {(message: Message) => void} onMessage
+   * @param {() => void} onClose Called when a socket ends that was open.
+   */
+  constructor(url, onMessage, onClose) {
+    this.#url = url;
+    this.#onMessage = onMessage;
+    this.#onClose = onClose;
+    this.opened = this.#open(url);
+  }
+
+  get count() {
+    return this.#all.length;
+  }
+
+  /** @param {string | Uint8Array<ArrayBuffer>} message */
+  send(message) {
+    const first = this.#all[0]?.socket;
+    if (first?.readyState === WebSocket.OPEN) first.send(message);
+  }
+
+  close() {
+    for (const { socket } of this.#all.splice(0)) Object.assign(socket, { onmessage: null, onclose: null }).close();
+  }
+
+  /**
+   * @param {URL} url
+   * @returns {Promise<boolean>}
+   */
+  #open(url) {
+    const socket = new WebSocket(url);
+    /** @type {Message[]} */
+    const waiting = [];
+    this.#all.push({ socket, waiting });
+    socket.binaryType = "arraybuffer";
+    socket.onmessage = ({ data }) => {
+      const message = typeof data === "string" ? JSON.parse(data) : data;
+      if (message.session) this.#widen(String(message.session), Number(message.extra_sockets));
+      if (waiting.push(message) > WAITING) this.#onClose();
+      this.#deliver();
+    };
+    return new Promise((resolve) => {
+      socket.onclose = () => resolve(false);
+      socket.onopen = () => {
+        socket.onclose = this.#onClose;
+        resolve(true);
+      };
+    });
+  }
+
+  /**
+   * @param {string} session
+   * @param {number} extras
+   */
+  #widen(session, extras) {
+    while (this.count <= Math.min(extras, EXTRAS)) {
+      const url = new URL(this.#url);
+      url.searchParams.set("session", session);
+      url.searchParams.set("socket", String(this.count));
+      this.#open(url);
+    }
+  }
+
+  #deliver() {
+    while (this.#all[0]?.waiting.length) {
+      const [next] = this.#all[0].waiting;
+      const message = "via" in next ? this.#all[Number(next.via)]?.waiting.shift() : next;
+      if (!message) return;
+      this.#all[0].waiting.shift();
+      this.#onMessage(message);
+    }
+  }
+}
