@@ -36,6 +36,8 @@ const DEAD_BAND_S = 0.08;
 // Larger errors are corrected by a jump: after a stall, and at any other time.
 const JUMP_AFTER_STALL_S = 1;
 const JUMP_S = 3;
+// What a stall or a slow start has held up arrives within this time.
+const RECOVERY_S = 10;
 // A start that was later than this is made up for by a jump.
 const START_LATE_S = 0.25;
 // After this time without data the source is silent, not the network slow.
@@ -60,7 +62,12 @@ const REMEDY = "Open /live.ts in VLC or mpv, or ask the publisher to use `hamlet
 const RETRY_MS = [50, 250, 500, 1000];
 // Safari stutters when the playback rate changes, so it only jumps.
 const KEEPS_RATE = /^Apple/.test(navigator.vendor);
-const SLOW_LINE = "Your connection is slower than the stream.";
+// What to say of the bottleneck that the node has found.
+const BOTTLENECKS = new Map([
+  ["uplink", "The streamer's uplink is short; the video plays as soon as there is room."],
+  ["viewer", "Your connection is slower than the stream."],
+  ["unknown", "The path from the streamer to you is slower than the stream."],
+]);
 
 /// Plays `url` in `video` until `close` is called. Calls `onState` with the result of `state()` at every change and about five times a second:
 ///
@@ -113,6 +120,7 @@ class Player {
     this.firstPicture = null;
     this.stalledSince = null;
     this.soughtAt = 0;
+    this.resumedAt = 0;
     // The last playing position, and since when it has been there.
     this.progress = { at: 0, since: now() };
     this.closing = new AbortController();
@@ -234,7 +242,7 @@ class Player {
         failures = [];
         this.trouble = null;
         if (!part) {
-          if (!session) this.sayWaiting(this.about.says);
+          if (!session) this.sayWaiting(this.about.says ?? BOTTLENECKS.get(this.feed?.bottleneck));
           if (await this.isBehind(session)) turn();
           continue;
         }
@@ -407,6 +415,7 @@ class Player {
 
   onPlaying() {
     this.firstPicture ??= now();
+    this.resumedAt = now();
     const { session, video } = this;
     if (session?.started && !session.settled) {
       // It plays too late by the time that the start took.
@@ -423,7 +432,8 @@ class Player {
     if (silent) return;
     this.counts.stalls++;
     this.counts.stalled_s += lasted;
-    if (this.adaptive) this.setDelay(Math.min(this.delay.now + DELAY_STEP_S, DELAY_MAX_S));
+    // No buffer makes up for video that the node has not sent.
+    if (this.adaptive && this.feed?.bottleneck !== "uplink") this.setDelay(Math.min(this.delay.now + DELAY_STEP_S, DELAY_MAX_S));
   }
 
   onError() {
@@ -467,13 +477,18 @@ class Player {
       if (video.paused) this.say("paused", "Paused.");
       else if (silent && this.stalledSince !== null && this.trouble) {
         this.say(this.trouble.state ?? "connecting", this.trouble.message);
-      } else if (silent && this.stalledSince !== null && !this.isLineSlow(session)) {
+      } else if (silent && this.stalledSince !== null && !this.shortage(session)) {
         this.say("silent", "The source is sending nothing; the stream goes on when it returns.");
-      } else if (this.stalledSince !== null) this.say("stalled", this.isLineSlow(session) ? SLOW_LINE : "Waiting for the stream.");
+      } else if (this.stalledSince !== null) this.say("stalled", this.shortage(session) ?? "Waiting for the stream.");
       else this.say("playing");
     } else {
       this.onState(this.report());
     }
+  }
+
+  /// Why less than the stream arrives, if it does. Only the node, which sees other viewers too, can tell whose line is slow.
+  shortage(session) {
+    return BOTTLENECKS.get(this.feed?.bottleneck ?? (this.isLineSlow(session) && "unknown"));
   }
 
   /// Whether the node has far newer video than has arrived.
@@ -498,7 +513,7 @@ class Player {
     if (video.paused || this.seeking) return;
     const wanted = session.edge() - this.delay.now;
     const error = wanted - video.currentTime;
-    const stalled = this.stalledSince !== null;
+    const stalled = this.stalledSince !== null || now() - this.resumedAt < RECOVERY_S;
     if (error > (stalled || KEEPS_RATE ? JUMP_AFTER_STALL_S : JUMP_S)) {
       const place = this.place(session);
       // On a slow line the buffer ends before the place, and all that has arrived is played.
