@@ -1,6 +1,7 @@
 // The verified stream for a player: it comes from a node's WebSocket and from other tabs, and leaves as parts of MP4.
 
 import { Channels } from "./channels.js";
+import { watchLoad } from "./load.js";
 import { Qualities } from "./qualities.js";
 import { Sockets } from "./sockets.js";
 import { Input, VERSION, Verifier } from "./verifier.js";
@@ -42,6 +43,8 @@ export class Feed {
   #origin = "";
   #hasDelivered = false;
   #heard = 0;
+  /** Whether the node measures its uplink. Older ones disconnect a tab that says it is busy. */
+  #isMeasured = false;
   /** @type {Error | null} */
   #ended = null;
   /** @type {Part[]} */
@@ -79,6 +82,7 @@ export class Feed {
     this.fingerprint = fingerprint;
     this.#mode = mode;
     this.#loading = this.#load(fingerprint);
+    watchLoad(() => this.#isMeasured && this.#sockets?.send(JSON.stringify("busy")));
   }
 
   /** @param {Uint8Array} fingerprint */
@@ -161,7 +165,7 @@ export class Feed {
 
   close() {
     this.#sockets?.close();
-    [this.#sockets, this.bottleneck] = [null, null];
+    [this.#sockets, this.bottleneck, this.#isMeasured] = [null, null, false];
     this.#channels.closeAll();
   }
 
@@ -247,6 +251,7 @@ export class Feed {
    */
   #onHeartbeat({ stun_port, waits, bottleneck, room_bits_per_s }, url) {
     this.#channels.iceServers = stun_port ? [{ urls: `stun:${url.hostname}:${Number(stun_port)}` }] : [];
+    this.#isMeasured = waits !== undefined;
     this.bottleneck = bottleneck ? String(bottleneck) : null;
     this.qualities.uplink(waits === true, Number(room_bits_per_s ?? Number.POSITIVE_INFINITY));
     if (waits) this.#adapt();

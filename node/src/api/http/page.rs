@@ -30,7 +30,7 @@ macro_rules! asset {
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 
-const ASSETS: [Asset; 30] = [
+const ASSETS: [Asset; 31] = [
     asset!("/page/page.css", "text/css; charset=utf-8", "page.css"),
     asset!("/page/chart.js", JAVASCRIPT, "chart.js"),
     asset!("/page/demo.js", JAVASCRIPT, "demo.js"),
@@ -62,6 +62,7 @@ const ASSETS: [Asset; 30] = [
     asset!("/tab/timeline.js", JAVASCRIPT, "../tab/timeline.js"),
     asset!("/tab/channels.js", JAVASCRIPT, "../tab/channels.js"),
     asset!("/tab/feed.js", JAVASCRIPT, "../tab/feed.js"),
+    asset!("/tab/load.js", JAVASCRIPT, "../tab/load.js"),
     asset!("/tab/sharing.js", JAVASCRIPT, "../tab/sharing.js"),
     asset!("/tab/sockets.js", JAVASCRIPT, "../tab/sockets.js"),
     asset!("/tab/verifier.js", JAVASCRIPT, "../tab/verifier.js"),

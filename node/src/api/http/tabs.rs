@@ -88,6 +88,8 @@ enum Wish {
     Quality(Quality),
     /// This many bytes of padding, to measure its downlink with.
     Probe(usize),
+    /// That its delays be put down to its processor.
+    Busy,
 }
 
 #[derive(Deserialize)]
@@ -263,7 +265,7 @@ async fn serve(
                 heard = Instant::now();
                 match message? {
                     Message::Binary(bytes) => feed.member.receive(&bytes).map_err(|_| End::Closed)?,
-                    Message::Text(text) => session.grant(&text)?,
+                    Message::Text(text) => session.grant(&feed.member, &text)?,
                     Message::Pong(_) if session.take_ping() => {}
                     _ => return Err(End::Closed),
                 }
@@ -302,7 +304,7 @@ impl Session<'_> {
         })
     }
 
-    fn grant(&mut self, wish: &str) -> Result<(), End> {
+    fn grant(&mut self, member: &Member, wish: &str) -> Result<(), End> {
         let now = Instant::now();
         self.wish_at = self.wish_at.max(now) + WISH_EVERY;
         // A tab awaits one probe before it asks for the next.
@@ -312,6 +314,7 @@ impl Session<'_> {
             .is_none_or(|(_, bytes)| bytes < 2 * MAX_PROBE_BYTES);
         let wish = serde_json::from_str(wish).ok();
         match wish.filter(|_| self.wish_at <= now + WISH_EVERY * WISHES_AT_ONCE) {
+            Some(Wish::Busy) => member.note_busy(),
             Some(Wish::Quality(quality)) => self.wanted = Some(quality),
             Some(Wish::Probe(bytes @ ..=MAX_PROBE_BYTES)) if has_room => {
                 self.seat.tickets.charge(self.seat.viewer, bytes)?;

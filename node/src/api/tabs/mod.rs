@@ -171,6 +171,10 @@ impl Member {
             .with(|it, now| it.hub.offer(now, self.id, coded, bytes));
     }
 
+    pub fn note_busy(&self) {
+        self.tabs.with(|it, now| it.hub.note_busy(now, self.id));
+    }
+
     pub fn has_video(&self) -> bool {
         self.tabs.with(|it, _| it.hub.has_video(self.id))
     }

@@ -61,6 +61,7 @@ struct Session<K> {
     /// The share of the stream that it has lately requested as repairs.
     repaired_share: f64,
     lagged_at: Option<Time>,
+    busy_at: Option<Time>,
 }
 
 /// The tabs of a node, in audiences that the driver names by `K`.
@@ -121,6 +122,7 @@ impl<K: Copy + Ord> Hub<K> {
             is_interrupted: false,
             repaired_share: 0.0,
             lagged_at: None,
+            busy_at: None,
         };
         self.sessions.insert(id, session);
         if waits {
@@ -191,6 +193,13 @@ impl<K: Copy + Ord> Hub<K> {
         Ok(())
     }
 
+    /// A tab says that its processor is busy. For a few seconds its delays say nothing of the network.
+    pub fn note_busy(&mut self, now: Time, id: TabId) {
+        self.sessions
+            .entry(id)
+            .and_modify(|it| it.busy_at = Some(now));
+    }
+
     /// A tab that may have new messages to poll.
     pub fn next_ready(&mut self) -> Option<TabId> {
         self.ready.pop_first()
@@ -255,9 +264,10 @@ impl<K: Copy + Ord> Hub<K> {
     fn measure(&mut self, now: Time) {
         let (mut loaded, mut carried, mut fluent) = (Vec::new(), 0.0, 0.0);
         for session in self.sessions.values_mut() {
-            let Some(reading) = session.path.read(now) else {
+            let Some(mut reading) = session.path.read(now) else {
                 continue;
             };
+            reading.lags &= !report::is_recent(now, session.busy_at);
             carried += reading.bytes_per_s;
             if reading.lags {
                 session.lagged_at = Some(now);

@@ -212,6 +212,20 @@ fn false_reports_of_half_of_the_tabs_make_nobody_wait() {
 }
 
 #[test]
+fn busy_processors_are_not_taken_for_a_short_uplink() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 20.0, 4);
+        world.viewers[..3]
+            .iter_mut()
+            .for_each(|it| it.downlink = 0.5);
+        for _ in 0..20 {
+            (0..3).for_each(|id| world.hub.note_busy(at(world.now_ms), id));
+            assert_eq!(world.run(1)[3], 1.0);
+        }
+    }
+}
+
+#[test]
 fn the_queue_of_a_backup_starves_nobody() {
     for seed in SEEDS {
         let mut world = World::new(seed, 8.0, 4);
