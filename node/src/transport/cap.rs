@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 const BURST: Duration = Duration::from_millis(100);
 
 /// The same at the measured rate of the uplink, where a burst waits in the modem.
-const PACED_BURST: Duration = Duration::from_millis(20);
+const PACED_BURST: Duration = Duration::from_millis(10);
 
 /// How much may be sent.
 #[derive(Debug)]

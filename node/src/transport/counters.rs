@@ -11,7 +11,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Mutex, PoisonError,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
 };
 
@@ -42,6 +42,8 @@ pub struct Counters {
     pub broken_streams: AtomicU64,
     /// Connections closed because the peer sent an invalid message.
     pub punished: AtomicU64,
+    /// See [`Transport::is_line_congested`](super::Transport::is_line_congested).
+    pub(super) is_line_congested: AtomicBool,
     twin: Mutex<Option<String>>,
 }
 

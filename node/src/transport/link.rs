@@ -35,12 +35,24 @@ pub const MAX_FRAMES: usize = 4096;
 pub const MAX_BYTES: usize = 4 * MAX_FRAME_BYTES;
 /// How long a frame may wait: after that, its segment is too late for live players.
 pub const MAX_WAIT: Duration = Duration::from_secs(2);
+/// How long a shard may wait ahead of those of a newer segment.
+const STALE: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 struct Waiting {
     parcel: Parcel,
     /// When it may leave at the earliest.
     due: Instant,
+}
+
+impl Waiting {
+    /// Whether nobody could play it any more. `last` is the newest frame of its class.
+    fn is_late(&self, now: Instant, last: &Parcel) -> bool {
+        let Waiting { parcel, due } = self;
+        let is_superseded = matches!(parcel.class, Class::Live | Class::Pull)
+            && (parcel.stream != last.stream || parcel.segment < last.segment);
+        now > *due + if is_superseded { STALE } else { MAX_WAIT }
+    }
 }
 
 /// Frames that wait for one link.
@@ -85,7 +97,7 @@ impl Queue {
         let mut next: Option<Instant> = None;
         for class in lane.classes() {
             let waiting = &mut self.classes[class as usize];
-            while let Some(first) = waiting.front() {
+            while let Some((first, last)) = waiting.front().zip(waiting.back()) {
                 if first.due > now {
                     next = Some(next.map_or(first.due, |next| next.min(first.due)));
                     break;
@@ -93,7 +105,7 @@ impl Queue {
                 if taken > 0 && taken + first.parcel.len() > max_bytes {
                     return None;
                 }
-                let late = now > first.due + MAX_WAIT;
+                let late = first.is_late(now, &last.parcel);
                 let Some(Waiting { parcel, .. }) = waiting.pop_front() else {
                     break;
                 };
@@ -149,10 +161,8 @@ impl Queue {
     }
 }
 
-/// About how much is written to a stream at once if nothing limits the rate.
-const BATCH_BYTES: usize = 64 * 1024;
-/// The same under a cap, so that urgent frames do not wait behind much.
-const CAPPED_BATCH_BYTES: u64 = 16 * 1024;
+/// About how much is written to a stream at once: urgent frames wait behind that.
+const BATCH_BYTES: usize = 16 * 1024;
 
 /// The queue of one link. The driver fills it, the link's writers empty it.
 #[derive(Debug, Default)]
@@ -247,7 +257,7 @@ impl Writer {
                 return error;
             }
             buffer.clear();
-            buffer.shrink_to(2 * BATCH_BYTES);
+            buffer.shrink_to(8 * BATCH_BYTES);
         }
     }
 
@@ -258,7 +268,7 @@ impl Writer {
             let rate = cap.iter().chain(link).filter_map(|one| one.rate()).min();
             // About 10 ms of sending.
             let max_bytes = rate.map_or(BATCH_BYTES, |rate| {
-                (rate / 800).min(CAPPED_BATCH_BYTES) as usize
+                (rate / 800).min(BATCH_BYTES as u64) as usize
             });
             let link_turn = self.turn(link).await;
             let cap_turn = self.turn(cap).await;
@@ -496,6 +506,16 @@ mod tests {
         assert_eq!(batch.len(), 1);
         assert_eq!(batch[0].segment, 2);
         assert_eq!(counters.report(0).dropped_frames[&Class::Live], 1);
+    }
+
+    #[test]
+    fn stale_shards_make_way_for_a_newer_segment() {
+        let (now, counters, mut queue) = empty();
+        for (class, segment) in [(Class::Live, 1), (Class::Control, 1), (Class::Live, 2)] {
+            queue.push(parcel(class, segment, 10), now, &counters);
+        }
+        let left = take_all(&mut queue, Lane::Live, now + STALE * 3 / 2);
+        assert_eq!(left, [(Class::Control, 1), (Class::Live, 2)]);
     }
 
     #[test]

@@ -9,14 +9,15 @@
 //! | --- | --- |
 //! | [`link`] | one link: its queue, and the tasks that write and read its streams |
 //! | [`cap`] | the upload cap over all links, and a link's own rate |
-//! | `pacer` | the rate of the uplink, from queuing delay |
+//! | `congestion` | congestion control: the windows of connections, and the rate of the uplink |
+//! | `tcp` | the options of TCP sockets |
 //! | [`counters`] | what passed, what was dropped, what was refused |
 //! | [`swarm`] | libp2p: QUIC, and TCP with Noise and Yamux |
 
 pub mod cap;
+mod congestion;
 pub mod counters;
 pub mod link;
-mod pacer;
 pub mod swarm;
 pub(crate) mod tcp;
 
@@ -223,8 +224,14 @@ pub trait Transport: Send + 'static {
     /// Queues a frame for these peers. Never waits; nothing is sent before [`flush`](Self::flush).
     fn send(&mut self, to: &[PeerId], parcel: Parcel);
 
-    /// Sends slower from now on when the uplink's queue grows, down to this many bits per second; with `None` it does not.
+    /// Sends slower from now on when the uplink's queue grows, but defends this many bits per second as long as the line
+    /// carries them; with `None` it does neither.
     fn pace(&mut self, _floor: Option<u64>) {}
+
+    /// Whether most connections have shared a queue in the last seconds, as they do if this host's own line is full.
+    fn is_line_congested(&self) -> bool {
+        false
+    }
 
     /// Sends the queued frames.
     fn flush(&mut self);

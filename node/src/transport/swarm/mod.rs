@@ -20,7 +20,7 @@
 mod address_book;
 mod build;
 mod closing;
-mod delay;
+mod controller;
 mod handshakes;
 pub(crate) mod identity;
 pub mod introduction;
@@ -29,6 +29,7 @@ mod names;
 mod nat;
 mod neighbour;
 mod quic;
+mod send_buffer;
 mod session;
 mod staggered;
 mod task;
@@ -267,6 +268,10 @@ impl Transport for Swarm {
 
     fn pace(&mut self, floor: Option<u64>) {
         self.command(Command::Pace(floor));
+    }
+
+    fn is_line_congested(&self) -> bool {
+        self.counters.is_line_congested.load(Relaxed)
     }
 
     fn flush(&mut self) {

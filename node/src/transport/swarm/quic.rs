@@ -7,12 +7,13 @@
 //! that dialled changes.
 
 use super::{
-    delay::{Meter, Metering},
+    controller::Congestion,
     handshakes::{Handshakes, Permit},
     multiaddress,
+    send_buffer::Mark,
     wire::{CountingRuntime, Silence},
 };
-use crate::transport::{TransportKind, counters::Counters, pacer::Sample};
+use crate::transport::{TransportKind, congestion::Sample, counters::Counters};
 use futures::{
     FutureExt,
     future::BoxFuture,
@@ -43,7 +44,10 @@ use std::{
     io,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
     task::{Context, Poll, Waker, ready},
     time::Duration,
 };
@@ -98,7 +102,11 @@ impl ConnectionIdGenerator for ConnectionIds {
 
 /// All endpoints that a transport has opened, and their connections.
 #[derive(Clone, Default)]
-pub struct Endpoints(Arc<Mutex<Opened>>);
+pub struct Endpoints {
+    opened: Arc<Mutex<Opened>>,
+    /// The floor of the congestion control in bits per second; 0 for none.
+    floor: Arc<AtomicU64>,
+}
 
 #[derive(Default)]
 struct Opened {
@@ -111,12 +119,20 @@ struct Known {
     /// Where the peer was at the handshake.
     first: SocketAddr,
     connection: quinn::Connection,
-    meter: Meter,
+    congestion: Arc<Congestion>,
 }
 
 impl Endpoints {
     fn lock(&self) -> MutexGuard<'_, Opened> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.opened.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn floor(&self) -> Option<u64> {
+        Some(self.floor.load(Relaxed)).filter(|floor| *floor > 0)
+    }
+
+    pub(super) fn set_floor(&self, floor: Option<u64>) {
+        self.floor.store(floor.unwrap_or(0), Relaxed);
     }
 
     /// Where a peer is now that was at this address when it connected.
@@ -129,10 +145,10 @@ impl Endpoints {
 
     /// What each connection with another host has had acknowledged since the last call.
     pub(super) fn samples(&self) -> Vec<Sample> {
-        let mut opened = self.lock();
-        let all = opened.connections.values_mut();
+        let opened = self.lock();
+        let all = opened.connections.values();
         let all = all.filter(|one| !one.first.ip().is_loopback());
-        all.filter_map(|one| one.meter.sample(&one.connection))
+        all.filter_map(|one| one.congestion.sample(one.connection.rtt()))
             .collect()
     }
 
@@ -155,6 +171,8 @@ pub struct Quic {
     client: ClientConfig,
     server: ServerConfig,
     endpoint: EndpointConfig,
+    /// How many streams the other side of a connection may open.
+    streams: u32,
     listeners: Vec<Listener>,
     /// For dialing where no listener of the address's family is there.
     dialers: Vec<Endpoint>,
@@ -184,12 +202,10 @@ impl Quic {
         let client = QuicClientConfig::try_from(client).map_err(io::Error::other)?;
         let server = tls::make_server_config(keypair).map_err(io::Error::other)?;
         let server = QuicServerConfig::try_from(server).map_err(io::Error::other)?;
-        let transport = Arc::new(transport_config(streams)?);
-        let mut client = ClientConfig::new(Arc::new(client));
-        client.transport_config(transport.clone());
+        let client = ClientConfig::new(Arc::new(client));
         let mut server = ServerConfig::with_crypto(Arc::new(server));
         // A router that gives a peer another address ends no link that the peer has dialled.
-        server.transport_config(transport).migration(true);
+        server.migration(true);
         // Derived from the key, so that a peer that was restarted can tell others that their connections
         // with the one before are dead.
         let reset_key = keypair
@@ -208,6 +224,7 @@ impl Quic {
             client,
             server,
             endpoint,
+            streams,
             listeners: Vec::new(),
             dialers: Vec::new(),
             endpoints: Endpoints::default(),
@@ -278,7 +295,8 @@ impl Quic {
                         cx.waker().wake_by_ref();
                         continue;
                     };
-                    let endpoints = self.endpoints.clone();
+                    let (endpoints, streams) = (self.endpoints.clone(), self.streams);
+                    let mut server = self.server.clone();
                     return Some(TransportEvent::Incoming {
                         listener_id: listener.id,
                         local_addr: multiaddress::address(TransportKind::Quic, listener.address),
@@ -288,7 +306,13 @@ impl Quic {
                         ),
                         upgrade: async move {
                             let _permit = permit;
-                            opened(incoming.accept().map_err(io::Error::other)?, endpoints).await
+                            opened(endpoints, streams, |transport| {
+                                server.transport_config(transport);
+                                incoming
+                                    .accept_with(Arc::new(server))
+                                    .map_err(io::Error::other)
+                            })
+                            .await
                         }
                         .boxed(),
                     });
@@ -307,7 +331,7 @@ impl Quic {
     }
 }
 
-fn transport_config(streams: u32) -> io::Result<TransportConfig> {
+fn transport_config(streams: u32, congestion: Arc<Congestion>) -> io::Result<TransportConfig> {
     let mut acknowledge = AckFrequencyConfig::default();
     acknowledge
         .ack_eliciting_threshold(VarInt::from_u32(ACK_EVERY_PACKETS))
@@ -317,7 +341,7 @@ fn transport_config(streams: u32) -> io::Result<TransportConfig> {
         .max_concurrent_uni_streams(VarInt::from_u32(0))
         .max_concurrent_bidi_streams(VarInt::from_u32(streams))
         .receive_window(VarInt::from_u32(RECEIVE_WINDOW_BYTES))
-        .congestion_controller_factory(Arc::new(Metering))
+        .congestion_controller_factory(congestion)
         .datagram_receive_buffer_size(None)
         .initial_rtt(FIRST_ROUND_TRIP)
         .keep_alive_interval(Some(KEEP_ALIVE))
@@ -357,11 +381,15 @@ fn admit(
     None
 }
 
-/// Waits for the handshake, and reads from the certificate who is at the other end.
+/// Begins a connection with a congestion controller of its own, waits for the handshake, and reads from the certificate who
+/// is at the other end.
 async fn opened(
-    connecting: quinn::Connecting,
     endpoints: Endpoints,
+    streams: u32,
+    begin: impl FnOnce(Arc<TransportConfig>) -> io::Result<quinn::Connecting>,
 ) -> io::Result<(PeerId, Connection)> {
+    let congestion = Congestion::new(endpoints.floor.clone());
+    let connecting = begin(Arc::new(transport_config(streams, congestion.clone())?))?;
     let connection = timeout(HANDSHAKE_TIMEOUT, connecting).await??;
     let peer = connection
         .peer_identity()
@@ -372,12 +400,13 @@ async fn opened(
         peer,
         first: connection.remote_address(),
         connection: connection.clone(),
-        meter: Meter::default(),
+        congestion: congestion.clone(),
     };
     (endpoints.lock().connections).insert(connection.stable_id(), known);
     let connection = Connection {
         connection,
         endpoints,
+        congestion,
         incoming: None,
         outgoing: None,
         closed: None,
@@ -443,15 +472,15 @@ impl Transport for Quic {
             .filter(|remote| remote.port() != 0 && !remote.ip().is_unspecified())
             .ok_or(TransportError::MultiaddrNotSupported(address))?;
         let endpoint = self.dialer(remote).map_err(TransportError::Other)?;
-        let (client, endpoints) = (self.client.clone(), self.endpoints.clone());
-        Ok(async move {
+        let mut client = self.client.clone();
+        let connect = move |transport| {
+            client.transport_config(transport);
             // A name is obligatory and means nothing: the certificate names the key.
-            let connecting = endpoint
+            endpoint
                 .connect_with(client, remote, "hamlet")
-                .map_err(io::Error::other)?;
-            opened(connecting, endpoints).await
-        }
-        .boxed())
+                .map_err(io::Error::other)
+        };
+        Ok(opened(self.endpoints.clone(), self.streams, connect).boxed())
     }
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Event> {
@@ -486,17 +515,24 @@ type Next = BoxFuture<'static, Result<(SendStream, RecvStream), quinn::Connectio
 fn poll_stream(
     next: &mut Option<Next>,
     begin: impl FnOnce() -> Next,
+    congestion: &Arc<Congestion>,
     cx: &mut Context<'_>,
 ) -> Poll<io::Result<Substream>> {
     let (send, receive) = ready!(next.get_or_insert_with(begin).poll_unpin(cx))?;
     *next = None;
-    Poll::Ready(Ok(Substream { send, receive }))
+    Poll::Ready(Ok(Substream {
+        send,
+        receive,
+        congestion: congestion.clone(),
+        mark: Mark::default(),
+    }))
 }
 
 /// A QUIC connection.
 pub struct Connection {
     connection: quinn::Connection,
     endpoints: Endpoints,
+    congestion: Arc<Congestion>,
     incoming: Option<Next>,
     outgoing: Option<Next>,
     closed: Option<BoxFuture<'static, quinn::ConnectionError>>,
@@ -504,6 +540,7 @@ pub struct Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
+        self.congestion.buffer.close();
         (self.endpoints.lock().connections).remove(&self.connection.stable_id());
     }
 }
@@ -515,7 +552,8 @@ impl StreamMuxer for Connection {
     fn poll_inbound(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<Substream>> {
         let connection = self.connection.clone();
         let accept = || async move { connection.accept_bi().await }.boxed();
-        poll_stream(&mut self.incoming, accept, cx)
+        let this = &mut *self;
+        poll_stream(&mut this.incoming, accept, &this.congestion, cx)
     }
 
     fn poll_outbound(
@@ -524,7 +562,8 @@ impl StreamMuxer for Connection {
     ) -> Poll<io::Result<Substream>> {
         let connection = self.connection.clone();
         let open = || async move { connection.open_bi().await }.boxed();
-        poll_stream(&mut self.outgoing, open, cx)
+        let this = &mut *self;
+        poll_stream(&mut this.outgoing, open, &this.congestion, cx)
     }
 
     fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<StreamMuxerEvent>> {
@@ -550,6 +589,8 @@ impl StreamMuxer for Connection {
 pub struct Substream {
     send: SendStream,
     receive: RecvStream,
+    congestion: Arc<Congestion>,
+    mark: Mark,
 }
 
 impl AsyncRead for Substream {
@@ -568,11 +609,27 @@ impl AsyncWrite for Substream {
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        AsyncWrite::poll_write(Pin::new(&mut self.send), cx, buf)
+        if buf.is_empty() {
+            return Poll::Ready(Ok(0));
+        }
+        let this = &mut *self;
+        let buffer = &this.congestion.buffer;
+        let chunk = &buf[..buf.len().min(ready!(buffer.poll_room(this.mark, cx)))];
+        this.mark = buffer.on_write(chunk.len());
+        let written = AsyncWrite::poll_write(Pin::new(&mut this.send), cx, chunk);
+        match written {
+            Poll::Ready(Ok(bytes)) if bytes == chunk.len() => {}
+            Poll::Ready(Ok(bytes)) => buffer.on_refused(chunk.len() - bytes),
+            _ => buffer.on_refused(chunk.len()),
+        }
+        written
     }
 
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        AsyncWrite::poll_flush(Pin::new(&mut self.send), cx)
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.congestion
+            .buffer
+            .poll_room(self.mark, cx)
+            .map(|_| Ok(()))
     }
 
     fn poll_close(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -27,9 +27,9 @@ use super::{
 use crate::transport::{
     Lane, TransportError, TransportEvent, TransportKind,
     cap::Bucket,
+    congestion::SAMPLE_EVERY,
     counters::add,
     link::{FramingError, Gates, Inbox, Outbox, Writer},
-    pacer::SAMPLE_EVERY,
 };
 use futures::StreamExt;
 use hamlet_overlay::{base::identity::PeerId, message::Version};
@@ -303,7 +303,7 @@ impl Task {
                     }
                     Some(Command::Release(peer)) => self.release(peer),
                     Some(Command::Punish(peer)) => self.punish(peer).await,
-                    Some(Command::Pace(floor)) => self.pacing.floor = floor,
+                    Some(Command::Pace(floor)) => self.endpoints.set_floor(floor),
                     Some(Command::Close(done)) => {
                         match self.port_mappings.take() {
                             Some(mappings) => _ = tokio::join!(self.close(), mappings.close()),

@@ -4,20 +4,25 @@ use super::Task;
 use crate::transport::{
     TransportEvent,
     cap::Bucket,
-    pacer::Pacer,
-    swarm::{delay, nat::outside::Outside},
+    congestion::{Sample, pacer::Pacer},
+    swarm::nat::outside::Outside,
 };
-use std::sync::Arc;
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 /// The driver is told of a rate that has changed by one part in this many.
 const NOTABLE: u64 = 16;
+/// The own line is congested if it had this queuing delay in an eighth of the last 32 samples.
+const QUEUED: Duration = Duration::from_millis(30);
 
 /// Keeps the upload under the rate of the uplink.
 pub(super) struct Pacing {
     cap: Arc<Bucket>,
     pacer: Pacer,
-    /// The least rate; `None` while nothing is paced.
-    pub floor: Option<u64>,
+    /// One bit for each sample, the last one first: whether the connections shared a queue.
+    queued: u32,
     told: Option<u64>,
 }
 
@@ -26,7 +31,7 @@ impl Pacing {
         Pacing {
             cap,
             pacer: Pacer::default(),
-            floor: None,
+            queued: 0,
             told: None,
         }
     }
@@ -34,11 +39,16 @@ impl Pacing {
 
 impl Task {
     pub(super) async fn pace(&mut self) {
-        let (pacing, sample) = (&mut self.pacing, delay::common(self.endpoints.samples()));
-        let rate = pacing
-            .floor
-            .and_then(|floor| pacing.pacer.sample(sample, floor));
-        if pacing.floor.is_none() {
+        let (samples, floor) = (self.endpoints.samples(), self.endpoints.floor());
+        let (pacing, sample) = (&mut self.pacing, Sample::common(&samples));
+        // One connection of several says nothing about the own line.
+        let is_shared = samples.len() >= self.connected.load(Relaxed).min(2);
+        pacing.queued = pacing.queued << 1 | u32::from(is_shared && sample.delay > QUEUED);
+        let is_congested = pacing.queued.count_ones() >= u32::BITS / 8;
+        (self.inbox.counters.is_line_congested).store(is_congested, Relaxed);
+        let rate = floor.and_then(|floor| pacing.pacer.sample(sample, floor));
+        tracing::trace!(bits_per_s = rate, ?sample, "a sample of the uplink");
+        if floor.is_none() {
             pacing.pacer = Pacer::default();
         }
         pacing.cap.pace(rate);
