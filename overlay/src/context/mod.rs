@@ -29,7 +29,7 @@ use crate::{
         upload::Upload,
     },
     io::{Class, Event, Output, Refusal},
-    message::{Message, Notice},
+    message::{Extension, Message, Notice},
     network::{
         evidence::{Evidence, Laws, Votes},
         view::{Change, SegmentNumber, StreamNumber, View},
@@ -72,6 +72,8 @@ pub(crate) struct PeerContext {
     /// Whether this peer only watches.
     pub watches: bool,
     pub upload: Upload,
+    /// Whether the driver sees a queue in this peer's own line.
+    pub is_line_congested: bool,
     /// Peers without a place that this peer's cluster serves.
     guests: Vec<PeerId>,
     guests_changed: bool,
@@ -113,6 +115,7 @@ impl PeerContext {
             needed: Vec::new(),
             watches: false,
             upload: Upload::default(),
+            is_line_congested: false,
             guests: Vec::new(),
             guests_changed: false,
             free_riders: FreeRiders::default(),
@@ -301,6 +304,22 @@ impl PeerContext {
         if !to.is_empty() {
             let (stream, frame) = (message.stream(), message.frame_with(body));
             self.send_frame(to, frame, class, stream, segment);
+        }
+    }
+
+    /// Sends an extension to those of these links that understand it.
+    pub fn send_extension(&mut self, to: impl IntoIterator<Item = LinkId>, extension: &Extension) {
+        let understands = |link: &LinkId| self.links.understands(*link, extension.version());
+        let to = to.into_iter().filter(understands);
+        let to: Vec<PeerId> = to.map(|link| self.links.peer(link)).collect();
+        if !to.is_empty() {
+            self.send_frame(
+                to,
+                extension.frame(),
+                Class::Notice,
+                None,
+                SegmentNumber::MAX,
+            );
         }
     }
 

@@ -129,6 +129,12 @@ impl Peer {
         self.context.upload.measured = bits_per_s;
     }
 
+    /// Tells the peer whether its own line has had a queue in the last seconds. Only then does it blame late shards on its
+    /// downlink, and leave out parts of a stream.
+    pub fn set_line_congested(&mut self, is_congested: bool) {
+        self.context.is_line_congested = is_congested;
+    }
+
     /// How it receives a stream and passes it on; `None` if there is no such stream.
     pub fn reception(&self, stream: StreamNumber) -> Option<Reception> {
         self.streams.reception(&self.context, stream)

@@ -6,7 +6,7 @@ use crate::{
     cluster::order,
     context::links::LinkId,
     io::{Output, Refusal},
-    message::{Message, Notice},
+    message::{Extension, Message, Notice},
 };
 use bytes::Bytes;
 
@@ -20,7 +20,10 @@ pub(super) enum Concerns {
 impl Peer {
     pub(super) fn receive(&mut self, from: PeerId, frame: &Frame) -> Concerns {
         let mut concerns = Concerns::All;
-        let outcome = self.decode(from, frame).and_then(|(link, message, body)| {
+        let outcome = self.hear(from).and_then(|link| {
+            let Ok((message, body)) = self.context.ops.message(frame) else {
+                return self.extension(link, frame);
+            };
             if message.stream().is_some() || matches!(message, Message::Notices(_)) {
                 concerns = Concerns::Streams;
             }
@@ -32,13 +35,24 @@ impl Peer {
         concerns
     }
 
-    fn decode(&mut self, from: PeerId, frame: &Frame) -> Result<(LinkId, Message, Bytes), Refusal> {
+    fn hear(&mut self, from: PeerId) -> Result<LinkId, Refusal> {
         let context = &mut self.context;
         let link = context.links.find(from).ok_or(Refusal::Stranger)?;
         context.links.hear(link, context.now);
-        let message = context.ops.message(frame);
-        let (message, body) = message.map_err(|_| Refusal::Malformed)?;
-        Ok((link, message, body))
+        Ok(link)
+    }
+
+    fn extension(&mut self, link: LinkId, frame: &Frame) -> Result<(), Refusal> {
+        match Extension::decode(frame).map_err(|_| Refusal::Malformed)? {
+            Extension::Pause {
+                stream,
+                from,
+                resume,
+            } => self
+                .streams
+                .trusting(stream, link)?
+                .on_pause(link, from, resume),
+        }
     }
 
     fn dispatch(

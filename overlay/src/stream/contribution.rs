@@ -97,6 +97,12 @@ impl Contribution {
         self.is_free_rider &= !self.gives();
     }
 
+    /// Clears the record, and counts again from this segment on.
+    pub fn excuse(&mut self, counts_from: SegmentNumber) {
+        (self.gave, self.timely, self.owed) = (0, 0, 0);
+        self.counts_from = counts_from;
+    }
+
     /// Whether both of the last two shards came, and one of them in time.
     fn gives(self) -> bool {
         self.gave & 0b11 == 0b11 && self.timely & 0b11 != 0
@@ -178,13 +184,7 @@ impl Stream {
     pub(super) fn excuse_outage(&mut self, context: &PeerContext) {
         let counts_from = self.newest.map_or(0, |newest| newest + LATER);
         for state in self.links.iter_mut().filter(|one| one.gives(context.now)) {
-            state.contribution = Contribution {
-                gave: 0,
-                timely: 0,
-                owed: 0,
-                counts_from,
-                ..state.contribution
-            };
+            state.contribution.excuse(counts_from);
         }
         self.refuse(context.newest());
     }

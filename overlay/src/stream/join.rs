@@ -95,12 +95,12 @@ impl Stream {
         }
         self.link(from).join_after = now + JOIN_EVERY;
         let listed = |segment: &&Segment| segment.leaves().is_some();
-        let start = self.window.values().rev().filter(listed).find(|segment| {
-            segment
-                .digest
-                .as_ref()
-                .is_some_and(|digest| digest.header().random_access)
-        });
+        let start = self
+            .window
+            .values()
+            .rev()
+            .filter(listed)
+            .find(|it| it.is_keyframe());
         let Some(start) = start.map(|segment| segment.number) else {
             return Ok(());
         };

@@ -37,6 +37,10 @@ pub(super) struct LinkState {
     pub told_lazy: SlotSet,
     /// When it may ask for recent digests again.
     pub join_after: Time,
+    /// The last pause that it asked for.
+    pub pause: Option<Pause>,
+    /// One bit for each segment, the last one first: whether it went without it as a member.
+    pub paused: u16,
     /// Its record as a fellow.
     pub contribution: Contribution,
     /// When it last sent any shard, and how often it was probed since.
@@ -62,6 +66,13 @@ impl LinkState {
     pub fn gave_lately(&self, now: Time) -> bool {
         self.gave.is_some_and(|at| now < at + MEMORY)
     }
+}
+
+/// The segments from `from` up to the first keyframe from `resume` on, and for a window's length at most.
+#[derive(Clone, Copy)]
+pub(super) struct Pause {
+    pub from: SegmentNumber,
+    pub resume: SegmentNumber,
 }
 
 /// A request for a shard or for the list of leaves.

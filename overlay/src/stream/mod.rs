@@ -10,7 +10,8 @@
 //!
 //! `pull` requests late shards of one segment. `subscription` requests those of every segment that the cluster does
 //! not deliver, before anybody misses them. `relay_health`, `contribution` and `accusations` decide which relays
-//! to rely on and whom to serve; `shedding` keeps a relay within its upload.
+//! to rely on and whom to serve; `budget` keeps the source within its upload, `shedding` a relay, and `downlink` a
+//! receiver within its download.
 //!
 //! # Why it is safe
 //!
@@ -32,12 +33,15 @@
 //! stream, the source among them. None of this needs a cluster that decides.
 
 mod accusations;
+mod budget;
 mod column;
 mod contribution;
+mod downlink;
 pub mod duty;
 mod estimate;
 mod join;
 mod link;
+mod pause;
 mod playout;
 mod pull;
 mod rate;
@@ -70,6 +74,7 @@ use crate::{
     message::ShardWants,
     network::view::{EpochName, SegmentNumber, StreamNumber, View},
 };
+use downlink::Downlink;
 use duty::Rotation;
 use estimate::Estimate;
 use link::{LastWants, LinkState};
@@ -141,6 +146,7 @@ pub(crate) struct Stream {
     review_at: Time,
     requested: Requested,
     rate: Rate,
+    downlink: Downlink,
     /// When a segment was last decoded.
     decoded_at: Option<Time>,
     /// The slots of members that this peer refuses to serve, and those of members that refuse this peer.
@@ -207,6 +213,7 @@ impl Stream {
             review_at: Time::ZERO,
             requested: Requested::default(),
             rate: Rate::new(parameters.segment()),
+            downlink: Downlink::default(),
             decoded_at: None,
             refused: SlotSet::EMPTY,
             refusers: SlotSet::EMPTY,

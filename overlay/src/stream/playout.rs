@@ -13,6 +13,8 @@ use crate::{
 pub(super) const PATIENCE: Duration = Duration::from_millis(2_000);
 /// After an outage a segment that is this many behind the newest is waited for half as long.
 const OUTAGE: u64 = 16;
+/// How long missing segments may hold up a later keyframe that is decoded.
+const HOLD_UP: Duration = Duration::from_millis(1_200);
 /// How long a newcomer gathers digests before it decides where to begin.
 const GATHER: Duration = Duration::from_millis(300);
 /// How long a newcomer waits for the source to grant it the whole stream, if nobody else offers any. Its requests would
@@ -63,7 +65,10 @@ impl Stream {
             self.choose_beginning(context);
         }
         while let Some(cursor) = self.playout.cursor {
-            if self.play_one(context, cursor) {
+            if self.is_cut_off(context, cursor) {
+                self.leave_out(context, cursor);
+                self.playout.cursor = Some(cursor + 1);
+            } else if self.play_one(context, cursor) {
                 self.playout.cursor = Some(cursor + 1);
             } else if let Some(start) = self.beginning_after(cursor) {
                 // The source began again here; the numbers before were never used.
@@ -156,6 +161,21 @@ impl Stream {
         }
     }
 
+    /// Whether a short downlink has ended the group of pictures at or before this segment.
+    fn is_cut_off(&self, context: &PeerContext, number: SegmentNumber) -> bool {
+        self.downlink.is_short(context.now)
+            && match self.window.get(&number).filter(|it| it.restored()) {
+                Some(segment) => self.playout.discontinuity && !segment.is_keyframe(),
+                None => self.keyframe_after(number).is_some(),
+            }
+    }
+
+    /// The next decoded segment that a decoder can start with.
+    fn keyframe_after(&self, cursor: SegmentNumber) -> Option<&Segment> {
+        let mut later = self.window.range(cursor..).map(|(_, segment)| segment);
+        later.find(|segment| segment.restored() && segment.is_keyframe())
+    }
+
     fn play_one(&mut self, context: &mut PeerContext, number: SegmentNumber) -> bool {
         let Some(segment) = self.window.get_mut(&number) else {
             return false;
@@ -183,14 +203,7 @@ impl Stream {
     /// A decoded segment to begin with instead, while a newcomer still waits for segments from before its time.
     fn later_beginning(&self, cursor: SegmentNumber) -> Option<SegmentNumber> {
         let waits = !self.playout.has_played && self.window.get(&cursor)?.backlog;
-        let can_start = |segment: &Segment| {
-            let header = segment.digest.as_ref().map(|digest| digest.header());
-            segment.restored() && header.is_some_and(|header| header.random_access)
-        };
-        let mut later = self.window.range(cursor..).filter(|_| waits);
-        later
-            .find(|(_, segment)| can_start(segment))
-            .map(|(&number, _)| number)
+        waits.then(|| Some(self.keyframe_after(cursor)?.number))?
     }
 
     /// The segment at which the source began again, if no digest of this one was ever seen.
@@ -222,10 +235,26 @@ impl Stream {
             false => PATIENCE,
         };
         let until = segment.first_seen.max(self.playout.since) + wait;
+        let keyframe = self
+            .keyframe_after(cursor)
+            .filter(|_| self.playout.has_played);
+        let until = keyframe.map_or(until, |next| until.min(next.first_seen + self.hold_up()));
         if context.now < until {
             self.wake_at(until);
         }
         context.now >= until
+    }
+
+    /// After an outage live video counts for more than the last segments before it.
+    fn hold_up(&self) -> Duration {
+        let skipped = self
+            .window
+            .values()
+            .filter(|it| it.played && !it.restored());
+        match skipped.count() as u64 > OUTAGE / 2 {
+            true => HOLD_UP / 4,
+            false => HOLD_UP,
+        }
     }
 
     fn leave_out(&mut self, context: &mut PeerContext, number: SegmentNumber) {
@@ -236,6 +265,7 @@ impl Stream {
         self.playout.has_played = true;
         if std::mem::replace(&mut self.playout.discontinuity, true) {
             self.excuse_outage(context);
+            self.note_outage(context);
         }
         context.event(Event::Skipped {
             stream: self.number,

@@ -49,6 +49,12 @@ impl Stream {
         if segment.restored() || segment.played || !self.watching || segment.rounds >= ROUNDS_MAX {
             return;
         }
+        if let Some(at) = self.defers_requests(context, number) {
+            return self.chase_at(number, at);
+        }
+        let Some(segment) = self.window.get_mut(&number) else {
+            return;
+        };
         let late = now >= segment.late_at;
         segment.rounds += u8::from(late);
         let (late_at, backlog) = (segment.late_at, segment.backlog);
@@ -181,9 +187,13 @@ impl Stream {
         let (round, table) = (segment.rounds, &segment.table);
         let carried = segment.at_hand().intersection(ShardSet::below(LISTS));
         let turn = usize::from(round) + segment.number as usize;
-        // If no carrier delivered, perhaps no fellow has the list, and it has to come from a neighbour.
+        // If no carrier delivered, perhaps no fellow has the list, and it has to come from the source or a neighbour.
+        let source = || {
+            self.source_beside(context, table, 1)
+                .filter(|_| round % 2 == 1 || segment.list_ask.is_none())
+        };
         if carried.is_empty()
-            && let Some(link) = self.best(context, &table.outward, turn)
+            && let Some(link) = source().or_else(|| self.best(context, &table.outward, turn))
         {
             return Some(link);
         }
@@ -233,7 +243,7 @@ impl Stream {
         let expected = if late { at_hand } else { at_hand.union(owed) };
         let mut need = self.k.saturating_sub(expected.union(asked).len());
         let missing = missing.without(expected);
-        if need > 0 {
+        if need > 0 && !self.downlink.is_short(context.now) {
             let doubt = match self.relay_health.knows() {
                 true if late => failing(need, self.k),
                 true => 0,
@@ -284,7 +294,14 @@ impl Stream {
             .iter()
             .chain(rest.intersection(owed).iter())
         {
-            let substitute = self.substitute(context, number, shard);
+            // One late member of a very small cluster takes more shards with it than there is parity.
+            let is_last_resort = |link: &LinkId| {
+                (round > 1 || table.fellows.len() == 2)
+                    && table.mine.len() > self.k / 2
+                    && !segment.asked(*link, shard)
+            };
+            let substitute = source.filter(is_last_resort).map(Substitute::Fellow);
+            let substitute = substitute.or_else(|| self.substitute(context, number, shard));
             let link = match substitute {
                 Some(Substitute::Fellow(link)) if need > 0 => Some(link),
                 Some(Substitute::Me) | None if need > 0 => across(&chosen, shard),
@@ -336,7 +353,9 @@ impl Stream {
         shard: u8,
     ) -> Option<Substitute> {
         let segment = self.window.get(&number)?;
-        let silent = self.unreliable_slots(context, &segment.table);
+        // These include the members that have no upload for this peer.
+        let told = segment.wants.silent.without(segment.table.mine);
+        let silent = self.unreliable_slots(context, &segment.table).union(told);
         let may = |link: LinkId| self.may_ask(context, link) && !segment.asked(link, shard);
         segment
             .rotation

@@ -65,6 +65,9 @@ impl Stream {
             return Err(Refusal::Mismatch);
         }
         self.note_given(context, number, given);
+        if taken != Taken::Duplicate && (given.owed || given.subscribed) {
+            self.note_lag(context, number);
+        }
         match taken {
             Taken::Verified => self.on_verified(context, number, ShardSet::one(shard)),
             Taken::Held => self.chase_list_if_due(context, number),
@@ -113,6 +116,9 @@ impl Stream {
         let root = root.ok_or(Refusal::Mismatch)?;
         self.admit(context, Claim { signed, root })?;
         self.note_given(context, number, given);
+        if given.owed || given.subscribed {
+            self.note_lag(context, number);
+        }
         let segment = self.segment(context, number);
         let listed = tree.is_some_and(|tree| segment.list(tree));
         segment.take_proven(shard, bytes, proof);
@@ -336,11 +342,15 @@ impl Stream {
         let header = *digest.header();
         let number = header.segment;
         let newest = self.newest;
-        self.segment(context, number).digest = Some(digest);
+        let expected_at = self.expected_at(context, &header);
+        let segment = self.segment(context, number);
+        segment.digest = Some(digest);
+        segment.expected_at = segment.expected_at.min(expected_at);
         if newest.is_none_or(|newest| number > newest) {
             self.newest = Some(number);
             self.parity = header.parity;
             self.rate.note_segment(&header, context.now);
+            self.note_pauses(context, number);
             self.refill_allowances(context, number);
             // The segments in between were missed altogether; they are requested like any others.
             if let Some(newest) =
@@ -530,7 +540,7 @@ impl Stream {
             .digest
             .as_ref()
             .map_or(self.parity, |digest| digest.header().parity);
-        if segment.backlog {
+        if segment.backlog || self.downlink.is_short(context.now) {
             return true;
         }
         let table = segment.table.clone();

@@ -113,22 +113,22 @@ impl Stream {
         if to.is_empty() {
             return 0;
         }
-        let distrusted = &self.distrusted;
-        let Some(segment) = self.window.get_mut(&number) else {
+        let Some(segment) = self.window.get(&number) else {
             return 0;
         };
         let mut lacking = Vec::with_capacity(to.len());
         for &link in to {
             if context.links.carries_shards(link)
-                && !distrusted.contains(link)
+                && !self.distrusts(link)
+                && (class != Class::Live || !self.has_paused(link, number))
                 && !segment.has(link).contains(shard)
             {
                 lacking.push(link);
             }
         }
-        if lacking.is_empty() {
+        let Some(segment) = self.window.get_mut(&number).filter(|_| !lacking.is_empty()) else {
             return 0;
-        }
+        };
         let Some(bytes) = segment.shard(&*context.ops, &context.coder, shard) else {
             return 0;
         };
@@ -177,7 +177,8 @@ impl Stream {
         let mine = rotation
             .shards(table.mine)
             .intersection(Set64::below(LISTS));
-        if mine.is_empty() {
+        let is_source = self.is_source(context);
+        if mine.is_empty() && !is_source {
             return;
         }
         let carriers = match context.ablated.lacks(Mechanism::SecondCarrier) {
@@ -190,13 +191,11 @@ impl Stream {
             if !refused.is_empty() && !table.slots_of(link).intersection(refused).is_empty() {
                 return None;
             }
-            Some(
-                !rotation
-                    .lists(&wants, parity)
-                    .lowest(carriers)
-                    .intersection(mine)
-                    .is_empty(),
-            )
+            let lists = rotation.lists(&wants, parity);
+            // If all carriers are silent, only the source has the list.
+            let stands_in =
+                is_source && lists.is_empty() && rotation.owed(&wants, parity).len() >= self.k;
+            Some(stands_in || !lists.lowest(carriers).intersection(mine).is_empty())
         };
         let to: Vec<LinkId> = table
             .fellows

@@ -214,6 +214,19 @@ impl RelayHealth {
         self.silent = self.silent.union(slots);
     }
 
+    /// Relies again on all slots that have delivered lately: their misses were the receiver's own.
+    pub fn excuse(&mut self, is_recent: impl Fn(Time) -> bool) {
+        for (slot, record) in (0..).zip(&mut self.slots) {
+            if record.gave.is_some_and(&is_recent) {
+                *record = Slot {
+                    gave: record.gave,
+                    ..BLANK
+                };
+                self.silent.remove(slot);
+            }
+        }
+    }
+
     /// Clears the record of these slots, because their holder is new or came back.
     pub fn forget(&mut self, slots: SlotSet) {
         for slot in slots.iter() {

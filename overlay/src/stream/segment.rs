@@ -53,6 +53,8 @@ pub(crate) struct Segment {
     pub table: Arc<SlotTable>,
     pub rotation: Rotation,
     pub first_seen: Time,
+    /// When it would have been seen first without a queue on the way.
+    pub expected_at: Time,
     pub digest: Option<Digest>,
     tree: Option<Arc<Tree>>,
     /// Verified shards.
@@ -132,6 +134,7 @@ impl Segment {
             table,
             rotation,
             first_seen: now,
+            expected_at: now,
             digest: None,
             tree: None,
             shards: vec![None; rotation.n.into()],
@@ -160,6 +163,11 @@ impl Segment {
             played: false,
             awaited: false,
         }
+    }
+
+    /// Whether a decoder is known to be able to start with it.
+    pub fn is_keyframe(&self) -> bool {
+        (self.digest.as_ref()).is_some_and(|digest| digest.header().random_access)
     }
 
     /// When something is due next.

@@ -17,6 +17,14 @@ pub(super) fn reserve_max(k: u8) -> u8 {
 }
 
 impl Stream {
+    /// How many shards this peer wants beyond `k`.
+    pub(super) fn reserve(&self, context: &PeerContext) -> u8 {
+        match self.downlink.is_short(context.now) {
+            true => 0,
+            false => self.relay_health.wants().extra,
+        }
+    }
+
     pub(super) fn wants_notice(&self, context: &PeerContext, wants: ShardWants) -> Notice {
         Notice::ShardWants {
             stream: self.number,
@@ -33,12 +41,16 @@ impl Stream {
         let table = context.newest_table();
         let wants = if self.watching {
             let mut wants = self.relay_health.wants();
+            wants.extra = self.reserve(context);
             wants.refused = self.refused.union(self.shed);
             let away = |link: LinkId| !context.links.carries_shards(link);
             let slots = (0..self.n).filter(|&slot| table.holder(slot).is_some_and(away));
             let decried = self.decried.intersection(self.relay_health.strangers());
             let known = wants.silent.union(decried);
-
+            let known = match self.downlink.is_short(context.now) {
+                true => known,
+                false => known.union(self.bypassed(&table)),
+            };
             let known = known.union(table.slots_of_source(self.number));
             // A fellow that refuses this peer sends it nothing, so the others must not count on that slot either.
             wants.silent = known.union(self.refusers).union(slots.collect());

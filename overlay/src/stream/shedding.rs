@@ -86,7 +86,13 @@ impl Stream {
             .links
             .get(link)
             .is_some_and(|state| state.gives(context.now));
-        let time = if gives { REPAIR } else { REPAIR / 4 };
+        // Nobody gives to the source, and its relays ask it when nobody else has enough.
+        let is_relay = self.is_source(context) && context.shares_slots(link);
+        let time = if gives || is_relay {
+            REPAIR
+        } else {
+            REPAIR / 4
+        };
         let fit = (context.upload).frames_within(context.now, time, bytes);
         let probe = usize::from(!self.providers.slots_at(link).is_empty());
         usize::from(count).min(fit.max(probe)) as u8

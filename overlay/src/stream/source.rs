@@ -1,6 +1,11 @@
 //! The source: signs, codes and gives out its segments.
 
-use super::{Stream, rotation_of};
+use super::{
+    Stream,
+    budget::{Budget, Routes},
+    duty::Rotation,
+    rotation_of,
+};
 use crate::{
     base::{
         bucket::Bucket,
@@ -18,12 +23,18 @@ use crate::{
 /// After it began, the source gives out all parity for this many segments.
 const LEARNING: u64 = 12;
 
+/// About what the signed header and the proof add to a shard.
+const PROOF_BYTES: usize = 350;
+
 /// The state of the stream that this peer publishes itself.
 pub(super) struct Source {
     first: SegmentNumber,
     next: SegmentNumber,
     previous: Option<Hash>,
     pub bucket: Bucket,
+    budget: Budget,
+    /// Whether relays got enough of the last segment to decode it.
+    pub feeds_relays: bool,
 }
 
 impl Source {
@@ -33,6 +44,8 @@ impl Source {
             next,
             previous: None,
             bucket,
+            budget: Budget::default(),
+            feeds_relays: false,
         }
     }
 
@@ -81,15 +94,13 @@ impl Stream {
         };
         let rotation = rotation_of(context, self.number, number);
         let parity = parity_for(missing, self.k, self.n);
-        // The source's slots relay nothing in its own cluster, and `k` shards must be left there.
-        let left = |parity: &u8| {
-            rotation
-                .given_out(*parity)
-                .without(rotation.shards(table.mine))
-        };
-        let parity = (parity..self.n - self.k)
-            .find(|parity| left(parity).len() >= self.k)
-            .unwrap_or(self.n - self.k);
+        let routes = self.routes(context, rotation, &table);
+        let shard_bytes = context.coder.shard_len(length) + PROOF_BYTES;
+        let budget = self
+            .own
+            .budget
+            .shards(context, shard_bytes, cut.random_access);
+        let parity = routes.parity_within(rotation, parity, budget.unwrap_or(0));
         let shards = context.coder.encode(&cut.payload);
         let header = Header {
             stream: self.number,
@@ -115,28 +126,30 @@ impl Stream {
             stream: self.number,
             segment: number,
         });
-        self.carry(context, number);
-        self.give_out(context, number, &table);
-        self.provide(context, number);
+        if let Some(budget) = budget {
+            self.carry(context, number);
+            let (first, further) = routes.copies(rotation, parity, budget);
+            self.own.feeds_relays = first.len() >= k;
+            // Without relays, the first copies are those for a subscriber.
+            let count = first.len().max(self.subscribers.granted().min(k));
+            self.own.budget.spend(context, count * shard_bytes);
+            for (shard, link) in first.into_iter().chain(further) {
+                self.give(context, number, shard, &[link], Class::Live, true);
+            }
+            self.provide(context, number);
+        }
         self.offer(context, number);
         self.play(context);
         Ok(())
     }
 
-    /// Sends each shard to its relay in this peer's cluster and to the same slot in one neighbouring cluster. Parity is
+    /// Each shard goes to its relay in this peer's cluster and to the same slot in one neighbouring cluster. Parity is
     /// no exception: a slot's shards change with every segment, and its tree would be grafted and pruned each time.
     ///
     /// A shard goes to two neighbours if some members call the relay silent, and not to the relay at all if most do,
     /// unless fewer than `k` slots would be left: then this peer may have been late itself, and relays that get nothing
     /// could never show otherwise.
-    fn give_out(&mut self, context: &mut PeerContext, number: SegmentNumber, table: &SlotTable) {
-        let Some(segment) = self.window.get(&number) else {
-            return;
-        };
-        let Some(parity) = segment.digest.as_ref().map(|digest| digest.header().parity) else {
-            return;
-        };
-        let rotation = segment.rotation;
+    fn routes(&self, context: &PeerContext, rotation: Rotation, table: &SlotTable) -> Routes {
         let silent = self.silent_to(table, |callers, fellows| callers * 2 > fellows);
         let left = self.n - silent.union(table.mine).len();
         let silent = if left < self.k { Set64::EMPTY } else { silent };
@@ -146,15 +159,23 @@ impl Stream {
             Some(_) if table.fellows.len() > 1 => silent.union(self.cut_off(table)),
             _ => silent,
         };
-        for shard in rotation.given_out(parity).iter() {
-            let slot = rotation.slot(shard);
-            let mut copies = match table.holder(slot) {
-                Some(relay) if context.links.carries_shards(relay) && !silent.contains(slot) => {
-                    self.give(context, number, shard, &[relay], Class::Live, true);
-                    1 + usize::from(doubtful.contains(slot))
-                }
+        let (mut routes, bypassed) = (Routes::default(), self.bypassed(table));
+        for slot in 0..self.n {
+            let is_owed = |wants| rotation.owes(&wants, self.n - self.k, rotation.shard(slot));
+            let is_fed = |relay: &LinkId| {
+                context.links.carries_shards(*relay)
+                    && match bypassed.contains(slot) {
+                        true => self.wants_of(*relay, table).is_some_and(is_owed),
+                        false => {
+                            !silent.contains(slot) || self.needs_chance(context, table, *relay)
+                        }
+                    }
+            };
+            let relay = table.holder(slot).filter(is_fed);
+            let mut copies = match relay {
+                Some(_) => 1 + usize::from(doubtful.contains(slot)),
                 // A source is no relay of its own stream, so its own slots have only neighbours.
-                _ => 2,
+                None => 2,
             };
             if context.ablated.lacks(Mechanism::SecondCopies) {
                 copies = 0;
@@ -162,14 +183,32 @@ impl Stream {
             let neighbours = &table.epoch.neighbours;
             // A slot always has the same neighbour, so that its column keeps its shape.
             let turn = usize::from(slot);
-            let second: Vec<LinkId> = (0..neighbours.len())
+            let second = (0..neighbours.len())
                 .map(|step| neighbours[(turn + step) % neighbours.len()].holder(slot))
                 .filter_map(|peer| context.links.find(peer))
                 .filter(|&link| context.links.carries_shards(link))
-                .take(copies)
-                .collect();
-            self.give(context, number, shard, &second, Class::Live, true);
+                .take(copies);
+            routes.links.push(relay.into_iter().chain(second).collect());
+            if relay.is_some() {
+                routes.fed.insert(slot);
+            }
         }
+        routes.working = routes.fed.without(silent).without(bypassed);
+        routes.own = table.mine;
+        routes
+    }
+
+    /// Whether a member that others refuse gets the shards of its slots all the same, as further copies. Without neighbouring
+    /// clusters it could not get them otherwise, and so could never deliver the trials that end a refusal.
+    fn needs_chance(&self, context: &PeerContext, table: &SlotTable, relay: LinkId) -> bool {
+        let refuses = |link: &&LinkId| {
+            let wants = self.wants_of(**link, table).unwrap_or_default();
+            let refused = wants.refused.intersection(wants.silent);
+            !refused.intersection(table.slots_of(relay)).is_empty()
+        };
+        table.epoch.neighbours.is_empty()
+            && !(context.free_riders).contains(context.links.peer(relay), context.now)
+            && table.fellows.iter().filter(refuses).count() >= 2
     }
 
     /// The slots of members that all others call silent, and that ask this peer for a subscription.

@@ -15,6 +15,7 @@ mod join;
 mod places;
 mod push;
 mod rules;
+mod shortages;
 mod silence;
 mod split;
 mod standstill;

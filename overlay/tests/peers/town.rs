@@ -55,9 +55,34 @@ pub struct Links {
     pub withheld: BTreeSet<(PeerId, PeerId)>,
     /// Peers behind symmetric NAT, which reach each other only through a circuit relay.
     pub symmetric: BTreeSet<PeerId>,
+    /// The downlinks that limit shards.
+    pub downlinks: BTreeMap<PeerId, Downlink>,
     pub agreed: BTreeMap<PeerId, Vec<Agreed>>,
     /// The segments that each peer played.
     pub played: BTreeMap<PeerId, Vec<SegmentNumber>>,
+}
+
+/// A downlink behind the transport's queues, which let other frames pass and drop shards that have waited for a second.
+pub struct Downlink {
+    bits_per_s: u64,
+    free_at: Time,
+}
+
+impl Downlink {
+    pub fn new(bits_per_s: u64) -> Downlink {
+        Downlink {
+            bits_per_s,
+            free_at: Time::ZERO,
+        }
+    }
+
+    fn carry(&mut self, now: Time, bytes: usize) -> Option<Duration> {
+        (self.free_at < now + seconds(1)).then(|| {
+            let takes = Duration::from_micros(bytes as u64 * 8_000_000 / self.bits_per_s);
+            self.free_at = self.free_at.max(now) + takes;
+            self.free_at.since(now)
+        })
+    }
 }
 
 impl Course for Links {
@@ -69,16 +94,20 @@ impl Course for Links {
 
     fn carry(
         &mut self,
-        _now: Time,
+        now: Time,
         way: (PeerId, PeerId),
         class: Option<Class>,
-        _frame: &Frame,
+        frame: &Frame,
     ) -> Option<Duration> {
         let control = [Class::Control, Class::Notice, Class::Digest];
         let is_shard = class.is_some_and(|class| !control.contains(&class));
         let is_lost = self.cut.contains(&way) || is_shard && self.withheld.contains(&way);
         let delay = 5 + u64::from(way.0.0[0] ^ way.1.0[0]) % 30;
-        (!is_lost).then_some(Duration::from_millis(delay))
+        let queued = match self.downlinks.get_mut(&way.1).filter(|_| is_shard) {
+            Some(downlink) => downlink.carry(now, frame.len())?,
+            None => Duration::ZERO,
+        };
+        (!is_lost).then_some(queued + Duration::from_millis(delay))
     }
 
     fn is_relayed(&self, (a, b): (PeerId, PeerId)) -> bool {

@@ -12,7 +12,7 @@ use hamlet_overlay::{
 };
 
 /// The bits of shards that a peer has sent.
-fn shard_bits(town: &Town, id: PeerId) -> u64 {
+pub fn shard_bits(town: &Town, id: PeerId) -> u64 {
     let sent = &town.peers[&id].report().sent_bytes;
     let classes = [Class::Live, Class::Pull, Class::Backlog];
     8 * classes
@@ -21,7 +21,7 @@ fn shard_bits(town: &Town, id: PeerId) -> u64 {
         .sum::<u64>()
 }
 
-fn viewers(town: &Town) -> Vec<PeerId> {
+pub fn viewers(town: &Town) -> Vec<PeerId> {
     let mut viewers = town.founders();
     viewers.retain(|id| *id != town.source());
     viewers

@@ -213,7 +213,7 @@ impl Stream {
     pub(super) fn improve(&mut self, context: &PeerContext, counted: SlotSet) {
         let (now, length) = (context.now, context.view.parameters.segment());
         let is_settled = self.providers.all.values().all(|one| one.seen == one.slots);
-        if now < self.providers.improve_at || !is_settled {
+        if now < self.providers.improve_at || !is_settled || self.downlink.is_short(now) {
             return;
         }
         self.providers.improve_at = now + length * 4;

@@ -72,6 +72,8 @@ pub struct Reception {
     pub granted_shards: usize,
     /// At the source: how long ago its upload did not suffice for a viewer that has too few other providers.
     pub last_denied: Option<Duration>,
+    /// Whether it leaves out parts of the stream because shards queue up on their way here.
+    pub is_downlink_short: bool,
     /// Whether it is the source, or connected with it.
     pub source_connected: bool,
 }
@@ -123,13 +125,14 @@ impl Stream {
             bits_per_s: self.rate.bits_per_s(context.now),
             last_digest: self.rate.last().map(|at| now.since(at)),
             last_decoded: self.decoded_at.map(|at| now.since(at)),
-            cluster_shards: counted.min(self.k + self.relay_health.wants().extra),
+            cluster_shards: counted.min(self.k + self.reserve(context)),
             subscribed_shards: self.providers.slots().len(),
             providers: self.providers.serving().count(),
             offers: self.providers.offers(now).count(),
             subscribers: self.subscribers.served().count(),
             granted_shards: self.subscribers.granted(),
             last_denied: self.subscribers.denied_at.map(|at| now.since(at)),
+            is_downlink_short: self.downlink.is_short(now),
             source_connected: self.is_source(context)
                 || source.is_some_and(|link| context.links.connected(link)),
         }

@@ -30,10 +30,10 @@ use crate::{
     io::{Class, Refusal},
     message::{Message, Notice, ShardOffer, Subscription},
     network::view::SegmentNumber,
-    stream::{Stream, shard_wants::reserve_max},
+    stream::{Stream, budget::SOURCE_PUSH, shard_wants::reserve_max},
 };
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 /// How many times the stream a viewer grants at most.
 const VIEWER: usize = 3;
@@ -109,7 +109,7 @@ impl Subscribers {
     }
 
     /// How many shards of each segment are granted.
-    pub(super) fn granted(&self) -> usize {
+    pub fn granted(&self) -> usize {
         let slots = self.all.values().map(|one| one.granted.slots.len());
         slots.map(usize::from).sum()
     }
@@ -273,12 +273,18 @@ impl Stream {
             (Some(ceiling), true) => {
                 // Whatever others make it send, some peers have to get the stream.
                 let least = upload.shards_in(ceiling / 4, self.k).min(2 * k);
+                let least = if self.own.feeds_relays {
+                    least
+                } else {
+                    least.max(k)
+                };
                 let left = (ceiling / 4 * 3).saturating_sub(upload.urgent.rate);
                 upload
                     .shards_in(left, self.k)
                     .clamp(least, MAX_AT_SOURCE * k)
             }
             (None, true) => MAX_AT_SOURCE * k,
+            (_, false) if self.downlink.is_short(context.now) => 0,
             (_, false) => upload
                 .planned_shards(upload.urgent.rate, self.k)
                 .unwrap_or(usize::MAX),
@@ -320,12 +326,15 @@ impl Stream {
             .map(|(&link, one)| (one.since, link))
             .collect();
         // A viewer that plays from the source alone keeps its stream, even if one that waits has come earlier.
-        let plays = |link: LinkId| {
-            let Subscription { slots, sole, .. } = self.subscribers.all[&link].granted;
-            let had = asker.filter(|(asker, _)| *asker == link);
-            sole && self.is_source(context) && had.map_or(slots, |(_, had)| had).len() >= self.k
+        let played = |link: LinkId| {
+            let is_sole = self.subscribers.all[&link].granted.sole && self.is_source(context);
+            let whole = self
+                .window
+                .values()
+                .filter(|it| it.has(link).len() >= self.k);
+            if is_sole { whole.count() } else { 0 }
         };
-        order.sort_by_cached_key(|&(since, link)| (!plays(link), since, link));
+        order.sort_by_cached_key(|&(since, link)| (Reverse(played(link)), since, link));
         let claim = |&(_, link): &(Time, LinkId)| {
             let Subscription { slots, sole, .. } = self.subscribers.all[&link].granted;
             let rank = self.rank(context, link);
@@ -460,14 +469,17 @@ impl Stream {
             return;
         }
         let subscriber = self.subscribers.all.get(&link);
-        let got = self.window.values().rev().take(4).find_map(|segment| {
-            // Its subscription may be newer than the segment.
-            let covers = subscriber.filter(|one| one.from <= segment.number);
-            let owed = covers.map(|one| segment.rotation.shards(one.granted.slots));
-            let first = |shards: ShardSet| shards.intersection(segment.have).iter().next();
-            let shard = first(segment.has(link)).or_else(|| first(owed?))?;
-            Some((segment.number, shard))
-        });
+        let recent = self.window.values().rev().take(4);
+        let got = recent
+            .filter(|it| !self.has_paused(link, it.number))
+            .find_map(|segment| {
+                // Its subscription may be newer than the segment.
+                let covers = subscriber.filter(|one| one.from <= segment.number);
+                let owed = covers.map(|one| segment.rotation.shards(one.granted.slots));
+                let first = |shards: ShardSet| shards.intersection(segment.have).iter().next();
+                let shard = first(segment.has(link)).or_else(|| first(owed?))?;
+                Some((segment.number, shard))
+            });
         let Some((number, shard)) = got else {
             // It is tried again, since without a shard it could never answer.
             if self.must_prove(context, link) {
@@ -520,6 +532,8 @@ impl Stream {
             true => ShardSet::below(self.n),
             false => segment.have,
         };
+        let length = segment.digest.as_ref().map_or(0, |it| it.header().length);
+        let bytes = context.coder.shard_len(length as usize);
         let (mut lists, mut shards) = (Vec::new(), BTreeMap::<(u8, bool), Vec<LinkId>>::new());
         for (link, one) in self.subscribers.of(number) {
             let sent = segment.exchange_with(link).map_or(0, |one| one.lists_sent);
@@ -539,7 +553,15 @@ impl Stream {
         if !lists.is_empty() {
             self.give_list(context, number, &lists);
         }
-        for ((shard, proven), to) in shards {
+        for ((shard, proven), mut to) in shards {
+            // Other peers leave out every late shard; the source only these.
+            if self.own.feeds_relays {
+                to.truncate(
+                    context
+                        .upload
+                        .frames_within(context.now, SOURCE_PUSH, bytes),
+                );
+            }
             let sent = self.give(context, number, shard, &to, Class::Live, proven);
             context.upload.provided(sent as u64);
         }

@@ -220,7 +220,11 @@ impl Stream {
     /// Whether this peer's cluster sends it shards.
     pub(in crate::stream) fn is_served(&self, context: &PeerContext) -> bool {
         let served_at = self.providers.served_at;
-        served_at > Time::ZERO && context.now < served_at + self.rate.interval() * UNSERVED
+        let timeout = match self.downlink.is_short(context.now) {
+            true => LEASE,
+            false => self.rate.interval() * UNSERVED,
+        };
+        served_at > Time::ZERO && context.now < served_at + timeout
     }
 
     /// The slots whose shards this peer counts on from its cluster.
@@ -247,18 +251,17 @@ impl Stream {
     }
 
     /// How many slots this peer needs beyond those that it counts on.
-    fn shortfall(&self, counted: SlotSet) -> u8 {
-        let wanted = self.k + self.relay_health.wants().extra;
+    fn shortfall(&self, context: &PeerContext, counted: SlotSet) -> u8 {
+        let wanted = self.k + self.reserve(context);
         // Only the shards that the source gave out are relayed, and their slots change with every segment.
         let given_out = u16::from(self.k + self.parity);
         let relayed = (u16::from(counted.len()) * given_out).div_ceil(self.n.into()) as u8;
         // Where some relays shed load, others are near their limit and often late.
-        let margin = self.k / 8
-            + if self.refusers.is_empty() {
-                0
-            } else {
-                self.k / 2
-            };
+        let margin = match self.refusers.is_empty() {
+            _ if self.downlink.is_short(context.now) => 0,
+            true => self.k / 8,
+            false => self.k / 8 + self.k / 2,
+        };
         let few_slots = (wanted + margin).saturating_sub(counted.len());
         let few_shards = match self.newest {
             Some(_) => wanted.saturating_sub(relayed),
@@ -319,7 +322,7 @@ impl Stream {
         let is_admitted = context.may_visit || context.newest().is_member(context.me);
         let ablated = context.ablated.lacks(Mechanism::PullFromNeighbours);
         self.providers.wanted = match receives && is_admitted && !ablated {
-            true => self.shortfall(counted),
+            true => self.shortfall(context, counted),
             false => 0,
         };
         if self.providers.is_idle() {
@@ -347,7 +350,7 @@ impl Stream {
     /// Notes when the shards of recent segments came, and gives up providers that fail.
     fn judge_providers(&mut self, context: &PeerContext) {
         let now = context.now;
-        let providers = &mut self.providers;
+        let (providers, is_short) = (&mut self.providers, self.downlink.is_short(now));
         let first = providers.judged.map_or(0, |judged| judged + 1);
         let segments = self.window.range(first..).map(|(_, segment)| segment);
         for segment in segments.filter(|one| one.digest.is_some() && !one.backlog) {
@@ -355,7 +358,7 @@ impl Stream {
                 break;
             }
             providers.judged = Some(segment.number);
-            if segment.rounds > 0 {
+            if segment.rounds > 0 && !is_short {
                 providers.release_at = now + HOLD;
             }
             for &(link, expected) in &segment.arrivals.expected {
@@ -374,8 +377,12 @@ impl Stream {
             .filter(|(_, one)| !one.slots.is_empty())
         {
             let is_mute = !one.answered && one.told.is_some_and(|(_, at)| at + TIMEOUT <= now);
+            if is_short {
+                one.missed = 0;
+            }
+            let timeout = if is_short { LEASE } else { TIMEOUT };
             let misses = one.missed & 0b11 == 0b11 || one.missed.count_ones() >= 4;
-            if is_mute || misses || (goes_on && one.heard + TIMEOUT <= now) {
+            if is_mute || misses || (goes_on && one.heard + timeout <= now) {
                 one.keep(SlotSet::EMPTY);
                 failed.push(link);
             }

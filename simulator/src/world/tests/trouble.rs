@@ -153,7 +153,7 @@ fn a_flooded_source_and_clogged_links_do_harm_while_they_last() {
     let fault = |fault| LinkSettings {
         faults: vec![LinkFault {
             fault,
-            during: between(1.0, 2.0),
+            during: between(1.0, 2.25),
         }],
         ..LinkSettings::default()
     };

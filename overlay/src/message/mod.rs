@@ -1,5 +1,9 @@
 //! The messages between peers. `docs/protocol.md` says who sends them when.
 
+mod extension;
+
+pub use extension::Extension;
+
 use crate::{
     base::{
         digest::{Hashes, SignedHeader},
@@ -37,8 +41,10 @@ pub const CHANNELS: Version = 5;
 pub const SUBSCRIPTIONS: Version = 6;
 /// The first version with roll calls and rosters. Programs that understand it execute rules 3.
 pub const TERMS: Version = 7;
+/// The first version with [extensions](Extension).
+const EXTENSIONS: Version = 8;
 /// The newest version of the messages.
-pub const VERSION: Version = 7;
+pub const VERSION: Version = 8;
 
 /// The longest body of a message about learning: a model of 65,536 parameters, and a little around it.
 pub const MAX_LEARNING_BYTES: usize = (1 << 18) + 256;

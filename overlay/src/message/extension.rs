@@ -1,0 +1,79 @@
+//! The messages from version 8 on. [`Message`](super::Message) is exhaustive, so it cannot grow.
+
+use super::{EXTENSIONS, Version};
+use crate::{
+    base::wire::{self, Frame, Malformed},
+    network::view::{SegmentNumber, StreamNumber},
+};
+use serde::{Deserialize, Serialize};
+
+/// The first byte of an extension's frame. No variant of [`Message`](super::Message) has this position.
+const TAG: u8 = 128;
+
+/// A message from one peer to another. Variants travel by position, so new ones go at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Extension {
+    /// The sender's downlink is full: it wants no shards pushed for the rest of a group of pictures.
+    Pause {
+        /// The stream.
+        stream: StreamNumber,
+        /// The first segment that it does not want.
+        from: SegmentNumber,
+        /// The pause ends at the first keyframe from this segment on.
+        resume: SegmentNumber,
+    },
+}
+
+impl Extension {
+    /// The first version that has it.
+    pub(crate) fn version(&self) -> Version {
+        match self {
+            Extension::Pause { .. } => EXTENSIONS,
+        }
+    }
+
+    /// Its frame.
+    pub fn frame(&self) -> Frame {
+        Frame::received(wire::encode_head(&(TAG, self)))
+    }
+
+    /// Decodes a frame.
+    pub fn decode(frame: &Frame) -> Result<Extension, Malformed> {
+        match wire::decode::<(u8, Extension)>(frame)? {
+            ((TAG, extension), body) if body.is_empty() => Ok(extension),
+            _ => Err(Malformed),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::Message;
+    use proptest::prelude::*;
+
+    #[test]
+    fn a_pause_keeps_its_bytes() {
+        let pause = Extension::Pause {
+            stream: 1,
+            from: 7,
+            resume: 300,
+        };
+        assert_eq!(pause.frame().head[..], [128, 0, 1, 7, 251, 44, 1]);
+    }
+
+    proptest! {
+        #[test]
+        fn only_a_whole_extension_is_read_and_never_as_a_message(stream: u16, from: u64, resume: u64) {
+            let pause = Extension::Pause { stream, from, resume };
+            let frame = pause.frame();
+            prop_assert_eq!(Extension::decode(&frame), Ok(pause));
+            prop_assert!(Message::decode(&frame).is_err());
+            let longer = [&frame.head[..], &[0]].concat().into();
+            for damaged in (0..frame.len()).map(|end| frame.head.slice(..end)).chain([longer]) {
+                prop_assert!(Extension::decode(&Frame::received(damaged)).is_err());
+            }
+        }
+    }
+}
