@@ -358,7 +358,7 @@ impl<T: Transport> Driver<T> {
             links: links.collect(),
             addresses: addresses.collect(),
             receptions: self.receptions(),
-            is_uplink_too_slow: self.uplink.is_too_slow(),
+            fitting_bits_per_s: self.uplink.fitting_rate(),
             routes: self.routes.clone(),
             network: self.terms.borrow().clone(),
             around: self.around(),
@@ -461,13 +461,17 @@ impl<T: Transport> Driver<T> {
     }
 
     fn sample_uplink(&mut self) {
-        self.uplink.sample(&self.transport.report());
-        let (peer, me) = (&self.made.peer, self.origin.me);
-        let streams = (0..).zip(&peer.view().publishers[..]);
-        let rates = streams.filter_map(|(number, one)| {
-            Some((peer.reception(number)?.bits_per_s, one.stream == me))
-        });
-        self.transport.pace(uplink::floor(rates));
+        let (peer, mut all, mut own) = (&self.made.peer, 0, 0);
+        for (number, publisher) in (0..).zip(&peer.view().publishers[..]) {
+            let rate = peer.reception(number).map_or(0, |it| it.bits_per_s);
+            all += rate;
+            own += rate * u64::from(publisher.stream == self.origin.me);
+        }
+        let limit = self.origin.config.upload_bits_per_s;
+        self.uplink.sample(&self.transport.report(), limit, own);
+        self.transport.pace(uplink::floor(all));
+        let is_congested = self.transport.is_line_congested();
+        self.made.peer.set_line_congested(is_congested);
     }
 
     /// Remembers the peers around.

@@ -59,9 +59,9 @@ pub struct PeerStatus {
     /// How it receives each stream.
     #[serde(skip)]
     pub(crate) receptions: BTreeMap<StreamNumber, Reception>,
-    /// Whether it has had more to send than its connections carry for some seconds.
+    /// If its uplink is too slow for its own stream: the rate of a stream that would fit.
     #[serde(skip)]
-    pub(crate) is_uplink_too_slow: bool,
+    pub(crate) fitting_bits_per_s: Option<u64>,
     /// The addresses at which its settings say that others reach it.
     #[serde(skip)]
     pub(crate) external_addresses: Vec<String>,

@@ -1,4 +1,4 @@
-//! Finds out from the transport's counters whether the peer has more to send than its connections carry.
+//! The rate that a peer defends on its uplink, and whether that uplink is too slow for the peer's own stream.
 
 use crate::transport::counters::TransportReport;
 use hamlet_overlay::io::Class;
@@ -6,64 +6,55 @@ use std::time::Duration;
 
 /// How often the counters are read.
 pub(super) const SAMPLE_EVERY: Duration = Duration::from_secs(1);
-/// After this many congested samples in a row the uplink is too slow. A peer that vanished congests its connection too, but
+/// After this many short samples in a row the uplink is too slow. Frames for a peer that vanished are dropped too, but
 /// only until the idle timeout of 5 s.
-const CONGESTED: u32 = 6;
-/// Below this many bytes in a sample no video is sent.
-const QUIET_BYTES: u64 = 4_000;
-
-/// However long the queue of its uplink, a peer may send this many bits per second, or this many times its own stream.
+const LASTING: u32 = 6;
+/// The floor is this many times the live streams, and at least this many bits per second.
+const COPIES: u64 = 2;
 const LEAST_BITS_PER_S: u64 = 500_000;
-const LEAST_COPIES: u64 = 2;
 
-/// The least rate to which the upload is paced, from the rate of each stream and whether it is the peer's own. Without live video
-/// nothing is paced.
-pub(super) fn floor(streams: impl Iterator<Item = (u64, bool)>) -> Option<u64> {
-    let live = streams.filter(|(rate, _)| *rate > 0);
-    live.map(|(rate, is_own)| LEAST_BITS_PER_S.max(rate * LEAST_COPIES * u64::from(is_own)))
-        .max()
+/// The floor of the congestion control, from the rate of all streams together. Without live video there is none.
+pub(super) fn floor(streams: u64) -> Option<u64> {
+    (streams > 0).then(|| LEAST_BITS_PER_S.max(COPIES * streams))
 }
 
-/// The state of the uplink.
+/// The state of the uplink. All rates are in bits per second.
 #[derive(Default)]
 pub(super) struct Uplink {
-    /// Its rate in bits per second, if the transport has found that it limits the upload.
+    /// Its rate, if the transport has found that it limits the upload.
     pub measured: Option<u64>,
-    last: Sample,
-    congested: u32,
-}
-
-#[derive(Clone, Copy, Default)]
-struct Sample {
-    /// Bytes handed to connections, which buffer many seconds of video before the queue has to drop any.
-    handed: u64,
-    /// Bytes that left the sockets.
-    sent: u64,
-    /// Frames of video that the queue dropped.
-    dropped: u64,
+    /// The bytes that were sent and the shards that were dropped up to the last sample.
+    last: (u64, u64),
+    /// How many samples in a row were short, and what the uplink carried in them, smoothed.
+    short: u32,
+    carries: u64,
 }
 
 impl Uplink {
-    /// Takes the next sample.
-    pub fn sample(&mut self, report: &TransportReport) {
-        let dropped = |class| report.dropped_frames.get(&class).copied().unwrap_or(0);
-        let now = Sample {
-            handed: report.sent_bytes_total(),
-            sent: report.wire_sent_bytes,
-            dropped: dropped(Class::Live) + dropped(Class::Digest),
-        };
+    /// Takes the next sample, at a peer with this upload limit whose own stream has this rate.
+    pub fn sample(&mut self, report: &TransportReport, limit: Option<u64>, stream: u64) {
+        let dropped = report.dropped_frames.get(&Class::Live).copied();
+        let now = (report.sent_bytes_total(), dropped.unwrap_or(0));
         let last = std::mem::replace(&mut self.last, now);
-        let (handed, sent) = (now.handed - last.handed, now.sent - last.sent);
-        let lags = handed > QUIET_BYTES && sent < handed / 5 * 4;
-        self.congested = match lags || now.dropped > last.dropped {
-            true => self.congested.saturating_add(1),
-            false => 0,
+        let sent = 8 * (now.0 - last.0) / SAMPLE_EVERY.as_secs();
+        // TCP connections are not measured. Drops for some slow viewers leave a whole stream to the others.
+        let by_drops = (now.1 > last.1 && sent < stream).then_some(sent);
+        let carries = [limit, self.measured, by_drops].into_iter().flatten().min();
+        // With less than a quarter to spare, hardly any parity leaves.
+        let Some(carries) = carries.filter(|it| *it < stream + stream / 4) else {
+            self.short = 0;
+            return;
         };
+        self.carries = match self.short {
+            0 => carries,
+            _ => (self.carries + carries) / 2,
+        };
+        self.short = self.short.saturating_add(1);
     }
 
-    /// Whether video has been piling up or dropped for some seconds.
-    pub fn is_too_slow(&self) -> bool {
-        self.congested >= CONGESTED
+    /// The rate of a stream that would fit, if the uplink has been too slow for some seconds.
+    pub fn fitting_rate(&self) -> Option<u64> {
+        (self.short >= LASTING).then_some(self.carries / COPIES)
     }
 }
 
@@ -72,21 +63,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_lasting_congestion_counts() {
+    fn only_a_lasting_shortage_of_the_own_uplink_counts() {
         let (mut uplink, mut report) = (Uplink::default(), TransportReport::default());
-        let mut after = |seconds, sent, dropped| {
+        let mut after = |seconds, measured, sent: u64, dropped| {
+            uplink.measured = measured;
             for _ in 0..seconds {
-                *report.sent_bytes.entry(Class::Live).or_default() += 100_000;
+                *report.sent_bytes.entry(Class::Live).or_default() += sent / 8;
                 *report.dropped_frames.entry(Class::Live).or_default() += dropped;
-                report.wire_sent_bytes += sent;
-                uplink.sample(&report);
+                uplink.sample(&report, None, 6_000_000);
             }
-            uplink.is_too_slow()
+            uplink.fitting_rate()
         };
-        assert!(!after(10, 104_000, 0));
-        assert!(!after(5, 50_000, 0));
-        assert!(after(1, 50_000, 0));
-        assert!(!after(1, 104_000, 0));
-        assert!(after(6, 104_000, 3));
+        assert_eq!(after(10, Some(18_000_000), 12_000_000, 0), None);
+        assert_eq!(after(10, None, 9_000_000, 9), None, "a slow viewer");
+        assert_eq!(after(5, Some(5_000_000), 4_000_000, 0), None);
+        assert_eq!(after(1, Some(5_000_000), 4_000_000, 0), Some(2_500_000));
+        assert_eq!(after(1, None, 9_000_000, 0), None);
+        assert_eq!(after(6, None, 4_000_000, 9), Some(2_000_000));
     }
 }

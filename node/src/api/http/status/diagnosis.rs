@@ -40,7 +40,7 @@ pub enum Reason {
     NoUpload,
     /// Segments are announced, but too few of their shards arrive.
     TooFewShards,
-    /// At the source: its connections carry less than it has to send.
+    /// At the source: its uplink is too slow for the stream.
     SlowUplink,
     /// At the source: no peer is connected.
     NobodyConnected,
@@ -148,6 +148,14 @@ fn is_recent(ago_ms: Option<u64>) -> bool {
     ago_ms.is_some_and(|ms| Duration::from_millis(ms) < STALLED)
 }
 
+/// A measured rate, rounded down to two digits.
+fn rounded(bits_per_s: u64) -> Rate {
+    let step = 10u64.pow(bits_per_s.max(10).ilog10() - 1);
+    Rate {
+        bits_per_s: bits_per_s / step * step,
+    }
+}
+
 /// What a diagnosis rests on.
 #[derive(Clone, Default)]
 struct Symptoms {
@@ -171,10 +179,13 @@ struct Symptoms {
     /// The rate of what is played in bits per second, and whether segments were skipped lately.
     played_bits_per_s: u64,
     skips: bool,
+    /// Whether shards queue up on their way here.
+    is_downlink_short: bool,
     /// At the source: whether segments are cut, and whether some were dropped lately.
     publishes: bool,
     drops: bool,
-    is_uplink_too_slow: bool,
+    /// At the source, if its uplink is too slow: the rate that would fit, in bits per second.
+    fitting: Option<u64>,
     /// At the source: whether viewers that depend on it were denied shards lately.
     denies: bool,
 }
@@ -228,7 +239,14 @@ pub(in crate::api::http) async fn diagnose(
         playable: (playback.heard().await.get(&stream)).is_some_and(|heard| heard.playable),
         publishes: (tally.published(stream)).is_some_and(|at| at.elapsed() < STALLED),
         drops: tally.dropped().is_some_and(|at| at.elapsed() < LATELY),
-        is_uplink_too_slow: status.is_uplink_too_slow,
+        fitting: [
+            status.fitting_bits_per_s,
+            service.tabs().status().fitting_bits_per_s,
+        ]
+        .into_iter()
+        .flatten()
+        .min(),
+        is_downlink_short: (status.receptions.get(&stream)).is_some_and(|it| it.is_downlink_short),
         denies: (status.receptions.get(&stream))
             .is_some_and(|known| known.last_denied.is_some_and(|ago| ago < STALLED)),
     };
@@ -250,11 +268,8 @@ impl Symptoms {
                 "no peer is connected, so only this node has the stream",
                 "give out its address or a link, and check that UDP and TCP reach this node's port",
             )
-        } else if self.is_uplink_too_slow {
-            Reason::SlowUplink.because(
-                "frames are dropped or late: this node's uplink is too slow for the stream",
-                "encode at a lower rate, or raise --upload-limit if it is set",
-            )
+        } else if let Some(fitting) = self.fitting {
+            self.slow_uplink(fitting)
         } else if self.denies {
             Reason::NoUpload.because(
                 "some viewers can get the stream only from this node, whose upload does not suffice for them",
@@ -263,6 +278,18 @@ impl Symptoms {
         } else {
             None
         }
+    }
+
+    fn slow_uplink(&self, fitting: u64) -> Option<Diagnosis> {
+        let line = match self.connected == 1 && !self.has_viewers {
+            true => "this node's uplink, or the line of its only peer,",
+            false => "this node's uplink",
+        };
+        let (stream, fitting) = (rounded(self.reception.bits_per_s), rounded(fitting));
+        Reason::SlowUplink.because(
+            format!("{line} is too slow for a stream of {stream}/s"),
+            &format!("encode at {fitting}/s or less, or raise --upload-limit if it is set"),
+        )
     }
 
     fn at_viewer(&self) -> Option<Diagnosis> {
@@ -334,15 +361,27 @@ impl Symptoms {
 
     fn starved(&self) -> Option<Diagnosis> {
         let (shards, k) = (self.shards(), u64::from(self.k));
-        if shards < k {
-            return Reason::NoUpload.because(
-                format!("peers have the stream but no upload to spare: they give {shards} of the {k} shards that a segment needs"),
-                "this node keeps asking; it helps if the source or others raise --upload-limit, and if all viewers relay. A slow download here looks the same",
+        // A queue that three connections share is this machine's.
+        if self.is_downlink_short && self.connected >= 3 {
+            let stream = rounded(self.reception.bits_per_s);
+            return Reason::TooFewShards.because(
+                format!("your connection is too slow for a stream of {stream}/s, so parts of it are left out"),
+                "stop other downloads, or use a faster line",
             );
         }
+        if shards < k && !self.is_downlink_short {
+            return Reason::NoUpload.because(
+                format!("peers have the stream but no upload to spare: they give {shards} of the {k} shards that a segment needs"),
+                "this node keeps asking; it helps if the source or others raise --upload-limit, and if all viewers relay",
+            );
+        }
+        let why = match self.connected == 1 || self.is_downlink_short {
+            true => "the path from the source is too slow at one of its ends",
+            false => "the source or other peers send too slowly",
+        };
         Reason::TooFewShards.because(
-            "segments are announced, but too few of their shards arrive: the source's uplink or this machine's connection is too slow, or was just interrupted",
-            "`hamlet doctor` at the source says whether it is its uplink; a lower rate helps in both cases",
+            format!("segments are announced, but too few of their shards arrive: {why}, or a line was just interrupted"),
+            "`hamlet doctor` at the source says which rate would fit",
         )
     }
 }
@@ -413,11 +452,28 @@ mod tests {
     }
 
     #[test]
+    fn a_viewer_is_told_of_a_slow_connection_only_if_it_is_its_own() {
+        for is_downlink_short in [false, true] {
+            for connected in [1, 8] {
+                let it = Symptoms {
+                    skips: true,
+                    is_downlink_short,
+                    connected,
+                    ..healthy()
+                };
+                let is_blamed = it.at_viewer().unwrap().says.contains("your connection");
+                assert_eq!(is_blamed, is_downlink_short && connected == 8);
+            }
+        }
+    }
+
+    #[test]
     fn a_source_names_what_keeps_its_stream_from_others() {
         let mut it = healthy();
         let reason = |it: &Symptoms| it.at_source().map(|found| found.reason);
         assert_eq!(reason(&it), None);
-        it.is_uplink_too_slow = true;
+        it.fitting = Some(2_468_000);
+        assert!(it.at_source().unwrap().remedy.contains("2.4Mbit/s"));
         assert_eq!(reason(&it), Some(SlowUplink));
         it.connected = 0;
         assert_eq!(reason(&it), Some(NobodyConnected));
