@@ -16,7 +16,6 @@ const WARM_UP_S: f64 = 20.0;
 const SCORED_S: f64 = 45.0;
 
 #[test]
-#[ignore = "needs congestion control that tolerates loss"]
 fn a_show_from_home_plays_on_wifi_overseas_and_mobile_lines() {
     let Some(mut network) = Network::new() else {
         return;
