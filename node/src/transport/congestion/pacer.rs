@@ -86,20 +86,28 @@ impl Pacer {
 
         let is_quiet = sample.delay < QUIET && !loses;
         let had_queue = self.recent.iter().any(|one| one.delay > OVERLOAD_DELAY);
-        if is_quiet && (self.is_below_least || had_queue && !self.was_overloaded && rate <= floor) {
+        let was_unknown = self.is_below_least || had_queue && !self.was_overloaded && rate <= floor;
+        // A sample between two segments says little.
+        let is_busy = sample.bytes >= BUSY_BYTES || self.recent.iter().all(|one| one.delay < QUIET);
+        if is_quiet && is_busy && was_unknown {
             // A long queue is gone, and not because the rate was cut to the line's. So nothing is known of that.
             *self = Pacer::default();
         }
         if sample.standing < QUIET && is_quiet {
             self.overload_delay = Duration::ZERO;
         }
-        self.quiet = match (is_quiet, sent >= rate / 3.0 && sample.bytes >= BUSY_BYTES) {
-            (true, true) => self.quiet + 1,
+        self.quiet = match (is_quiet, sent >= rate / 3.0) {
+            (true, true) => self.quiet + u32::from(is_busy),
             (true, false) => 1,
             // Jitter must not keep it below the floor.
             (false, _) => u32::from(rate < floor && sample.delay < CONGESTED && !loses),
         };
-        let growth = 1.0 + MOST_GROWTH.min(GROWTH * f64::from(self.quiet));
+        let steps = if is_busy {
+            self.quiet
+        } else {
+            self.quiet.min(1)
+        };
+        let growth = 1.0 + MOST_GROWTH.min(GROWTH * f64::from(steps));
         let grown = self.rate.map(|it| self.defended(floor).max(it * growth));
         self.rate = grown.filter(|rate| *rate < UNUSED * sent.max(floor));
         self.rate.map(|rate| rate as u64)
