@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{
     collections::BTreeMap,
-    fs::{File, OpenOptions},
+    fs::{self, File, OpenOptions},
     io::{self, Read, Write},
     path::{Path, PathBuf},
 };
@@ -65,6 +65,25 @@ impl Kept {
         Ok(Kept { worlds, file })
     }
 
+    /// Moves the results of another build to a file of their own, says so, and begins without any.
+    ///
+    /// # Errors
+    /// The file cannot be moved or made anew.
+    pub fn set_aside(self) -> Result<Kept, String> {
+        let Some((path, _)) = self.file else {
+            return Ok(Kept::default());
+        };
+        let mut names = (1..u32::MAX).map(|number| path.with_added_extension(number.to_string()));
+        let aside = names.find(|name| !name.exists()).unwrap_or_default();
+        let (from, to) = (path.display(), aside.display());
+        fs::rename(&path, &aside)
+            .map_err(|problem| format!("cannot move {from} to {to}: {problem}"))?;
+        eprintln!(
+            "{from} had the results of another build; they are now in {to}, and all worlds run again"
+        );
+        Kept::open(Some(&path))
+    }
+
     /// The result of a world, if it was run.
     pub fn get(&self, scenario: &str) -> Option<&Value> {
         self.worlds.get(scenario)
@@ -92,7 +111,6 @@ impl Kept {
 mod tests {
     use super::*;
     use serde_json::json;
-    use std::fs;
 
     #[test]
     fn what_was_run_is_there_again_and_a_torn_line_is_not() {

@@ -40,7 +40,7 @@ pub struct Arguments {
     /// An option of `hamlet-lab simulate` and its values, with spaces between them; `behavior=all` is every kind
     #[arg(long, required = true, value_name = "OPTION=VALUES", value_parser = vary)]
     vary: Vec<Vary>,
-    /// The file for the results of all worlds, one a line; made if there is none
+    /// The file for the results of all worlds, one a line; made if there is none. Before it is extended, results of another build move to PATH.1
     #[arg(long, value_name = "PATH")]
     keep: Option<PathBuf>,
     /// How many worlds run side by side, each on one thread [default: one per processor]
@@ -121,8 +121,8 @@ fn vary(text: &str) -> Result<Vary, String> {
 fn fill(kept: Kept, cases: &[Case<Scenario>], threads: usize) -> Result<Kept, String> {
     let (done, missing): (Vec<_>, Vec<_>) =
         (worlds(cases)?.into_iter()).partition(|world| kept.get(&world.text).is_some());
-    if !missing.is_empty() {
-        check_again(&kept, &done)?;
+    if !missing.is_empty() && !is_of_this_build(&kept, &done)? {
+        return fill(kept.set_aside()?, cases, threads);
     }
     let kept = Mutex::new(kept);
     parallel::run(threads, &missing, done.len(), |world, tell| {
@@ -191,25 +191,18 @@ fn run_one(world: &World) -> Result<Value, String> {
 }
 
 /// Runs the kept world that took least again: results of another build may not be mixed with today's.
-fn check_again(kept: &Kept, done: &[World]) -> Result<(), String> {
+fn is_of_this_build(kept: &Kept, done: &[World]) -> Result<bool, String> {
     let took = |world: &&World| {
         let run = kept.get(&world.text);
         run.and_then(|run| run["events"].as_u64())
             .unwrap_or(u64::MAX)
     };
     let Some(world) = done.iter().min_by_key(took) else {
-        return Ok(());
+        return Ok(true);
     };
     let then = kept.get(&world.text).map(|run| &run["trace_hash"]);
     let now = run_one(world)?;
-    if interrupt::asked() || then == Some(&now["trace_hash"]) {
-        return Ok(());
-    }
-    Err(format!(
-        "the results kept are those of another build of this program: a world of seed {} came out differently; \
-         give another file by --keep, or delete this one",
-        world.seed
-    ))
+    Ok(interrupt::asked() || then == Some(&now["trace_hash"]))
 }
 
 /// The cases of which anything was run.
@@ -359,9 +352,15 @@ kind = "none"
             first.replace("\"trace_hash\":\"", "\"trace_hash\":\"0"),
         )
         .unwrap();
-        let problem = fill(Kept::open(Some(&path)).unwrap(), &cases(), 2)
-            .err()
-            .unwrap();
-        assert!(problem.contains("another build"), "{problem}");
+        let other = fs::read(&path).unwrap();
+        let (first, second) = (
+            path.with_added_extension("1"),
+            path.with_added_extension("2"),
+        );
+        fs::write(&first, "taken").unwrap();
+        fill(Kept::open(Some(&path)).unwrap(), &cases(), 2).unwrap();
+        assert_eq!(fs::read(second).unwrap(), other);
+        assert_eq!(fs::read(first).unwrap(), b"taken");
+        assert!(!fs::read(&path).unwrap().starts_with(&other));
     }
 }
