@@ -187,7 +187,7 @@ impl Stream {
         let (round, table) = (segment.rounds, &segment.table);
         let carried = segment.at_hand().intersection(ShardSet::below(LISTS));
         let turn = usize::from(round) + segment.number as usize;
-        // If no carrier delivered, perhaps no fellow has the list, and it has to come from the source or a neighbour.
+        // If no carrier delivered, perhaps no member has the list, and it has to come from the source or a neighbour.
         let source = || {
             self.source_beside(context, table, 1)
                 .filter(|_| round % 2 == 1 || segment.list_ask.is_none())
