@@ -67,7 +67,7 @@ impl Hls {
         let hls = Arc::new(Hls::default());
         let (filled, mut player) = (hls.clone(), Player::new(segments, Duration::MAX, None));
         tokio::spawn(async move {
-            while let Some(played) = player.next().await {
+            while let Some(played) = player.next_decodable().await {
                 if filled.shelf().push(&played) {
                     filled.changes.send_replace(());
                 }

@@ -229,6 +229,16 @@ impl<T: Piece> Player<T> {
         Player { last, ..self }
     }
 
+    /// Like [`Player::next`], but after a gap it goes on where a decoder can start.
+    pub(super) async fn next_decodable(&mut self) -> Option<Played<T>> {
+        let mut played = self.next().await?;
+        while played.gap && !played.piece.random_access() {
+            played = self.next().await?;
+            played.gap = true;
+        }
+        Some(played)
+    }
+
     /// The next piece, once it is there; `None` when the stream has ended.
     pub async fn next(&mut self) -> Option<Played<T>> {
         loop {
@@ -256,7 +266,7 @@ impl<T: Piece> Player<T> {
 /// The bytes of a stream from a point where a decoder can start.
 pub fn bytes(player: Player) -> impl Stream<Item = Result<Bytes, Infallible>> {
     let segments = stream::unfold(player, |mut player| async {
-        let pieces = pieces(&player.next().await?);
+        let pieces = pieces(&player.next_decodable().await?);
         Some((stream::iter(pieces).map(Ok), player))
     });
     segments.flatten()
@@ -340,6 +350,20 @@ mod tests {
         channel.send_modify(Window::end);
         // A hole before its first segment is no gap for a player.
         assert_eq!(reading.await.unwrap(), [(4, false), (5, false), (7, true)]);
+    }
+
+    #[tokio::test]
+    async fn after_a_gap_a_decoder_gets_nothing_before_the_next_keyframe() {
+        let channel = Channel::default();
+        for number in [4, 6, 7, 8, 9] {
+            push(&channel, number, false);
+        }
+        channel.send_modify(Window::end);
+        let (mut player, mut read) = (Player::after(&channel, 3), Vec::new());
+        while let Some(played) = player.next_decodable().await {
+            read.push((played.piece.number, played.gap));
+        }
+        assert_eq!(read, [(4, false), (8, true), (9, false)]);
     }
 
     #[tokio::test]
