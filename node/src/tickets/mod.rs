@@ -1,6 +1,7 @@
 //! The tickets of a node: it writes them, counts who watches by them, and takes them back.
 //!
 //! A stream's source may name other nodes in its tickets, if these offer seats. Any other node signs for its own seats only.
+//! Viewers reveal their IP addresses to these nodes, and may play unverified video from them, so no stranger is named unasked.
 
 mod audience;
 mod notices;
@@ -22,7 +23,7 @@ use hamlet_overlay::{
         hash::Hash,
         identity::{Ed25519Signer, PeerId, Signer},
     },
-    network::{genesis::Publisher, view::StreamNumber},
+    network::{admission::Admission, genesis::Publisher, view::StreamNumber},
 };
 use hamlet_tabs::planner::LEAST_SHARE;
 use notices::Notice;
@@ -82,6 +83,8 @@ struct State {
     rates: Rates,
     /// Of linked nodes.
     offers: BTreeMap<PeerId, Offer>,
+    /// The nodes that the streamer has chosen to serve its channel.
+    chosen: Vec<PeerId>,
 }
 
 /// The public address from which a request has come to a channel's port.
@@ -95,6 +98,13 @@ struct Offer {
     seats: u16,
 }
 
+impl Offer {
+    /// A page that was loaded by HTTPS can use only nodes with HTTPS.
+    fn is_usable_from(&self, page: &Origin) -> bool {
+        self.site.is_secure() || !page.is_secure()
+    }
+}
+
 /// What a new ticket is to allow.
 pub struct Wanted {
     /// The stream that it shows.
@@ -105,7 +115,7 @@ pub struct Wanted {
     pub lasts: Duration,
     /// This node's web address, if it is not the usual one.
     pub site: Option<Origin>,
-    /// The other nodes that may stand in it; all that offer seats, if `None`.
+    /// The other nodes that may stand in it; if `None`, all that offer seats, except strangers in a network that anybody may join.
     pub with: Option<Vec<PeerId>>,
 }
 
@@ -157,6 +167,32 @@ impl Tickets {
     pub(crate) fn following(self, terms: driver::Terms) -> Tickets {
         let terms = Some(terms);
         Tickets { terms, ..self }
+    }
+
+    /// Sets the nodes that serve this node's channel.
+    pub(crate) fn choose(&self, nodes: Vec<PeerId>) {
+        self.state().chosen = nodes;
+    }
+
+    /// Those of them that offer seats now.
+    pub(crate) fn serving(&self) -> Vec<PeerId> {
+        let (state, site) = (self.state(), self.setup.site.as_ref());
+        let serves = |node: &PeerId| {
+            let offer = state.offers.get(node).zip(site);
+            offer.is_some_and(|(offer, site)| offer.is_usable_from(site))
+        };
+        state.chosen.iter().copied().filter(serves).collect()
+    }
+
+    /// Whether a node has joined without anybody's consent, and was not chosen since.
+    fn is_stranger(&self, node: PeerId) -> bool {
+        let has_walked_in = self.terms.as_ref().is_some_and(|terms| {
+            let network = terms.borrow();
+            let policy = &network.admitted().policy;
+            matches!(policy, Admission::Open | Admission::Work { .. })
+                && network.founder(node).is_none()
+        });
+        has_walked_in && !self.state().chosen.contains(&node)
     }
 
     /// A new ticket.
@@ -237,10 +273,7 @@ impl Tickets {
             site.to_string(),
         );
         let mut offers = self.state().offers.clone();
-        // A page from HTTPS cannot use others.
-        offers.retain(|_, offer| {
-            source.stream == self.me() && (offer.site.is_secure() || !site.is_secure())
-        });
+        offers.retain(|_, offer| source.stream == self.me() && offer.is_usable_from(site));
         if let Some(with) = &wanted.with {
             if let Some(node) = with.iter().find(|node| !offers.contains_key(node)) {
                 let text = format!(
@@ -249,6 +282,8 @@ impl Tickets {
                 return Err(Failure::new(Kind::Refused, text));
             }
             offers.retain(|node, _| with.contains(node));
+        } else {
+            offers.retain(|node, _| !self.is_stranger(*node));
         }
         let others = offers
             .into_iter()

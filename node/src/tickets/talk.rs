@@ -1,6 +1,6 @@
 //! What nodes tell each other about tickets: seats and numbers of viewers go to the sources that they are linked with, notices to everybody.
 
-use super::{Offer, Tickets, notices::Notice};
+use super::{Offer, Tickets, USUAL_SEATS, notices::Notice};
 use crate::driver::{PeerHandle, Stopped};
 use hamlet_consensus::wire;
 use hamlet_overlay::{base::identity::PeerId, message::Channel};
@@ -100,6 +100,11 @@ impl Tickets {
                 Ok(None)
             }
             Message::Viewers(viewers) => {
+                // The source signs the sum.
+                let viewers = match self.is_stranger(from) {
+                    true => viewers.min(USUAL_SEATS),
+                    false => viewers,
+                };
                 self.state().audience.report(from, viewers);
                 Ok(None)
             }

@@ -58,6 +58,8 @@ const name = (quality) => (quality === AUDIO ? "Audio only" : `${quality}p`);
 export class Show {
   #feed;
   #elements;
+  /** The last title from the source or the page's own node. @type {string | null | undefined} */
+  #title;
 
   /**
    * @param {Feed | null} feed
@@ -72,12 +74,15 @@ export class Show {
   }
 
   /** @param {State} state */
-  update({ about, replay, state, verified }) {
+  update({ about, replay, state, url, verified }) {
     const { header, title, audience } = this.#elements;
     const isLive = about.state === "playing";
     // During a show, the source's signed word counts, not the node's.
     const signed = isLive && verified && !replay && state === "playing" ? this.#feed?.about : null;
-    const show = signed ?? about;
+    // Nor does that of another origin, unless its video is taken unverified anyway.
+    const isTrusted = !verified || new URL(url).origin === location.origin;
+    const show = signed ?? (isTrusted ? about : { title: this.#title, audience: 0 });
+    this.#title = show.title;
     header.hidden = typeof show.title !== "string";
     write(title, show.title || "Live");
     const tab = `${show.title || "Live"} · Hamlet`;

@@ -52,7 +52,7 @@ fn issue(service: &Service) -> Result<(Ticket, String), Failure> {
             viewers: None,
             lasts: LONGEST,
             site: None,
-            with: None,
+            with: Some(tickets.serving()),
         };
         let id = channel.ticket_id();
         let ticket = tickets.write_as(id, wanted, channel.relays)?;

@@ -32,7 +32,7 @@ pub struct Wish {
     pub seconds: u64,
     /// The node's web address, if it is not the usual one.
     pub site: Option<String>,
-    /// The keys of the other nodes that may show the stream; all that offer seats, if it is missing.
+    /// The keys of the other nodes that may show the stream; if it is missing, all that offer seats, except strangers.
     pub with: Option<Vec<String>>,
 }
 

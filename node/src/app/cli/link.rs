@@ -25,8 +25,8 @@ use tracing::{info, warn};
 /// Give out a link with which others watch a stream in a browser
 ///
 /// The link opens the video and nothing else of the node, expires, and can be revoked. A source's link also names the
-/// connected nodes that take viewers. Browser tabs verify the stream against the source's signature, and relay it to each
-/// other. Viewers trust only the node that serves the page.
+/// connected nodes that take viewers; in a network that anybody may join, only founders and those of --with. Browser tabs
+/// verify the stream against the source's signature, and relay it to each other. Viewers trust the node that serves the page.
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
     #[command(flatten)]

@@ -122,22 +122,19 @@ impl Live {
         viewer
     }
 
-    /// Starts a viewer's node. Returns it, and a link of its own.
-    pub fn join(&self, name: &str) -> (Process, String) {
-        let on = |words: &[&str]| {
-            let mut command = self.town.hamlet(words);
-            command.arg("--folder").arg(self.town.path(name));
-            command
-        };
-        let node = on(&[
-            "node",
-            "--join",
-            self.address("join"),
-            "--http",
-            "127.0.0.1:0",
-        ]);
+    /// A command in the folder of a viewer's node.
+    pub fn at_viewer(&self, name: &str, words: &[&str]) -> Command {
+        let mut command = self.town.hamlet(words);
+        command.arg("--folder").arg(self.town.path(name));
+        command
+    }
+
+    /// Starts a viewer's node with these further options. Returns it, and a link of its own.
+    pub fn join(&self, name: &str, words: &[&str]) -> (Process, String) {
+        let mut node = self.at_viewer(name, &["node", "--join", self.address("join")]);
+        node.args(["--http", "127.0.0.1:0"]).args(words);
         let node = self.town.start(name, node);
-        let written = wait("a link", || ask(on(&["link"])));
+        let written = wait("a link", || ask(self.at_viewer(name, &["link"])));
         (node, written["link"].as_str().unwrap().to_owned())
     }
 }

@@ -1,5 +1,6 @@
 //! A channel, from `hamlet live` to browsers.
 
+mod guests;
 mod live;
 mod qualities;
 mod replay;
@@ -117,7 +118,7 @@ fn sixty_viewers_at_six_nodes_are_counted_within_ten_seconds() {
         return;
     };
     let nodes: Vec<_> = (1..6)
-        .map(|number| live.join(&format!("viewer-{number}")))
+        .map(|number| live.join(&format!("viewer-{number}"), &[]))
         .collect();
     let own = live.ask(&["link"])["link"].take();
     let links = nodes.iter().map(|(_, link)| link.as_str());

@@ -42,7 +42,7 @@ async fn go_live(publisher: &mut Viewer) {
 async fn a_camera_reaches_a_browser_through_two_nodes_within_two_seconds() {
     let Some(live) = Live::new(&[]) else { return };
     let (studio, early) = (live.address("studio"), format!("{SMALL}; {CAMERA}"));
-    let (_node, link) = live.join("viewer");
+    let (_node, link) = live.join("viewer", &[]);
     let mut publisher = Viewer::open(&live.chromium, &format!("{studio}0"), &early).await;
     go_live(&mut publisher).await;
     publisher.says("says", "does not allow publishing").await;

@@ -23,6 +23,7 @@ use crate::{
 };
 use addresses::{Addresses, Host};
 use clap::Args;
+use hamlet_overlay::base::identity::PeerId;
 use shows::Shows;
 use std::{
     io,
@@ -61,6 +62,9 @@ pub(super) struct Arguments {
     /// Keep the page's tabs from relaying to each other, so that viewers do not learn each other's IP addresses
     #[arg(long)]
     server_only: bool,
+    /// Let this node serve the channel's viewers too, while it is connected and sets --viewers. It learns their IP addresses. May be repeated
+    #[arg(long, value_name = "KEY", value_delimiter = ',')]
+    with: Vec<PeerId>,
     /// IP address or DNS name at which others reach this machine [default: its own IP address]
     #[arg(long, value_name = "HOST")]
     host: Option<Host>,
@@ -147,6 +151,9 @@ impl Arguments {
         let stream = addresses::own_stream(service)?;
         let (channel, recordings) = Channel::open(folder.channel(), stream, !self.server_only)?;
         let channel = service.open_channel(channel);
+        if let Some(tickets) = service.tickets() {
+            tickets.choose(self.with.clone());
+        }
         if let Some(title) = &self.title {
             channel.set_title(title)?;
         }
