@@ -358,6 +358,32 @@ fn only_the_tabs_of_a_pair_have_a_say_in_it() {
     assert_eq!(planner.share_from_node(1), 0.75);
 }
 
+/// The seconds within a minute at which the second tab gets a new relay, if no pair ever connects.
+fn attempts(is_delayed: bool) -> Vec<u64> {
+    let mut planner = planner();
+    let standing = planner::Standing {
+        is_delayed,
+        ..Default::default()
+    };
+    planner.set_standing(1, standing);
+    let is_paired = |second: &u64| {
+        planner.next_segment(at(1000 * second), 1, *second);
+        planner.plan(at(1000 * second));
+        let outputs: Vec<_> = std::iter::from_fn(|| planner.poll()).collect();
+        outputs.iter().any(|it| match it {
+            planner::Output::Send(1, it) => matches!(ToTab::decode(it), Ok(ToTab::Pair(..))),
+            _ => false,
+        })
+    };
+    (1..60).filter(is_paired).collect()
+}
+
+#[test]
+fn a_small_audience_tries_a_pair_again_and_backs_off() {
+    assert_eq!(attempts(false), [7, 15, 25, 40]);
+    assert_eq!(attempts(true), [12, 25, 40]);
+}
+
 #[test]
 fn signalling_is_bounded() {
     let mut planner = planner();

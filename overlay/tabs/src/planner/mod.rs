@@ -3,8 +3,9 @@
 //! * **stripes from the node**: a tab gets every stripe from the node for which it has not confirmed a relay.
 //! * **repair**: a tab gets the shards that it requests, each once.
 //! * **signalling**: only between the tabs of a pair, until that is confirmed.
-//! * **timeout**: a pair is not confirmed within [`CONFIRM_TIMEOUT`] → close it.
+//! * **timeout**: a pair is not confirmed within [`CONFIRM_TIMEOUT`], or twice that if its receiver is delayed → close it.
 //! * **excuse**: a relay is late while the node's uplink is scarce, or times out while that is congested → it is not blamed.
+//!   Nor is it for a receiver that is delayed itself.
 //!
 //! `pairing` chooses the pairs, `hops` bounds their depth, and `record` keeps what tabs say of each other.
 
@@ -92,6 +93,8 @@ pub(crate) struct Standing {
     pub waits: bool,
     /// Whether it forwards shards that come from other tabs.
     pub forwards_relayed: bool,
+    /// Whether its processor is busy, or its connection with the node lags.
+    pub is_delayed: bool,
 }
 
 struct Pair {
@@ -291,7 +294,10 @@ impl Planner {
             Some(_) => (self.setup * 2).clamp(SHORTEST_TIMEOUT, CONFIRM_TIMEOUT),
             None => CONFIRM_TIMEOUT,
         };
-        let is_over = |pair: &Pair| !pair.is_confirmed && pair.since + timeout <= now;
+        let is_over = |pair: &Pair| {
+            let timeout = timeout * (1 + u32::from(self.is_delayed(pair.receiver)));
+            !pair.is_confirmed && pair.since + timeout <= now
+        };
         let over = self.pairs.iter().filter(|(_, pair)| is_over(pair));
         for id in over.map(|(id, _)| *id).collect::<Vec<_>>() {
             match is_live {
@@ -302,6 +308,10 @@ impl Planner {
         if is_live {
             self.pair_all(now);
         }
+    }
+
+    fn is_delayed(&self, id: TabId) -> bool {
+        self.tabs.get(&id).is_some_and(|it| it.standing.is_delayed)
     }
 
     fn send(&mut self, to: TabId, message: ToTab) {
@@ -360,20 +370,26 @@ impl Planner {
         let excuses = |it: Scarcity| {
             reason == Reason::Late || (reason == Reason::Unreachable && it.is_congested)
         };
-        if self.scarcity.is_some_and(excuses) {
-            self.tabs
-                .entry(receiver)
-                .and_modify(|it| it.record.avoid(now, relay, Reason::Late));
+        let is_excused = self.scarcity.is_some_and(excuses)
+            || reason != Reason::Invalid && self.is_delayed(receiver);
+        let (reason, tabs) = (
+            if is_excused { Reason::Late } else { reason },
+            self.tabs.len(),
+        );
+        self.tabs
+            .entry(receiver)
+            .and_modify(|it| it.record.avoid(now, relay, reason, tabs));
+        if is_excused {
             return;
         }
         let content = self.tabs.get(&relay).map_or(0, |it| self.confirmed(it));
         let complainer = self.tabs.get_mut(&receiver);
-        let counts = complainer.is_some_and(|it| it.record.complain(now, relay, reason));
+        let counts = complainer.is_some_and(|it| it.record.complain(now));
         let Some(tab) = self.tabs.get_mut(&relay) else {
             return;
         };
         if reason == Reason::Unreachable {
-            tab.record.avoid(now, receiver, reason);
+            tab.record.avoid(now, receiver, reason, tabs);
         }
         if counts && tab.record.accuse(now, receiver, reason, content) {
             for id in tab.relays.clone() {

@@ -1,6 +1,7 @@
 //! What tabs say of each other. A complaint proves nothing, so it never costs anybody the stream.
 //!
-//! * **separation**: a pair has failed → these two are not paired again for a while.
+//! * **separation**: a pair has failed → these two are not paired again for a while. A small audience has few other pairs, so
+//!   there that time is short at first, and doubles with each failure.
 //! * **suspension**: at least two receivers complain of a relay, and they outnumber those that it serves → it relays nothing for a
 //!   minute, and twice as long each time. A connection that fails counts as half a complaint.
 //! * **budgets**: a tab's complaints count, and it gets new relays, only at a limited rate.
@@ -13,9 +14,11 @@ use hamlet_overlay::base::{
 };
 use std::collections::BTreeMap;
 
-/// How long two tabs are kept apart after lateness, and after anything else.
+/// How long two tabs are kept apart after lateness, and after anything else, at most.
 const APART_IF_LATE: Duration = Duration::from_secs(20);
 const APART: Duration = Duration::from_secs(300);
+/// The first time, they are kept apart this long for each tab in the audience.
+const APART_PER_TAB: Duration = Duration::from_millis(400);
 /// How long a complaint counts.
 const COMPLAINT: Duration = Duration::from_secs(15);
 const SUSPENSION: Duration = Duration::from_secs(60);
@@ -26,8 +29,8 @@ const PAIRING_S: u64 = 4;
 const PAIRINGS: u64 = 32;
 
 pub(super) struct Record {
-    /// Until when it does not receive from these tabs.
-    avoids: BTreeMap<TabId, Time>,
+    /// Until when it does not receive from these tabs, and for how long that was.
+    avoids: BTreeMap<TabId, (Time, Duration)>,
     /// The complaints of it, in halves, and when each was made.
     accusers: BTreeMap<TabId, (usize, Time)>,
     suspended_until: Time,
@@ -53,7 +56,9 @@ impl Record {
     }
 
     pub fn avoids(&self, now: Time, relay: TabId) -> bool {
-        self.avoids.get(&relay).is_some_and(|until| now < *until)
+        self.avoids
+            .get(&relay)
+            .is_some_and(|(until, _)| now < *until)
     }
 
     /// Whether it may get another relay.
@@ -65,18 +70,24 @@ impl Record {
         self.pairings.take(PAIRING_S, now);
     }
 
-    pub fn avoid(&mut self, now: Time, relay: TabId, reason: Reason) {
-        let time = match reason {
-            Reason::Late => APART_IF_LATE,
+    /// Keeps it from a relay, in an audience of this many tabs.
+    pub fn avoid(&mut self, now: Time, relay: TabId, reason: Reason, tabs: usize) {
+        self.avoids
+            .retain(|_, (until, _)| now < *until + SUSPENSION);
+        let (until, time) = self.avoids.entry(relay).or_default();
+        // The pairs of several stripes fail together.
+        let next = if now < *until { *time } else { *time * 2 };
+        let next = next.max(APART_PER_TAB * tabs as u32);
+        *time = match reason {
+            Reason::Late => next.min(APART_IF_LATE),
+            Reason::Unreachable => next.min(APART),
             _ => APART,
         };
-        self.avoids.retain(|_, until| now < *until);
-        self.avoids.insert(relay, now + time);
+        *until = (now + *time).max(*until);
     }
 
     /// It complains of a relay. Returns whether that counts.
-    pub fn complain(&mut self, now: Time, relay: TabId, reason: Reason) -> bool {
-        self.avoid(now, relay, reason);
+    pub fn complain(&mut self, now: Time) -> bool {
         self.complaints.take(COMPLAINT_S, now)
     }
 
