@@ -35,8 +35,10 @@ pub const MAX_FRAMES: usize = 4096;
 pub const MAX_BYTES: usize = 4 * MAX_FRAME_BYTES;
 /// How long a frame may wait: after that, its segment is too late for live players.
 pub const MAX_WAIT: Duration = Duration::from_secs(2);
-/// How long a shard may wait ahead of those of a newer segment.
+/// How long a shard may wait ahead of those of a newer segment, unless others of its own have left.
 const STALE: Duration = Duration::from_secs(1);
+/// The lanes share a connection equally, so a newcomer's backlog waits this long whenever live shards do.
+const YIELD: Duration = Duration::from_millis(10);
 
 #[derive(Debug)]
 struct Waiting {
@@ -47,9 +49,10 @@ struct Waiting {
 
 impl Waiting {
     /// Whether nobody could play it any more. `last` is the newest frame of its class.
-    fn is_late(&self, now: Instant, last: &Parcel) -> bool {
+    fn is_late(&self, now: Instant, last: &Parcel, begun: Option<u64>) -> bool {
         let Waiting { parcel, due } = self;
         let is_superseded = matches!(parcel.class, Class::Live | Class::Pull)
+            && begun != Some(parcel.segment)
             && (parcel.stream != last.stream || parcel.segment < last.segment);
         now > *due + if is_superseded { STALE } else { MAX_WAIT }
     }
@@ -64,6 +67,8 @@ impl Waiting {
 #[derive(Debug, Default)]
 pub struct Queue {
     classes: [VecDeque<Waiting>; Class::ALL.len()],
+    /// The segment of the last live shard that has left. A part of a segment is of little use.
+    begun: Option<u64>,
     frames: usize,
     bytes: usize,
 }
@@ -96,6 +101,10 @@ impl Queue {
         let mut taken = 0;
         let mut next: Option<Instant> = None;
         for class in lane.classes() {
+            if class == Class::Backlog && self.backlog_yields(now) {
+                next = next.into_iter().chain([now + YIELD]).min();
+                continue;
+            }
             let waiting = &mut self.classes[class as usize];
             while let Some((first, last)) = waiting.front().zip(waiting.back()) {
                 if first.due > now {
@@ -105,7 +114,7 @@ impl Queue {
                 if taken > 0 && taken + first.parcel.len() > max_bytes {
                     return None;
                 }
-                let late = first.is_late(now, &last.parcel);
+                let late = first.is_late(now, &last.parcel, self.begun);
                 let Some(Waiting { parcel, .. }) = waiting.pop_front() else {
                     break;
                 };
@@ -114,12 +123,23 @@ impl Queue {
                 if late {
                     counters.dropped(class, 1);
                 } else {
+                    if class == Class::Live {
+                        self.begun = Some(parcel.segment);
+                    }
                     taken += parcel.len();
                     batch.push(parcel);
                 }
             }
         }
         if taken > 0 { None } else { next }
+    }
+
+    /// Rosters and the state of a cluster travel in that class too, and do not wait.
+    fn backlog_yields(&self, now: Instant) -> bool {
+        let [live, backlog] = [Class::Live, Class::Backlog].map(|it| &self.classes[it as usize]);
+        live.front().is_some_and(|first| first.due <= now)
+            && !backlog.is_empty()
+            && backlog.iter().all(|it| it.parcel.stream.is_some())
     }
 
     /// Whether nothing waits on a lane.
@@ -516,6 +536,43 @@ mod tests {
         }
         let left = take_all(&mut queue, Lane::Live, now + STALE * 3 / 2);
         assert_eq!(left, [(Class::Control, 1), (Class::Live, 2)]);
+    }
+
+    #[test]
+    fn a_segment_that_has_begun_is_finished() {
+        let (now, counters, mut queue) = empty();
+        for segment in [1, 1, 2, 3] {
+            queue.push(parcel(Class::Live, segment, 10), now, &counters);
+        }
+        queue.take(Lane::Live, now, 1, &mut Vec::new(), &counters);
+        let left = take_all(&mut queue, Lane::Live, now + STALE * 3 / 2);
+        assert_eq!(left, [(Class::Live, 1), (Class::Live, 3)]);
+    }
+
+    #[test]
+    fn a_backlog_waits_for_live_shards() {
+        let (now, counters, mut queue) = empty();
+        for class in [Class::Backlog, Class::Pull, Class::Live] {
+            queue.push(parcel(class, 1, 10), now, &counters);
+        }
+        assert_eq!(take_all(&mut queue, Lane::Repair, now), [(Class::Pull, 1)]);
+        let again = queue.take(Lane::Repair, now, usize::MAX, &mut Vec::new(), &counters);
+        assert_eq!(again, Some(now + YIELD));
+        take_all(&mut queue, Lane::Live, now);
+        assert_eq!(
+            take_all(&mut queue, Lane::Repair, now),
+            [(Class::Backlog, 1)]
+        );
+    }
+
+    #[test]
+    fn a_roster_does_not_wait_for_live_shards() {
+        let (now, counters, mut queue) = empty();
+        let mut roster = parcel(Class::Backlog, 0, 10);
+        roster.stream = None;
+        queue.push(parcel(Class::Live, 1, 10), now, &counters);
+        queue.push(roster, now, &counters);
+        assert_eq!(take_all(&mut queue, Lane::Repair, now).len(), 1);
     }
 
     #[test]
