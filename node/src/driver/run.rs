@@ -469,6 +469,7 @@ impl<T: Transport> Driver<T> {
         }
         let limit = self.origin.config.upload_bits_per_s;
         self.uplink.sample(&self.transport.report(), limit, own);
+        self.transport.set_publishing(own > 0);
         self.transport.pace(uplink::floor(all));
         let is_congested = self.transport.is_line_congested();
         self.made.peer.set_line_congested(is_congested);

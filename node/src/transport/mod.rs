@@ -228,6 +228,9 @@ pub trait Transport: Send + 'static {
     /// carries them; with `None` it does neither.
     fn pace(&mut self, _floor: Option<u64>) {}
 
+    /// Tells whether this peer publishes a stream. One that only relays gives up the defended rate sooner.
+    fn set_publishing(&mut self, _is_source: bool) {}
+
     /// Whether most connections have shared a queue in the last seconds, as they do if this host's own line is full.
     fn is_line_congested(&self) -> bool {
         false

@@ -3,6 +3,7 @@
 //! * **delay**: bursts queue up → cut the rate, as LEDBAT does (RFC 6817). The queue may be somebody else's, so this never goes
 //!   below the *defended* rate: the floor, or a little less than the line is known to carry.
 //! * **overload**: loss is heavy even at that rate, or the queue is very long → defend only a little less than gets through.
+//!   A peer that only relays takes long waits of its bursts for that too: others can do its work.
 //! * **competition**: the queue stands all the same, so it is somebody else's → go back up to the floor, as Copa does in its
 //!   competitive mode.
 //! * **probing**: there is no queue → raise the rate, faster and faster. While little of it is used, a short queue says nothing
@@ -20,6 +21,8 @@ const FRAME_TIME: Duration = Duration::from_millis(35);
 /// With more loss or a longer standing queue the uplink is overloaded.
 const OVERLOAD_LOSS: f64 = 0.1;
 const OVERLOAD_DELAY: Duration = Duration::from_millis(150);
+/// A relay's uplink is overloaded if its bursts wait this long, while it sends a quarter to half of the floor.
+const RELAY_DELAY: Duration = Duration::from_millis(70);
 /// A queue that stands for this many samples at the defended rate is somebody else's.
 const COMPETITION: usize = 8;
 /// The rate after a cut, over that of the uplink.
@@ -54,7 +57,7 @@ pub(in crate::transport) struct Pacer {
 
 impl Pacer {
     /// Takes the next sample, and returns the rate.
-    pub fn sample(&mut self, mut sample: Sample, floor: u64) -> Option<u64> {
+    pub fn sample(&mut self, mut sample: Sample, floor: u64, is_source: bool) -> Option<u64> {
         let (floor, rate) = (floor as f64, self.rate.unwrap_or(f64::INFINITY));
         let frame_time = FRAME_TIME.min(Duration::from_secs_f64(FRAME_BITS / rate));
         sample.delay = sample.delay.saturating_sub(frame_time);
@@ -65,6 +68,8 @@ impl Pacer {
         let standing = sample.standing.min(before.standing);
         let drains = sample.standing + QUIET < before.standing;
         let is_long = standing > OVERLOAD_DELAY.max(self.overload_delay * 2) && !drains;
+        let waits = sample.delay.min(before.delay) > RELAY_DELAY.max(self.overload_delay * 2);
+        let is_long = is_long || waits && !is_source && (floor / 4.0..floor / 2.0).contains(&sent);
         let is_at_defended = rate <= self.defended(floor) * 1.05;
 
         if (loses && is_at_defended || is_long) && self.since_cut > SAMPLES {

@@ -12,6 +12,8 @@ const HEAVY_LOSS: f64 = 0.15;
 const HEAVY_DELAY: Duration = Duration::from_secs(1);
 /// Loss is a share of at least this many bytes, so that a few lost packets are not heavy.
 const LOSS_BYTES: u64 = 20_000;
+/// A connection that sends less within [`SAMPLES`] does not cause its loss, and its flight says nothing of the path.
+const IDLE_BYTES: u64 = 40_000;
 const LEAST_WINDOW: u64 = 3_000;
 /// The window covers a round trip of at most this time, and the wait for an acknowledgement.
 const LONGEST_ROUND_TRIP: Duration = Duration::from_millis(800);
@@ -77,6 +79,7 @@ impl Path {
         let least = tally.least.filter(|_| tally.acknowledged > 0)?;
         let sum = |figure: fn(&Tally) -> u64| self.tallies.iter().map(figure).sum::<u64>();
         let loss = loss_of(sum(|one| one.lost), sum(|one| one.acknowledged));
+        let is_idle = self.limit.is_none() && sum(|one| one.lost + one.acknowledged) < IDLE_BYTES;
         self.tallies.rotate_right(1);
         self.tallies[0] = Tally::default();
 
@@ -88,8 +91,9 @@ impl Path {
             loss,
             bytes: tally.acknowledged,
         };
-        let still_loses = loss_of(tally.lost, tally.acknowledged) > HEAVY_LOSS / 2.0;
-        self.limit = if loss > HEAVY_LOSS && still_loses || sample.standing > HEAVY_DELAY {
+        let last_loss = loss_of(tally.lost, tally.acknowledged);
+        let is_heavy = loss > HEAVY_LOSS && last_loss > HEAVY_LOSS / 2.0 && !is_idle;
+        self.limit = if is_heavy || sample.standing > HEAVY_DELAY {
             let used = tally.most_in_flight.min(self.limit.unwrap_or(u64::MAX));
             Some(LEAST_WINDOW.max(used / 4 * 3))
         } else {

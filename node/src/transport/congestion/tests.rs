@@ -78,6 +78,7 @@ struct World {
     reno: Reno,
     feedback: BTreeMap<u64, Vec<Feedback>>,
     pacer: Pacer,
+    is_source: bool,
     rate: Option<u64>,
     tokens: f64,
     turn: usize,
@@ -115,6 +116,7 @@ impl World {
             reno: Reno::default(),
             feedback: BTreeMap::new(),
             pacer: Pacer::default(),
+            is_source: true,
             rate: None,
             tokens: 0.0,
             turn: 0,
@@ -174,7 +176,9 @@ impl World {
         if self.now.is_multiple_of(SAMPLE_EVERY.as_millis() as u64) {
             let paths = self.connections.iter_mut();
             let samples: Vec<Sample> = paths.filter_map(|one| one.path.sample()).collect();
-            self.rate = self.pacer.sample(Sample::common(&samples), FLOOR);
+            self.rate = self
+                .pacer
+                .sample(Sample::common(&samples), FLOOR, self.is_source);
         }
     }
 
@@ -262,6 +266,18 @@ fn random_loss_costs_nothing() {
 }
 
 #[test]
+fn loss_on_an_idle_connection_leaves_its_window_open() {
+    for (packets, is_open) in [(5, true), (50, false)] {
+        let mut path = Path::default();
+        path.on_ack(packets * PACKET, Duration::from_millis(100), 0);
+        path.on_loss(packets * PACKET);
+        let before = path.window(CUBIC, FLOOR);
+        path.sample();
+        assert_eq!(path.window(CUBIC, FLOOR) == before, is_open);
+    }
+}
+
+#[test]
 fn the_queue_stays_short_and_the_uplink_is_used() {
     for (uplink, wanted, most_ms) in [(20, 11, 60.0), (20, 40, 60.0), (5, 12, 150.0)] {
         for mut world in worlds(uplink * MBIT, wanted * MBIT) {
@@ -271,6 +287,19 @@ fn the_queue_stays_short_and_the_uplink_is_used() {
             assert!(is_used && seen.queue_p95_ms < most_ms, "{uplink}: {seen:?}");
         }
     }
+}
+
+#[test]
+fn a_relay_finds_a_weak_uplink_sooner_than_a_source_gives_up_its_floor() {
+    let found = [false, true].map(|is_source| {
+        let rates = worlds(5 * MBIT, 49 * MBIT / 10).filter_map(|mut world| {
+            world.is_source = is_source;
+            world.run(3);
+            world.rate
+        });
+        rates.filter(|rate| *rate < 7 * MBIT).count()
+    });
+    assert!(found[0] >= 6 && found[0] >= 2 * found[1], "{found:?}");
 }
 
 #[test]

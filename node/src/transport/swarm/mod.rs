@@ -266,6 +266,10 @@ impl Transport for Swarm {
         }
     }
 
+    fn set_publishing(&mut self, is_source: bool) {
+        self.command(Command::Publishing(is_source));
+    }
+
     fn pace(&mut self, floor: Option<u64>) {
         self.command(Command::Pace(floor));
     }

@@ -103,6 +103,7 @@ pub enum Command {
     Release(PeerId),
     Punish(PeerId),
     Pace(Option<u64>),
+    Publishing(bool),
     Close(oneshot::Sender<()>),
 }
 
@@ -304,6 +305,7 @@ impl Task {
                     Some(Command::Release(peer)) => self.release(peer),
                     Some(Command::Punish(peer)) => self.punish(peer).await,
                     Some(Command::Pace(floor)) => self.endpoints.set_floor(floor),
+                    Some(Command::Publishing(is_source)) => self.pacing.is_source = is_source,
                     Some(Command::Close(done)) => {
                         match self.port_mappings.take() {
                             Some(mappings) => _ = tokio::join!(self.close(), mappings.close()),

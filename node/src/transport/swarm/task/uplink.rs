@@ -14,15 +14,16 @@ use std::{
 
 /// The driver is told of a rate that has changed by one part in this many.
 const NOTABLE: u64 = 16;
-/// The own line is congested if it had this queuing delay in an eighth of the last 32 samples.
+/// The own line is congested if a queue this long stood in three of the last eight samples.
 const QUEUED: Duration = Duration::from_millis(30);
 
 /// Keeps the upload under the rate of the uplink.
 pub(super) struct Pacing {
     cap: Arc<Bucket>,
     pacer: Pacer,
+    pub is_source: bool,
     /// One bit for each sample, the last one first: whether the connections shared a queue.
-    queued: u32,
+    queued: u8,
     told: Option<u64>,
 }
 
@@ -31,6 +32,7 @@ impl Pacing {
         Pacing {
             cap,
             pacer: Pacer::default(),
+            is_source: false,
             queued: 0,
             told: None,
         }
@@ -43,10 +45,12 @@ impl Task {
         let (pacing, sample) = (&mut self.pacing, Sample::common(&samples));
         // One connection of several says nothing about the own line.
         let is_shared = samples.len() >= self.connected.load(Relaxed).min(2);
-        pacing.queued = pacing.queued << 1 | u32::from(is_shared && sample.delay > QUEUED);
-        let is_congested = pacing.queued.count_ones() >= u32::BITS / 8;
+        if is_shared {
+            pacing.queued = pacing.queued << 1 | u8::from(sample.standing > QUEUED);
+        }
+        let is_congested = pacing.queued.count_ones() >= 3;
         (self.inbox.counters.is_line_congested).store(is_congested, Relaxed);
-        let rate = floor.and_then(|floor| pacing.pacer.sample(sample, floor));
+        let rate = floor.and_then(|floor| pacing.pacer.sample(sample, floor, pacing.is_source));
         tracing::trace!(bits_per_s = rate, ?sample, "a sample of the uplink");
         if floor.is_none() {
             pacing.pacer = Pacer::default();
