@@ -6,7 +6,7 @@
 //!   skipped: the fault is with the source, the cluster or this peer. If fewer than half were timely, none counts as
 //!   late. Slots of the source and of disconnected fellows do not count. A new member has [`ARRIVING`] to deliver its
 //!   first shard. A missed trial counts as [`LOST`] shards if the fellow delivered nothing for 90 s, since trials are
-//!   rare.
+//!   rare. A segment that this peer had to request twice does not count against a member that sent anything lately.
 //! * **refusal**: a fellow is refused if more than a quarter of the remembered shards are missing ([`MISSES`] at
 //!   least), or if fewer than [`TIMELY`] of [`REMEMBERED`] were timely; but not if the last two came and one of them
 //!   was timely. A fellow with uplink relief only has to deliver something. A free rider that returns is refused until
@@ -151,7 +151,7 @@ impl Stream {
         let Some(segment) = segment else { return };
         let slots = std::mem::take(&mut segment.owed).without(segment.table.mine);
         let (gave, mut timely) = (segment.gave, segment.timely);
-        let silent = segment.wants.silent;
+        let (silent, was_scarce) = (segment.wants.silent, segment.rounds > 1);
         let (number, table) = (segment.number, segment.table.clone());
         if slots.intersection(gave).len() * 2 < slots.len() {
             return;
@@ -170,6 +170,10 @@ impl Stream {
                     (false, true) => Delivery::Late,
                     (false, false) => Delivery::Missing,
                 };
+                if was_scarce && delivery != Delivery::Timely && self.link(link).gives(context.now)
+                {
+                    continue;
+                }
                 let tried = silent.contains(slot) && delivery == Delivery::Missing;
                 let lost = tried && !self.is_proven(context, &table, slot);
                 for _ in 0..if lost { LOST } else { 1 } {

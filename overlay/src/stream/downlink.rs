@@ -148,7 +148,8 @@ impl Stream {
     ) -> Option<Time> {
         let (now, downlink) = (context.now, &self.downlink);
         let is_paused = |pause| self.covers(pause, number);
-        let is_busy = downlink.is_short(now) && now < downlink.arrived + IDLE;
+        let is_busy =
+            downlink.is_short(now) && context.is_line_congested && now < downlink.arrived + IDLE;
         let is_old = |segment: &Segment| segment.expected_at + STALE * 2 < now;
         let is_lost = downlink.is_short(now) && self.window.get(&number).is_some_and(is_old);
         let defers =

@@ -236,7 +236,12 @@ impl Stream {
                 }
                 false if self.refusers.contains(slot) => continue,
                 true => (inside, large),
-                false if is_source && !silent.contains(slot) => (1, small),
+                false
+                    if is_source
+                        && (!silent.contains(slot) || self.link(link).gives(context.now)) =>
+                {
+                    (1, small)
+                }
                 false => (u16::from(newest.is_multiple_of(16)), small),
             };
             self.refill(link, more, cap);

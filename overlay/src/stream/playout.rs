@@ -238,20 +238,22 @@ impl Stream {
         let keyframe = self
             .keyframe_after(cursor)
             .filter(|_| self.playout.has_played);
-        let until = keyframe.map_or(until, |next| until.min(next.first_seen + self.hold_up()));
+        let until = keyframe.map_or(until, |next| {
+            until.min(next.first_seen + self.hold_up(segment))
+        });
         if context.now < until {
             self.wake_at(until);
         }
         context.now >= until
     }
 
-    /// After an outage live video counts for more than the last segments before it.
-    fn hold_up(&self) -> Duration {
+    /// Live video counts for more than a newcomer's first segments, those after a gap, or the last ones before an outage.
+    fn hold_up(&self, missing: &Segment) -> Duration {
         let skipped = self
             .window
             .values()
             .filter(|it| it.played && !it.restored());
-        match skipped.count() as u64 > OUTAGE / 2 {
+        match missing.backlog || self.playout.discontinuity || skipped.count() as u64 > OUTAGE / 2 {
             true => HOLD_UP / 4,
             false => HOLD_UP,
         }

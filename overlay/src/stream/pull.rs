@@ -13,7 +13,7 @@ use super::{SHORT_OF_RELAYS, Stream, duty::LISTS, link::Ask, segment::Segment};
 use crate::{
     base::{
         set::{ShardSet, SlotSet},
-        time::Time,
+        time::{Duration, Time},
     },
     context::{PeerContext, ablation::Mechanism, links::LinkId, slot_table::SlotTable},
     message::Notice,
@@ -25,6 +25,8 @@ use std::collections::BTreeMap;
 const ROUNDS_MAX: u8 = 12;
 /// The most shards of a segment that are fetched from neighbours for fellows.
 const INSIDE_MAX: u8 = 4;
+/// Where answers take this long, a second round of requests would be too late.
+const SLOW_ANSWER: Duration = Duration::from_millis(300);
 
 impl Stream {
     /// Looks at a segment again at this time, if it is not restored by then.
@@ -67,12 +69,13 @@ impl Stream {
         for (shard, _) in &overdue {
             segment.asks.remove(shard);
         }
-        // A relay or a neighbour should have the shard; a substitute may be waiting for it itself.
+        // A relay, a neighbour or a peer that offers it should have the shard; a substitute may be waiting for it itself.
         let table = segment.table.clone();
         let rotation = segment.rotation;
         for (shard, of) in overdue {
             let relay = table.holder(rotation.slot(shard)) == Some(of);
-            if relay || !table.is_member(context.links.peer(of)) {
+            let offers = self.providers.links().any(|link| link == of);
+            if relay || offers || !table.is_member(context.links.peer(of)) {
                 let state = self.link(of);
                 state.unanswered = state.unanswered.saturating_add(1);
             }
@@ -245,6 +248,9 @@ impl Stream {
         let missing = missing.without(expected);
         if need > 0 && !self.downlink.is_short(context.now) {
             let doubt = match self.relay_health.knows() {
+                true if late && self.answer.timeout() >= SLOW_ANSWER => {
+                    failing(need, self.k).max(2)
+                }
                 true if late => failing(need, self.k),
                 true => 0,
                 false => need.div_ceil(2),

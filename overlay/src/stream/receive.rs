@@ -4,7 +4,7 @@
 use super::{
     AHEAD, Stream, WINDOW,
     relay_health::tables_alike,
-    segment::{Segment, Taken},
+    segment::{Exchange, Segment, Taken},
 };
 use crate::{
     base::{
@@ -246,7 +246,11 @@ impl Stream {
         let Some(segment) = self.window.get_mut(&number) else {
             return false;
         };
-        segment.has_mut(from).insert(shard);
+        // A provider's probe may overtake the shard that it asks for, and has to be answered all the same.
+        let is_probed = |it: &Exchange| it.waits_for.contains(shard);
+        if !subscribed || !segment.exchange_with(from).is_some_and(is_probed) {
+            segment.has_mut(from).insert(shard);
+        }
         let came = &mut segment.arrivals.came;
         if subscribed && !came.iter().any(|one| (one.0, one.1) == (from, shard)) {
             came.push((from, shard, context.now));

@@ -3,12 +3,14 @@
 use super::{
     AHEAD, Stream,
     duty::{CARRIERS, LISTS},
+    shard_wants::reserve_max,
     shedding::PUSH,
 };
 use crate::{
     base::{
         digest::Digest,
         set::{Set64, ShardSet},
+        time::Duration,
     },
     context::{PeerContext, ablation::Mechanism, links::LinkId},
     io::{Class, Refusal},
@@ -19,6 +21,21 @@ use bytes::Bytes;
 
 /// The list of leaves of one segment is sent to a link at most this often on request.
 const LISTS_MAX: u8 = 2;
+/// For this long after a segment began, shards that were sent may still be on their way.
+const IN_FLIGHT: Duration = Duration::from_millis(1_200);
+
+/// Those of the `wanted` shards that are of use to a peer to which these were `sent`: new ones up to a whole segment, and a few again.
+fn useful(wanted: ShardSet, sent: ShardSet, k: u8) -> ShardSet {
+    let few = reserve_max(k);
+    let new = wanted
+        .without(sent)
+        .lowest(k.saturating_sub(sent.len()).max(few));
+    new.union(
+        wanted
+            .intersection(sent)
+            .lowest(few.saturating_sub(new.len())),
+    )
+}
 
 impl Stream {
     /// Sends newly verified shards to all that they are owed to, and to those that wait for them.
@@ -257,9 +274,13 @@ impl Stream {
             self.asked_early = true;
             return Ok(());
         };
-        // A shard that was sent before may have been lost.
-        let has = segment.has_mut(from);
-        *has = has.without(shards);
+        // A shard that was sent before may have been lost. If many are missing they wait in a queue, which more would lengthen.
+        let has = segment.has(from);
+        let shards = match context.now < segment.first_seen + IN_FLIGHT {
+            true => useful(shards, has, self.k),
+            false => shards,
+        };
+        *segment.has_mut(from) = has.without(shards);
         let exchange = segment.exchange(from);
         exchange.waits_for = exchange.waits_for.union(shards);
         exchange.waits_for_list |= list && exchange.lists_sent < LISTS_MAX;
@@ -292,7 +313,6 @@ impl Stream {
             .filter(|(_, shards, list)| !shards.is_empty() || *list)
             .collect();
         let past = self.newest.is_some_and(|newest| number + 4 < newest);
-        let class = if past { Class::Backlog } else { Class::Pull };
         let table = segment.table.clone();
         let length = segment
             .digest
@@ -300,6 +320,10 @@ impl Stream {
             .map_or(0, |digest| digest.header().length);
         let bytes = context.coder.shard_len(length as usize);
         for (link, shards, list) in waiting {
+            let class = match past || shards.len() >= self.k {
+                true => Class::Backlog,
+                false => Class::Pull,
+            };
             // A peer in a neighbouring cluster may lack the list, and a relay there must be able to prove the shard.
             let across = table.outward.contains(&link);
             if list && *self.allowance(link) > 0 && self.spend(context, link, 1) > 0 {
@@ -325,6 +349,24 @@ impl Stream {
                 .exchanges()
                 .any(|(_, exchange)| !exchange.waits_for.is_empty() || exchange.waits_for_list);
             segment.awaited = awaited;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_completes_a_segment_and_does_not_double_it() {
+        let shards = |range: std::ops::Range<u8>| range.collect::<ShardSet>();
+        for (wanted, sent, answer) in [
+            (0..16, 0..0, 0..16),
+            (0..20, 0..11, 11..16),
+            (16..32, 0..16, 16..18),
+            (0..16, 0..16, 0..2),
+        ] {
+            assert_eq!(useful(shards(wanted), shards(sent), 16), shards(answer));
         }
     }
 }

@@ -88,7 +88,10 @@ impl Stream {
             .is_some_and(|state| state.gives(context.now));
         // Nobody gives to the source, and its relays ask it when nobody else has enough.
         let is_relay = self.is_source(context) && context.shares_slots(link);
-        let time = if gives || is_relay {
+        let time = if is_relay && count <= self.k / 4 {
+            // Each new segment fills the source's queue for a moment.
+            PUSH
+        } else if gives || is_relay {
             REPAIR
         } else {
             REPAIR / 4

@@ -155,3 +155,16 @@ fn a_member_that_was_refused_plays_again_once_it_can_relay() {
         assert!(all_play(&show.run(4).0));
     }
 }
+
+#[test]
+fn a_newcomer_whose_shards_come_later_than_their_probes_is_no_free_rider() {
+    let mut show = Show::new(1, 1);
+    let (newcomer, source) = (show.town.stranger(0), show.town.source());
+    let line = Downlink::new(RATE * 5 / 4);
+    show.town.course.downlinks.insert(newcomer, line);
+    show.town.input(newcomer, Input::Contact(source));
+    show.town.input(newcomer, Input::Subscribe(0));
+    show.run(1);
+    assert!(shard_bits(&show.town, newcomer) > 0, "it answers no probe");
+    assert_eq!(reception(&show.town, newcomer).subscribed_shards, 16);
+}

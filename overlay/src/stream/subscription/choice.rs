@@ -280,7 +280,23 @@ impl Stream {
         let slots = missing.iter().map(|shard| segment.rotation.slot(shard));
         let first = |link| (is_late(link), self.unanswered(link).min(2));
         let choices = self.best_choices(context, slots.collect(), first);
-        for most in [reserve_max(self.k), self.k] {
+        let refusers = self.refusers_of(context, &segment.table);
+        let answers = |link: LinkId| {
+            let gives = self.links.get(link).is_some_and(|it| it.gives(context.now));
+            let refuses = !segment
+                .table
+                .slots_of(link)
+                .intersection(refusers)
+                .is_empty();
+            gives && !refuses && self.unanswered(link) <= share(self.k)
+        };
+        let few = reserve_max(self.k);
+        for (most, any) in [
+            (few, false),
+            (share(self.k), false),
+            (few, true),
+            (self.k, true),
+        ] {
             for &Choice { link, slot, .. } in &choices {
                 let shard = segment.rotation.shard(slot);
                 let asked = || chosen.iter().filter(|(_, of)| *of == link).count();
@@ -289,6 +305,7 @@ impl Stream {
                     && !segment.asked(link, shard)
                     && asked() < most.into()
                     && self.may_ask(context, link)
+                    && (any || answers(link))
                 {
                     missing.remove(shard);
                     chosen.push((shard, link));

@@ -507,7 +507,9 @@ impl Stream {
         state.has_failed_probes |= !is_first;
         if let Some(one) = self.subscribers.all.get_mut(&link) {
             one.probed *= u8::from(!is_first);
-            one.probe_at = now + PROBE_TIMEOUT * (1 << one.probed.min(3));
+            // The shard may wait behind a whole stream, and a mistake would cost the subscriber all of that.
+            let least = u8::from(one.granted.slots.len() >= self.k);
+            one.probe_at = now + PROBE_TIMEOUT * (1 << one.probed.clamp(least, 3));
             one.probed = one.probed.saturating_add(1);
         }
     }

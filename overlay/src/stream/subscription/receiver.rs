@@ -4,7 +4,8 @@
 //!   nothing for [`UNSERVED`] segments' time → it subscribes to as many further slots as are missing, `k + k/8` at most.
 //!   While a member refuses it, it needs `k/2` slots more.
 //! * **failure**: a provider misses two segments in a row, or a quarter of them → the receiver subscribes elsewhere,
-//!   and avoids that provider for a time that doubles with each failure, up to 32 s.
+//!   and avoids that provider for a time that doubles with each failure, up to 32 s. It keeps a source that is
+//!   only late while few others offer anything.
 
 use super::{LEASE, offer::Timing};
 use crate::{
@@ -350,6 +351,8 @@ impl Stream {
     /// Notes when the shards of recent segments came, and gives up providers that fail.
     fn judge_providers(&mut self, context: &PeerContext) {
         let now = context.now;
+        let source = context.links.find(self.source);
+        let needed = source.filter(|_| self.has_few_offers(context));
         let (providers, is_short) = (&mut self.providers, self.downlink.is_short(now));
         let first = providers.judged.map_or(0, |judged| judged + 1);
         let segments = self.window.range(first..).map(|(_, segment)| segment);
@@ -377,7 +380,8 @@ impl Stream {
             .filter(|(_, one)| !one.slots.is_empty())
         {
             let is_mute = !one.answered && one.told.is_some_and(|(_, at)| at + TIMEOUT <= now);
-            if is_short {
+            let is_only_late = needed == Some(link) && now < one.heard + DEADLINE;
+            if is_short || is_only_late {
                 one.missed = 0;
             }
             let timeout = if is_short { LEASE } else { TIMEOUT };
