@@ -359,10 +359,10 @@ fn only_the_tabs_of_a_pair_have_a_say_in_it() {
 }
 
 /// The seconds within a minute at which the second tab gets a new relay, if no pair ever connects.
-fn attempts(is_delayed: bool) -> Vec<u64> {
+fn attempts(is_busy: bool) -> Vec<u64> {
     let mut planner = planner();
     let standing = planner::Standing {
-        is_delayed,
+        is_busy,
         ..Default::default()
     };
     planner.set_standing(1, standing);
@@ -380,8 +380,8 @@ fn attempts(is_delayed: bool) -> Vec<u64> {
 
 #[test]
 fn a_small_audience_tries_a_pair_again_and_backs_off() {
-    assert_eq!(attempts(false), [7, 15, 25, 40]);
-    assert_eq!(attempts(true), [12, 25, 40]);
+    assert_eq!(attempts(false), [7, 15, 25, 39]);
+    assert_eq!(attempts(true), [12, 25, 40, 59]);
 }
 
 #[test]

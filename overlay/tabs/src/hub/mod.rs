@@ -231,7 +231,7 @@ impl<K: Copy + Ord> Hub<K> {
             let standing = Standing {
                 waits: session.waits,
                 forwards_relayed: session.version >= 1,
-                is_delayed: report::is_recent(now, session.busy_at.max(session.lagged_at)),
+                is_busy: report::is_recent(now, session.busy_at),
             };
             self.audiences
                 .entry(session.audience)

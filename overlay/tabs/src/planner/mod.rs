@@ -3,9 +3,9 @@
 //! * **stripes from the node**: a tab gets every stripe from the node for which it has not confirmed a relay.
 //! * **repair**: a tab gets the shards that it requests, each once.
 //! * **signalling**: only between the tabs of a pair, until that is confirmed.
-//! * **timeout**: a pair is not confirmed within [`CONFIRM_TIMEOUT`], or twice that if its receiver is delayed → close it.
+//! * **timeout**: a pair is not confirmed within [`CONFIRM_TIMEOUT`], or twice that if its receiver is busy → close it.
 //! * **excuse**: a relay is late while the node's uplink is scarce, or times out while that is congested → it is not blamed.
-//!   Nor is it for a receiver that is delayed itself.
+//!   Nor is it for a receiver whose own processor is busy.
 //!
 //! `pairing` chooses the pairs, `hops` bounds their depth, and `record` keeps what tabs say of each other.
 
@@ -93,8 +93,8 @@ pub(crate) struct Standing {
     pub waits: bool,
     /// Whether it forwards shards that come from other tabs.
     pub forwards_relayed: bool,
-    /// Whether its processor is busy, or its connection with the node lags.
-    pub is_delayed: bool,
+    /// Whether its processor is busy.
+    pub is_busy: bool,
 }
 
 struct Pair {
@@ -295,7 +295,7 @@ impl Planner {
             None => CONFIRM_TIMEOUT,
         };
         let is_over = |pair: &Pair| {
-            let timeout = timeout * (1 + u32::from(self.is_delayed(pair.receiver)));
+            let timeout = timeout * (1 + u32::from(self.is_busy(pair.receiver)));
             !pair.is_confirmed && pair.since + timeout <= now
         };
         let over = self.pairs.iter().filter(|(_, pair)| is_over(pair));
@@ -310,8 +310,8 @@ impl Planner {
         }
     }
 
-    fn is_delayed(&self, id: TabId) -> bool {
-        self.tabs.get(&id).is_some_and(|it| it.standing.is_delayed)
+    fn is_busy(&self, id: TabId) -> bool {
+        self.tabs.get(&id).is_some_and(|it| it.standing.is_busy)
     }
 
     fn send(&mut self, to: TabId, message: ToTab) {
@@ -371,7 +371,7 @@ impl Planner {
             reason == Reason::Late || (reason == Reason::Unreachable && it.is_congested)
         };
         let is_excused = self.scarcity.is_some_and(excuses)
-            || reason != Reason::Invalid && self.is_delayed(receiver);
+            || reason != Reason::Invalid && self.is_busy(receiver);
         let (reason, tabs) = (
             if is_excused { Reason::Late } else { reason },
             self.tabs.len(),

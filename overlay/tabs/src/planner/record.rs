@@ -17,8 +17,8 @@ use std::collections::BTreeMap;
 /// How long two tabs are kept apart after lateness, and after anything else, at most.
 const APART_IF_LATE: Duration = Duration::from_secs(20);
 const APART: Duration = Duration::from_secs(300);
-/// The first time, they are kept apart this long for each tab in the audience.
-const APART_PER_TAB: Duration = Duration::from_millis(400);
+/// The first time, they are kept apart this long for each pair that the audience could form.
+const APART_PER_PAIR: Duration = Duration::from_millis(125);
 /// How long a complaint counts.
 const COMPLAINT: Duration = Duration::from_secs(15);
 const SUSPENSION: Duration = Duration::from_secs(60);
@@ -77,7 +77,7 @@ impl Record {
         let (until, time) = self.avoids.entry(relay).or_default();
         // The pairs of several stripes fail together.
         let next = if now < *until { *time } else { *time * 2 };
-        let next = next.max(APART_PER_TAB * tabs as u32);
+        let next = next.max(APART_PER_PAIR * (tabs as u32).saturating_pow(2));
         *time = match reason {
             Reason::Late => next.min(APART_IF_LATE),
             Reason::Unreachable => next.min(APART),
