@@ -231,7 +231,8 @@ pub trait Transport: Send + 'static {
     /// Tells whether this peer publishes a stream. One that only relays gives up the defended rate sooner.
     fn set_publishing(&mut self, _is_source: bool) {}
 
-    /// Whether most connections have shared a queue in the last seconds, as they do if this host's own line is full.
+    /// Whether most connections have shared a queue in the last seconds, as they do if this host's own line is full. With
+    /// TCP alone that is assumed.
     fn is_line_congested(&self) -> bool {
         false
     }

@@ -66,10 +66,15 @@ impl Stream {
             .rev()
             .filter(|it| it.number < header.segment);
         let earlier = earlier.find_map(|one| Some((one, one.digest.as_ref()?.header())));
+        // Otherwise a queue that stands would soon pass for the route.
+        let drift = match self.downlink.is_short(context.now) {
+            true => DRIFT / 25,
+            false => DRIFT,
+        };
         let expected = earlier.and_then(|(segment, before)| {
             let between = header.cut_unix_ms.checked_sub(before.cut_unix_ms)?;
             let between = u32::try_from(between).ok().filter(|ms| *ms > 0)?;
-            Some(segment.expected_at + Duration::from_millis(between.into()) + DRIFT)
+            Some(segment.expected_at + Duration::from_millis(between.into()) + drift)
         });
         expected
             .filter(|at| context.now < *at + JUMP)
@@ -108,8 +113,10 @@ impl Stream {
         // As many segments as the lag holds are on their way, and take about as long again.
         let ahead = (2 * lag.as_millis() / interval.as_millis().max(1)) as u64;
         let (stream, from) = (self.number, number + 1);
-        // Only if not even a keyframe is in time may a whole group of pictures be left out.
-        let resume = match self.window.get(&number).is_some_and(Segment::is_keyframe) {
+        // A whole group of pictures may be left out only if not even a keyframe is in time, or the next one is on its way.
+        let is_keyframe = self.window.get(&number).is_some_and(Segment::is_keyframe);
+        let resume = match is_keyframe {
+            _ if lag > STALE * 2 => number + ahead.clamp(2, WINDOW / 2) - 1,
             true => number + ahead.clamp(2, WINDOW / 4) - 1,
             false => from,
         };

@@ -143,6 +143,10 @@ impl Endpoints {
         Some(known.connection.remote_address())
     }
 
+    pub(super) fn has_connections(&self) -> bool {
+        !self.lock().connections.is_empty()
+    }
+
     /// What each connection with another host has had acknowledged since the last call.
     pub(super) fn samples(&self) -> Vec<Sample> {
         let opened = self.lock();

@@ -6,6 +6,7 @@ use crate::{
     line::{CABLE, Line, SERVER, WIFI},
     network::Network,
     show::Show,
+    tcp,
     wall_clock::{now, sleep_until, window},
 };
 use std::thread;
@@ -49,6 +50,23 @@ fn a_viewer_on_wifi_without_udp_plays() {
     let scored = window(WARM_UP_S, SCORED_S);
     show.run(&scored);
     show.assert_all_play(&[node], &scored);
+}
+
+#[test]
+#[ignore = "takes 90 s"]
+fn a_viewer_without_udp_or_bbr_gets_what_one_lossy_connection_carries() {
+    let Some(mut network) = Network::new() else {
+        return;
+    };
+    let source = network.public(SERVER);
+    tcp::allow_only_cubic(&source.host);
+    let show = Show::begin(source, 6.0);
+    let node = show.node(network.behind(Nat::TcpOnly, WIFI));
+    let scored = window(WARM_UP_S, SCORED_S);
+    let streams = show.run(&scored).min(1.0);
+    let delays = show.delays(&node, &scored);
+    assert!(delays.received() >= (0.7 * streams).max(0.3), "{delays}");
+    node.player.assert_decodes();
 }
 
 #[test]

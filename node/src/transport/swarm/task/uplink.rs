@@ -48,7 +48,8 @@ impl Task {
         if is_shared {
             pacing.queued = pacing.queued << 1 | u8::from(sample.standing > QUEUED);
         }
-        let is_congested = pacing.queued.count_ones() >= 3;
+        // TCP is not sampled, and loss slows it down without any queue.
+        let is_congested = pacing.queued.count_ones() >= 3 || !self.endpoints.has_connections();
         (self.inbox.counters.is_line_congested).store(is_congested, Relaxed);
         let rate = floor.and_then(|floor| pacing.pacer.sample(sample, floor, pacing.is_source));
         tracing::trace!(bits_per_s = rate, ?sample, "a sample of the uplink");
