@@ -117,8 +117,9 @@ impl Ladder {
         words.add(&format!("{H264} -profile:v high -level 4.2"));
         let audio = has_audio.then(|| format!(":st={}", self.0.len()));
         for (place, (height, rate)) in self.0.iter().enumerate() {
-            // A smaller source is not scaled up.
-            let scale = format!("scale=-2:min({height}\\,trunc(ih/2)*2)");
+            // The number is that of the shorter side. A smaller source is not scaled up.
+            let side = format!("min({height},trunc(min(iw,ih)/2)*2)");
+            let scale = format!("scale='if(lt(iw,ih),{side},-2)':'if(lt(iw,ih),-2,{side})'");
             words.add(&format!(
                 "-map 0:V:0 -filter:v:{place} yadif=deint=interlaced,{scale}"
             ));

@@ -185,6 +185,14 @@ async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_seat() {
         .await;
     assert!(first.as_u64() < Some(3000), "{first}");
 
+    live.start(&[&phone, "--loop", "--qualities", "144p"]);
+    let mut scaled = live.playing().await;
+    let size = scaled
+        .until("[video.videoWidth, video.videoHeight].join('x')")
+        .await;
+    assert_eq!(size, "90x160");
+    drop(scaled);
+
     live.start(&[&radio, "--loop"]);
     viewer
         .until("player.state().codecs === 'mp4a.40.2' && player.state().state === 'playing'")
