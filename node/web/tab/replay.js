@@ -177,6 +177,8 @@ export class Replay {
     if (this.#closing.signal.aborted) return;
     const { ManagedMediaSource } = /** @type {{ ManagedMediaSource?: typeof MediaSource }} */ (globalThis);
     const source = new (ManagedMediaSource ?? MediaSource)();
+    // A ManagedMediaSource opens only without remote playback.
+    video.disableRemotePlayback = true;
     video.src = URL.createObjectURL(source);
     await once(source, "sourceopen");
     URL.revokeObjectURL(video.src);
