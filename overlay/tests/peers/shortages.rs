@@ -160,7 +160,7 @@ fn a_member_that_was_refused_plays_again_once_it_can_relay() {
 fn a_newcomer_whose_shards_come_later_than_their_probes_is_no_free_rider() {
     let mut show = Show::new(1, 1);
     let (newcomer, source) = (show.town.stranger(0), show.town.source());
-    let line = Downlink::new(RATE * 5 / 4);
+    let line = Downlink::new(RATE * 100).delayed(SEGMENT * 2);
     show.town.course.downlinks.insert(newcomer, line);
     show.town.input(newcomer, Input::Contact(source));
     show.town.input(newcomer, Input::Subscribe(0));

@@ -66,6 +66,7 @@ pub struct Links {
 pub struct Downlink {
     bits_per_s: u64,
     free_at: Time,
+    delay: Duration,
 }
 
 impl Downlink {
@@ -73,14 +74,20 @@ impl Downlink {
         Downlink {
             bits_per_s,
             free_at: Time::ZERO,
+            delay: Duration::ZERO,
         }
+    }
+
+    /// The same with a standing queue.
+    pub fn delayed(self, delay: Duration) -> Downlink {
+        Downlink { delay, ..self }
     }
 
     fn carry(&mut self, now: Time, bytes: usize) -> Option<Duration> {
         (self.free_at < now + seconds(1)).then(|| {
             let takes = Duration::from_micros(bytes as u64 * 8_000_000 / self.bits_per_s);
             self.free_at = self.free_at.max(now) + takes;
-            self.free_at.since(now)
+            self.free_at.since(now) + self.delay
         })
     }
 }
