@@ -115,9 +115,8 @@ impl Stream {
         let (stream, from) = (self.number, number + 1);
         // A whole group of pictures may be left out only if not even a keyframe is in time, or the next one is on its way.
         let is_keyframe = self.window.get(&number).is_some_and(Segment::is_keyframe);
-        let resume = match is_keyframe {
-            _ if lag > STALE * 2 => number + ahead.clamp(2, WINDOW / 2) - 1,
-            true => number + ahead.clamp(2, WINDOW / 4) - 1,
+        let resume = match is_keyframe || lag > STALE * 2 {
+            true => number + ahead.clamp(2, WINDOW / 2) - 1,
             false => from,
         };
         self.downlink.pause = Some(Pause { from, resume });
