@@ -26,6 +26,10 @@ const IN_FLIGHT: Duration = Duration::from_millis(1_200);
 
 /// Those of the `wanted` shards that are of use to a peer to which these were `sent`: new ones up to a whole segment, and a few again.
 fn useful(wanted: ShardSet, sent: ShardSet, k: u8) -> ShardSet {
+    // Little can be queued then, and this peer may hold only some of the wanted shards.
+    if sent.len() < k / 2 {
+        return wanted;
+    }
     let few = reserve_max(k);
     let new = wanted
         .without(sent)
@@ -361,7 +365,7 @@ mod tests {
     fn a_request_completes_a_segment_and_does_not_double_it() {
         let shards = |range: std::ops::Range<u8>| range.collect::<ShardSet>();
         for (wanted, sent, answer) in [
-            (0..16, 0..0, 0..16),
+            (0..24, 0..3, 0..24),
             (0..20, 0..11, 11..16),
             (16..32, 0..16, 16..18),
             (0..16, 0..16, 0..2),
