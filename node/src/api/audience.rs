@@ -37,6 +37,6 @@ async fn count_once(service: &Service) -> Option<()> {
     let audience = (here + tickets.audience_elsewhere(others)) as u32;
     channel.set_audience(audience);
     let title = channel.status().title;
-    service.publisher()?.announce(About { title, audience });
+    service.publisher()?.announce(About::new(title, audience));
     Some(())
 }

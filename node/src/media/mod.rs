@@ -12,4 +12,5 @@ pub(crate) mod archive;
 pub mod ingest;
 pub mod playback;
 pub(crate) mod quality;
-pub mod ts;
+
+pub use hamlet_media::ts;

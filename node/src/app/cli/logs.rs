@@ -45,7 +45,7 @@ fn directives(level: &str) -> String {
 }
 
 /// Targets under which earlier releases logged, and where these modules are now.
-const MOVED: [(&str, &str); 17] = [
+const MOVED: [(&str, &str); 20] = [
     ("hamlet::", "hamlet_node::app::"),
     ("hamlet_node::agreement", "hamlet_node::storage::journal"),
     ("hamlet_node::bench", "hamlet_node::app::bench"),
@@ -57,6 +57,9 @@ const MOVED: [(&str, &str); 17] = [
     ("hamlet_node::ingest", "hamlet_node::media::ingest"),
     ("hamlet_node::journal", "hamlet_node::storage::journal"),
     ("hamlet_node::kafka", "hamlet_node::api::kafka"),
+    ("hamlet_node::media::playback::mp4", "hamlet_media::mp4"),
+    ("hamlet_node::media::ts", "hamlet_media::ts"),
+    ("hamlet_node::playback::mp4", "hamlet_media::mp4"),
     ("hamlet_node::playback", "hamlet_node::media::playback"),
     ("hamlet_node::service", "hamlet_node::node"),
     ("hamlet_node::tally", "hamlet_node::driver::tally"),
@@ -68,7 +71,7 @@ const MOVED: [(&str, &str); 17] = [
         "hamlet_node::transport::swarm::relay",
         "hamlet_node::transport::swarm::nat::relay",
     ),
-    ("hamlet_node::ts", "hamlet_node::media::ts"),
+    ("hamlet_node::ts", "hamlet_media::ts"),
 ];
 
 /// A directive for its target's present name.

@@ -11,12 +11,12 @@
 pub mod browser;
 pub mod hls;
 mod meter;
-pub mod mp4;
 mod player;
 mod proven;
 mod qualities;
 mod wanted;
 
+pub use hamlet_media::mp4;
 pub use player::{Played, Player};
 pub(crate) use {proven::Proven, qualities::Offered};
 

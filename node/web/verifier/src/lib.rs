@@ -3,9 +3,11 @@
 //! Bytes cross in one buffer: the script writes to [`buffer`] before a call, and reads from there after [`poll`]. The module
 //! imports nothing, and its only `unsafe` is the attribute that exports a function.
 
-mod media;
-
 use bytes::Bytes;
+use hamlet_media::{
+    mp4::{Init, Remuxer},
+    ts::trailer::About,
+};
 use hamlet_overlay::{
     base::{identity::Ed25519Verifier, time::Time},
     io::Segment,
@@ -15,10 +17,6 @@ use hamlet_tabs::{
     replay,
     stream::Fingerprint,
     tab::{Input, Mode, Output, Tab},
-};
-use media::{
-    mp4::{Init, Remuxer},
-    ts::trailer::About,
 };
 use std::{cell::RefCell, collections::VecDeque, sync::Arc};
 

@@ -8,7 +8,7 @@ use super::{
     timeline::{self, Timeline},
     units::{Assembler, Unit},
 };
-use crate::media::ts::{
+use crate::ts::{
     packet::{PACKET_BYTES, PTS_HZ, Packet},
     program::{Elementary, Tables},
 };
@@ -192,7 +192,7 @@ impl Remuxer {
         let Some(track) = &mut self.sound else { return };
         for frame in track.frames.push(packet) {
             if self.pictures.is_none() {
-                let at = crate::media::ts::packet::Timestamps {
+                let at = crate::ts::packet::Timestamps {
                     pts: frame.at,
                     dts: frame.at,
                 };
@@ -478,12 +478,13 @@ impl SoundTrack {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::media::{
-        ingest::{
-            CLIP,
-            transport_stream::{Limits, Segmenter},
+    use crate::{
+        CLIP,
+        ts::{
+            fixtures,
+            program::Clock,
+            segmenter::{Limits, Segmenter},
         },
-        ts::{fixtures, program::Clock},
     };
     use mp4_atom::{Any, Codec, DecodeMaybe, Moov, Traf};
     use proptest::prelude::*;

@@ -8,7 +8,7 @@
 //! 4. Timestamps of the other track count only if they are near the leading track's time: after a jump the two do not
 //!    change clocks with the same packet.
 
-use crate::media::ts::packet::{PTS_HZ, PTS_WRAP, Timestamps};
+use crate::ts::packet::{PTS_HZ, PTS_WRAP, Timestamps};
 
 /// A larger step forward, in 90 kHz ticks, is a new clock.
 const STEP_MAX: i64 = 10 * PTS_HZ as i64;

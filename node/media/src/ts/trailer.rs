@@ -3,17 +3,17 @@
 use super::packet::PACKET_BYTES;
 
 /// The PID of [`About`].
-pub(crate) const ABOUT_PID: u16 = 0x1ff0;
+pub const ABOUT_PID: u16 = 0x1ff0;
 /// The PID of the qualities' signed headers.
-pub(crate) const QUALITY_PID: u16 = 0x1ff1;
+pub const QUALITY_PID: u16 = 0x1ff1;
 const MAGIC: &[u8] = b"HMLT";
 /// A packet's header, the magic, and the length of its entry.
 const HEAD_BYTES: usize = 9;
 /// The longest title in UTF-8: it shares a packet with the audience.
-pub(crate) const MAX_TITLE_BYTES: usize = PACKET_BYTES - HEAD_BYTES - size_of::<u32>();
+pub const MAX_TITLE_BYTES: usize = PACKET_BYTES - HEAD_BYTES - size_of::<u32>();
 
 /// A packet with this entry, which has to fit.
-pub(crate) fn packet(pid: u16, continuity: u8, entry: &[u8]) -> Vec<u8> {
+pub fn packet(pid: u16, continuity: u8, entry: &[u8]) -> Vec<u8> {
     let [high, low] = pid.to_be_bytes();
     let header = [0x47, high, low, 0x10 | (continuity & 0x0f)];
     let mut packet = [&header[..], MAGIC, &[entry.len() as u8], entry].concat();
@@ -22,7 +22,7 @@ pub(crate) fn packet(pid: u16, continuity: u8, entry: &[u8]) -> Vec<u8> {
 }
 
 /// The PID and the entry of a packet, if it is of a trailer.
-pub(crate) fn entry(packet: &[u8; PACKET_BYTES]) -> Option<(u16, &[u8])> {
+pub fn entry(packet: &[u8; PACKET_BYTES]) -> Option<(u16, &[u8])> {
     let pid = u16::from_be_bytes([packet[1], packet[2]]);
     let (&length, rest) = packet[4..].strip_prefix(MAGIC)?.split_first()?;
     let entry = rest.get(..length.into())?;
@@ -30,20 +30,28 @@ pub(crate) fn entry(packet: &[u8; PACKET_BYTES]) -> Option<(u16, &[u8])> {
 }
 
 /// The entries of one PID in a payload's trailer, the last first.
-pub(crate) fn entries(payload: &[u8], pid: u16) -> impl Iterator<Item = &[u8]> {
+pub fn entries(payload: &[u8], pid: u16) -> impl Iterator<Item = &[u8]> {
     let trailer = payload.as_chunks().0.iter().rev().map_while(entry);
     trailer.filter_map(move |(its, entry)| (its == pid).then_some(entry))
 }
 
 /// What a channel says of its show.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct About {
+#[non_exhaustive]
+pub struct About {
+    /// At most [`MAX_TITLE_BYTES`].
     pub title: String,
     /// The source's estimate of the viewers at all nodes.
     pub audience: u32,
 }
 
 impl About {
+    /// A show with this title and this many viewers.
+    pub fn new(title: String, audience: u32) -> About {
+        About { title, audience }
+    }
+
+    /// Reads it from a segment's trailer.
     pub fn of(payload: &[u8]) -> Option<About> {
         let (audience, title) = entries(payload, ABOUT_PID).next()?.split_first_chunk()?;
         Some(About {
@@ -52,6 +60,7 @@ impl About {
         })
     }
 
+    /// Its packet in a trailer.
     pub fn packet(&self, continuity: u8) -> Vec<u8> {
         let entry = [&self.audience.to_be_bytes(), self.title.as_bytes()].concat();
         packet(ABOUT_PID, continuity, &entry)
@@ -61,7 +70,7 @@ impl About {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::media::ts::packet::Packet;
+    use crate::ts::packet::Packet;
     use proptest::prelude::*;
 
     proptest! {

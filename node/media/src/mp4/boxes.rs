@@ -1,7 +1,7 @@
 //! Boxes of fragmented MP4 (ISO/IEC 14496-12), as Media Source Extensions take them.
 
 use super::{aac, h264};
-use crate::media::ts::packet::PTS_HZ;
+use crate::ts::packet::PTS_HZ;
 use bytes::Bytes;
 use mp4_atom::{
     Atom, Audio, Avc1, Avcc, Codec, Dinf, Dref, DrefEntry, Encode, Ftyp, Hdlr, Mdhd, Mdia, Mfhd,

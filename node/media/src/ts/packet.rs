@@ -434,7 +434,7 @@ impl Framer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::media::ts::fixtures;
+    use crate::ts::fixtures;
     use proptest::prelude::*;
 
     #[test]

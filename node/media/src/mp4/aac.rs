@@ -1,7 +1,7 @@
 //! AAC: frames with ADTS headers (ISO/IEC 13818-7, 6.2), as transport streams carry it.
 
 use super::units::{Piece, Pieces};
-use crate::media::ts::packet::{PTS_HZ, PTS_WRAP, Packet};
+use crate::ts::packet::{PTS_HZ, PTS_WRAP, Packet};
 use adts_reader::{AdtsHeader, AdtsHeaderError};
 
 /// Samples of every channel in a block; a frame has one as a rule, and four at most.

@@ -1,15 +1,16 @@
 //! MPEG transport streams (ISO/IEC 13818-1): just enough to cut them, pace them and join them again.
 //!
 //! Headers, tables and PES headers are read with `mpeg2ts-reader`. [`packet`] finds packets in bytes and changes them;
-//! [`program`] knows the tables, the time over wraps and jumps, and the points where a decoder can start; `trailer` holds what
-//! a source adds to its segments.
+//! [`program`] knows the tables, the time over wraps and jumps, and the points where a decoder can start; [`segmenter`] cuts there;
+//! [`trailer`] holds what a source adds to its segments.
 
 pub mod packet;
 pub mod program;
-pub(crate) mod trailer;
+pub mod segmenter;
+pub mod trailer;
 
 #[doc(hidden)]
 pub use {packet as framing, program as clock, program as tables};
 
-#[cfg(test)]
-pub(crate) mod fixtures;
+#[cfg(any(test, feature = "test-kit"))]
+pub mod fixtures;

@@ -5,7 +5,7 @@
 //! what the decoder is configured with.
 
 use super::units::Unit;
-use crate::media::ts::packet::Timestamps;
+use crate::ts::packet::Timestamps;
 use h264_reader::{
     Context,
     nal::{

@@ -3,9 +3,12 @@
 use super::packet::{PACKET_BYTES, Packet, Timestamps};
 use mpeg2ts_reader::mpegts_crc::sum32;
 
-pub(crate) const PMT_PID: u16 = 0x1000;
-pub(crate) const VIDEO_PID: u16 = 0x100;
-pub(crate) const AUDIO_PID: u16 = 0x101;
+/// The PID of the program's table.
+pub const PMT_PID: u16 = 0x1000;
+/// The PID of the video.
+pub const VIDEO_PID: u16 = 0x100;
+/// The PID of the audio.
+pub const AUDIO_PID: u16 = 0x101;
 
 /// A packet of `pid` with this adaptation field and payload; the field is stuffed to fill the packet.
 fn packet(pid: u16, continuity: u8, start: bool, field: &[u8], payload: &[u8]) -> Packet {
@@ -50,12 +53,7 @@ fn pcr_field(pcr: Option<u64>, random_access: bool) -> Vec<u8> {
 }
 
 /// The first packet of a video frame.
-pub(crate) fn video(
-    continuity: u8,
-    pcr: Option<u64>,
-    at: Timestamps,
-    random_access: bool,
-) -> Packet {
+pub fn video(continuity: u8, pcr: Option<u64>, at: Timestamps, random_access: bool) -> Packet {
     let mut pes = vec![0, 0, 1, 0xe0, 0, 0, 0x80, 0xc0, 10];
     pes.extend_from_slice(&timestamp(0b0011, at.pts));
     pes.extend_from_slice(&timestamp(0b0001, at.dts));
@@ -70,17 +68,17 @@ pub(crate) fn video(
 }
 
 /// A packet in the middle of something.
-pub(crate) fn middle(pid: u16, continuity: u8) -> Packet {
+pub fn middle(pid: u16, continuity: u8) -> Packet {
     packet(pid, continuity, false, &[], &[0x55; 184])
 }
 
 /// A packet with a section of this kind of table, about stream or program 1.
-pub(crate) fn section(pid: u16, continuity: u8, table: u8, body: &[u8]) -> Packet {
+pub fn section(pid: u16, continuity: u8, table: u8, body: &[u8]) -> Packet {
     section_of(pid, continuity, table, 1, body)
 }
 
 /// A packet with a section of this kind of table about this stream or program.
-pub(crate) fn section_of(pid: u16, continuity: u8, table: u8, number: u16, body: &[u8]) -> Packet {
+pub fn section_of(pid: u16, continuity: u8, table: u8, number: u16, body: &[u8]) -> Packet {
     let length = body.len() + 9;
     let mut section = vec![
         table,
@@ -101,7 +99,7 @@ pub(crate) fn section_of(pid: u16, continuity: u8, table: u8, number: u16, body:
 }
 
 /// The same table, announced and not yet in force.
-pub(crate) fn not_yet_valid(packet: Packet) -> Packet {
+pub fn not_yet_valid(packet: Packet) -> Packet {
     let mut bytes = *packet.bytes();
     let start = PACKET_BYTES - 184 + 1;
     let length = usize::from(bytes[start + 2]) + 3;
@@ -113,18 +111,18 @@ pub(crate) fn not_yet_valid(packet: Packet) -> Packet {
 }
 
 /// A table of one program.
-pub(crate) fn pat(continuity: u8) -> Packet {
+pub fn pat(continuity: u8) -> Packet {
     let pid = PMT_PID | 0xe000;
     section(0, continuity, 0, &[0, 1, (pid >> 8) as u8, pid as u8])
 }
 
 /// The program's table: H.264 and AAC.
-pub(crate) fn pmt(continuity: u8) -> Packet {
+pub fn pmt(continuity: u8) -> Packet {
     pmt_of(continuity, 0x1b, 0x0f)
 }
 
 /// A program's table with streams of these types.
-pub(crate) fn pmt_of(continuity: u8, video: u8, audio: u8) -> Packet {
+pub fn pmt_of(continuity: u8, video: u8, audio: u8) -> Packet {
     let mut body = vec![0xe1, 0x00, 0xf0, 0];
     for (stream_type, pid) in [(video, VIDEO_PID), (audio, AUDIO_PID)] {
         body.extend_from_slice(&[stream_type, 0xe0 | (pid >> 8) as u8, pid as u8, 0xf0, 0]);

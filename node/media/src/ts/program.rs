@@ -131,12 +131,12 @@ impl Tables {
     }
 
     /// The number by which the association table names the whole stream.
-    pub(crate) fn transport_stream_id(&self) -> u16 {
+    pub fn transport_stream_id(&self) -> u16 {
         self.transport_stream_id
     }
 
     /// The number of each program, the PID of its table, and its streams.
-    pub(crate) fn programs(&self) -> impl Iterator<Item = (u16, u16, &[Elementary])> {
+    pub fn programs(&self) -> impl Iterator<Item = (u16, u16, &[Elementary])> {
         let programs = self.programs.iter();
         programs.map(|one| (one.number, one.pid, &one.streams[..]))
     }
@@ -473,7 +473,7 @@ impl Program {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::media::ts::{fixtures, packet::Timestamps};
+    use crate::ts::{fixtures, packet::Timestamps};
     use proptest::prelude::*;
 
     const AT: Timestamps = Timestamps { pts: 0, dts: 0 };

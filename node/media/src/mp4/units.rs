@@ -1,6 +1,6 @@
 //! From packets to what elementary streams consist of: PES payloads with their timestamps.
 
-use crate::media::ts::packet::{Packet, Timestamps};
+use crate::ts::packet::{Packet, Timestamps};
 use mpeg2ts_reader::pes::{PesContents, PesHeader, PtsDts};
 
 /// A PES payload that grows longer is given up: no picture of a live stream is so large.
@@ -138,7 +138,7 @@ impl Assembler {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::media::ts::fixtures;
+    use crate::ts::fixtures;
 
     const AT: Timestamps = Timestamps { pts: 7, dts: 5 };
 

@@ -1,0 +1,12 @@
+//! The containers of Hamlet's video. Nothing here does IO or decodes a frame, so the node and a browser tab run the same code.
+//!
+//! | module | what it does |
+//! | --- | --- |
+//! | [`ts`] | reads MPEG-TS, which the network carries, and cuts it into segments |
+//! | [`mp4`] | remuxes segments to fragmented MP4, for browsers |
+
+pub mod mp4;
+pub mod ts;
+
+#[cfg(test)]
+const CLIP: &[u8] = include_bytes!("../../assets/clip.ts");
