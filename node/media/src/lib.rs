@@ -4,8 +4,10 @@
 //! | --- | --- |
 //! | [`ts`] | reads MPEG-TS, which the network carries, and cuts it into segments |
 //! | [`mp4`] | remuxes segments to fragmented MP4, for browsers |
+//! | [`sps`] | reads the size and rate that H.264 video declares |
 
 pub mod mp4;
+pub mod sps;
 pub mod ts;
 
 #[cfg(test)]

@@ -172,7 +172,7 @@ fn pps_id(nal: &[u8]) -> Option<u32> {
 }
 
 /// The NAL units of a byte stream (H.264, annex B), none of them empty.
-fn nal_units(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub fn nal_units(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     let starts = bytes
         .windows(3)
         .enumerate()

@@ -18,6 +18,7 @@ mod remuxer;
 mod timeline;
 mod units;
 
+pub(crate) use h264::nal_units;
 pub use remuxer::Remuxer;
 
 use bytes::Bytes;

@@ -8,7 +8,7 @@ use super::api::{Refused, bad_request, with_status};
 use crate::{
     api::{channel::Recording, service::Service},
     error::Kind,
-    media::ingest::live::senders::pipe,
+    media::ingest::senders::pipe,
 };
 use axum::{
     extract::{

@@ -3,7 +3,12 @@
 use crate::{
     config::Rate,
     error::{Failure, Kind},
-    media::ingest::{Format, Input, ffmpeg::Encoding, ladder::Ladder, source},
+    media::ingest::{
+        Format, Input,
+        ffmpeg::{Encoding, FrameRate},
+        ladder::Ladder,
+        source,
+    },
 };
 use clap::Args;
 use std::{io::IsTerminal, path::PathBuf};
@@ -40,7 +45,10 @@ impl SourceArguments {
     pub(super) async fn open(&self, allowed: Option<Rate>) -> Result<(Input, Format), Failure> {
         self.check(allowed).await?;
         let (input, format) = self.open_as_it_is(allowed).await?;
-        Ok((self.in_qualities(input, format), format))
+        Ok(match &self.qualities {
+            Some(ladder) => (ladder.encode(&self.ffmpeg, input, format), format),
+            None => (input, format),
+        })
     }
 
     /// Checks that the qualities can be encoded, and published at this rate.
@@ -56,10 +64,10 @@ impl SourceArguments {
         ladder.check(&self.ffmpeg, allowed).await
     }
 
-    /// A transport stream in the qualities that are wanted.
-    pub(super) fn in_qualities(&self, input: Input, format: Format) -> Input {
+    /// The live stream of one sender in the qualities that are wanted.
+    pub(super) fn in_qualities(&self, input: Input, frame_rate: FrameRate) -> Input {
         match &self.qualities {
-            Some(ladder) => ladder.encode(&self.ffmpeg, input, format),
+            Some(ladder) => ladder.encode_one(&self.ffmpeg, input, Format::LiveTs, frame_rate),
             None => input,
         }
     }

@@ -138,15 +138,21 @@ impl Feed {
         program: &Path,
         input: Input,
         formats: &str,
-        output: Words,
+        frame_rate: FrameRate,
+        mut output: Words,
     ) -> io::Result<Feed> {
         let mut words = Words::default();
         words.add("-hide_banner -loglevel warning -analyzeduration 1000000 -fpsprobesize 0");
+        match frame_rate {
+            FrameRate::Constant => output.add(INTERLEAVE),
+            // Each frame thread holds a frame back, which may last seconds. Audio has to wait for such frames.
+            FrameRate::Variable => words.add("-thread_type slice"),
+        }
         words.add(&format!(
             "-format_whitelist {formats} -protocol_whitelist pipe -i pipe:0"
         ));
         words.0.extend(output.0);
-        words.add(&format!("{MUXER} {INTERLEAVE} -flush_packets 1 pipe:1"));
+        words.add(&format!("{MUXER} -flush_packets 1 pipe:1"));
         Feed::run(program, words.0, Origin::Bytes(input))
     }
 
@@ -304,12 +310,30 @@ const SILENCE_US: &str = "2500000";
 const MUXER: &str =
     "-f mpegts -muxdelay 0.1 -pes_payload_size 0 -mpegts_flags +initial_discontinuity";
 /// Otherwise video waits ten seconds for audio that pauses.
-const INTERLEAVE: &str = "-max_interleave_delta 300000";
+pub(super) const INTERLEAVE: &str = "-max_interleave_delta 300000";
 /// H.264 with a keyframe every second and no other, so that those of several encodings are aligned.
 pub(super) const H264: &str = "-c:v libx264 -preset veryfast -tune zerolatency -pix_fmt yuv420p -crf 21 \
     -sc_threshold 0 -g 9999 -force_key_frames expr:gte(t,n_forced)";
 /// It is followed by its rate.
 pub(super) const AAC: &str = "-c:a aac -ac 2 -ar 48000 -b:a";
+
+/// Whether ffmpeg can rely on the frame rate that it finds at its start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum FrameRate {
+    #[default]
+    Constant,
+    Variable,
+}
+
+impl FrameRate {
+    /// The filter before all others. It changes only interlaced video, or makes the frame rate constant.
+    pub(super) fn filter(self) -> &'static str {
+        match self {
+            FrameRate::Constant => "yadif=deint=interlaced",
+            FrameRate::Variable => "fps=30",
+        }
+    }
+}
 
 /// A job for an ffmpeg.
 pub struct Job {
@@ -403,7 +427,7 @@ impl Job {
             // All pictures but covers, and every sound track.
             words.add("-map 0:V:0? -map 0:a?");
             match self.encoding {
-                Some(encoding) => encoding.add(&mut words),
+                Some(encoding) => encoding.add(&mut words, FrameRate::Constant),
                 None => words.add("-c copy"),
             }
             words.add(MUXER);
@@ -428,14 +452,17 @@ impl Job {
 }
 
 impl Encoding {
-    pub(super) fn add(self, words: &mut Words) {
+    pub(super) fn add(self, words: &mut Words, frame_rate: FrameRate) {
         let sound = (self.bits_per_s / 16).clamp(32_000, 128_000);
         // Packet headers take their share, above all with sound.
         let pictures = (self.bits_per_s.saturating_sub(2 * sound) / 100 * 85).max(50_000);
         words.add(H264);
         words.add(&format!("-maxrate {pictures} -bufsize {pictures}"));
-        // This changes only interlaced pictures, and odd sizes, which H.264 cannot have.
-        words.add("-vf yadif=deint=interlaced,scale=trunc(iw/2)*2:trunc(ih/2)*2");
+        // H.264 cannot have odd sizes.
+        words.add(&format!(
+            "-vf {},scale=trunc(iw/2)*2:trunc(ih/2)*2",
+            frame_rate.filter()
+        ));
         words.add(&format!("{AAC} {sound}"));
     }
 }

@@ -2,35 +2,24 @@
 
 use super::{
     Format, Input,
-    ffmpeg::{self, AAC, Feed, H264, Words},
-    live::senders::senders,
+    ffmpeg::{self, AAC, FrameRate, H264, Words},
+    senders::{self, senders},
+    transcoder::{Layout, transcode},
 };
 use crate::{
     config::Rate,
     error::{Failure, Kind},
     media::{
         quality::{AUDIO, MAX_QUALITIES, Quality, TRANSPORT_STREAM_ID},
-        ts::{
-            packet::{Framer, Item},
-            program::{Elementary, Tables},
-        },
+        ts::program::Elementary,
     },
 };
-use futures::{StreamExt, TryStreamExt, future::ready, stream};
-use std::{
-    cmp::Reverse,
-    io,
-    ops::RangeInclusive,
-    path::{Path, PathBuf},
-    str::FromStr,
-};
-use tracing::warn;
+use futures::StreamExt;
+use std::{cmp::Reverse, ops::RangeInclusive, path::Path, str::FromStr};
 
 /// Players are told one level of H.264 for all qualities, which ends at 1080 lines.
 const HEIGHTS: RangeInclusive<Quality> = 144..=1080;
 const AUDIO_BITS_PER_S: u64 = 96_000;
-/// The tables of a stream have to come within this many bytes.
-const TABLES_WITHIN: u64 = 4 << 20;
 
 /// The qualities to encode, the best first: the height of each, and the highest rate of its video.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,26 +78,30 @@ impl Ladder {
     /// A transport stream in all qualities. Each sender of a live source gets an ffmpeg of its own.
     pub fn encode(&self, program: &Path, input: Input, format: Format) -> Input {
         let (ladder, program) = (self.clone(), program.to_owned());
-        let encode =
-            move |input| stream::once(ladder.clone().start(program.clone(), input)).try_flatten();
-        if format != Format::LiveTs {
-            return Box::pin(encode(input));
+        let encode = move |input| ladder.encode_one(&program, input, format, FrameRate::Constant);
+        match format {
+            Format::LiveTs => senders::join(senders(input).map(encode)),
+            _ => encode(input),
         }
-        let pieces = senders(input).flat_map(encode);
-        let pieces = pieces.inspect_err(|error| warn!("the qualities cannot be encoded: {error}"));
-        Box::pin(pieces.filter(|piece| ready(piece.is_ok())))
     }
 
-    async fn start(self, program: PathBuf, input: Input) -> io::Result<Input> {
-        let (streams, input) = streams_of(input).await?;
-        let output = self.output(
-            streams.iter().any(Elementary::is_pictures),
-            streams.iter().any(Elementary::is_sound),
-        );
-        Ok(Feed::convert(&program, input, "mpegts", output)?.input())
+    /// The stream of one sender in all qualities.
+    pub fn encode_one(
+        &self,
+        program: &Path,
+        input: Input,
+        format: Format,
+        frame_rate: FrameRate,
+    ) -> Input {
+        let ladder = self.clone();
+        transcode(program, input, format, frame_rate, move |layout| {
+            ladder.output(layout)
+        })
     }
 
-    fn output(&self, has_video: bool, has_audio: bool) -> Words {
+    fn output(&self, layout: &Layout) -> Words {
+        let has_video = layout.streams.iter().any(Elementary::is_pictures);
+        let has_audio = layout.streams.iter().any(Elementary::is_sound);
         let mut words = Words::default();
         words.add(&format!("{AAC} {AUDIO_BITS_PER_S}"));
         if !has_video {
@@ -121,7 +114,8 @@ impl Ladder {
             let side = format!("min({height},trunc(min(iw,ih)/2)*2)");
             let scale = format!("scale='if(lt(iw,ih),{side},-2)':'if(lt(iw,ih),-2,{side})'");
             words.add(&format!(
-                "-map 0:V:0 -filter:v:{place} yadif=deint=interlaced,{scale}"
+                "-map 0:V:0 -filter:v:{place} {},{scale}",
+                layout.frame_rate.filter()
             ));
             words.add(&format!(
                 "-maxrate:v:{place} {rate} -bufsize:v:{place} {}",
@@ -138,27 +132,6 @@ impl Ladder {
         ));
         words
     }
-}
-
-/// The streams of a transport stream's program, and the whole input.
-async fn streams_of(mut input: Input) -> io::Result<(Vec<Elementary>, Input)> {
-    let (mut framer, mut tables, mut read) = (Framer::patient(), Tables::default(), Vec::new());
-    while tables.streams().is_empty() {
-        let piece = input.try_next().await?;
-        let piece = piece.filter(|_| framer.position() < TABLES_WITHIN);
-        let piece = piece.ok_or_else(|| io::Error::other("it is not MPEG-TS with a program"))?;
-        framer.push(&piece);
-        while let Some(item) = framer.next_item().map_err(io::Error::other)? {
-            if let Item::Packet(packet) = item {
-                tables.observe(&packet);
-            }
-        }
-        read.push(Ok(piece));
-    }
-    Ok((
-        tables.streams().to_vec(),
-        Box::pin(stream::iter(read).chain(input)),
-    ))
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@
 //! | [`raw`] | any bytes, at the pace at which they come |
 //! | `preview` | what browsers cannot play of a stream |
 //! | [`looping`] | how a stream's end is joined to its beginning |
+//! | `transcoder` | an ffmpeg that encodes MPEG-TS anew, and is restarted when it has to be |
 //! | `ladder` | a stream encoded in several qualities |
 //! | `trailers` | the title, and the signed headers of the qualities |
 //! | [`padding`] | how a stream is filled up to a rate |
@@ -26,8 +27,10 @@ pub mod looping;
 pub mod padding;
 mod preview;
 pub mod raw;
+pub(crate) mod senders;
 pub mod source;
 mod trailers;
+mod transcoder;
 pub mod transport_stream;
 
 #[doc(hidden)]

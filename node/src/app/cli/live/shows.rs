@@ -7,8 +7,9 @@ use crate::{
     error::Failure,
     media::ingest::{
         Format, SharedInput,
-        ffmpeg::Encoding,
-        live::{Address, recorder, senders::senders},
+        ffmpeg::{Encoding, FrameRate},
+        live::{Address, recorder},
+        senders::senders,
     },
     node::running::Node,
 };
@@ -112,8 +113,8 @@ impl<'a> Shows<'a> {
                 (None, stream::empty().boxed())
             }
         };
-        let live = move |input, from| Show {
-            input: source.in_qualities(input, Format::Ts).fuse().boxed().into(),
+        let live = move |input, from, frame_rate| Show {
+            input: source.in_qualities(input, frame_rate).fuse().boxed().into(),
             format: Format::LiveTs,
             from,
         };
@@ -126,8 +127,8 @@ impl<'a> Shows<'a> {
                 .ok()
         });
         let live = stream::select(
-            sent.map(move |input| live(input, Source::Encoder)),
-            recorded.map(move |input| live(input, Source::Browser)),
+            sent.map(move |input| live(input, Source::Encoder, FrameRate::Constant)),
+            recorded.map(move |input| live(input, Source::Browser, FrameRate::Variable)),
         );
         let next = stream::iter(first)
             .chain(live)

@@ -5,10 +5,12 @@
 
 pub use crate::media::ingest::ffmpeg::FfmpegError;
 
-use super::{Address, Protocol, udp};
+use super::{Address, Protocol};
 use crate::media::ingest::{
-    Input, SharedInput,
+    Input,
     ffmpeg::{self, Encoding, Feed, Job, Origin},
+    senders::{self, LEFT, logged, senders},
+    transcoder,
 };
 use bytes::Bytes;
 use futures::{StreamExt, stream};
@@ -18,10 +20,7 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use tokio::{
-    net::lookup_host,
-    time::{sleep, timeout},
-};
+use tokio::{net::lookup_host, time::sleep};
 use tracing::{info, warn};
 
 /// How long to wait before ffmpeg is started again, when it ended before anything came.
@@ -59,8 +58,6 @@ pub async fn listen_and_encode(
     let mut listener = Listener {
         program: program.to_owned(),
         address: address.clone(),
-        received: None,
-        encoding,
         began,
         running: None,
         pause: PAUSES.0,
@@ -71,7 +68,12 @@ pub async fn listen_and_encode(
         sleep(PAUSES.0).await;
     }
     info!("waiting for a publisher at {address}");
-    Ok(listener.input())
+    let Some(encoding) = encoding else {
+        return Ok(listener.input());
+    };
+    let program = program.to_owned();
+    let encode = move |input| transcoder::encode(&program, input, encoding);
+    Ok(senders::join(senders(listener.input()).map(encode)))
 }
 
 /// Encodes anew what was received by UDP.
@@ -82,33 +84,9 @@ pub async fn encode(
     encoding: Encoding,
 ) -> Result<Input, FfmpegError> {
     ffmpeg::check(program, "--transcode").await?;
-    let listener = Listener {
-        program: program.to_owned(),
-        address,
-        received: Some(received.into()),
-        encoding: Some(encoding),
-        began: Instant::now(),
-        running: None,
-        pause: PAUSES.0,
-    };
-    Ok(listener.input())
-}
-
-/// The datagrams of one sender, until it falls silent: by UDP nobody says goodbye. It may take any time to begin.
-fn from_one_sender(received: SharedInput) -> Input {
-    // Another sender is let in only after a longer silence.
-    let silence = udp::TAKEOVER * 3 / 4;
-    let state = (received, false);
-    Box::pin(stream::unfold(
-        state,
-        move |(mut received, begun)| async move {
-            let piece = match begun {
-                true => timeout(silence, received.next()).await.ok()?,
-                false => received.next().await,
-            };
-            Some((piece?, (received, true)))
-        },
-    ))
+    let program = program.to_owned();
+    let encode = move |input| logged(&address, transcoder::encode(&program, input, encoding));
+    Ok(senders::join(senders(received).map(encode)))
 }
 
 /// Fails if the port is taken, which ffmpeg would say less clearly.
@@ -127,9 +105,6 @@ async fn try_port(address: &Address) -> io::Result<()> {
 struct Listener {
     program: PathBuf,
     address: Address,
-    /// The datagrams received there, unless ffmpeg itself listens.
-    received: Option<SharedInput>,
-    encoding: Option<Encoding>,
     began: Instant,
     /// The running ffmpeg, and whether anything has come from it.
     running: Option<(Feed, bool)>,
@@ -146,34 +121,32 @@ impl Listener {
 
     fn start(&self) -> Result<Feed, FfmpegError> {
         let job = Job {
-            origin: match &self.received {
-                Some(received) => Origin::Bytes(from_one_sender(received.clone())),
-                None => Origin::Address(self.address.clone()),
-            },
-            encoding: self.encoding,
+            origin: Origin::Address(self.address.clone()),
+            encoding: None,
             from: self.began.elapsed(),
         };
         Feed::start(&self.program, job)
     }
 
     async fn next(&mut self) -> io::Result<Bytes> {
-        loop {
-            let (feed, passed_on) = match &mut self.running {
-                Some(running) => running,
-                None => {
-                    let feed = self.start().map_err(io::Error::other)?;
-                    self.running.insert((feed, false))
+        let (feed, passed_on) = match &mut self.running {
+            Some(running) => running,
+            None => {
+                let feed = self.start().map_err(io::Error::other)?;
+                self.running.insert((feed, false))
+            }
+        };
+        let bytes = feed.next().await?;
+        match bytes.filter(|_| !feed.is_refusing()) {
+            Some(bytes) => {
+                if !std::mem::replace(passed_on, true) {
+                    info!("a publisher has come to {}", self.address);
                 }
-            };
-            let bytes = feed.next().await?;
-            match bytes.filter(|_| !feed.is_refusing()) {
-                Some(bytes) => {
-                    if !std::mem::replace(passed_on, true) {
-                        info!("a publisher has come to {}", self.address);
-                    }
-                    return Ok(bytes);
-                }
-                None => self.end().await,
+                Ok(bytes)
+            }
+            None => {
+                self.end().await;
+                Ok(LEFT)
             }
         }
     }

@@ -7,7 +7,6 @@
 
 pub mod ffmpeg;
 pub(crate) mod recorder;
-pub(crate) mod senders;
 pub mod udp;
 
 pub use super::address::{Address, AddressError, Protocol};

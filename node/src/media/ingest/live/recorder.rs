@@ -2,7 +2,7 @@
 
 use crate::media::ingest::{
     Input,
-    ffmpeg::{AAC, Encoding, Feed, Words},
+    ffmpeg::{AAC, Encoding, Feed, FrameRate, INTERLEAVE, Words},
 };
 use std::{io, path::Path};
 
@@ -14,15 +14,20 @@ pub(crate) fn convert(
 ) -> io::Result<Input> {
     let mut output = Words::default();
     output.add("-map 0:V:0? -map 0:a:0?");
+    output.add(INTERLEAVE);
     match encoding {
-        Some(encoding) => {
-            encoding.add(&mut output);
-            // Firefox names no frame rate, and the encoder would budget its bits for 1,000 frames a second.
-            output.add("-r 30");
-        }
+        // Firefox names no frame rate, and the encoder would budget its bits for 1,000 frames a second.
+        Some(encoding) => encoding.add(&mut output, FrameRate::Variable),
         None => output.add(&format!("-c:v copy {AAC} 96000")),
     }
-    Ok(Feed::convert(ffmpeg, recording, "matroska,webm,mov,mp4", output)?.input())
+    Ok(Feed::convert(
+        ffmpeg,
+        recording,
+        "matroska,webm,mov,mp4",
+        FrameRate::Variable,
+        output,
+    )?
+    .input())
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ const DATAGRAM_BYTES: usize = 65_536;
 /// The size of the receive buffer, if the system allows it.
 const RECEIVE_BYTES: usize = 4 << 20;
 /// How long a sender has to be silent before another one may take over.
-pub(super) const TAKEOVER: Duration = Duration::from_secs(2);
+const TAKEOVER: Duration = Duration::from_secs(2);
 
 /// Listens at an address; nobody has to send there yet.
 pub async fn listen(address: &Address) -> io::Result<Input> {

@@ -1,0 +1,197 @@
+//! Encodes MPEG-TS anew with ffmpeg.
+//!
+//! * **change**: a track is added, the video changes its size, or slides begin → another ffmpeg goes on from that keyframe.
+//! * **failure**: the ffmpeg of a live source ends or hangs → another goes on from the next keyframe.
+//! * **overload**: ffmpeg is slower than the stream → a warning says by how much.
+
+mod runs;
+
+pub(super) use runs::Layout;
+
+use super::{
+    Format, Input,
+    ffmpeg::{Encoding, Feed, FrameRate, Words},
+    senders::pipe,
+};
+use bytes::Bytes;
+use futures::{TryStreamExt, stream};
+use runs::Runs;
+use std::{
+    io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep, timeout},
+};
+use tracing::warn;
+
+/// An ffmpeg that neither reads nor writes for this long hangs.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const RESTART_AFTER: Duration = Duration::from_millis(500);
+/// Its speed is judged once the input has waited for it this long in all.
+const JUDGED_AFTER: Duration = Duration::from_secs(8);
+/// A longer wait may be the reader's, who has paused.
+const LONGEST_WAIT: Duration = Duration::from_secs(2);
+const LEAST_SPEED: f64 = 0.95;
+
+/// The stream of one sender, encoded by the options that `output` gives for its layout.
+pub(super) fn transcode(
+    program: &Path,
+    input: Input,
+    format: Format,
+    frame_rate: FrameRate,
+    output: impl Fn(&Layout) -> Words + Send + 'static,
+) -> Input {
+    let transcoder = Transcoder {
+        program: program.to_owned(),
+        output: Box::new(output),
+        is_live: format == Format::LiveTs,
+        runs: Runs::new(input, frame_rate),
+        running: None,
+        failures: 0,
+    };
+    Box::pin(stream::try_unfold(transcoder, async |mut it| {
+        Ok(it.next().await?.map(|bytes| (bytes, it)))
+    }))
+}
+
+/// The live stream of one sender in one encoding.
+pub(super) fn encode(program: &Path, input: Input, encoding: Encoding) -> Input {
+    transcode(
+        program,
+        input,
+        Format::LiveTs,
+        FrameRate::Constant,
+        move |layout| {
+            let mut words = Words::default();
+            words.add("-map 0:V:0? -map 0:a?");
+            encoding.add(&mut words, layout.frame_rate);
+            words
+        },
+    )
+}
+
+struct Transcoder {
+    program: PathBuf,
+    output: Box<dyn Fn(&Layout) -> Words + Send>,
+    is_live: bool,
+    runs: Runs,
+    running: Option<Running>,
+    failures: u64,
+}
+
+impl Transcoder {
+    async fn next(&mut self) -> io::Result<Option<Bytes>> {
+        loop {
+            let Some(running) = &mut self.running else {
+                let Some((layout, head)) = self.runs.begin().await? else {
+                    return Ok(None);
+                };
+                if let Err(error) = self.start(&layout, head) {
+                    self.recover(error).await?;
+                }
+                continue;
+            };
+            match running.next(&mut self.runs).await {
+                Ok(Some(bytes)) => return Ok(Some(bytes)),
+                Ok(None) => self.running = None,
+                Err(error) => self.recover(error).await?,
+            }
+        }
+    }
+
+    fn start(&mut self, layout: &Layout, head: Bytes) -> io::Result<()> {
+        let ((writer, input), output) = (pipe(), (self.output)(layout));
+        let feed = Feed::convert(&self.program, input, "mpegts", layout.frame_rate, output)?;
+        self.running = Some(Running {
+            output: feed.input(),
+            writer: Some(writer),
+            pending: Some(head),
+            speed: Speed::default(),
+        });
+        Ok(())
+    }
+
+    async fn recover(&mut self, error: io::Error) -> io::Result<()> {
+        if !self.is_live {
+            return Err(error);
+        }
+        (self.running, self.failures) = (None, self.failures + 1);
+        if self.failures.is_power_of_two() {
+            warn!(
+                failures = self.failures,
+                "transcoding has failed, and starts again at the next keyframe: {error}"
+            );
+        }
+        sleep(RESTART_AFTER).await;
+        Ok(())
+    }
+}
+
+/// The ffmpeg of one run.
+struct Running {
+    output: Input,
+    /// `None` once it gets no more.
+    writer: Option<mpsc::Sender<io::Result<Bytes>>>,
+    pending: Option<Bytes>,
+    speed: Speed,
+}
+
+impl Running {
+    /// Feeds it until it writes something or ends.
+    async fn next(&mut self, runs: &mut Runs) -> io::Result<Option<Bytes>> {
+        let hangs = |_| io::Error::other("ffmpeg hangs");
+        while let Some(writer) = self.writer.clone() {
+            let Some(piece) = self.pending.clone() else {
+                tokio::select! {
+                    written = self.output.try_next() => return written,
+                    piece = runs.next() => self.pending = piece?,
+                }
+                self.writer.take_if(|_| self.pending.is_none());
+                continue;
+            };
+            let (begun, mut written) = (Instant::now(), None);
+            tokio::select! {
+                biased;
+                sent = writer.send(Ok(piece)) => (self.pending, self.writer) = (None, sent.ok().map(|()| writer.clone())),
+                output = timeout(TIMEOUT, self.output.try_next()) => written = Some(output.map_err(hangs)?),
+            }
+            self.speed.note(begun.elapsed(), runs.elapsed());
+            if let Some(written) = written {
+                return written;
+            }
+        }
+        timeout(TIMEOUT, self.output.try_next())
+            .await
+            .map_err(hangs)?
+    }
+}
+
+/// Compares how long the input waits for ffmpeg with how much of the stream ffmpeg takes meanwhile.
+#[derive(Default)]
+struct Speed {
+    waited: Duration,
+    since: Duration,
+    is_slow: bool,
+}
+
+impl Speed {
+    fn note(&mut self, waited: Duration, position: Duration) {
+        self.waited += waited.min(LONGEST_WAIT);
+        let taken = position - self.since;
+        if self.waited.max(taken) < JUDGED_AFTER {
+            return;
+        }
+        let speed = taken.div_duration_f64(self.waited);
+        let is_slow = speed < LEAST_SPEED;
+        if is_slow && !self.is_slow {
+            warn!(
+                "transcoding is too slow: it runs at {:.0} % of real time, so the video falls behind; choose fewer or lower --qualities, or send smaller video or fewer frames",
+                100.0 * speed
+            );
+        }
+        (self.waited, self.since, self.is_slow) = (Duration::ZERO, position, is_slow);
+    }
+}
