@@ -9,6 +9,7 @@ mod door;
 mod files;
 mod learning;
 mod peers;
+mod rtmp;
 mod tabs;
 mod terms;
 mod topics;
@@ -52,6 +53,8 @@ pub const TARGETS: &[Target] = &[
     // From sources of video.
     target("transport-stream", video::streams, video::transport_stream),
     target("remuxed", video::streams, video::remuxed),
+    target("rtmp", rtmp::conversations, rtmp::session),
+    target("flv", rtmp::files, rtmp::flv),
     // From people, and files that others send them.
     target("genesis", files::geneses, files::genesis),
     target("config", files::configs, files::config),

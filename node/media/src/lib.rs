@@ -2,11 +2,15 @@
 //!
 //! | module | what it does |
 //! | --- | --- |
+//! | [`rtmp`] | admits an encoder by its stream key, and passes on its FLV tags |
+//! | [`flv`] | remuxes these to MPEG-TS |
 //! | [`ts`] | reads MPEG-TS, which the network carries, and cuts it into segments |
 //! | [`mp4`] | remuxes segments to fragmented MP4, for browsers |
 //! | [`sps`] | reads the size and rate that H.264 video declares |
 
+pub mod flv;
 pub mod mp4;
+pub mod rtmp;
 pub mod sps;
 pub mod ts;
 

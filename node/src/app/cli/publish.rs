@@ -37,8 +37,8 @@ Examples:
 /// The peer has to be one of the network's publishers. Its node publishes the stream; if it is not running, this command runs it until
 /// the input ends.
 ///
-/// The input can be a file, standard input or a live encoder. Everything but MPEG-TS needs ffmpeg: MP4, MOV, Matroska, WebM, FLV, AVI, and
-/// encoders that send by RTMP or SRT. An encoder may disconnect and return. Anybody who reaches the address can send by UDP; RTMP needs the
+/// The input can be a file, standard input or a live encoder. MPEG-TS is read directly, and so is RTMP with H.264 and AAC. The rest needs ffmpeg: MP4, MOV,
+/// Matroska, WebM, FLV, AVI and SRT. An encoder may disconnect and return. Anybody who reaches the address can send by UDP; RTMP needs the
 /// last part of the address, SRT the passphrase.
 ///
 /// Browsers play H.264 video and AAC audio; --transcode converts everything else to these. Audio files and rotated videos are

@@ -4,7 +4,7 @@
 //! | module | what is in it |
 //! | --- | --- |
 //! | [`source`] | where bytes come from: standard input, a file, the bundled clip, once or in a loop |
-//! | [`live`] | sources that are sent here while they happen: UDP, and SRT and RTMP through ffmpeg |
+//! | [`live`] | sources that are sent here while they happen: UDP, RTMP, and SRT through ffmpeg |
 //! | [`certificate`] | how fast a key may publish |
 //! | [`container`] | other containers than MPEG-TS, which go through ffmpeg |
 //! | [`ffmpeg`] | an ffmpeg that feeds us |

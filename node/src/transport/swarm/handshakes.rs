@@ -25,7 +25,7 @@ const CROWDED: usize = 256;
 
 /// The host that an address counts for: an IPv6 host has a whole /64. `None` for the usual loopback addresses, from which all
 /// peers of a demonstration come.
-pub(super) fn host(ip: IpAddr) -> Option<IpAddr> {
+pub(crate) fn host(ip: IpAddr) -> Option<IpAddr> {
     match ip.to_canonical() {
         IpAddr::V4(Ipv4Addr::LOCALHOST) | IpAddr::V6(Ipv6Addr::LOCALHOST) => None,
         IpAddr::V6(ip) => Some(Ipv6Addr::from_bits(ip.to_bits() >> 64 << 64).into()),

@@ -38,6 +38,7 @@ mod wire;
 
 pub(crate) use build::explain;
 pub use build::{dialled, ip_towards, is_loopback, on_own_network, socket_of};
+pub(crate) use handshakes::host;
 pub(crate) use multiaddress::with_tcp;
 pub use nat::lan::{is_local, outbound_ips};
 pub use twin::REMEDY;

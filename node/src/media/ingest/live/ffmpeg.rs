@@ -1,11 +1,11 @@
-//! Live sources that come through an ffmpeg: SRT and RTMP, for which it listens, and UDP that is encoded anew.
+//! Live sources that may need an ffmpeg: SRT, for which it listens, and RTMP and UDP, which it may convert.
 //!
-//! ffmpeg ends when its publisher leaves. It is started again at once, so the publisher can return at any time, also with
+//! An ffmpeg that listens ends when its publisher leaves. It is started again at once, so the publisher can return at any time, also with
 //! other codecs, and the stream goes on.
 
 pub use crate::media::ingest::ffmpeg::FfmpegError;
 
-use super::{Address, Protocol};
+use super::{Address, Protocol, rtmp};
 use crate::media::ingest::{
     Input,
     ffmpeg::{self, Encoding, Feed, Job, Origin},
@@ -16,11 +16,13 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use std::{
     io,
-    net::{SocketAddr, TcpListener, UdpSocket},
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use tokio::{net::lookup_host, time::sleep};
+use tokio::{
+    net::{TcpListener, UdpSocket},
+    time::sleep,
+};
 use tracing::{info, warn};
 
 /// How long to wait before ffmpeg is started again, when it ended before anything came.
@@ -39,6 +41,13 @@ pub async fn listen_and_encode(
     address: &Address,
     encoding: Option<Encoding>,
 ) -> Result<Input, FfmpegError> {
+    if address.protocol == Protocol::Rtmp {
+        if encoding.is_some() {
+            ffmpeg::check(program, "--transcode").await?;
+        }
+        let listener = once_free(address, || TcpListener::bind(host_and_port(address))).await?;
+        return Ok(rtmp::listen(listener, address, program, encoding));
+    }
     let protocol = address.protocol.name();
     let known = ffmpeg::check(program, &format!("{protocol}://")).await?;
     if !known.lines().any(|line| line.trim() == protocol) {
@@ -48,12 +57,10 @@ pub async fn listen_and_encode(
     let began = Instant::now();
     // In the mode "caller" the other side listens.
     let listens = address.option("mode") != Some("caller");
-    while listens && let Err(error) = try_port(address).await {
-        if error.kind() != io::ErrorKind::AddrInUse || began.elapsed() > PORT_WAIT {
-            let address = address.clone();
-            return Err(FfmpegError::Listen { address, error });
-        }
-        sleep(PAUSES.0).await;
+    let try_port = || UdpSocket::bind(host_and_port(address));
+    if listens {
+        // ffmpeg would say less clearly that the port is taken.
+        once_free(address, try_port).await?;
     }
     let mut listener = Listener {
         program: program.to_owned(),
@@ -64,7 +71,7 @@ pub async fn listen_and_encode(
     };
     listener.running = Some((listener.start()?, false));
     // Publishers may come as soon as the log says that we wait.
-    while listens && try_port(address).await.is_ok() && began.elapsed() < PORT_WAIT * 2 {
+    while listens && try_port().await.is_ok() && began.elapsed() < PORT_WAIT * 2 {
         sleep(PAUSES.0).await;
     }
     info!("waiting for a publisher at {address}");
@@ -89,16 +96,32 @@ pub async fn encode(
     Ok(senders::join(senders(received).map(encode)))
 }
 
-/// Fails if the port is taken, which ffmpeg would say less clearly.
-async fn try_port(address: &Address) -> io::Result<()> {
-    let host = match address.host.trim_matches(['[', ']']) {
-        "" => "0.0.0.0",
-        host => host,
-    };
-    let found: Vec<SocketAddr> = lookup_host((host, address.port)).await?.collect();
-    match address.protocol {
-        Protocol::Rtmp => TcpListener::bind(&found[..]).map(drop),
-        Protocol::Srt | Protocol::Udp => UdpSocket::bind(&found[..]).map(drop),
+/// Binds a socket to an address, and waits a moment if that is in use.
+async fn once_free<T, F: Future<Output = io::Result<T>>>(
+    address: &Address,
+    bind: impl Fn() -> F,
+) -> Result<T, FfmpegError> {
+    let began = Instant::now();
+    loop {
+        match bind().await {
+            Ok(socket) => return Ok(socket),
+            Err(error)
+                if error.kind() == io::ErrorKind::AddrInUse && began.elapsed() < PORT_WAIT => {}
+            Err(error) => {
+                return Err(FfmpegError::Listen {
+                    address: address.clone(),
+                    error,
+                });
+            }
+        }
+        sleep(PAUSES.0).await;
+    }
+}
+
+fn host_and_port(address: &Address) -> (&str, u16) {
+    match address.host.trim_matches(['[', ']']) {
+        "" => ("0.0.0.0", address.port),
+        host => (host, address.port),
     }
 }
 
@@ -136,8 +159,7 @@ impl Listener {
                 self.running.insert((feed, false))
             }
         };
-        let bytes = feed.next().await?;
-        match bytes.filter(|_| !feed.is_refusing()) {
+        match feed.next().await? {
             Some(bytes) => {
                 if !std::mem::replace(passed_on, true) {
                     info!("a publisher has come to {}", self.address);
@@ -163,8 +185,6 @@ impl Listener {
                 self.address
             );
             PAUSES.0
-        } else if feed.is_refusing() {
-            PAUSES.0
         } else {
             let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
             let line = feed.last_line();
@@ -181,7 +201,7 @@ mod tests {
 
     #[tokio::test]
     async fn without_ffmpeg_the_remedy_is_named() {
-        let address = "rtmp://127.0.0.1:1/live/key".parse().unwrap();
+        let address = "srt://127.0.0.1:1".parse().unwrap();
         let error = listen(Path::new("/nowhere/ffmpeg"), &address)
             .await
             .err()

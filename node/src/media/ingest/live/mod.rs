@@ -3,10 +3,12 @@
 //! | module | what it takes |
 //! | --- | --- |
 //! | [`udp`] | MPEG-TS in datagrams |
-//! | [`ffmpeg`] | what OBS and other encoders send by SRT or RTMP, through an ffmpeg that listens |
+//! | `rtmp` | what OBS and other encoders send by RTMP |
+//! | [`ffmpeg`] | what they send by SRT, through an ffmpeg that listens |
 
 pub mod ffmpeg;
 pub(crate) mod recorder;
+mod rtmp;
 pub mod udp;
 
 pub use super::address::{Address, AddressError, Protocol};

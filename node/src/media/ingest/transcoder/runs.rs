@@ -66,7 +66,7 @@ impl Runs {
     /// Begins the next run, and returns its first bytes. A run that was not read to its end is skipped up to a keyframe.
     pub async fn begin(&mut self) -> io::Result<Option<(Layout, Bytes)>> {
         let head = match self.current {
-            None => Some(self.probe().await?),
+            None => self.probe().await?,
             Some(_) => self.keyframe().await?,
         };
         self.layout.streams = self.program.tables().streams().to_vec();
@@ -89,7 +89,7 @@ impl Runs {
     }
 
     /// Reads the tables and the first frames.
-    async fn probe(&mut self) -> io::Result<Vec<u8>> {
+    async fn probe(&mut self) -> io::Result<Option<Vec<u8>>> {
         let mut head = Vec::new();
         while self.frames < SLIDES && self.framer.position() < TABLES_WITHIN as u64 {
             match self.packet()? {
@@ -99,8 +99,9 @@ impl Runs {
             }
         }
         match self.program.tables().streams() {
+            [] if self.framer.position() == 0 => Ok(None),
             [] => Err(io::Error::other("it is not MPEG-TS with a program")),
-            _ => Ok(head),
+            _ => Ok(Some(head)),
         }
     }
 
