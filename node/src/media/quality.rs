@@ -11,6 +11,7 @@ use super::ts::{
 };
 use bytes::Bytes;
 use hamlet_consensus::wire;
+use hamlet_media::sps::Sps;
 use hamlet_overlay::base::digest::Claim;
 pub(crate) use hamlet_tabs::stream::Quality;
 use mpeg2ts_reader::mpegts_crc::sum32;
@@ -59,6 +60,19 @@ impl Program {
             }
         }
         rendition.into()
+    }
+
+    /// What its video declares at the first keyframe in a payload.
+    pub fn sps(&self, payload: &[u8]) -> Option<Sps> {
+        let video = self.stream_pids[0].filter(|_| self.quality != AUDIO)?;
+        let packets = payload
+            .as_chunks()
+            .0
+            .iter()
+            .filter_map(|bytes| Packet::new(*bytes));
+        packets
+            .filter(|it| it.pid() == video)
+            .find_map(|it| Sps::of(&it))
     }
 
     /// ISO/IEC 13818-1, 2.4.4.3.

@@ -2,6 +2,7 @@
 
 use super::{
     api::{ApiState, Body, NO_STORE, Refused, read, require_token},
+    guard::{PLAYLIST, has_ticket},
     links, media, page, studio,
 };
 use crate::{
@@ -12,8 +13,9 @@ use crate::{
 };
 use axum::{
     Json, Router,
-    extract::{ConnectInfo, State},
+    extract::{ConnectInfo, Request, State},
     http::{HeaderMap, header},
+    middleware::{self, Next},
     response::{IntoResponse, Redirect, Response},
     routing::get,
 };
@@ -39,8 +41,21 @@ pub(crate) fn routes(service: Arc<Service>) -> Router {
         .route("/studio", get(page::studio))
         .route("/studio.ws", get(studio::connect))
         .with_state(service.clone())
-        .merge(media::router(service))
+        .merge(media::router(service.clone()))
         .merge(page::files())
+        .layer(middleware::from_fn_with_state(service, public_playlist))
+}
+
+/// Middleware that gives a ticket to a player which asks for the playlist without one.
+async fn public_playlist(
+    State(service): State<Arc<Service>>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Refused> {
+    match request.uri().path() == PLAYLIST && !has_ticket(request.uri()) {
+        true => media::playlist_for(&service, &issue(&service)?.0).await,
+        false => Ok(next.run(request).await),
+    }
 }
 
 /// A ticket for the channel, and the fragment of its link.
@@ -77,10 +92,9 @@ async fn front_page(
     }
     let agent = text(header::USER_AGENT);
     if !agent.is_some_and(|agent| PLAYERS.iter().any(|player| agent.contains(player))) {
-        return Ok(page::watch().await.into_response());
+        return Ok(page::channel().into_response());
     }
-    let playlist = format!("hls/live.m3u8?ticket={}", issue(&service)?.0);
-    Ok(Redirect::temporary(&playlist).into_response())
+    Ok(Redirect::temporary("hls/live.m3u8").into_response())
 }
 
 async fn ticket(State(service): State<Arc<Service>>) -> Result<Response, Failure> {

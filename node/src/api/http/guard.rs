@@ -34,6 +34,8 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use std::{future::ready, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::time::timeout;
 
+/// On a channel's port this route needs no ticket.
+pub(super) const PLAYLIST: &str = "/hls/live.m3u8";
 /// The longest body of most requests, in bytes.
 const BODY_BYTES_MAX: usize = 16 << 10;
 /// The longest body with models of the user's own: two of 65,536 parameters, each as twenty characters, and some room.
@@ -92,15 +94,16 @@ pub(super) async fn for_viewers(
     let path = request.uri().path();
     let is_page = matches!(path, "/" | "/w");
     let is_open = page::is_file(path) || matches!(path, "/channel.json" | "/studio" | "/studio.ws");
-    let shows_ticket = has_ticket(request.uri()) && takes_tickets(request.method(), path);
-    if !is_open && !shows_ticket {
+    let is_stream =
+        (has_ticket(request.uri()) || path == PLAYLIST) && takes_tickets(request.method(), path);
+    if !is_open && !is_stream {
         let failure = Failure::new(
             Kind::Refused,
             "this port serves only the channel's viewers; its page is at /",
         );
         return failure.into_response();
     }
-    let site = origin(&request).filter(|_| shows_ticket);
+    let site = origin(&request).filter(|_| is_stream);
     let mut response = next.run(request).await;
     open_to_sites(response.headers_mut(), is_page.then_some(&sites), site);
     response
@@ -251,7 +254,7 @@ pub(super) fn takes_tickets(method: &Method, path: &str) -> bool {
 }
 
 /// Whether there is a ticket in an address.
-fn has_ticket(uri: &Uri) -> bool {
+pub(super) fn has_ticket(uri: &Uri) -> bool {
     let mut parts = uri.query().unwrap_or_default().split('&');
     parts.any(|part| part.starts_with("ticket="))
 }

@@ -2,7 +2,7 @@
 
 use super::{
     api::{NO_STORE, PLACE, Refused, bad_request, refused, with_status},
-    guard::{TokenInAddress, takes_tickets},
+    guard::{PLAYLIST, TokenInAddress, takes_tickets},
     replay, segments,
     status::{Reason, diagnosis::diagnose},
     tabs,
@@ -17,8 +17,8 @@ use crate::{
         playback::{
             Offered,
             browser::{self, About, NoPart, Place},
-            hls::{Hls, master_playlist},
-            ts_body,
+            hls::Hls,
+            master_playlist, ts_body,
         },
         quality::Quality,
     },
@@ -87,10 +87,7 @@ struct Admitted {
 
 impl Chosen {
     async fn hls(&self, service: &Service) -> Result<Arc<Hls>, Stopped> {
-        service
-            .playback()
-            .hls_of(self.stream, self.quality, self.player)
-            .await
+        service.playback().hls_of(self.stream, self.player).await
     }
 
     /// Counts what is sent to a viewer by link.
@@ -134,7 +131,7 @@ impl Choice {
             .filter(|_| takes_tickets(&parts.method, path));
         let tickets = tickets.ok_or_else(|| refused(Refusal::Foreign))?;
         let ticket = tickets.check(ticket).map_err(refused)?;
-        if path == "/hls/live.m3u8" && self.player.is_none() {
+        if path == PLAYLIST && self.player.is_none() {
             let player = getrandom::u32().map_err(|error| Failure::new(Kind::Failed, error))?;
             let query = parts.uri.query().unwrap_or_default();
             let numbered = Redirect::temporary(&format!("live.m3u8?{query}&player={player}"));
@@ -321,14 +318,45 @@ async fn playlist(
         true => String::new(),
         false => format!("?{}", query.join("&")),
     };
-    let playlist = async {
-        // Its first segment says which qualities a stream has.
-        service.playback().begun(chosen.stream).await?;
-        let (_, qualities) = service.playback().show(chosen.stream).await;
-        Ok::<_, Stopped>(match qualities.is_empty() || chosen.quality.is_some() {
+    with_playlist(&service, chosen.stream, async |qualities: Vec<Offered>| {
+        Ok(match qualities.is_empty() || chosen.quality.is_some() {
             true => chosen.hls(&service).await?.playlist(&query).await,
-            false => master_playlist(&qualities, &query),
+            false => master_playlist::of_qualities(&qualities, &query),
         })
+    })
+    .await
+}
+
+/// A master playlist that leads one new player to a ticket's stream. With a redirect instead, a player that reloads its
+/// first address would count as a new viewer each time.
+pub(super) async fn playlist_for(service: &Service, ticket: &Ticket) -> Result<Response, Refused> {
+    let player = getrandom::u32().map_err(|error| Failure::new(Kind::Failed, error))?;
+    let (query, stream) = (
+        format!("?ticket={ticket}&player={player}"),
+        ticket.terms.stream,
+    );
+    with_playlist(service, stream, async |qualities: Vec<Offered>| {
+        if !qualities.is_empty() {
+            return Ok(master_playlist::of_qualities(&qualities, &query));
+        }
+        let reception = service.handle().receptions().await?.remove(&stream);
+        Ok(master_playlist::of_one(
+            reception.map_or(0, |it| it.bits_per_s),
+            &query,
+        ))
+    })
+    .await
+}
+
+/// Answers with the playlist that `write` makes of a stream's qualities, which its first keyframe names.
+async fn with_playlist<F: Future<Output = Result<String, Stopped>>>(
+    service: &Service,
+    stream: StreamNumber,
+    write: impl FnOnce(Vec<Offered>) -> F,
+) -> Result<Response, Refused> {
+    let playlist = async {
+        service.playback().begun(stream).await?;
+        write(service.playback().show(stream).await.1).await
     };
     let playlist = timeout(PATIENCE, playlist)
         .await
@@ -345,7 +373,7 @@ async fn media(
     let hls = chosen.hls(&service).await?;
     let sequence = name.strip_suffix(".ts").and_then(|name| name.parse().ok());
     let bytes = sequence
-        .and_then(|sequence| hls.media(sequence))
+        .and_then(|sequence| hls.media_in(sequence, chosen.quality))
         .ok_or_else(|| {
             let error =
                 "this part of the stream is no longer available; ask for /hls/live.m3u8 again";

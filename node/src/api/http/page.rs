@@ -98,9 +98,17 @@ pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
     files().route("/", page)
 }
 
+const WATCH: &str = include_str!("../../../web/page/watch.html");
+
 /// The page on which viewers watch.
 pub(super) async fn watch() -> impl IntoResponse {
-    reply(HTML, include_str!("../../../web/page/watch.html"))
+    reply(HTML, WATCH)
+}
+
+/// The same on a public channel, with a video for clients that run no scripts, such as yt-dlp.
+pub(super) fn channel() -> impl IntoResponse {
+    let video = r#"<noscript><video src="hls/live.m3u8" controls></video></noscript></body>"#;
+    reply(HTML, WATCH.replacen("</body>", video, 1))
 }
 
 /// The page from which a browser publishes.

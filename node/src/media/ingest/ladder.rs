@@ -107,7 +107,8 @@ impl Ladder {
         if !has_video {
             return words;
         }
-        words.add(&format!("{H264} -profile:v high -level 4.2"));
+        // With HRD parameters the video declares its peak rate, which every node's playlist needs.
+        words.add(&format!("{H264} -profile:v high -level 4.2 -nal-hrd vbr"));
         let audio = has_audio.then(|| format!(":st={}", self.0.len()));
         for (place, (height, rate)) in self.0.iter().enumerate() {
             // The number is that of the shorter side. A smaller source is not scaled up.

@@ -9,12 +9,11 @@
 //!    number. None holds less than one of ours, so the numbers only grow, whenever and wherever a playlist is
 //!    begun anew: by a node that was restarted, or after a while in which nobody watched.
 //! 4. Players begin three target durations before the end (6.3.3), so a playlist is as long before it is shown.
+//! 5. All qualities share one playlist, and so its numbers (6.2.4). Each is cut out of a media segment on request.
+//! 6. After `ENDED` without a segment the playlist ends. The next show's playlist has nothing of this one.
 
-use super::{
-    player::{self, Channel, Played, Player},
-    qualities::Offered,
-};
-use crate::media::quality::AUDIO;
+use super::player::{self, Channel, Played, Player};
+use crate::media::quality::{Quality, Rendition};
 use crate::media::ts::{
     packet::{PACKET_BYTES, PTS_HZ, PTS_WRAP, Packet},
     program::{Elementary, Tables},
@@ -50,6 +49,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const LISTED: Duration = Duration::from_secs(10);
 /// How much is kept: players may ask for everything in a playlist that has just been replaced (6.2.2).
 const KEPT: Duration = Duration::from_secs(24);
+/// A source that is away for this long has ended its show. Players wait for an encoder or a node that returns sooner.
+const ENDED: Duration = Duration::from_secs(20);
 /// The most bytes kept, and the most in one media segment: a source need never send a key frame.
 const BYTES: usize = 48 << 20;
 /// Some players keep the number of a discontinuity in 31 bits.
@@ -84,6 +85,7 @@ impl Hls {
         loop {
             changes.mark_unchanged();
             let late = Instant::now() >= patience;
+            self.shelf().expire(Instant::now().into_std());
             if let Some(playlist) = self.shelf().playlist(late, query) {
                 return playlist;
             }
@@ -105,35 +107,22 @@ impl Hls {
         Some(media.bytes.clone())
     }
 
+    /// The same in one quality, if it has that.
+    pub(crate) fn media_in(&self, sequence: u64, quality: Option<Quality>) -> Option<Vec<Bytes>> {
+        let pieces = self.media(sequence)?;
+        let rendition = quality.and_then(|quality| {
+            let whole = pieces.concat();
+            Some(vec![
+                Rendition::of(&whole, quality)?.program.rendition(&whole),
+            ])
+        });
+        Some(rendition.unwrap_or(pieces))
+    }
+
     fn shelf(&self) -> MutexGuard<'_, Shelf> {
         // Nothing that holds the lock can leave the shelf half changed.
         self.shelf.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// The master playlist of these qualities (4.3.4.2); `query` begins with `?` or is empty.
-pub(crate) fn master_playlist(qualities: &[Offered], query: &str) -> String {
-    let has_audio = qualities.iter().any(|it| it.quality == AUDIO);
-    let query = query.replacen('?', "&", 1);
-    let variant = |offered: &Offered| {
-        let Offered {
-            quality,
-            bits_per_s,
-        } = *offered;
-        let video = (quality != AUDIO).then_some("avc1.64002a");
-        let codecs: Vec<&str> = video
-            .into_iter()
-            .chain(has_audio.then_some("mp4a.40.2"))
-            .collect();
-        let (peak, codecs) = (bits_per_s + bits_per_s / 4, codecs.join(","));
-        format!(
-            "#EXT-X-STREAM-INF:BANDWIDTH={peak},CODECS=\"{codecs}\"\nlive.m3u8?quality={quality}{query}\n"
-        )
-    };
-    format!(
-        "#EXTM3U\n{}",
-        qualities.iter().rev().map(variant).collect::<String>()
-    )
 }
 
 /// The newest media segments, and the one that is being filled.
@@ -150,6 +139,9 @@ struct Shelf {
     discontinuity: bool,
     /// Whether the playlist has been shown.
     shown: bool,
+    /// When the last segment came.
+    came: Option<std::time::Instant>,
+    has_ended: bool,
 }
 
 #[derive(Debug)]
@@ -214,8 +206,25 @@ fn ticks(from: u64, to: u64) -> u64 {
 }
 
 impl Shelf {
+    /// Ends the playlist if its show has ended by this time.
+    fn expire(&mut self, now: std::time::Instant) {
+        if self.came.take_if(|came| now > *came + ENDED).is_some() {
+            if let Some(filling) = self.filling.take() {
+                self.complete(filling, None);
+            }
+            (self.has_ended, self.shown, self.discontinuity) = (true, true, true);
+        }
+    }
+
     /// Takes the next segment; whether it completes a media segment.
     fn push(&mut self, played: &Played) -> bool {
+        self.expire(played.came);
+        self.came = Some(played.came);
+        if std::mem::take(&mut self.has_ended) {
+            self.discontinuities +=
+                self.media.drain(..).filter(|it| it.discontinuity).count() as u64;
+            self.shown = false;
+        }
         let starts = played.piece.random_access;
         let (times, mut jumps) = self.read(&played.piece);
         let mut due = false;
@@ -315,6 +324,9 @@ impl Shelf {
                 media.duration.as_secs_f64(),
                 media.sequence
             );
+        }
+        if self.has_ended {
+            text.push_str("#EXT-X-ENDLIST\n");
         }
         Some(text)
     }
@@ -489,6 +501,24 @@ mod tests {
         }
         let playlist = shelf.playlist(false, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-DISCONTINUITY-SEQUENCE"), 2);
+    }
+
+    #[test]
+    fn a_playlist_ends_with_its_show_and_the_next_show_has_its_own() {
+        let (mut shelf, now) = (shelf(10), std::time::Instant::now());
+        shelf.expire(now + ENDED / 2);
+        assert!(shelf.playlist(true, "").unwrap().ends_with("\n1.ts\n"));
+        shelf.expire(now + ENDED * 2);
+        assert!(
+            shelf
+                .playlist(false, "")
+                .unwrap()
+                .ends_with("\n2.ts\n#EXT-X-ENDLIST\n")
+        );
+        fill(&mut shelf, 12..17, 4);
+        let playlist = shelf.playlist(true, "").unwrap();
+        assert_eq!(value(&playlist, "#EXT-X-MEDIA-SEQUENCE"), 3);
+        assert!(playlist.ends_with("\n3.ts\n"));
     }
 
     #[test]

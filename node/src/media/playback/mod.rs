@@ -5,11 +5,12 @@
 //! | `player` | the newest segments, and ordinary players: the transport stream as it was published |
 //! | [`browser`], [`mp4`] | browsers: the same pictures and sound as fragmented MP4 |
 //! | `proven` | tabs that verify and relay: signed headers, and shards with their Merkle paths |
-//! | `qualities` | these and playlists: one quality of a stream |
-//! | [`hls`] | phones and television sets: a playlist of transport streams |
+//! | `qualities` | these and playlists: the qualities of a stream |
+//! | [`hls`], `master_playlist` | phones and television sets: a playlist of transport streams |
 
 pub mod browser;
 pub mod hls;
+pub(crate) mod master_playlist;
 mod meter;
 mod player;
 mod proven;
@@ -28,10 +29,7 @@ pub mod ts_body {
 
 use crate::{
     driver::{PeerHandle, Stopped},
-    media::{
-        quality::{Quality, Rendition},
-        ts::trailer::About,
-    },
+    media::{quality::Quality, ts::trailer::About},
 };
 use browser::Browser;
 use hamlet_overlay::{io::Segment, network::view::StreamNumber};
@@ -85,7 +83,6 @@ struct Show {
     about: Option<About>,
     qualities: Qualities,
     proven: BTreeMap<Option<Quality>, Channel<Proven>>,
-    hls: BTreeMap<Quality, Arc<Hls>>,
 }
 
 impl Show {
@@ -93,10 +90,8 @@ impl Show {
         let payload = segment.payload.concat();
         self.about = About::of(&payload);
         let qualities = &mut self.qualities;
-        qualities.note(segment.cut_unix_ms, &Rendition::all(&payload));
+        qualities.note(segment.cut_unix_ms, &payload);
         self.proven.retain(|it, _| qualities.choose(*it) == *it);
-        self.hls
-            .retain(|it, _| qualities.choose(Some(*it)) == Some(*it));
     }
 }
 
@@ -163,11 +158,12 @@ impl Playback {
         Ok(Player::new(&stream.segments, Duration::MAX, None))
     }
 
-    /// Receives this stream, and waits until it has a segment or has ended.
+    /// Receives this stream, and waits until it has had a keyframe.
     pub(crate) async fn begun(&self, stream: StreamNumber) -> Result<(), Stopped> {
-        let mut window = self.stream(stream).await?.segments.subscribe();
+        let stream = self.stream(stream).await?;
+        let mut window = stream.segments.subscribe();
         window
-            .wait_for(|it| !it.is_empty())
+            .wait_for(|_| stream.heard().playable)
             .await
             .map(drop)
             .map_err(|_| Stopped)
@@ -182,28 +178,17 @@ impl Playback {
         })
     }
 
-    /// The playlist of a quality if the stream has that, or else of the whole stream. A player with a number counts as a viewer.
+    /// This stream as a playlist. A player with a number counts as a viewer.
     pub(crate) async fn hls_of(
         &self,
         number: StreamNumber,
-        wanted: Option<Quality>,
         player: Option<u64>,
     ) -> Result<Arc<Hls>, Stopped> {
         let stream = self.stream(number).await?;
         if let Some(player) = player {
             stream.wanted.viewers.visit(player, Instant::now());
         }
-        let quality = wanted.filter(|_| stream.show().qualities.choose(wanted) == wanted);
-        let Some(quality) = quality else {
-            return self.hls(number).await;
-        };
-        let begin = || Hls::begin(&qualities::renditions(&stream.segments, quality));
-        Ok(stream
-            .show()
-            .hls
-            .entry(quality)
-            .or_insert_with(begin)
-            .clone())
+        self.hls(number).await
     }
 
     /// This stream as a playlist.
@@ -279,8 +264,8 @@ async fn fill(
         tokio::select! {
             segment = segments.recv() => match segment {
                 Ok(segment) => {
-                    stream.heard().note(&segment);
                     stream.show().note(&segment);
+                    stream.heard().note(&segment);
                     stream.meter().note(segment.cut_unix_ms, segment.payload.len());
                     stream.segments.send_modify(|window| window.push(segment, Instant::now()));
                 }

@@ -3,6 +3,7 @@
 use super::player::{Channel, Piece, Player, Window};
 use crate::media::quality::{self, Quality, Rendition};
 use futures::FutureExt;
+use hamlet_media::sps::Sps;
 use hamlet_overlay::io::Segment;
 use serde::Serialize;
 use std::{
@@ -23,25 +24,33 @@ const USUAL_MS: u64 = 250;
 pub(crate) struct Offered {
     pub quality: Quality,
     pub bits_per_s: u64,
+    #[serde(skip)]
+    pub sps: Option<Sps>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Qualities {
     /// The lowest first.
     numbers: Vec<Quality>,
+    sps: Vec<Option<Sps>>,
     /// When the last segments were cut, and the lengths of their renditions.
     recent: VecDeque<(u64, Vec<u32>)>,
 }
 
 impl Qualities {
-    /// Takes the renditions of the next segment.
-    pub fn note(&mut self, cut_unix_ms: u64, renditions: &[Rendition]) {
+    /// Takes the next segment.
+    pub fn note(&mut self, cut_unix_ms: u64, payload: &[u8]) {
+        let renditions = Rendition::all(payload);
         let numbers: Vec<Quality> = renditions.iter().map(|it| it.program.quality).collect();
         if numbers != self.numbers {
             *self = Qualities {
+                sps: vec![None; numbers.len()],
                 numbers,
                 recent: VecDeque::new(),
             };
+        }
+        for (sps, rendition) in self.sps.iter_mut().zip(&renditions) {
+            *sps = rendition.program.sps(payload).or(*sps);
         }
         self.recent
             .retain(|(cut, _)| cut.abs_diff(cut_unix_ms) < WINDOW_MS);
@@ -63,6 +72,7 @@ impl Qualities {
             Offered {
                 quality,
                 bits_per_s,
+                sps: self.sps[place],
             }
         });
         offered.collect()
@@ -101,16 +111,4 @@ where
         pieces.send_modify(Window::end);
     });
     channel
-}
-
-/// The segments of one quality.
-pub(super) fn renditions(segments: &Channel<Segment>, quality: Quality) -> Channel<Segment> {
-    derive(segments, move |segment| {
-        let whole = segment.payload.concat();
-        let payload = vec![Rendition::of(&whole, quality)?.program.rendition(&whole)];
-        Some(std::future::ready(Some(Segment {
-            payload,
-            ..*segment
-        })))
-    })
 }

@@ -136,6 +136,7 @@ pub(super) fn own_stream(service: &Service) -> Result<StreamNumber, Failure> {
 #[derive(Serialize)]
 pub(super) struct Addresses {
     watch: String,
+    playlist: String,
     join: String,
     /// What OBS calls server and stream key; the first is the whole address unless it is one of RTMP.
     encoder_server: Option<String>,
@@ -190,6 +191,9 @@ impl Addresses {
         };
         Ok(Addresses {
             watch: site.map(|site| format!("{site}/")).unwrap_or_default(),
+            playlist: site
+                .map(|site| format!("{site}/hls/live.m3u8"))
+                .unwrap_or_default(),
             join: join.to_string(),
             encoder_server: encoder.map(server),
             encoder_key: key.map(str::to_owned),
@@ -201,6 +205,7 @@ impl Addresses {
     pub fn print(&self) -> Result<(), Failure> {
         let Addresses {
             watch,
+            playlist,
             join,
             studio,
             outside,
@@ -216,7 +221,7 @@ impl Addresses {
         output::print(&format!("watch     {watch}\n"))?;
         output::qr_code(watch)?;
         output::print(&format!(
-            "join      hamlet node --join {join}\n{encoder}camera    {studio} (keep it secret)\noutside   {outside}\n"
+            "HLS       {playlist}\njoin      hamlet node --join {join}\n{encoder}camera    {studio} (keep it secret)\noutside   {outside}\n"
         ))
     }
 }
