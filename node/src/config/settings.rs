@@ -92,7 +92,7 @@ pub struct Overrides {
     /// Only watch, and relay nothing: for peers whose upload is slower than the stream. Such a peer gets the upload that others have to spare
     #[arg(long, env = "HAMLET_WATCH_ONLY", value_parser = FalseyValueParser::new())]
     pub watch_only: bool,
-    /// Highest upload to all peers together, for example 20Mbit [default: unlimited]. If that is below the streams' measured rates, the cluster
+    /// Highest upload to all peers and viewers together, for example 20Mbit [default: unlimited]. If that is below the streams' measured rates, the cluster
     /// expects less of this peer, as long as few members are like it
     #[arg(long, env = "HAMLET_UPLOAD_LIMIT", value_name = "RATE")]
     pub upload_limit: Option<Rate>,

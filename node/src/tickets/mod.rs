@@ -4,6 +4,7 @@
 //! Viewers reveal their IP addresses to these nodes, and may play unverified video from them, so no stranger is named unasked.
 
 mod audience;
+mod budget;
 mod notices;
 mod rates;
 mod seats;
@@ -18,6 +19,7 @@ use crate::{
     storage::data::{Host, NoTicket, Terms, Ticket},
 };
 use audience::Audience;
+use budget::Budget;
 use hamlet_overlay::{
     base::{
         hash::Hash,
@@ -35,7 +37,7 @@ use std::{
     fmt,
     net::IpAddr,
     path::PathBuf,
-    sync::{Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 use tokio::sync::{Notify, oneshot};
@@ -70,6 +72,8 @@ pub struct Tickets {
     terms: Option<driver::Terms>,
     state: Mutex<State>,
     taken_back: Notify,
+    /// `None` without an upload limit.
+    pub(crate) budget: Option<Arc<Budget>>,
 }
 
 #[derive(Default)]
@@ -153,6 +157,10 @@ impl Tickets {
             .map(|notice| (notice.ticket.name(), notice))
             .collect();
         Ok(Tickets {
+            budget: setup
+                .room
+                .bits_per_s
+                .map(|limit| Arc::new(Budget::new(limit))),
             setup,
             terms: None,
             state: Mutex::new(State {
@@ -440,7 +448,7 @@ impl Tickets {
         self.seat_for_share(ticket, player, 1.0)
     }
 
-    /// The same for one at a channel's port, whose tickets everybody gets: one address may take only a quarter of the seats.
+    /// The same for one at a channel's port, whose tickets everybody gets: one address may take only its share.
     pub(crate) fn seat_from(
         &self,
         ticket: &Ticket,
@@ -449,10 +457,8 @@ impl Tickets {
     ) -> Result<Viewer, Refusal> {
         let viewer = self.seat(ticket, player)?;
         if let Some((Visitor(from), host)) = from.zip(ticket.host(self.me())) {
-            let most = (host.seats / 4).max(USUAL_SEATS);
-            self.state()
-                .seats
-                .limit_address(viewer, from, most.into())?;
+            let most = share_of_address(host.seats, self.room());
+            self.state().seats.limit_address(viewer, from, most)?;
         }
         Ok(viewer)
     }
@@ -491,6 +497,7 @@ impl Tickets {
         &self,
         ticket: &Ticket,
         player: u64,
+        from: Option<Visitor>,
         bytes: usize,
         bits_per_s: u64,
     ) -> Result<(), Refusal> {
@@ -501,6 +508,11 @@ impl Tickets {
         let share = Share::of(bits_per_s, source.max_bits_per_s);
         let (seats, room) = state.seats.left(viewer, host.seats, room, now);
         state.replays.take_anew(viewer, seats, share, room, now)?;
+        if let Some(Visitor(from)) = from {
+            state
+                .replays
+                .limit_address(viewer, from, share_of_address(host.seats, room))?;
+        }
         state.replays.charge(viewer, bytes, now)
     }
 
@@ -526,7 +538,12 @@ impl Tickets {
 
     /// Counts what a viewer is about to be sent, unless it has had too much.
     pub fn charge(&self, viewer: Viewer, bytes: usize) -> Result<(), Refusal> {
-        self.state().seats.charge(viewer, bytes, Instant::now())
+        let (seats, now) = (&mut self.state().seats, Instant::now());
+        seats.charge(viewer, bytes, now)?;
+        if self.budget.as_ref().is_some_and(|it| it.spend(bytes)) {
+            seats.surcharge(viewer, bytes);
+        }
+        Ok(())
     }
 
     fn me(&self) -> PeerId {
@@ -556,6 +573,14 @@ impl fmt::Debug for Tickets {
     /// Leaves the secret out.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tickets").finish_non_exhaustive()
+    }
+}
+
+/// An address that has this many of a ticket's seats, or this much of the upload, gets no more.
+fn share_of_address(seats: u16, room: Room) -> Room {
+    Room {
+        viewers: Some((seats / 4).max(USUAL_SEATS)),
+        bits_per_s: room.bits_per_s.map(|all| all / 3),
     }
 }
 

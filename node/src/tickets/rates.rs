@@ -16,6 +16,8 @@ const FADING: u64 = 64;
 pub struct Share {
     /// What it is expected to take.
     pub planned: u64,
+    /// The rate of the whole stream.
+    pub whole: u64,
     /// Above this it counts as several viewers.
     pub allowed: u64,
 }
@@ -25,6 +27,7 @@ impl Share {
     pub fn of(measured: u64, certified: u64) -> Share {
         Share {
             planned: measured.min(certified),
+            whole: measured.min(certified),
             allowed: (measured.saturating_mul(2).max(ALWAYS_ALLOWED)).min(certified),
         }
     }

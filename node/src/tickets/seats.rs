@@ -95,18 +95,27 @@ impl Seats {
         Ok(())
     }
 
-    /// Frees a viewer's seat again if others at its address have this many.
+    /// Frees a viewer's new seat again if others at its address have taken this much.
     pub fn limit_address(
         &mut self,
         viewer: Viewer,
         from: IpAddr,
-        most: usize,
+        most: Room,
     ) -> Result<(), Refusal> {
-        let others = self
+        if self
             .0
-            .iter()
-            .filter(|(other, seat)| **other != viewer && seat.from == Some(from));
-        if others.count() >= most {
+            .get(&viewer)
+            .is_some_and(|seat| seat.from == Some(from))
+        {
+            return Ok(());
+        }
+        let others = || self.0.values().filter(|seat| seat.from == Some(from));
+        let upload: u64 = others().map(|seat| seat.share.planned).sum();
+        if most
+            .viewers
+            .is_some_and(|most| others().count() >= most.into())
+            || most.bits_per_s.is_some_and(|most| upload > most)
+        {
             self.0.remove(&viewer);
             return Err(Refusal::Full);
         }
@@ -170,10 +179,20 @@ impl Seats {
             .get_mut(&viewer)
             .filter(|seat| seat.busy_until <= now + BURST);
         let seat = seat.ok_or(Refusal::Shared)?;
-        // Streams may exceed their rate by a tenth.
-        let seconds = bytes as f64 * 8.0 / (1.1 * seat.share.allowed.max(1) as f64);
-        seat.busy_until = seat.busy_until.max(now) + Duration::from_secs_f64(seconds);
+        seat.busy_until = seat.busy_until.max(now) + time_for(bytes, seat.share.allowed);
         Ok(())
+    }
+
+    /// Counts bytes that were just charged by the stream's own rate: the node is over its upload limit, and has nothing to spare.
+    pub fn surcharge(&mut self, viewer: Viewer, bytes: usize) {
+        if let Some(Seat {
+            share, busy_until, ..
+        }) = self.0.get_mut(&viewer)
+        {
+            *busy_until += time_for(bytes, share.whole)
+                .saturating_sub(time_for(bytes, share.allowed))
+                .min(BURST);
+        }
     }
 
     /// The upload that all of them are expected to take.
@@ -190,6 +209,11 @@ impl Seats {
     }
 }
 
+/// Streams may exceed their rate by a tenth.
+fn time_for(bytes: usize, bits_per_s: u64) -> Duration {
+    Duration::from_secs_f64(bytes as f64 * 8.0 / (1.1 * bits_per_s.max(1) as f64))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -197,6 +221,7 @@ mod tests {
     fn share(bits_per_s: u64) -> Share {
         Share {
             planned: bits_per_s,
+            whole: bits_per_s,
             allowed: bits_per_s,
         }
     }
@@ -254,7 +279,11 @@ mod tests {
         let (mut seats, now) = (Seats::default(), Instant::now());
         let mut take = |number, host| {
             seats.take(((0, 0), number), 20, share(1), Room::default(), now)?;
-            seats.limit_address(((0, 0), number), [192, 0, 2, host].into(), 2)
+            let most = Room {
+                viewers: Some(2),
+                bits_per_s: None,
+            };
+            seats.limit_address(((0, 0), number), [192, 0, 2, host].into(), most)
         };
         let taken = [(1, 1), (2, 1), (3, 1), (2, 1), (4, 2)]
             .map(|(number, host)| take(number, host).is_ok());

@@ -135,3 +135,42 @@ fn tabs_that_relay_fit_ten_times_into_the_upload() {
     source.release((tickets[1].name(), 0));
     assert_eq!((100..200).filter(relayed).count(), 1);
 }
+
+#[test]
+fn one_address_gets_a_third_of_the_upload_live_or_in_replay() {
+    for is_live in [true, false] {
+        let folder = TempDir::new().unwrap();
+        let mut source = node(&folder, 0, Some(1000));
+        source.setup.room.bits_per_s = Some(20_000);
+        let ticket = source.write_for(wanted(None), true).unwrap();
+        let admits = |player: u64, host| {
+            let from = Some(Visitor([192, 0, 2, host].into()));
+            match is_live {
+                true => source.seat_from(&ticket, player, from).is_ok(),
+                false => source.admit_replay(&ticket, player, from, 0, 1_000).is_ok(),
+            }
+        };
+        assert_eq!((0..100).filter(|player| admits(*player, 1)).count(), 7);
+        assert!(admits(0, 1) && admits(100, 2));
+    }
+}
+
+#[test]
+fn over_the_upload_limit_a_viewer_gets_one_stream_at_most() {
+    let seconds_of_video = [None, Some(1_000_000)].map(|limit| {
+        let folder = TempDir::new().unwrap();
+        let mut source = node(&folder, 0, None);
+        source.setup.publishers[0].max_bits_per_s = 20_000_000;
+        source.budget = limit.map(|it| Arc::new(Budget::new(it)));
+        let viewer = source
+            .seat(&source.write(wanted(None)).unwrap(), 1)
+            .unwrap();
+        (0..200)
+            .filter(|_| source.charge(viewer, 125_000).is_ok())
+            .count()
+    });
+    assert!(
+        matches!(seconds_of_video, [85..=95, 20..=26]),
+        "{seconds_of_video:?}"
+    );
+}

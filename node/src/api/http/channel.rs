@@ -2,6 +2,7 @@
 
 use super::{
     api::{ApiState, Body, NO_STORE, Refused, read, require_token},
+    downloads,
     guard::{PLAYLIST, has_ticket},
     links, media, page, studio,
 };
@@ -43,6 +44,10 @@ pub(crate) fn routes(service: Arc<Service>) -> Router {
         .with_state(service.clone())
         .merge(media::router(service.clone()))
         .merge(page::files())
+        .layer(middleware::from_fn_with_state(
+            service.clone(),
+            downloads::pace,
+        ))
         .layer(middleware::from_fn_with_state(service, public_playlist))
 }
 

@@ -160,18 +160,27 @@ impl FromRequestParts<Arc<Service>> for Chosen {
     ) -> Result<Chosen, Refused> {
         let choice = Query::<Choice>::from_request_parts(parts, service).await;
         let Query(choice) = choice.map_err(bad_request)?;
-        let admitted = choice.admit(service, parts)?;
         let network = service.network();
-        let key = choice.stream.map(|key| key.parse::<PeerId>()).transpose();
+        let key = choice
+            .stream
+            .as_ref()
+            .map(|key| key.parse::<PeerId>())
+            .transpose();
         let uri = key.map_err(bad_request)?.map(|stream| StreamUri {
             network: network.id(),
             stream,
         });
-        let place = |after: String| match after.is_empty() {
+        let place = |after: &str| match after.is_empty() {
             true => Ok(None),
             false => after.parse().map(Some),
         };
-        let part = choice.after.map(place).transpose().map_err(bad_request)?;
+        let part = choice
+            .after
+            .as_deref()
+            .map(place)
+            .transpose()
+            .map_err(bad_request)?;
+        let admitted = choice.admit(service, parts)?;
         let stream = match &admitted {
             Some(admitted) => admitted.ticket.terms.stream,
             None => service.choose(uri).await?,

@@ -8,6 +8,7 @@ pub mod amendments;
 mod api;
 pub(crate) mod channel;
 pub mod cluster;
+mod downloads;
 mod durable;
 pub mod events;
 pub mod evidence;
@@ -21,6 +22,7 @@ pub mod metrics;
 pub mod page;
 pub mod peers;
 pub mod pipes;
+pub(crate) mod proxy;
 mod publish;
 mod replay;
 pub mod segments;
@@ -39,6 +41,7 @@ use api::ApiState;
 use axum::{
     Router,
     extract::DefaultBodyLimit,
+    middleware,
     routing::{get, post},
 };
 use std::sync::Arc;
@@ -85,6 +88,10 @@ pub fn routes(service: Arc<Service>, base: String, token: Option<Token>) -> Rout
         .merge(media::router(state.service.clone()))
         .fallback(api::not_found)
         .merge(page::routes())
+        .layer(middleware::from_fn_with_state(
+            state.service,
+            downloads::pace,
+        ))
         // The guard bounds bodies, and says so in its answer.
         .layer(DefaultBodyLimit::disable())
 }

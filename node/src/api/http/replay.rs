@@ -8,9 +8,10 @@ use crate::{
         archive::Position,
         quality::{self, Quality, Rendition},
     },
-    tickets::Refusal,
+    tickets::{Refusal, Visitor},
 };
 use axum::{
+    Extension,
     extract::{Query, State, rejection::QueryRejection},
     http::StatusCode,
     response::{IntoResponse, Response},
@@ -37,6 +38,7 @@ pub(super) struct Request {
 
 pub(super) async fn read(
     State(service): State<Arc<Service>>,
+    from: Option<Extension<Visitor>>,
     request: Result<Query<Request>, QueryRejection>,
 ) -> Result<Response, Refused> {
     let Query(request) = request.map_err(bad_request)?;
@@ -67,7 +69,13 @@ pub(super) async fn read(
     }
     let admit = |bytes| {
         tickets
-            .admit_replay(&ticket, request.player, bytes, bits_per_s)
+            .admit_replay(
+                &ticket,
+                request.player,
+                from.map(|it| it.0),
+                bytes,
+                bits_per_s,
+            )
             .map_err(refused)
     };
     admit(0)?;

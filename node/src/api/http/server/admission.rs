@@ -177,7 +177,7 @@ impl Table {
 }
 
 /// What counts as one source: an IPv4 address, or an IPv6 /64.
-pub(super) fn source_of(canonical: IpAddr) -> IpAddr {
+pub(in crate::api::http) fn source_of(canonical: IpAddr) -> IpAddr {
     match canonical {
         IpAddr::V4(_) => canonical,
         IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & (u128::MAX << 64)).into(),

@@ -8,13 +8,14 @@ use super::{
     tls::{self, Stream},
 };
 use crate::{
+    api::http::proxy::TrustedProxies,
     tickets::Visitor,
     transport::{swarm::is_local, tcp::tune_for_live},
 };
 use axum::{
     Extension, Router,
     body::Body,
-    extract::{ConnectInfo, Request},
+    extract::{ConnectInfo, Request, State},
     middleware::Next,
     response::Response,
 };
@@ -106,15 +107,18 @@ pub(super) async fn mark_busy(
     })
 }
 
-/// Middleware that names where a request comes from, unless that is this machine's own network, where a reverse proxy may be.
+/// Middleware that names a request's client, past trusted proxies. One in this machine's own network is no visitor.
 pub(super) async fn mark_visitor(
-    ConnectInfo(from): ConnectInfo<SocketAddr>,
+    State(proxies): State<Arc<TrustedProxies>>,
+    ConnectInfo(mut from): ConnectInfo<SocketAddr>,
     mut request: Request,
 ) -> Request {
+    from.set_ip(proxies.client(from.ip(), request.headers()));
+    request.extensions_mut().insert(ConnectInfo(from));
     if !is_local(from.ip()) {
         request
             .extensions_mut()
-            .insert(Visitor(source_of(from.ip().to_canonical())));
+            .insert(Visitor(source_of(from.ip())));
     }
     request
 }

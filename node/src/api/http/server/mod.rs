@@ -7,7 +7,9 @@ mod limits;
 mod tests;
 mod tls;
 
-use super::{Token, guard};
+pub(super) use admission::source_of;
+
+use super::{Token, guard, proxy::TrustedProxies};
 use crate::{
     config::{CertificateFiles, HostName, Origin, uri::StreamUri},
     error::{Failure, Kind},
@@ -72,6 +74,7 @@ impl Server {
         listener: TcpListener,
         files: Option<CertificateFiles>,
         sites: &[Origin],
+        proxies: TrustedProxies,
         routes: Router,
     ) -> Result<Server, Failure> {
         let certificate = files.map(Certificate::read).transpose()?;
@@ -80,7 +83,10 @@ impl Server {
             .map_err(|error| Failure::new(Kind::Failed, error))?;
         let routes = routes
             .layer(middleware::from_fn(connection::mark_busy))
-            .layer(middleware::map_request(connection::mark_visitor))
+            .layer(middleware::map_request_with_state(
+                Arc::new(proxies),
+                connection::mark_visitor,
+            ))
             .layer(middleware::from_fn_with_state(
                 Arc::from(sites),
                 guard::for_viewers,

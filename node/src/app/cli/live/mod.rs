@@ -12,6 +12,7 @@ use crate::{
         channel::{Channel, parse_title},
         http::{
             Server, channel,
+            proxy::{TrustedProxies, parse_network},
             status::{Reason, Status, StreamStatus},
         },
     },
@@ -24,6 +25,7 @@ use crate::{
 use addresses::{Addresses, Host};
 use clap::Args;
 use hamlet_overlay::base::identity::PeerId;
+use ipnet::IpNet;
 use shows::Shows;
 use std::{
     io,
@@ -68,6 +70,9 @@ pub(super) struct Arguments {
     /// IP address or DNS name at which others reach this machine [default: its own IP address]
     #[arg(long, value_name = "HOST")]
     host: Option<Host>,
+    /// Reverse proxy whose X-Forwarded-For names the viewer: an IP address, or a network such as 10.0.0.0/8. May be repeated
+    #[arg(long, env = "HAMLET_TRUSTED_PROXY", value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_network)]
+    trusted_proxy: Vec<IpNet>,
     /// Port of the channel's page, on all addresses: TCP, and UDP for STUN
     #[arg(long, value_name = "PORT", default_value_t = 8480)]
     web_port: u16,
@@ -162,7 +167,9 @@ impl Arguments {
         service.playback().receive(stream).await?;
         let shows = Shows::open(self, node, channel, recordings).await?;
         let (routes, sites) = (channel::routes(service.clone()), &settings.visitors.origins);
-        let server = Server::open_for_viewers(listener, settings.certificate()?, sites, routes)?;
+        let proxies = TrustedProxies::new(self.trusted_proxy.clone());
+        let server =
+            Server::open_for_viewers(listener, settings.certificate()?, sites, proxies, routes)?;
         let addresses = Addresses::of(
             self,
             service,
