@@ -236,7 +236,7 @@ impl ConfigFile {
             )?
             .pop(),
             viewers: table.viewers,
-            site: all(table.site.map(|site| vec![site]), str::parse, at)?.pop(),
+            site: all(table.site.map(|site| vec![site]), Origin::with_path, at)?.pop(),
             tls_cert: table.tls_cert,
             tls_key: table.tls_key,
             upnp: table.upnp.map(|Switch(on)| on),

@@ -102,8 +102,8 @@ pub struct Overrides {
     /// Viewer limit for links, within the upload limit. Sources that are connected with this node name it in their links
     #[arg(long, env = "HAMLET_VIEWERS", value_name = "NUMBER")]
     pub viewers: Option<u16>,
-    /// Web address at which browsers reach this node, for example https://tv.example.org [default: the first of --allow-host, or --http]
-    #[arg(long, env = "HAMLET_SITE", value_name = "SITE")]
+    /// Web address at which browsers reach this node, for example https://tv.example.org or https://example.org/tv [default: the first of --allow-host, or --http]
+    #[arg(long, env = "HAMLET_SITE", value_name = "SITE", value_parser = Origin::with_path)]
     pub site: Option<Origin>,
     /// Loopback address at which Kafka's clients read and write topics, for example 127.0.0.1:9092. They need no token
     #[arg(long, env = "HAMLET_KAFKA", value_name = "ADDRESS", value_parser = parse_http)]

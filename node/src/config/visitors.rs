@@ -55,11 +55,26 @@ impl FromStr for HostName {
 /// The longest name of a host, with scheme and port.
 const SITE_BYTES_MAX: usize = 270;
 
-/// A web site as browsers name it: scheme, host, and port if it is not the usual one.
+/// A web site as browsers name it: scheme, host, and port if it is not the usual one. A node's own site may have a path too.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin(String);
 
 impl Origin {
+    /// Reads a node's site, with the path under which a reverse proxy may serve it.
+    pub(crate) fn with_path(text: &str) -> Result<Origin, String> {
+        let text = text.trim().trim_end_matches('/');
+        let slash = text.match_indices('/').nth(2).map(|(at, _)| at);
+        let (origin, path) = text.split_at(slash.unwrap_or(text.len()));
+        let site = origin.parse::<Origin>()?.0 + path;
+        let is_plain = |it: char| it.is_ascii_alphanumeric() || "/-._~%".contains(it);
+        match path.chars().all(is_plain) && site.len() <= SITE_BYTES_MAX {
+            true => Ok(Origin(site)),
+            false => Err(format!(
+                "{path:?} is no plain path; write for example https://example.org/tv"
+            )),
+        }
+    }
+
     /// Whether it speaks HTTPS.
     pub fn is_secure(&self) -> bool {
         self.0.starts_with("https:")
@@ -129,6 +144,17 @@ mod tests {
             let error = wrong.parse::<Origin>().unwrap_err();
             assert!(error.contains("https://my.site"), "{wrong}: {error}");
         }
+    }
+
+    #[test]
+    fn a_nodes_own_site_may_have_a_plain_path() {
+        let read = |text| Origin::with_path(text).map(|it| it.0).ok();
+        assert_eq!(
+            read(" https://my.site:443/a/tv/").unwrap(),
+            "https://my.site/a/tv"
+        );
+        assert_eq!(read("http://my.site/").unwrap(), "http://my.site");
+        assert_eq!(read("https://my.site/tv?x").or(read("my.site/tv")), None);
     }
 
     #[test]

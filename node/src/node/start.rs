@@ -235,7 +235,7 @@ fn site(settings: &Settings, listener: &TcpListener) -> Option<Origin> {
     let mut at = listener.local_addr().ok()?;
     let name = settings.visitors.hosts.first().map(ToString::to_string);
     let site = match (&settings.site, name, &settings.tls_cert) {
-        (Some(site), ..) => site.to_string(),
+        (Some(site), ..) => return Some(site.clone()),
         (_, Some(name), Some(_)) if !name.contains(':') => format!("https://{name}:{}", at.port()),
         (_, Some(name), _) => format!("https://{name}"),
         // Browsers need the name in the certificate.

@@ -1,7 +1,10 @@
 //! What nodes tell each other about tickets: seats and numbers of viewers go to the sources that they are linked with, notices to everybody.
 
 use super::{Offer, Tickets, USUAL_SEATS, notices::Notice};
-use crate::driver::{PeerHandle, Stopped};
+use crate::{
+    config::Origin,
+    driver::{PeerHandle, Stopped},
+};
 use hamlet_consensus::wire;
 use hamlet_overlay::{base::identity::PeerId, message::Channel};
 use serde::{Deserialize, Serialize};
@@ -98,7 +101,7 @@ impl Tickets {
     ) -> Result<Option<(Vec<PeerId>, Notice)>, wire::Malformed> {
         match wire::decode(body)? {
             Message::Offer { site, seats } => {
-                let site = site.parse().map_err(|_| wire::Malformed)?;
+                let site = Origin::with_path(&site).map_err(|_| wire::Malformed)?;
                 self.state().offers.insert(from, Offer { site, seats });
                 Ok(None)
             }

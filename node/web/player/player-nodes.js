@@ -51,7 +51,7 @@ export class Nodes {
     const { search } = this.addresses[0];
     for (const site of sites.filter((site) => location.protocol !== "https:" || site.startsWith("https:"))) {
       try {
-        this.addresses.splice(1 + Math.floor(Math.random() * this.count), 0, new URL(`/live.mp4${search}`, site));
+        this.addresses.splice(1 + Math.floor(Math.random() * this.count), 0, new URL(`${site}/live.mp4${search}`));
       } catch {
         // This browser takes it for no address.
       }

@@ -99,7 +99,7 @@ pub(super) async fn for_viewers(
     if !is_open && !is_stream {
         let failure = Failure::new(
             Kind::Refused,
-            "this port serves only the channel's viewers; its page is at /",
+            "this port serves only the channel's viewers; its page is at /, and a reverse proxy has to strip its own path",
         );
         return failure.into_response();
     }

@@ -3,7 +3,7 @@
 use super::api::{ApiState, Body, Refused, bad_request, read, require_token};
 use crate::{
     api::service::Service,
-    config::uri::StreamUri,
+    config::{Origin, uri::StreamUri},
     error::{Failure, Kind},
     storage::data::Ticket,
     tickets::{Tickets, Wanted},
@@ -130,7 +130,7 @@ pub(super) async fn write(
             .map(|key| key.parse::<PeerId>())
             .collect::<Result<_, _>>()
     });
-    let site = wish.site.map(|site| site.parse()).transpose();
+    let site = wish.site.as_deref().map(Origin::with_path).transpose();
     let running = Duration::from_millis(state.service.handle().status().await?.running_ms);
     sleep(GATHERING.saturating_sub(running)).await;
     let wanted = Wanted {

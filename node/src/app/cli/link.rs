@@ -17,7 +17,6 @@ use hamlet_overlay::base::identity::PeerId;
 use std::{
     io::{IsTerminal, stderr},
     net::{IpAddr, SocketAddr},
-    str::FromStr,
     time::Duration,
 };
 use tracing::{info, warn};
@@ -51,8 +50,8 @@ struct Offer {
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..))]
     viewers: Option<u16>,
     /// Web address at which others reach this node, for example https://example.org/tv [default: its setting site]
-    #[arg(long, value_name = "SITE")]
-    at: Option<Site>,
+    #[arg(long, value_name = "SITE", value_parser = Origin::with_path)]
+    at: Option<Origin>,
     /// Name only these other nodes; may be repeated
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     with: Vec<PeerId>,
@@ -62,33 +61,6 @@ struct Offer {
     /// Keep the link's tabs from relaying to each other, so that viewers do not learn each other's IP addresses
     #[arg(long)]
     server_only: bool,
-}
-
-/// A web address, with the path under which a reverse proxy serves the node.
-#[derive(Clone, Debug)]
-struct Site {
-    origin: Origin,
-    path: String,
-}
-
-impl FromStr for Site {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Site, String> {
-        let text = text.trim().trim_end_matches('/');
-        let slash = text.match_indices('/').nth(2).map(|(at, _)| at);
-        let (origin, path) = text.split_at(slash.unwrap_or(text.len()));
-        let is_plain = |it: char| it.is_ascii_alphanumeric() || "/-._~%".contains(it);
-        match path.chars().all(is_plain) {
-            true => Ok(Site {
-                origin: origin.parse()?,
-                path: path.to_owned(),
-            }),
-            false => Err(format!(
-                "{path:?} is no plain path; write for example https://example.org/tv"
-            )),
-        }
-    }
 }
 
 pub(super) const LASTS: &str = "3h";
@@ -105,13 +77,10 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         stream: offer.stream.map(|uri| uri.stream.to_string()),
         viewers: offer.viewers,
         seconds: offer.lasts.as_secs(),
-        site: offer.at.as_ref().map(|at| at.origin.to_string()),
+        site: offer.at.as_ref().map(Origin::to_string),
         with: (offer.alone || !offer.with.is_empty()).then(|| with.collect()),
     };
-    let mut written = give(&node, wish, offer.server_only).await?;
-    if let Some(at) = &offer.at {
-        written.link = written.link.replacen("/w#", &format!("{}/w#", at.path), 1);
-    }
+    let written = give(&node, wish, offer.server_only).await?;
     tell_playlist(&written.link);
     match &arguments.node.json {
         Some(path) => output::json(path, &written),
