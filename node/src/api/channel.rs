@@ -43,6 +43,9 @@ pub(crate) struct ChannelStatus {
     pub audience: u32,
     /// Whether somebody on the Internet has connected to its page.
     pub reached_from_outside: bool,
+    /// Whether the tabs of its page may relay to each other.
+    #[serde(default)]
+    pub tabs_relay: bool,
 }
 
 /// What a browser records, and whether its video is H.264.
@@ -172,6 +175,7 @@ impl Channel {
             ended_unix_ms: state.stored.ended_unix_ms.filter(|_| !state.live),
             audience: state.audience,
             reached_from_outside: state.reached_from_outside,
+            tabs_relay: self.relays,
         }
     }
 

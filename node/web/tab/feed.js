@@ -249,8 +249,8 @@ export class Feed {
    * @param {Record<string, unknown>} heartbeat
    * @param {URL} url
    */
-  #onHeartbeat({ stun_port, waits, bottleneck, room_bits_per_s }, url) {
-    this.#channels.iceServers = stun_port ? [{ urls: `stun:${url.hostname}:${Number(stun_port)}` }] : [];
+  #onHeartbeat({ stun_host, stun_port, waits, bottleneck, room_bits_per_s }, url) {
+    this.#channels.iceServers = stun_port ? [{ urls: `stun:${stun_host ?? url.hostname}:${Number(stun_port)}` }] : [];
     this.#isMeasured = waits !== undefined;
     this.bottleneck = bottleneck ? String(bottleneck) : null;
     this.qualities.uplink(waits === true, Number(room_bits_per_s ?? Number.POSITIVE_INFINITY));

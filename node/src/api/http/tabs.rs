@@ -15,7 +15,7 @@ use super::api::{Refused, bad_request};
 use crate::{
     api::{
         service::Service,
-        tabs::{Closed, Member, Sockets, Tabs},
+        tabs::{Closed, Member, Sockets, StunAddress, Tabs},
     },
     media::{
         playback::{Player, Proven},
@@ -69,6 +69,7 @@ const LAGS_WITHIN: Duration = Duration::from_secs(3);
 /// How a session fares. Released pages take every text message that they do not know for one of these.
 #[derive(Serialize)]
 struct Heartbeat {
+    stun_host: Option<String>,
     stun_port: Option<u16>,
     /// Whether nothing of the uplink is left for the tab.
     waits: bool,
@@ -185,7 +186,7 @@ struct Session<'a> {
     version: u8,
     /// The pings that it has not answered.
     pings: u64,
-    stun_port: Option<u16>,
+    stun: Option<StunAddress>,
     begun: Time,
     lagged_at: Option<Time>,
     /// When it may next have a wish, and the quality that it gets from the next keyframe on.
@@ -226,7 +227,7 @@ async fn serve(
         seat,
         version: request.version,
         pings: 0,
-        stun_port: service.tabs().stun_port().await,
+        stun: service.tabs().stun().await,
         begun: service.tabs().now(),
         lagged_at: None,
         wish_at: Instant::now(),
@@ -367,7 +368,8 @@ impl Session<'_> {
     fn send_heartbeat(&mut self, condition: Condition) {
         let (secret, extra_sockets) = self.sockets.granted().unzip();
         let heartbeat = Heartbeat {
-            stun_port: self.stun_port,
+            stun_host: self.stun.as_ref().and_then(|it| it.host.clone()),
+            stun_port: self.stun.as_ref().map(|it| it.port),
             waits: condition.waits,
             bottleneck: condition.bottleneck,
             room_bits_per_s: self

@@ -6,6 +6,7 @@ mod sockets;
 mod stun;
 
 pub(crate) use sockets::{Closed, Sockets};
+pub(crate) use stun::StunAddress;
 
 use crate::driver::Clock;
 use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
@@ -22,7 +23,7 @@ use std::{
     fmt,
     net::SocketAddr,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex, OnceLock, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     task::{Context, Poll, Waker},
@@ -43,6 +44,7 @@ pub(crate) struct Tabs {
     /// Where the STUN server is to listen, from the first tab on.
     stun_address: Option<SocketAddr>,
     stun: OnceCell<Option<Stun>>,
+    announced_stun: OnceLock<StunAddress>,
 }
 
 #[derive(Default)]
@@ -74,6 +76,8 @@ pub struct TabsStatus {
     pub waiting: usize,
     /// While the uplink is short, the rate of a stream that it would carry to all.
     pub fitting_bits_per_s: Option<u64>,
+    /// The UDP port of the node's STUN server, if tabs are sent there and no request has arrived.
+    pub unreached_stun_port: Option<u16>,
 }
 
 impl Tabs {
@@ -86,13 +90,24 @@ impl Tabs {
 
             stun_address,
             stun: OnceCell::new(),
+            announced_stun: OnceLock::new(),
         }
     }
 
-    /// The port of the STUN server, which is started now if it is not running.
-    pub async fn stun_port(&self) -> Option<u16> {
+    /// Sends tabs to this address for STUN, which may be another server's.
+    pub fn announce_stun(&self, address: &StunAddress) {
+        self.announced_stun.get_or_init(|| address.clone());
+    }
+
+    /// Where tabs find STUN. The node's own server is started now if it is not running.
+    pub async fn stun(&self) -> Option<StunAddress> {
         let start = async || Stun::start(self.stun_address?).await;
-        Some(self.stun.get_or_init(start).await.as_ref()?.port())
+        let own = self.stun.get_or_init(start).await.as_ref();
+        let own = own.map(|it| StunAddress {
+            host: None,
+            port: it.port(),
+        });
+        self.announced_stun.get().cloned().or(own)
     }
 
     /// Adds a tab of this version to the audience of a link.
@@ -117,7 +132,8 @@ impl Tabs {
 
     pub fn status(&self) -> TabsStatus {
         let summary = self.with(|it, now| it.hub.summary(now));
-
+        let stun = self.stun.get().and_then(Option::as_ref);
+        let unreached = stun.filter(|it| !it.was_reached() && self.announced_stun.get().is_none());
         TabsStatus {
             watching: summary.tabs,
             relaying: summary.relaying,
@@ -128,6 +144,7 @@ impl Tabs {
             uplink_is_short: summary.fitting_bits_per_s.is_some(),
             waiting: summary.waiting,
             fitting_bits_per_s: summary.fitting_bits_per_s,
+            unreached_stun_port: unreached.map(Stun::port),
         }
     }
 

@@ -1,8 +1,14 @@
 //! Answers STUN Binding requests (RFC 8489), from which tabs learn their reflexive addresses.
 
+use axum::http::uri::Authority;
 use hamlet_overlay::base::{bucket::Bucket, time::Time};
 use std::{
     net::{IpAddr, SocketAddr},
+    str::FromStr,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Instant,
 };
 use tokio::{net::UdpSocket, task::JoinSet};
@@ -16,9 +22,40 @@ const HEADER_BYTES: usize = 20;
 /// The most answers in a second, which bounds what forged requests can reflect.
 const ANSWERS_PER_S: u64 = 2000;
 
+/// Where tabs are told to find a STUN server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StunAddress {
+    /// `None` for the host of their page.
+    pub host: Option<String>,
+    pub port: u16,
+}
+
+impl FromStr for StunAddress {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<StunAddress, &'static str> {
+        let text = text.trim();
+        let address = text
+            .strip_prefix("stun:")
+            .unwrap_or(text)
+            .parse::<Authority>()
+            .ok();
+        let address = address.filter(|it| !it.host().is_empty()).and_then(|it| {
+            Some(StunAddress {
+                host: Some(it.host().to_owned()),
+                port: it.port_u16().filter(|port| *port > 0)?,
+            })
+        });
+        address.ok_or(
+            "write a host and a UDP port, for example 203.0.113.5:8480 or stun.example.org:3478",
+        )
+    }
+}
+
 /// A STUN server, until it is dropped.
 pub(super) struct Stun {
     port: u16,
+    was_reached: Arc<AtomicBool>,
     _task: JoinSet<()>,
 }
 
@@ -33,10 +70,16 @@ impl Stun {
             warn!("tabs behind NAT cannot relay, since STUN cannot be served on {address}: {error}")
         };
         let socket = socket.map_err(failed).ok()?;
+        let was_reached = Arc::<AtomicBool>::default();
         Some(Stun {
             port: socket.local_addr().ok()?.port(),
-            _task: JoinSet::from_iter([serve(socket)]),
+            _task: JoinSet::from_iter([serve(socket, was_reached.clone())]),
+            was_reached,
         })
+    }
+
+    pub fn was_reached(&self) -> bool {
+        self.was_reached.load(Relaxed)
     }
 
     pub fn port(&self) -> u16 {
@@ -44,7 +87,7 @@ impl Stun {
     }
 }
 
-async fn serve(socket: UdpSocket) {
+async fn serve(socket: UdpSocket, was_reached: Arc<AtomicBool>) {
     let (mut request, begun) = ([0; 1280], Instant::now());
     let mut answers = Bucket::new(ANSWERS_PER_S, ANSWERS_PER_S);
     loop {
@@ -52,6 +95,7 @@ async fn serve(socket: UdpSocket) {
             && let Some(response) = answer(&request[..length], from)
             && answers.take(1, Time::ZERO + begun.elapsed())
         {
+            was_reached.store(true, Relaxed);
             // The client repeats its request.
             let _ = socket.send_to(&response, from).await;
         }

@@ -7,6 +7,7 @@ use crate::{
     api::{
         client::Client,
         http::status::{Reason, Status, StreamStatus},
+        tabs::TabsStatus,
     },
     config::LogSettings,
     error::{Failure, Kind},
@@ -80,11 +81,13 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         listening: &status.listening,
         connectivity: status.connectivity.clone(),
     };
+    let tabs_relay = node.channel(None).await.is_ok_and(|it| it.tabs_relay);
     let findings: Vec<Finding> = [links(&status)]
         .into_iter()
         .chain(seen.findings())
         .chain([files()])
         .chain(videos(&status.streams))
+        .chain(stun(&status.tabs).filter(|_| tabs_relay))
         .chain(troubles(&status))
         .chain(clock())
         .chain([ffmpeg().await])
@@ -182,6 +185,23 @@ fn links(status: &Status) -> Finding {
         }
         _ => Finding::fine("links", found),
     }
+}
+
+/// Why the tabs of a channel do not relay, if that is for want of STUN.
+fn stun(tabs: &TabsStatus) -> Option<Finding> {
+    let port = tabs
+        .unreached_stun_port
+        .filter(|_| tabs.watching >= 2 && tabs.relaying == 0)?;
+    Some(Finding::wrong(
+        "tabs",
+        format!(
+            "{} watch and none relays; no STUN request has reached UDP port {port}, and tabs behind NAT need STUN",
+            tabs.watching
+        ),
+        format!(
+            "open or forward that port; a reverse proxy or tunnel on another host does not, so add --stun THIS-HOST:{port}, or name another STUN server"
+        ),
+    ))
 }
 
 fn files() -> Finding {

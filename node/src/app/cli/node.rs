@@ -2,13 +2,18 @@
 
 use super::{diagnoses, folder::FolderArguments, logs, signals};
 use crate::{
-    api::http::status::{Reason, Status, StreamStatus},
+    api::{
+        http::status::{Reason, Status, StreamStatus},
+        service::Service,
+        tabs::StunAddress,
+    },
     config::{
         LogSettings, Overrides, Settings,
         keep::{Keep, parse_keep},
     },
     error::{Failure, Kind},
     node::{join, running::Node, start::Http},
+    storage::data::Folder,
 };
 use clap::Args;
 use std::pin::pin;
@@ -27,17 +32,30 @@ pub(super) struct Arguments {
     #[command(flatten)]
     overrides: Overrides,
     #[command(flatten)]
-    keep: KeepArguments,
+    serving: ServingArguments,
     /// Neither relay nor vote, as the adversaries of `hamlet bench churn` do
     #[arg(long, hide = true)]
     mute: bool,
 }
 
+// What `node` and `live` offer to viewers.
 #[derive(Args, Debug)]
-pub(super) struct KeepArguments {
+pub(super) struct ServingArguments {
     /// Store this much of each stream, so that viewers can rewind and replay it: for example 2h, 10GB or 2h,10GB
     #[arg(long, env = "HAMLET_KEEP", value_name = "TIME|SIZE", value_delimiter = ',', value_parser = parse_keep)]
-    pub keep: Vec<Keep>,
+    keep: Vec<Keep>,
+    /// STUN server for tabs that relay, if the page's host forwards no UDP: this node at its own address, or any other [default: the page's host, at this node's web port]
+    #[arg(long, env = "HAMLET_STUN", value_name = "HOST:PORT")]
+    stun: Option<StunAddress>,
+}
+
+impl ServingArguments {
+    pub async fn apply(&self, service: &Service, folder: &Folder) -> Result<(), Failure> {
+        if let Some(stun) = &self.stun {
+            service.tabs().announce_stun(stun);
+        }
+        service.keep(folder, &self.keep).await
+    }
 }
 
 /// Whether the node's log tells about a stream: `hamlet publish` does about its own, and one that nobody plays may pause.
@@ -66,7 +84,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     if arguments.mute {
         node.service().handle().mute().await?;
     }
-    node.service().keep(&folder, &arguments.keep.keep).await?;
+    arguments.serving.apply(node.service(), &folder).await?;
     node.log_start();
     let status = async || Status::of(node.service(), "").await.ok();
     let interrupted = tokio::select! {

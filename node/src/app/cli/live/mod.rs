@@ -4,7 +4,7 @@ mod addresses;
 mod shows;
 
 use super::{
-    diagnoses, folder::FolderArguments, logs, node::KeepArguments, output, signals,
+    diagnoses, folder::FolderArguments, logs, node::ServingArguments, output, signals,
     source::SourceArguments,
 };
 use crate::{
@@ -60,7 +60,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "TEXT", value_parser = parse_title, allow_hyphen_values = true)]
     title: Option<String>,
     #[command(flatten)]
-    keep: KeepArguments,
+    serving: ServingArguments,
     /// Keep the page's tabs from relaying to each other, so that viewers do not learn each other's IP addresses
     #[arg(long)]
     server_only: bool,
@@ -162,7 +162,7 @@ impl Arguments {
         if let Some(title) = &self.title {
             channel.set_title(title)?;
         }
-        service.keep(&folder, &self.keep.keep).await?;
+        self.serving.apply(service, &folder).await?;
         // The first viewer need not wait for it.
         service.playback().receive(stream).await?;
         let shows = Shows::open(self, node, channel, recordings).await?;
