@@ -1,7 +1,7 @@
 //! Who may send requests to a node, besides programs on its machine and its own page.
 
 use axum::http::{Uri, uri::Authority};
-use std::{fmt, str::FromStr};
+use std::{fmt, net::IpAddr, str::FromStr};
 
 /// Who may send requests to a node, besides programs on its machine and its own page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,6 +73,13 @@ impl Origin {
                 "{path:?} is no plain path; write for example https://example.org/tv"
             )),
         }
+    }
+
+    /// Whether only its own machine reaches it.
+    pub(crate) fn is_loopback(&self) -> bool {
+        let uri = self.0.parse::<Uri>().unwrap_or_default();
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
     }
 
     /// Whether it speaks HTTPS.

@@ -182,14 +182,32 @@ impl Tickets {
         self.state().chosen = nodes;
     }
 
-    /// Those of them that offer seats now.
-    pub(crate) fn serving(&self) -> Vec<PeerId> {
-        let (state, site) = (self.state(), self.setup.site.as_ref());
-        let serves = |node: &PeerId| {
-            let offer = state.offers.get(node).zip(site);
-            offer.is_some_and(|(offer, site)| offer.is_usable_from(site))
+    /// Each of them, with the site at which it serves now, or why it does not.
+    pub(crate) fn chosen(&self) -> Vec<(PeerId, Result<Origin, &'static str>)> {
+        let state = self.state();
+        let site = |node| match state.offers.get(node).zip(self.setup.site.as_ref()) {
+            None => Err("it is not connected, or runs without --viewers and --site"),
+            Some((offer, page)) if !offer.is_usable_from(page) => {
+                Err("this page has HTTPS, and its --site has not")
+            }
+            Some((offer, page)) if offer.site.is_loopback() && !page.is_loopback() => {
+                Err("only its own machine reaches it; it needs --http 0.0.0.0:8420 and --site")
+            }
+            Some((offer, _)) => Ok(offer.site.clone()),
         };
-        state.chosen.iter().copied().filter(serves).collect()
+        state
+            .chosen
+            .iter()
+            .map(|node| (*node, site(node)))
+            .collect()
+    }
+
+    /// Those that serve.
+    pub(crate) fn serving(&self) -> Vec<PeerId> {
+        self.chosen()
+            .into_iter()
+            .filter_map(|(node, site)| site.ok().map(|_| node))
+            .collect()
     }
 
     /// Whether a node has joined without anybody's consent, and was not chosen since.

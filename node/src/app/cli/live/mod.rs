@@ -15,6 +15,7 @@ use crate::{
             proxy::{TrustedProxies, parse_network},
             status::{Reason, Status, StreamStatus},
         },
+        service::Service,
     },
     config::{LogSettings, Overrides, Settings},
     error::{Failure, Kind},
@@ -28,15 +29,20 @@ use hamlet_overlay::base::identity::PeerId;
 use ipnet::IpNet;
 use shows::Shows;
 use std::{
+    convert::Infallible,
     io,
     net::{Ipv4Addr, Ipv6Addr, UdpSocket},
     path::PathBuf,
     pin::pin,
+    time::Duration,
 };
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, time::sleep};
+use tracing::{info, warn};
 
 /// The viewer limit, unless one is set.
 const VIEWERS: u16 = 200;
+/// How often to look at the nodes of `--with`.
+const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -185,7 +191,24 @@ impl Arguments {
         tokio::select! {
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => match never {},
+            never = log_chosen(service) => match never {},
         }
+    }
+}
+
+/// Logs whether each node of `--with` serves the channel, whenever that changes.
+async fn log_chosen(service: &Service) -> Infallible {
+    let mut logged = Vec::new();
+    loop {
+        sleep(LOOK_EVERY).await;
+        let chosen = service.tickets().map(|it| it.chosen()).unwrap_or_default();
+        for (node, site) in chosen.iter().filter(|it| !logged.contains(*it)) {
+            match site {
+                Ok(site) => info!("{node} serves the channel too, at {site}"),
+                Err(why) => warn!("{node} does not serve the channel: {why}"),
+            }
+        }
+        logged = chosen;
     }
 }
 
