@@ -95,6 +95,12 @@ fn random<const BYTES: usize>() -> Result<[u8; BYTES], Failure> {
 }
 
 impl Stored {
+    /// It outlasts a restart, so that open tabs pair with new ones.
+    fn first_ticket_id(&self) -> u64 {
+        let hash = Domain::Payload.hash_one(format!("ticket id {}", self.studio_ticket).as_bytes());
+        u64::from_be_bytes(std::array::from_fn(|at| hash.0[at]))
+    }
+
     /// Reads the file, or makes new keys if it is missing.
     fn read(path: &Path) -> Result<Stored, Failure> {
         let text = match read_private(path) {
@@ -144,12 +150,13 @@ impl Channel {
         stream: StreamNumber,
         relays: bool,
     ) -> Result<(Channel, mpsc::Receiver<Recording>), Failure> {
+        let stored = Stored::read(&path)?;
         let state = State {
-            stored: Stored::read(&path)?,
+            ticket_id: stored.first_ticket_id(),
+            stored,
             live: false,
             audience: 0,
             reached_from_outside: false,
-            ticket_id: u64::from_be_bytes(random()?),
         };
         let (recordings, published) = mpsc::channel(1);
         let channel = Channel {
@@ -210,6 +217,12 @@ impl Channel {
         self.state().ticket_id
     }
 
+    /// Whether tabs with this ticket may not relay, whatever their page was told before a restart.
+    pub fn forbids_relaying(&self, ticket_id: u64) -> bool {
+        let revocations = ticket_id.wrapping_sub(self.state().stored.first_ticket_id());
+        !self.relays && revocations <= u16::MAX.into()
+    }
+
     /// Has the page give out tickets with another id, since those with this one are revoked.
     pub fn replace_ticket_id(&self, revoked: u64) {
         self.state().ticket_id = revoked.wrapping_add(1);
@@ -254,6 +267,21 @@ impl fmt::Debug for Channel {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_restart_keeps_the_ticket_id_and_may_forbid_its_tabs_to_relay() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = |name, relays| {
+            Channel::open(folder.path().join(name), 0, relays)
+                .unwrap()
+                .0
+        };
+        let (before, after, other) = (open("a", true), open("a", false), open("b", true));
+        let id = before.ticket_id();
+        assert_eq!(after.ticket_id(), id);
+        assert!(after.forbids_relaying(id) && !before.forbids_relaying(id));
+        assert!(!after.forbids_relaying(other.ticket_id()));
+    }
 
     #[test]
     fn a_title_is_one_line_that_fits_into_a_packet() {

@@ -285,7 +285,12 @@ impl Session<'_> {
         let stream = service.stream_for_tabs(number).ok_or(Refusal::Foreign)?;
         let proven = service.playback().proven(number, wanted, behind).await;
         let (player, quality) = proven.map_err(|_| End::Closed)?;
-        let link = (self.ticket.name(), quality);
+        let mut id = self.ticket.terms.id;
+        if service.channel().is_some_and(|it| it.forbids_relaying(id)) {
+            // Alone in its audience, it is paired with nobody.
+            id = getrandom::u64().map_err(|_| End::Closed)?;
+        }
+        let link = ((number, id), quality);
         let member = self
             .tabs
             .join(link, stream.in_quality(quality), self.version);
