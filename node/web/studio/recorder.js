@@ -66,8 +66,10 @@ export class Recorder {
     const recorder = new MediaRecorder(this.#stream, { ...options, videoBitsPerSecond: this.#bitsPerS });
     const url = new URL("../studio.ws", import.meta.url);
     url.protocol = url.protocol.replace("http", "ws");
-    url.search = String(new URLSearchParams({ key: this.#key, h264: String(mimeType === types[0]) }));
-    const socket = new WebSocket(url);
+    url.search = String(new URLSearchParams({ h264: String(mimeType === types[0]) }));
+    // A mistyped key may have characters that a header cannot hold.
+    const key = this.#key.replace(/\W/g, "-");
+    const socket = new WebSocket(url, ["hamlet.studio", key]);
     /** The slices that the node has not taken yet, and those that it has taken lately. @type {{ at: number, bytes: number }[][]} */
     const [waiting, taken] = [[], []];
     let begun = 0;
@@ -108,7 +110,8 @@ export class Recorder {
         asking.abort();
       };
       const explain = async () => {
-        const answer = await fetch(url.href.replace("ws", "http"), { signal: asking.signal });
+        const headers = { "x-hamlet-key": key };
+        const answer = await fetch(url.href.replace("ws", "http"), { headers, signal: asking.signal });
         if (answer.status === 403) this.#say("failed", (await answer.json()).error);
       };
       explain().catch(() => {});

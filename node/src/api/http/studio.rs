@@ -3,6 +3,8 @@
 //! Its binary messages are one recording of a `MediaRecorder`. The node answers each with the text `{}` once it has taken it,
 //! from which the page learns how long its uplink's queue is; and with `{"error": …}` if it ends the session. Scripts
 //! cannot read why a WebSocket is refused, so a plain request says whether its ticket holds.
+//!
+//! Proxies log addresses, so the ticket comes in a header. A script can set only one of a WebSocket: its list of subprotocols.
 
 use super::api::{Refused, bad_request, with_status};
 use crate::{
@@ -16,7 +18,7 @@ use axum::{
         rejection::QueryRejection,
         ws::{Message, WebSocket, WebSocketUpgrade, rejection::WebSocketUpgradeRejection},
     },
-    http::StatusCode,
+    http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use serde::Deserialize;
@@ -34,7 +36,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
 pub(super) struct Request {
-    key: String,
+    /// Released pages have the ticket here.
+    key: Option<String>,
     #[serde(default)]
     h264: bool,
 }
@@ -42,10 +45,16 @@ pub(super) struct Request {
 pub(super) async fn connect(
     State(service): State<Arc<Service>>,
     request: Result<Query<Request>, QueryRejection>,
+    headers: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, Refused> {
     let Query(request) = request.map_err(bad_request)?;
-    let studio = service.own_channel()?.studio(&request.key);
+    let named = headers
+        .get(header::SEC_WEBSOCKET_PROTOCOL)
+        .or(headers.get("x-hamlet-key"));
+    let named = named.and_then(|it| it.to_str().ok()?.rsplit([',', ' ']).next());
+    let key = request.key.as_deref().or(named).unwrap_or_default();
+    let studio = service.own_channel()?.studio(key);
     // Without the ticket a socket would stay open, outside the limits on connections.
     let studio =
         studio.ok_or_else(|| with_status(StatusCode::FORBIDDEN, Kind::Refused, NO_TICKET))?;
@@ -53,6 +62,7 @@ pub(super) async fn connect(
         return Ok(StatusCode::NO_CONTENT.into_response());
     };
     let upgrade = upgrade
+        .protocols(["hamlet.studio"])
         .max_message_size(MAX_MESSAGE_BYTES)
         .max_frame_size(MAX_MESSAGE_BYTES);
     Ok(upgrade.on_upgrade(async move |mut socket| {
