@@ -20,6 +20,7 @@
 mod address;
 pub mod certificate;
 pub mod container;
+mod cut_clock;
 pub mod ffmpeg;
 pub(crate) mod ladder;
 pub mod live;
@@ -46,6 +47,7 @@ use crate::{
     storage::data::{Reservation, StoreError},
 };
 use bytes::Bytes;
+use cut_clock::CutClock;
 use futures::{Stream, StreamExt};
 use hamlet_overlay::{
     base::identity::Ed25519Signer,
@@ -61,7 +63,7 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
-    time::{Duration, SystemTime},
+    time::{Duration, Instant, SystemTime},
 };
 use tokio::{
     sync::{Mutex, mpsc, watch},
@@ -426,6 +428,7 @@ pub async fn run(
     let outlet = Outlet {
         cuts,
         summary: Summary::default(),
+        clock: CutClock::default(),
     };
     match options.format {
         Format::Ts | Format::LiveTs => transport_stream::run(input, options, outlet).await,
@@ -437,6 +440,7 @@ pub async fn run(
 struct Outlet {
     cuts: mpsc::Sender<Cut>,
     summary: Summary,
+    clock: CutClock,
 }
 
 impl Outlet {
@@ -447,7 +451,9 @@ impl Outlet {
         let cut = Cut {
             payload,
             random_access,
-            cut_unix_ms: since_1970.map_or(0, |since| since.as_millis() as u64),
+            cut_unix_ms: self
+                .clock
+                .unix_ms(Instant::now(), since_1970.unwrap_or_default()),
         };
         self.cuts.send(cut).await.map_err(|_| IngestError::Closed)
     }
