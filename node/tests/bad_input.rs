@@ -226,9 +226,14 @@ fn standard_output_carries_data_only_and_logs_are_json_on_request() {
     let mut command = town.on(0, &["watch", "--seconds", "1"]);
     command.env("HAMLET_LOG_FORMAT", "json");
     let (code, stdout, stderr) = run(command);
-    assert_eq!((code, stdout.as_str()), (0, ""));
-    assert!(stderr.lines().count() > 3);
-    for line in stderr.lines() {
+    assert_eq!((code, stdout.as_str()), (6, ""));
+    let (log, error) = stderr.trim_end().rsplit_once('\n').unwrap();
+    assert!(
+        error.starts_with("hamlet: no video came within --seconds: "),
+        "{stderr}"
+    );
+    assert!(log.lines().count() > 3);
+    for line in log.lines() {
         let line: serde_json::Value = serde_json::from_str(line).unwrap();
         assert!(
             line["level"].is_string() && line["message"].is_string(),

@@ -167,17 +167,22 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         settings.join.splice(..0, source.clone());
         Node::start(&folder, &settings, Http::Served).await
     };
+    let begun = Instant::now();
     let started = tokio::select! {
         biased;
         started = start => Some(started),
         ended = arguments.until_end(std::future::pending()) => ended.map(|()| None)?,
     };
     let ended = match started {
+        None if arguments.is_over(begun) => Err(nothing_came(
+            "the network could not be joined; check that the source's node runs",
+        )),
         None => Ok(()),
         Some(Ok(node)) => {
             node.log_start();
-            let watching = arguments.watch(&folder, &mut output, Duration::ZERO);
-            let ended = arguments.until_end(watching).await;
+            let ended = arguments
+                .watch_to_end(&folder, &mut output, Duration::ZERO)
+                .await;
             node.shutdown().await;
             ended
         }
@@ -186,8 +191,9 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
                 uri.check(&folder.network()?)?;
             }
             info!("watching through the node in {}", folder.path().display());
-            let watching = arguments.watch(&folder, &mut output, arguments.patience());
-            arguments.until_end(watching).await
+            arguments
+                .watch_to_end(&folder, &mut output, arguments.patience())
+                .await
         }
         Some(Err(failure)) => return Err(failure),
     };
@@ -204,7 +210,37 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     ended.and(recorded)
 }
 
+fn nothing_came(why: &str) -> Failure {
+    Failure::new(
+        Kind::Unreachable,
+        format!("no video came within --seconds: {why}"),
+    )
+}
+
 impl Arguments {
+    /// Whether `--seconds` have passed since then.
+    fn is_over(&self, begun: Instant) -> bool {
+        self.seconds
+            .is_some_and(|it| begun.elapsed().as_secs() >= it)
+    }
+
+    /// Watches to the end. It is a failure if the time runs out before anything has come.
+    async fn watch_to_end(
+        &self,
+        folder: &Folder,
+        output: &mut Output,
+        patience: Duration,
+    ) -> Result<(), Failure> {
+        let begun = Instant::now();
+        self.until_end(self.watch(folder, output, patience)).await?;
+        match self.is_over(begun) && output.watched.segments == 0 {
+            true => Err(nothing_came(
+                &self.why_silent(&Client::of(folder).await?).await,
+            )),
+            false => Ok(()),
+        }
+    }
+
     fn uri(&self) -> Option<StreamUri> {
         self.stream.as_ref().map(|named| named.uri)
     }
