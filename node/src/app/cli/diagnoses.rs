@@ -32,6 +32,7 @@ pub(super) async fn log(
         }
         let (connected, wanted) = (status.links_connected, status.links_wanted);
         match streams().next().filter(|_| reasons.is_empty()) {
+            Some(stream) if stream.own && connected == 0 => info!("sending the stream"),
             Some(stream) if stream.own => {
                 info!("sending the stream to {connected} of {wanted} peers")
             }

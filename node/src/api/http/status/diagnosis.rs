@@ -363,16 +363,15 @@ impl Symptoms {
         let (shards, k) = (self.shards(), u64::from(self.k));
         // A queue that three connections share is this machine's.
         if self.is_downlink_short && self.connected >= 3 {
-            let stream = rounded(self.reception.bits_per_s);
             return Reason::TooFewShards.because(
-                format!("your connection is too slow for a stream of {stream}/s, so parts of it are left out"),
+                "your connection is too slow for the stream, so parts of it are left out",
                 "stop other downloads, or use a faster line",
             );
         }
         if shards < k && !self.is_downlink_short {
             return Reason::NoUpload.because(
                 format!("peers have the stream but no upload to spare: they give {shards} of the {k} shards that a segment needs"),
-                "this node keeps asking; it helps if the source or others raise --upload-limit, and if all viewers relay",
+                "this node keeps asking; `hamlet doctor` at the source says whether its uplink is too slow; otherwise it helps if peers raise --upload-limit, and if all viewers relay",
             );
         }
         let why = match self.connected == 1 || self.is_downlink_short {

@@ -216,7 +216,10 @@ async fn log_chosen(service: &Service) -> Infallible {
 fn matters(stream: &StreamStatus) -> bool {
     let reason = stream.diagnosis.as_ref().map(|found| found.reason);
     stream.own
-        && reason.is_some_and(|it| !matches!(it, Reason::NotPublishing | Reason::NobodyConnected))
+        && !matches!(
+            reason,
+            Some(Reason::NotPublishing | Reason::NobodyConnected)
+        )
 }
 
 fn refuse_running(folder: &Folder) -> Result<(), Failure> {
