@@ -4,10 +4,17 @@
 
 #[path = "sources/encoder.rs"]
 mod encoder;
+#[path = "sources/film.rs"]
+mod film;
+#[path = "sources/rtmp.rs"]
+mod rtmp;
 #[path = "sources/stage.rs"]
 mod stage;
 mod tools;
 mod town;
+#[cfg(unix)]
+#[path = "sources/transcoding.rs"]
+mod transcoding;
 
 use encoder::{Encoder, PICTURES, SOUND, X264, make};
 use stage::Stage;

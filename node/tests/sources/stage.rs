@@ -112,9 +112,14 @@ impl Stage {
         })
     }
 
+    /// The address of one of the node's routes.
+    pub fn url(&self, route: &str) -> String {
+        format!("http://127.0.0.1:{}/{route}", self.town.http_port)
+    }
+
     /// ffmpeg's description of the stream.
     pub fn probe(&self, ffmpeg: &Path) -> String {
-        let url = format!("http://127.0.0.1:{}/live.ts", self.town.http_port);
+        let url = self.url("live.ts");
         let words = ["-hide_banner", "-i", &url, "-t", "1", "-f", "null", "-"];
         let output = Command::new(ffmpeg)
             .args(words)

@@ -1,0 +1,107 @@
+//! Transcoding of live sources whose encoder or ffmpeg has trouble.
+
+use crate::{
+    encoder::{PICTURES, SOUND, X264},
+    film::Film,
+    stage::Stage,
+    tools::tool,
+};
+use futures::{StreamExt, stream};
+use hamlet_node::ingest::{ffmpeg::Encoding, live};
+use std::{
+    fs::{self, Permissions},
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use tokio::time::sleep;
+
+/// What comes of a stream that stalls for 2.5 s in its middle.
+async fn transcoded(bytes: &[u8], ffmpeg: &Path) -> Film {
+    let halves = bytes.chunks(bytes.len().div_ceil(2)).map(<[u8]>::to_vec);
+    let input =
+        stream::iter(halves.zip([0, 2_500]).collect::<Vec<_>>()).then(async |(half, ms)| {
+            sleep(Duration::from_millis(ms)).await;
+            Ok(half.into())
+        });
+    let address = "udp://127.0.0.1:1".parse().unwrap();
+    let output = live::ffmpeg::encode(ffmpeg, address, Box::pin(input), Encoding::default());
+    Film::recorded(&mut output.await.unwrap()).await
+}
+
+fn sent(words: &str) -> Vec<u8> {
+    Film::made(&format!("{words} -f mpegts")).bytes()
+}
+
+/// An ffmpeg that runs this shell command first when it has to transcode.
+fn wrapped(folder: &Path, command: &str) -> PathBuf {
+    let path = folder.join("ffmpeg");
+    fs::write(
+        &path,
+        format!("#!/bin/sh\ncase $* in *libx264*) {command};; esac\nexec ffmpeg \"$@\""),
+    )
+    .unwrap();
+    fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
+    path
+}
+
+#[tokio::test]
+async fn a_stall_between_keyframes_costs_no_frame() {
+    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let got = transcoded(&sent(&format!("{PICTURES} -t 4 {X264} -g 999")), &ffmpeg).await;
+    assert_eq!(got.frames("v", "width").len(), 120);
+}
+
+#[tokio::test]
+async fn a_turned_phone_and_late_audio_are_followed() {
+    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let parts = ["-an", "-an -s 180x320", "-s 180x320"]
+        .map(|it| sent(&format!("{PICTURES} {SOUND} -t 1.5 {X264} {it}")));
+    let got = transcoded(&parts.concat(), &ffmpeg).await;
+    assert_eq!(
+        got.frames("v", "width"),
+        [[320.0; 45], [180.0; 45], [180.0; 45]].concat()
+    );
+    assert!(got.frames("a", "nb_samples").len() >= 65);
+}
+
+#[tokio::test]
+async fn slides_become_steady_video() {
+    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let got = transcoded(
+        &sent(&format!("{PICTURES},fps=0.5 {SOUND} -t 10 {X264}")),
+        &ffmpeg,
+    )
+    .await;
+    assert!(got.frames("v", "width").len() >= 8 * 30);
+}
+
+#[tokio::test]
+async fn a_dead_ffmpeg_is_replaced_at_the_next_keyframe() {
+    let Some(_) = tool("ffmpeg") else { return };
+    let folder = tempfile::tempdir().unwrap();
+    let dies_once = wrapped(folder.path(), "mkdir \"$0.died\" && kill -9 $$");
+    let got = transcoded(&sent(&format!("{PICTURES} -t 7 {X264}")), &dies_once).await;
+    assert_eq!(got.frames("v", "width").len(), 3 * 30);
+}
+
+#[test]
+fn only_an_ffmpeg_that_is_too_slow_is_reported() {
+    let Some(_) = tool("ffmpeg") else { return };
+    let film = Film::made(&format!("{PICTURES} -t 4 {X264} -f mpegts"));
+    let stages = [Stage::begin(), Stage::begin()];
+    let [slow, fast] = [(0, "set -- -readrate 0.4 \"$@\""), (1, ":")].map(|(at, command)| {
+        let ffmpeg = wrapped(&stages[at].folder(), command);
+        stages[at].publish(&[
+            film.0.to_str().unwrap(),
+            "--loop",
+            "--qualities",
+            "144p",
+            "--ffmpeg",
+            ffmpeg.to_str().unwrap(),
+        ])
+    });
+    slow.logs("transcoding is too slow");
+    stages[1].wait_for_pictures();
+    assert!(!fast.log().contains("too slow"), "{}", fast.log());
+}
