@@ -2,6 +2,7 @@
 
 mod guests;
 mod live;
+mod port;
 mod qualities;
 mod replay;
 mod rival;
