@@ -6,7 +6,8 @@
 //!   Subscriptions and requests get the rest. Members that need their shards but do not relay now may take more: a part
 //!   of these shards is of little use.
 //! * **frame dropping**: first copies are more than [`BACKLOG`] behind → nothing is sent up to the next keyframe. Viewers get
-//!   whole segments instead of too few shards of all.
+//!   whole segments instead of too few shards of all. If the uplink does not even carry the stream, dropped segments are not
+//!   repaired, so that its queue drains.
 
 use super::duty::Rotation;
 use crate::{

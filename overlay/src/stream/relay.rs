@@ -278,6 +278,9 @@ impl Stream {
             self.asked_early = true;
             return Ok(());
         };
+        if segment.is_abandoned {
+            return Ok(());
+        }
         // A shard that was sent before may have been lost. If many are missing they wait in a queue, which more would lengthen.
         let has = segment.has(from);
         let shards = match context.now < segment.first_seen + IN_FLIGHT {

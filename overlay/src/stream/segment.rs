@@ -101,6 +101,8 @@ pub(crate) struct Segment {
     pub late_at: Time,
     /// Whether it is older than this peer's arrival: nobody owed the peer any of it.
     pub backlog: bool,
+    /// At the source: whether it was dropped, and the uplink has no room to repair it either.
+    pub is_abandoned: bool,
     /// Whether it was handed out or skipped.
     pub played: bool,
     /// Whether any link waits for anything of it.
@@ -160,6 +162,7 @@ impl Segment {
             chase_at: None,
             late_at: now,
             backlog: false,
+            is_abandoned: false,
             played: false,
             awaited: false,
         }

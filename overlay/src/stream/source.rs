@@ -119,6 +119,8 @@ impl Stream {
         let k = self.k.into();
         let segment = self.segment(context, number);
         segment.fill(shards, k);
+        segment.is_abandoned =
+            budget.is_none() && context.upload.ceiling() < Some(context.upload.streams);
         (segment.arrivals.decoded, self.decoded_at) = (Some(context.now), Some(context.now));
         self.report.published += 1;
         self.report.published_bytes += length as u64;

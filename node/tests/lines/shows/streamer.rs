@@ -2,7 +2,7 @@
 
 use super::{SCORED_S, WARM_UP_S};
 use crate::{
-    line::{CABLE, MOBILE, OVERSEAS, WIFI},
+    line::{CABLE, Line, MOBILE, OVERSEAS, WIFI},
     network::Network,
     score::Delays,
     show::{Node, Show},
@@ -88,4 +88,27 @@ fn a_backup_and_the_show_share_the_uplink() {
     println!("the backup gets {mbit:.1} Mbit/s");
     show.assert_all_play(&nodes, &scored);
     assert!(mbit >= 3.0);
+}
+
+#[test]
+#[ignore = "takes two minutes"]
+fn an_uplink_below_the_stream_gives_everybody_a_part_and_recovers() {
+    let Some(mut network) = Network::new() else {
+        return;
+    };
+    let show = Show::begin(network.public(CABLE), 6.0);
+    let nodes = [CABLE; 3].map(|line| show.node(network.home(line)));
+    let shortage = window(WARM_UP_S, SCORED_S);
+    sleep_until(shortage.start);
+    show.source.set(Line {
+        up_mbit: 4.0,
+        ..CABLE
+    });
+    show.run(&shortage);
+    let during = nodes
+        .each_ref()
+        .map(|it| show.delays(it, &shortage).received());
+    show.source.set(CABLE);
+    show.assert_all_play(&nodes, &window(10.0, 15.0));
+    assert!(during.iter().all(|it| *it >= 0.3), "{during:.2?}");
 }
