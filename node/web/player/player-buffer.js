@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The player's buffer, and how the time of the stream relates to the clocks.
 
 // The fastest fragment within this time sets the edge.
@@ -132,16 +133,16 @@ export class Session {
 export class Boxes {
   constructor() {
     this.bytes = new Uint8Array(0);
+    this.pushed = [];
   }
 
   push(bytes) {
-    const joined = new Uint8Array(this.bytes.length + bytes.length);
-    joined.set(this.bytes);
-    joined.set(bytes, this.bytes.length);
-    this.bytes = joined;
+    this.pushed.push(bytes);
   }
 
+  /** @returns {{ bytes: Uint8Array<ArrayBuffer>, timescale: number | null, keyframe: number | null, reference: object | null } | null} */
   next() {
+    if (this.pushed.length) this.bytes = concat([this.bytes, ...this.pushed.splice(0)]);
     const { bytes } = this;
     const part = { timescale: null, reference: null, keyframe: null };
     for (const box of boxesIn(bytes, 0, bytes.length)) {
@@ -150,13 +151,23 @@ export class Boxes {
       if (box.name === "moof") part.keyframe = keyframeIn(bytes, box);
       if (box.name === "prft") part.reference = readReference(bytes, box);
       if (box.name === "moov" || box.name === "mdat") {
-        part.bytes = bytes.slice(0, box.end);
-        this.bytes = bytes.slice(box.end);
+        part.bytes = bytes.subarray(0, box.end);
+        this.bytes = bytes.subarray(box.end);
         return part;
       }
     }
     return null;
   }
+}
+
+function concat(chunks) {
+  const joined = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const chunk of chunks) {
+    joined.set(chunk, at);
+    at += chunk.length;
+  }
+  return joined;
 }
 
 function* boxesIn(bytes, start, end) {

@@ -1,0 +1,9 @@
+// Gives the scripts what they expect of a page.
+
+import { register } from "node:module";
+
+register("./routes.js", import.meta.url);
+Object.assign(globalThis, {
+  document: { hidden: false, baseURI: "https://tv.example/" },
+  location: new URL("https://tv.example/"),
+});
