@@ -58,6 +58,8 @@ const ANSWER_MS = 10_000;
 const HASTY_MS = 1200;
 // After this time without data it asks whether another node has more.
 const BEHIND_S = 0.5;
+// Browsers open no buffer until a tab is shown. A part that has waited this long for one is dropped for the live edge.
+const STALE_S = 2;
 const REMEDY = "Open /live.ts in VLC or mpv, or ask the publisher to use `hamlet publish --transcode`";
 const RETRY_MS = [50, 250, 500, 1000];
 // Safari stutters when the playback rate changes, so it only jumps.
@@ -247,7 +249,12 @@ class Player {
           continue;
         }
         place = part.place;
+        const arrived = now();
         session ??= await this.begins(Source, part.codecs, abort);
+        if (now() - arrived > STALE_S) {
+          place = "";
+          continue;
+        }
         if (session.codecs !== part.codecs) throw Object.assign(lost(), { ends: true });
         for (const chunk of part.chunks) boxes.push(chunk);
         for (let box; (box = boxes.next()); ) {

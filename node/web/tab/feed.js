@@ -3,6 +3,7 @@
 import { Channels } from "./channels.js";
 import { watchLoad } from "./load.js";
 import { Qualities } from "./qualities.js";
+import { PartQueue } from "./queue.js";
 import { Sockets } from "./sockets.js";
 import { Input, VERSION, Verifier } from "./verifier.js";
 
@@ -18,7 +19,7 @@ const NO_BYTES = new Uint8Array();
 
 /**
  * @typedef {"server" | "receive" | "relay"} Mode
- * @typedef {{ codecs: string, place: string, chunks: Uint8Array[] }} Part
+ * @typedef {import("./queue.js").Part} Part
  */
 
 /**
@@ -47,8 +48,7 @@ export class Feed {
   #isMeasured = false;
   /** @type {Error | null} */
   #ended = null;
-  /** @type {Part[]} */
-  #parts = [];
+  #parts = new PartQueue();
   #codecs = "";
   #wakePlayer = () => {};
   #alarm = { at: Number.POSITIVE_INFINITY, timer: 0 };
@@ -141,24 +141,25 @@ export class Feed {
    * @returns {Promise<Part | null>}
    */
   async part(address, place, signal) {
+    // A new connection has another timeline, so the player has to give up its place.
+    if (place && !this.#sockets) throw Object.assign(failure("connecting", "Returning to live."), { anew: true });
     try {
       const isElsewhere = !this.#sockets || this.#origin !== address.origin;
       if (isElsewhere || (!place && this.#hasDelivered)) await this.#connect(address, signal);
-      if (!this.#parts.length && !this.#ended) {
+      if (this.#parts.isEmpty && !this.#ended) {
         await new Promise((resolve) => {
           this.#wakePlayer = () => resolve(null);
           setTimeout(resolve, PART_WAIT_MS);
         });
       }
       if (performance.now() - this.#heard > SILENCE_MS) this.#end(failure("connecting", "Reconnecting to the node."));
-      if (!this.#parts.length && this.#ended) throw this.#ended;
+      if (this.#parts.isEmpty && this.#ended) throw this.#ended;
     } catch (error) {
       this.#failures++;
       this.close();
       throw error;
     }
-    const part = this.#parts.shift() ?? null;
-    while (part && this.#parts[0]?.codecs === part.codecs) part.chunks.push(...(this.#parts.shift()?.chunks ?? []));
+    const part = this.#parts.shift();
     if (part) [this.#hasDelivered, this.#failures] = [true, 0];
     return part;
   }
@@ -167,6 +168,7 @@ export class Feed {
     this.#sockets?.close();
     [this.#sockets, this.bottleneck, this.#isMeasured] = [null, null, false];
     this.#channels.closeAll();
+    this.#parts = new PartQueue();
   }
 
   /**
@@ -191,7 +193,7 @@ export class Feed {
           : this.#onText(message, url),
       () => this.#end(failure("connecting", "Reconnecting to the node.")),
     );
-    [this.#sockets, this.#ended, this.#parts, this.#hasDelivered] = [sockets, null, [], false];
+    [this.#sockets, this.#ended, this.#hasDelivered] = [sockets, null, false];
     this.#origin = address.origin;
     this.#tell(Input.connected);
     const isOpen = await new Promise((resolve, reject) => {
@@ -286,6 +288,7 @@ export class Feed {
     const verifier = this.#verifier;
     if (!verifier) return;
     for (const output of verifier.handle(input, pair, bytes)) this.#carryOut(output);
+    if (this.#parts.overflows) this.close();
     const at = verifier.wakeAt;
     if (at === this.#alarm.at && input !== Input.wake) return;
     clearTimeout(this.#alarm.timer);
@@ -321,7 +324,7 @@ export class Feed {
         this.#codecs = new TextDecoder().decode(bytes);
         break;
       case "mp4":
-        this.#parts.push({ codecs: this.#codecs, place: "verified", chunks: [bytes] });
+        this.#parts.push(this.#codecs, bytes);
         this.#wakePlayer();
         break;
       case "segment":

@@ -30,7 +30,7 @@ macro_rules! asset {
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 
-const ASSETS: [Asset; 31] = [
+const ASSETS: [Asset; 32] = [
     asset!("/page/page.css", "text/css; charset=utf-8", "page.css"),
     asset!("/page/chart.js", JAVASCRIPT, "chart.js"),
     asset!("/page/demo.js", JAVASCRIPT, "demo.js"),
@@ -57,6 +57,7 @@ const ASSETS: [Asset; 31] = [
     ),
     asset!("/studio/studio.js", JAVASCRIPT, "../studio/studio.js"),
     asset!("/tab/qualities.js", JAVASCRIPT, "../tab/qualities.js"),
+    asset!("/tab/queue.js", JAVASCRIPT, "../tab/queue.js"),
     asset!("/tab/replay.js", JAVASCRIPT, "../tab/replay.js"),
     asset!("/tab/show.js", JAVASCRIPT, "../tab/show.js"),
     asset!("/tab/timeline.js", JAVASCRIPT, "../tab/timeline.js"),
