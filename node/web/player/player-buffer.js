@@ -4,33 +4,47 @@
 // The fastest fragment within this time sets the edge.
 const EDGE_WINDOW_S = 10;
 
-/// The buffer of a stream with one format, and how its time relates to the clocks.
-export class Session {
-  constructor(codecs, abort) {
-    Object.assign(this, { codecs, abort });
-    this.timescale = 90000;
-    this.references = [];
-    this.offsets = [];
-    this.keyframes = [];
-    this.heard = now();
-    this.started = false;
-    // What to add to the times of the node in use, in seconds.
+export const Source = globalThis.ManagedMediaSource ?? globalThis.MediaSource;
+
+export function mediaType(codecs) {
+  return `video/mp4; codecs="${codecs}"`;
+}
+
+/// What a video element plays, live or stored: a media source with one buffer. Times are in seconds.
+export class MediaBuffer {
+  /**
+   * @param {HTMLVideoElement} video
+   * @param {string} codecs
+   */
+  constructor(video, codecs) {
+    this.video = video;
+    this.codecs = codecs;
+    // What to add to the times of the next fragments.
     this.shift = 0;
-    // Whether parts come from another node now, which begins with some that are here.
-    this.overlaps = false;
   }
 
-  async open(video, Source, type) {
+  /// In a tab that was never shown, this waits until it is.
+  async open() {
     const source = new Source();
     // A ManagedMediaSource opens only without remote playback.
-    video.disableRemotePlayback = true;
+    this.video.disableRemotePlayback = true;
     const address = URL.createObjectURL(source);
-    video.src = address;
+    this.video.src = address;
     if (source.readyState !== "open") await once(source, "sourceopen");
     URL.revokeObjectURL(address);
-    this.buffer = source.addSourceBuffer(type);
+    this.buffer = source.addSourceBuffer(mediaType(this.codecs));
   }
 
+  /// Goes on with other codecs. Returns false if they need other tracks, and so another buffer.
+  changeCodecs(codecs) {
+    const tracks = (all) => all.replace(/\.[^,]*/g, "");
+    if (tracks(codecs) !== tracks(this.codecs)) return false;
+    this.buffer.changeType(mediaType(codecs));
+    this.codecs = codecs;
+    return true;
+  }
+
+  /** @returns {[start: number, end: number][]} */
   ranges() {
     const ranges = [];
     try {
@@ -45,6 +59,45 @@ export class Session {
   ahead(time) {
     const range = this.buffer ? this.ranges().find(([start, end]) => start <= time + 0.1 && time < end) : null;
     return range ? range[1] - time : 0;
+  }
+
+  async append(bytes) {
+    await this.idle();
+    if (this.buffer.timestampOffset !== this.shift) this.buffer.timestampOffset = this.shift;
+    try {
+      this.buffer.appendBuffer(bytes);
+    } catch (error) {
+      if (error.name !== "QuotaExceededError") throw error;
+      await this.remove(Math.max(this.video.currentTime - 1, 0.1));
+      this.buffer.appendBuffer(bytes);
+    }
+    await this.idle();
+  }
+
+  async remove(until) {
+    await this.idle();
+    this.buffer.remove(0, until);
+    await this.idle();
+  }
+
+  async idle() {
+    if (this.buffer.updating) await once(this.buffer, "updateend");
+  }
+}
+
+/// The buffer of a live stream with one format, and how its time relates to the clocks.
+export class Session extends MediaBuffer {
+  constructor(video, codecs, abort) {
+    super(video, codecs);
+    this.abort = abort;
+    this.timescale = 90000;
+    this.references = [];
+    this.offsets = [];
+    this.keyframes = [];
+    this.heard = now();
+    this.started = false;
+    // Whether parts come from another node now, which begins with some that are here.
+    this.overlaps = false;
   }
 
   /// Whether a part is needed. All nodes cut the stream into the same fragments, and each names the source's clock: that shows which of
@@ -104,28 +157,9 @@ export class Session {
     return reference && reference.unixMs + (media - reference.media) * 1000;
   }
 
-  async append(bytes, currentTime) {
-    await this.idle();
-    if (this.buffer.timestampOffset !== this.shift) this.buffer.timestampOffset = this.shift;
-    try {
-      this.buffer.appendBuffer(bytes);
-    } catch (error) {
-      if (error.name !== "QuotaExceededError") throw error;
-      this.buffer.remove(0, Math.max(currentTime() - 1, 0.1));
-      await this.idle();
-      this.buffer.appendBuffer(bytes);
-    }
-    await this.idle();
-  }
-
   remove(until) {
-    if (this.buffer.updating) return;
-    this.buffer.remove(0, until);
     this.keyframes = this.keyframes.filter((time) => time > until);
-  }
-
-  async idle() {
-    if (this.buffer.updating) await once(this.buffer, "updateend");
+    return super.remove(until);
   }
 }
 

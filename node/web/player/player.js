@@ -16,7 +16,7 @@
 // 6. It requests one part at a time, for half a second at most: browsers allow six connections to a host for all their tabs.
 // 7. With a ticket that names several nodes, it goes on at the next one when its own fails, is full or falls behind.
 
-import { Boxes, Session, now } from "./player-buffer.js";
+import { Boxes, Session, Source, mediaType, now } from "./player-buffer.js";
 import { Nodes } from "./player-nodes.js";
 
 // The longest delay after stalls.
@@ -159,12 +159,11 @@ class Player {
   }
 
   async run() {
-    const Source = globalThis.ManagedMediaSource ?? globalThis.MediaSource;
     if (!Source) return this.playNatively();
     for (let attempt = 0; !this.closed; attempt++) {
       const began = now();
       try {
-        await this.play(Source);
+        await this.play();
       } catch (error) {
         if (this.closed) return;
         this.trouble = error;
@@ -211,7 +210,7 @@ class Player {
   }
 
   /// Plays one part after the other until the format changes.
-  async play(Source) {
+  async play() {
     const abort = new AbortController();
     this.closing.signal.addEventListener("abort", () => abort.abort(), { once: true });
     const boxes = new Boxes();
@@ -250,7 +249,7 @@ class Player {
         }
         place = part.place;
         const arrived = now();
-        session ??= await this.begins(Source, part.codecs, abort);
+        session ??= await this.begins(part.codecs, abort);
         if (now() - arrived > STALE_S) {
           place = "";
           continue;
@@ -260,8 +259,8 @@ class Player {
         for (let box; (box = boxes.next()); ) {
           if (!session.needs(box)) continue;
           session.note(box);
-          await session.append(box.bytes, () => this.video.currentTime);
-          this.prune(session);
+          await session.append(box.bytes);
+          await this.prune(session);
           if (!session.started) this.start(session);
         }
       }
@@ -326,15 +325,14 @@ class Player {
     };
   }
 
-  async begins(Source, codecs, abort) {
-    const type = `video/mp4; codecs="${codecs}"`;
-    if (!Source.isTypeSupported(type)) {
+  async begins(codecs, abort) {
+    if (!Source.isTypeSupported(mediaType(codecs))) {
       throw failure("unsupported", `This browser cannot decode ${codecs}. ${REMEDY}`);
     }
-    const session = new Session(codecs, abort);
+    const session = new Session(this.video, codecs, abort);
     this.session = session;
     this.sayWaiting();
-    await session.open(this.video, Source, type);
+    await session.open();
     return session;
   }
 
@@ -537,7 +535,7 @@ class Player {
     video.playbackRate = settled ? 1 : error > 0 ? 1 + by : 1 - by;
   }
 
-  prune(session) {
+  async prune(session) {
     const { video } = this;
     const ranges = session.ranges();
     if (!ranges.length) return;
@@ -546,7 +544,7 @@ class Player {
     const until = video.paused && session.started ? end - KEEP_PAUSED_S : video.currentTime - KEEP_PLAYED_S;
     // Removing a keyframe removes all frames up to the next.
     const keyframe = session.keyframes.findLast((time) => time <= until);
-    if (keyframe - start > KEEP_PLAYED_S) session.remove(keyframe - 0.01);
+    if (keyframe - start > KEEP_PLAYED_S) await session.remove(keyframe - 0.01);
   }
 
   watchFrames() {

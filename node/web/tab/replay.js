@@ -1,5 +1,6 @@
 // Plays stored video from a node, verified like the live stream.
 
+import { MediaBuffer } from "../player-buffer.js";
 import { Input, Verifier } from "./verifier.js";
 
 /** How much is loaded ahead, and how much is kept of what was played. */
@@ -12,8 +13,6 @@ const ABOUT_MS = 2000;
 
 /** @param {number} ms */
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-/** @type {(target: EventTarget, name: string) => Promise<Event>} */
-const once = (target, name) => new Promise((resolve) => target.addEventListener(name, resolve, { once: true }));
 const text = (/** @type {Uint8Array} */ bytes) => new TextDecoder().decode(bytes);
 
 /**
@@ -33,9 +32,8 @@ export class Replay {
   #closing = new AbortController();
   /** Where each segment ends in the buffer, and its signed time. @type {{ end: number, unixMs: number }[]} */
   #marks = [];
-  /** @type {SourceBuffer | null} */
+  /** @type {MediaBuffer | null} */
   #buffer = null;
-  #codecs = "";
   /** Why nothing more comes, if nothing does. @type {{ state: string, message: string } | null} */
   #stop = null;
 
@@ -77,15 +75,13 @@ export class Replay {
   }
 
   get #end() {
-    const { buffered } = this.#video;
-    return buffered.length ? buffered.end(buffered.length - 1) : 0;
+    return this.#buffer?.ranges().at(-1)?.[1] ?? 0;
   }
 
   /** Jumps to the beginning of the buffer, and over its gaps. */
   #tick() {
-    const { buffered, currentTime, seeking } = this.#video;
-    const ranges = Array.from({ length: buffered.length }, (_, at) => [buffered.start(at), buffered.end(at)]);
-    const next = ranges.find(([, end]) => end > currentTime + 0.3);
+    const { currentTime, seeking } = this.#video;
+    const next = this.#buffer?.ranges().find(([, end]) => end > currentTime + 0.3);
     if (next && next[0] > currentTime && !seeking) this.#video.currentTime = next[0];
     this.#options.onState(this.state());
   }
@@ -156,33 +152,22 @@ export class Replay {
     if (kind === "segment" && this.#end) this.#marks.push({ end: this.#end, unixMs: Number(text(bytes)) });
     const buffer = this.#buffer;
     if (kind !== "mp4" || !buffer) return;
-    buffer.appendBuffer(bytes);
-    await once(buffer, "updateend");
+    await buffer.append(bytes);
     const until = this.#video.currentTime - KEPT_S;
     if (this.#closing.signal.aborted || !(this.#marks[0]?.end < until - KEPT_S)) return;
     this.#marks = this.#marks.filter(({ end }) => end >= until);
-    buffer.remove(0, until);
-    await once(buffer, "updateend");
+    await buffer.remove(until);
   }
 
   /** @param {string} codecs */
   async #open(codecs) {
-    const [video, type] = [this.#video, `video/mp4; codecs="${codecs}"`];
-    const tracks = (/** @type {string} */ all) => all.replace(/\.[^,]*/g, "");
-    const before = this.#codecs;
-    this.#codecs = codecs;
-    if (this.#buffer && tracks(before) === tracks(codecs)) return this.#buffer.changeType(type);
+    if (this.#buffer?.changeCodecs(codecs)) return;
+    const video = this.#video;
     // A buffer keeps its tracks, so it is played to its end first.
     while (this.#buffer && this.#end - video.currentTime > 0.5) await sleep(TICK_MS);
     if (this.#closing.signal.aborted) return;
-    const { ManagedMediaSource } = /** @type {{ ManagedMediaSource?: typeof MediaSource }} */ (globalThis);
-    const source = new (ManagedMediaSource ?? MediaSource)();
-    // A ManagedMediaSource opens only without remote playback.
-    video.disableRemotePlayback = true;
-    video.src = URL.createObjectURL(source);
-    await once(source, "sourceopen");
-    URL.revokeObjectURL(video.src);
-    [this.#buffer, this.#marks] = [source.addSourceBuffer(type), []];
+    [this.#buffer, this.#marks] = [new MediaBuffer(video, codecs), []];
+    await this.#buffer.open();
     video.play().catch(() => {});
   }
 }
