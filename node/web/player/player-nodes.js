@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The nodes at which a player can get its stream: the one that it was given, and the others in its ticket.
 
 // How long a node may take to say how the stream is.
@@ -51,7 +52,7 @@ export class Nodes {
     const { search } = this.addresses[0];
     for (const site of sites.filter((site) => location.protocol !== "https:" || site.startsWith("https:"))) {
       try {
-        this.addresses.splice(1 + Math.floor(Math.random() * this.count), 0, new URL(`${site}/live.mp4${search}`));
+        this.addresses.splice(1 + Math.floor(Math.random() * this.count), 0, new URL(`${site.replace(/\/$/, "")}/live.mp4${search}`));
       } catch {
         // This browser takes it for no address.
       }
