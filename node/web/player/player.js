@@ -15,9 +15,10 @@
 // 5. When the stream breaks off, or its format changes, it starts again.
 // 6. It requests one part at a time, for half a second at most: browsers allow six connections to a host for all their tabs.
 // 7. With a ticket that names several nodes, it goes on at the next one when its own fails, is full or falls behind.
+// 8. When no node serves it, it backs off until one returns or a show begins.
 
 import { Boxes, Session, Source, mediaType, now } from "./player-buffer.js";
-import { Nodes } from "./player-nodes.js";
+import { Backoff, Nodes, retryAfterMs } from "./player-nodes.js";
 
 // The longest delay after stalls.
 const DELAY_MAX_S = 6;
@@ -60,6 +61,8 @@ const HASTY_MS = 1200;
 const BEHIND_S = 0.5;
 // Browsers open no buffer until a tab is shown. A part that has waited this long for one is dropped for the live edge.
 const STALE_S = 2;
+// A node that has served it for this long has admitted it; a refusal can follow the first answers.
+const ADMITTED_S = 3;
 const REMEDY = "Open /live.ts in VLC or mpv, or ask the publisher to use `hamlet publish --transcode`";
 const RETRY_MS = [50, 250, 500, 1000];
 // Safari stutters when the playback rate changes, so it only jumps.
@@ -109,6 +112,7 @@ class Player {
   constructor(video, url, delay, adaptive, onState, feed) {
     Object.assign(this, { video, adaptive, onState, feed });
     this.nodes = new Nodes(url);
+    this.backoff = new Backoff();
     this.delay = { usual: delay, base: delay, now: delay, changed: now() };
     this.counts = { stalls: 0, stalled_s: 0, jumps: 0, errors: 0 };
     this.status = { state: "connecting", message: "", muted: false };
@@ -173,7 +177,7 @@ class Player {
         if (error.state || !this.video.error) this.say(error.state ?? "connecting", error.message);
       }
       if (now() - began > 10) attempt = 0;
-      await sleep(RETRY_MS[Math.min(attempt, RETRY_MS.length - 1)]);
+      await (this.backoff.isDue ? sleep(RETRY_MS[Math.min(attempt, RETRY_MS.length - 1)]) : this.backoff.wait());
     }
   }
 
@@ -199,13 +203,19 @@ class Player {
       this.progress = { at: video.currentTime, since: now() };
       return video.paused ? this.say("paused", "Paused.") : this.say("playing");
     }
-    if ((now() - this.progress.since) * 1000 < (video.error ? ABOUT_MS : ANSWER_MS)) return;
+    if ((now() - this.progress.since) * 1000 < (video.error ? ABOUT_MS : ANSWER_MS) || !this.backoff.isDue) return;
     this.nodes.turn();
     this.playNatively();
     // That player does not tell why a node refuses.
     await this.ask("", this.closing.signal, ANSWER_MS).then(
-      () => this.closed || this.sayWaiting(),
-      (error) => this.closed || this.say(error.state, error.message),
+      () => {
+        this.backoff.reset();
+        if (!this.closed) this.sayWaiting();
+      },
+      (error) => {
+        this.backoff.fail(error.retryAfterMs);
+        if (!this.closed) this.say(error.state, error.message);
+      },
     );
   }
 
@@ -217,6 +227,7 @@ class Player {
     let session = null;
     let place = "";
     let failures = [];
+    const began = now();
     const turn = () => {
       this.nodes.turn();
       session?.changeNode();
@@ -238,10 +249,12 @@ class Player {
           turn();
           if (failures.push(part) < this.nodes.count) continue;
           this.slowLine = failures.some(({ late }) => late);
+          this.backOff(failures, session !== null);
           throw failures.find(({ state }) => state !== "connecting") ?? part;
         }
         failures = [];
         this.trouble = null;
+        if (now() - began > ADMITTED_S) this.backoff.reset();
         if (!part) {
           if (!session) this.sayWaiting(this.about.says ?? BOTTLENECKS.get(this.feed?.bottleneck));
           if (await this.isBehind(session)) turn();
@@ -270,6 +283,14 @@ class Player {
     } finally {
       abort.abort();
     }
+  }
+
+  /// Sets the time of the next attempt, after each node has failed.
+  backOff(failures, hadVideo) {
+    const refusals = failures.flatMap((error) => error.retryAfterMs ?? []);
+    if (refusals.length) this.backoff.fail(Math.max(...refusals));
+    // A request that timed out has waited already.
+    else if (!hadVideo && !this.slowLine) this.backoff.fail();
   }
 
   /// Whether the next node has what the one in use lacks. If the source is silent, none has.
@@ -312,9 +333,9 @@ class Player {
       const { error } = await response.json().catch(() => ({}));
       // The node was restarted, or the format has changed.
       if (response.status === 410) throw Object.assign(lost(), { anew: true });
-      const states = { 415: "unsupported", 503: "waiting" };
+      const states = { 415: "unsupported", 429: "waiting", 503: "waiting" };
       const why = failure(states[response.status] ?? "failed", error ?? `The node answered ${response.status}.`);
-      throw Object.assign(why, { ends: response.status === 415 });
+      throw Object.assign(why, { ends: response.status === 415, retryAfterMs: retryAfterMs(response) });
     }
     const chunks = [];
     for (let reader = response.body.getReader(), read; !(read = await reader.read()).done; heard()) chunks.push(read.value);
@@ -339,7 +360,9 @@ class Player {
   /// Asks for the format and state of the stream.
   async look() {
     // If that fails the next part fails too, and its error is shown.
-    this.about = (await this.nodes.about()) ?? this.about;
+    const about = await this.nodes.about();
+    this.about = about ?? this.about;
+    this.backoff.observe(about);
     await this.nodes.standby();
   }
 

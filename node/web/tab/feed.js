@@ -1,5 +1,6 @@
 // The verified stream for a player: it comes from a node's WebSocket and from other tabs, and leaves as parts of MP4.
 
+import { retryAfterMs } from "../player-nodes.js";
 import { Channels } from "./channels.js";
 import { watchLoad } from "./load.js";
 import { Qualities } from "./qualities.js";
@@ -29,6 +30,18 @@ const NO_BYTES = new Uint8Array();
  */
 function failure(state, message) {
   return Object.assign(new Error(message), { state, ends: state === "unsupported" });
+}
+
+/**
+ * The error for a node's refusal, over HTTP or on a socket.
+ * @param {{ status: number, headers?: Headers }} response
+ * @param {string} [message] The node's reason. A proxy gives none.
+ */
+function refusal(response, message) {
+  const leastMs = retryAfterMs(response);
+  const state = leastMs === null ? "failed" : "waiting";
+  const error = message ? failure(state, message) : failure("connecting", "Reconnecting to the node.");
+  return Object.assign(error, { retryAfterMs: leastMs });
 }
 
 export class Feed {
@@ -212,7 +225,10 @@ export class Feed {
    */
   async #explain(address, signal) {
     const response = await fetch(new URL(`live.json${address.search}`, address), { cache: "no-store", signal });
-    if (!response.ok) return failure("failed", (await response.json()).error);
+    if (!response.ok) {
+      const { error } = await response.json().catch(() => ({}));
+      return refusal(response, error);
+    }
     this.#withoutSocket.set(address.origin, (this.#withoutSocket.get(address.origin) ?? 0) + 1);
     return failure("connecting", "Connecting to the node.");
   }
@@ -236,7 +252,7 @@ export class Feed {
   #onText(message, url) {
     const { quality, is_source, sent_ms, left, status, error } = message;
     this.#heard = performance.now();
-    if (error) this.#end(failure(status === 503 ? "waiting" : "failed", String(error)));
+    if (error) this.#end(refusal({ status: Number(status) }, String(error)));
     else if (sent_ms !== undefined) this.qualities.arrives(Number(sent_ms));
     else if (left !== undefined) this.qualities.padding(Number(left));
     else if (quality !== undefined) {

@@ -1,13 +1,14 @@
 // Plays stored video from a node, verified like the live stream.
 
 import { MediaBuffer } from "../player-buffer.js";
+import { Backoff, Nodes, retryAfterMs } from "../player-nodes.js";
 import { Input, Verifier } from "./verifier.js";
 
 /** How much is loaded ahead, and how much is kept of what was played. */
 const AHEAD_S = 8;
 const KEPT_S = 60;
 const TICK_MS = 200;
-/** How long to wait when the node has nothing more or refuses, and how often it is asked about the stream. */
+/** How long to wait when the node has nothing more, and how often it is asked about the stream. */
 const RETRY_MS = 500;
 const ABOUT_MS = 2000;
 
@@ -29,6 +30,8 @@ const text = (/** @type {Uint8Array} */ bytes) => new TextDecoder().decode(bytes
 export class Replay {
   #video;
   #options;
+  #nodes;
+  #backoff = new Backoff();
   #closing = new AbortController();
   /** Where each segment ends in the buffer, and its signed time. @type {{ end: number, unixMs: number }[]} */
   #marks = [];
@@ -44,6 +47,7 @@ export class Replay {
   constructor(video, options) {
     this.#video = video;
     this.#options = options;
+    this.#nodes = new Nodes(options.url);
     const timers = [setInterval(() => this.#tick(), TICK_MS), setInterval(() => this.#look(), ABOUT_MS)];
     this.#closing.signal.addEventListener("abort", () => timers.forEach(clearInterval));
     this.#run().catch((error) => {
@@ -86,21 +90,9 @@ export class Replay {
     this.#options.onState(this.state());
   }
 
-  /**
-   * @param {string} file
-   * @param {string} query
-   */
-  #fetch(file, query = "") {
-    const { url } = this.#options;
-    const address = new URL(`${file}${url.search}${query}`, url);
-    return fetch(address, { cache: "no-store", signal: this.#closing.signal });
-  }
-
   async #look() {
-    const about = await this.#fetch("live.json").then(
-      (answer) => (answer.ok ? answer.json() : null),
-      () => null,
-    );
+    const about = await this.#nodes.about();
+    this.#backoff.observe(about);
     this.#options.about = about ?? this.#options.about;
   }
 
@@ -115,7 +107,7 @@ export class Replay {
       }
       const part = await this.#request(`&${position}${quality ? `&quality=${quality}` : ""}`);
       if (!part) {
-        await sleep(RETRY_MS);
+        await (this.#backoff.isDue ? sleep(RETRY_MS) : this.#backoff.wait());
         continue;
       }
       for (const output of verifier.handle(Input.replay, 0, part.bytes)) await this.#take(output);
@@ -127,18 +119,23 @@ export class Replay {
   /** @param {string} query */
   async #request(query) {
     try {
-      const answer = await this.#fetch("replay", query);
-      this.#stop = null;
+      const address = `${this.#nodes.address("replay")}${query}`;
+      const answer = await fetch(address, { cache: "no-store", signal: this.#closing.signal });
       if (answer.status === 200) {
-        return {
-          place: Number(answer.headers.get("x-hamlet-place")),
-          bytes: new Uint8Array(await answer.arrayBuffer()),
-        };
+        this.#stop = null;
+        const bytes = new Uint8Array(await answer.arrayBuffer());
+        this.#backoff.reset();
+        return { place: Number(answer.headers.get("x-hamlet-place")), bytes };
       }
       if (answer.status === 204) this.#stop = { state: "ended", message: "The stored video ends here." };
-      else this.#stop = { state: "waiting", message: String((await answer.json()).error) };
+      else {
+        const { error } = await answer.json().catch(() => ({}));
+        this.#stop = { state: "waiting", message: String(error ?? "Waiting for the node.") };
+        this.#backoff.fail(retryAfterMs(answer));
+      }
     } catch {
       this.#stop = { state: "connecting", message: "Reconnecting to the node." };
+      this.#backoff.fail();
     }
     return null;
   }

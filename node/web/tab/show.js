@@ -1,5 +1,6 @@
 // What a page says of the show: its title and audience, its qualities, and when it ended.
 
+import { Backoff, retryAfterMs } from "../player-nodes.js";
 import { AUDIO } from "./qualities.js";
 
 /**
@@ -13,12 +14,15 @@ import { AUDIO } from "./qualities.js";
  * @returns {Promise<string>}
  */
 export async function channelFragment(says) {
+  const backoff = new Backoff();
   for (;;) {
-    const asked = fetch("channel.json", { cache: "no-store" }).then((answer) => answer.json());
-    const { fragment, error } = await asked.catch(() => ({}));
+    const answer = await fetch("channel.json", { cache: "no-store" }).catch(() => null);
+    const { fragment, error } = (await answer?.json().catch(() => null)) ?? {};
     if (fragment) return String(fragment);
     says.textContent = error ?? "Connecting to the node.";
-    await new Promise((resolve) => setTimeout(resolve, 2000));
+    const leastMs = answer && retryAfterMs(answer);
+    if (leastMs !== null) backoff.fail(leastMs);
+    await (backoff.isDue ? new Promise((resolve) => setTimeout(resolve, 2000)) : backoff.wait());
   }
 }
 

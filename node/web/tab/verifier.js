@@ -1,5 +1,7 @@
 // The WebAssembly module that verifies, relays and remuxes. `../verifier/src/lib.rs` has the same numbers.
 
+import { Backoff, retryAfterMs } from "../player-nodes.js";
+
 /** As in `overlay/tabs/src/message.rs`. */
 export const VERSION = 1;
 
@@ -40,8 +42,16 @@ const OUTPUTS = /** @type {const} */ ([
  * @typedef {"buffer" | "length" | "start" | "handle" | "poll" | "pair" | "wake_at_ms" | "count"} Export
  */
 
+/** Waits for an overloaded node, since the page would otherwise play unverified. */
 async function compile() {
-  return WebAssembly.compile(await (await fetch(new URL("verifier.wasm", import.meta.url))).arrayBuffer());
+  const backoff = new Backoff();
+  for (;;) {
+    const answer = await fetch(new URL("verifier.wasm", import.meta.url));
+    const leastMs = retryAfterMs(answer);
+    if (leastMs === null) return WebAssembly.compile(await answer.arrayBuffer());
+    backoff.fail(leastMs);
+    await backoff.wait();
+  }
 }
 
 /** It is compiled while the page still asks for its ticket. If that fails, `load` tries again. */
