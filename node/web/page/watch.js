@@ -110,6 +110,7 @@ function notice(text) {
 }
 
 function showSound() {
+  if (sharing.feed) sharing.feed.qualities.isMuted = video.muted;
   byId('mute').textContent = video.muted ? 'Sound on' : 'Sound off';
   byId('volume').value = video.muted ? 0 : video.volume;
   byId('unmute').hidden = !video.muted || video.readyState < 2;

@@ -2,7 +2,7 @@
 
 import { retryAfterMs } from "../player-nodes.js";
 import { Channels } from "./channels.js";
-import { watchLoad } from "./load.js";
+import { Load } from "./load.js";
 import { Qualities } from "./qualities.js";
 import { PartQueue } from "./queue.js";
 import { Sockets } from "./sockets.js";
@@ -73,7 +73,8 @@ export class Feed {
   #failures = 0;
   /** Why the video is not verified, if it is not. @type {"browser" | "node" | null} */
   unverified = null;
-  qualities = new Qualities();
+  load = new Load(() => this.#isMeasured && this.#sockets?.send(JSON.stringify("busy")));
+  qualities = new Qualities(this.load);
   /** What the node says holds this tab back: "uplink", "viewer" or "unknown". @type {string | null} */
   bottleneck = null;
   /** The quality that the node has been asked for. @type {number | null} */
@@ -95,7 +96,6 @@ export class Feed {
     this.fingerprint = fingerprint;
     this.#mode = mode;
     this.#loading = this.#load(fingerprint);
-    watchLoad(() => this.#isMeasured && this.#sockets?.send(JSON.stringify("busy")));
   }
 
   /** @param {Uint8Array} fingerprint */

@@ -1,23 +1,44 @@
-// Notices a busy processor, whose delays a node would otherwise take for a queue in its uplink.
+// Notices a busy processor, whose delays would otherwise be taken for a queue in the node's uplink or the tab's downlink.
 
 const TICK_MS = 100;
 /** A timer that is this late has waited for the processor. */
 const LATE_MS = 80;
 const REPORT_EVERY_MS = 1000;
+/** How long a delay is remembered. */
+const RECENT_MS = 10_000;
 
-/**
- * Calls `onBusy` about once a second while the page's timers are late.
- * @param {() => void} onBusy
- */
-export function watchLoad(onBusy) {
-  let [tickedAt, reportedAt] = [performance.now(), 0];
-  setInterval(() => {
-    const now = performance.now();
+export class Load {
+  #tickedAt = performance.now();
+  /** When the page's timer was overdue. @type {{ from: number, to: number }[]} */
+  #delays = [];
+
+  /** @param {() => void} onBusy Called about once a second while the page's timers are late. */
+  constructor(onBusy) {
+    let reportedAt = 0;
+    setInterval(() => {
+      const [now, overdue] = [performance.now(), this.#overdue];
+      this.#tickedAt = now;
+      this.#delays = [...this.#delays.filter(({ to }) => now - to < RECENT_MS), ...overdue];
+      if (!overdue.length || now - reportedAt < REPORT_EVERY_MS) return;
+      reportedAt = now;
+      onBusy();
+    }, TICK_MS);
+  }
+
+  /** The delay that lasts until now, if any: after one, messages may be handled before the timer. */
+  get #overdue() {
+    const [from, to] = [this.#tickedAt + TICK_MS, performance.now()];
     // Browsers throttle the timers of hidden tabs.
-    const isLate = now - tickedAt > TICK_MS + LATE_MS && !document.hidden;
-    tickedAt = now;
-    if (!isLate || now - reportedAt < REPORT_EVERY_MS) return;
-    reportedAt = now;
-    onBusy();
-  }, TICK_MS);
+    return to - from > LATE_MS && !document.hidden ? [{ from, to }] : [];
+  }
+
+  /**
+   * For how many of the last milliseconds the page has waited for the processor.
+   * @param {number} [withinMs]
+   */
+  busyMs(withinMs = RECENT_MS) {
+    const since = performance.now() - withinMs;
+    const delays = [...this.#delays, ...this.#overdue];
+    return delays.reduce((sum, { from, to }) => sum + Math.max(to - Math.max(from, since), 0), 0);
+  }
 }

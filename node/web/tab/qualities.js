@@ -3,6 +3,7 @@
 // * down: segments wait longer and longer in the downlink → the best quality that the line has just carried.
 // * up: two probes in a row find room for a better one. A probe is a burst of padding, as in WebRTC.
 // * short uplink: the node keeps the tab waiting → the next lower video. It goes up only as far as the node has room.
+// * Waiting for the processor does not count as queue. A busy or muted tab does not fall to audio only.
 // * The node changes at its next keyframe. Only a long backlog is dropped, by connecting anew.
 
 /** The quality without video. */
@@ -25,6 +26,8 @@ const HOLDS_MS = 15_000;
 const LATEST_PROBE_MS = 60_000;
 /** A tab that has to wait gives its relays this many heartbeats to connect. */
 const WAITS = 3;
+/** A tab that has lately waited this long for the processor cannot tell whether its line carries video. */
+const BUSY_MS = 250;
 
 /** @typedef {{ quality: number, bits_per_s: number }} Offered */
 
@@ -35,6 +38,10 @@ export class Qualities {
   chosen = null;
   /** The one that the node sends. @type {number | null} */
   playing = null;
+  isMuted = false;
+  #load;
+  /** How long the last segment has waited in the downlink. */
+  #queueMs = 0;
   /** When recent segments were sent and when they came, and the least difference so far. @type {{ sent: number, at: number }[]} */
   #arrivals = [];
   #base = Number.POSITIVE_INFINITY;
@@ -48,8 +55,14 @@ export class Qualities {
   #waited = 0;
   #room = Number.POSITIVE_INFINITY;
 
+  /** @param {Pick<import("./load.js").Load, "busyMs">} load */
+  constructor(load) {
+    this.#load = load;
+  }
+
   /** A new connection begins. */
   reset() {
+    this.#queueMs = 0;
     [this.#arrivals, this.#base, this.#rates, this.#probe.bytes] = [[], Number.POSITIVE_INFINITY, [0, 0], 0];
     this.#probe.at = Math.max(this.#probe.at, performance.now() + PROBE_MS.again);
   }
@@ -79,12 +92,14 @@ export class Qualities {
     const at = performance.now();
     this.#base = Math.min(this.#base + DRIFT_MS, at - sent);
     this.#arrivals = [...this.#arrivals.slice(-31), { sent, at }];
+    const delayMs = at - sent - this.#base;
+    this.#queueMs = delayMs - this.#load.busyMs(delayMs);
   }
 
-  /** How long the last segment has waited in the downlink. */
-  get #queueMs() {
-    const last = this.#arrivals.at(-1);
-    return last ? last.at - last.sent - this.#base : 0;
+  /** The qualities that it may change to by itself. */
+  get #usable() {
+    const needsVideo = this.isMuted || this.#load.busyMs() > BUSY_MS;
+    return this.offered.filter(({ quality }) => quality !== AUDIO || !needsVideo);
   }
 
   /** How much of the stream arrives in a second, in seconds; null while that is not known. */
@@ -134,7 +149,7 @@ export class Qualities {
 
   /** Whether the downlink's queue drains the player's buffer, and a lower quality will end that. */
   get isCongested() {
-    return this.#queueMs > QUEUE_MS && this.chosen === null && (this.playing ?? AUDIO) > AUDIO;
+    return this.#queueMs > QUEUE_MS && this.chosen === null && (this.playing ?? AUDIO) > this.#usable[0]?.quality;
   }
 
   /** The quality to change to, if a change is due. */
@@ -154,7 +169,7 @@ export class Qualities {
     const [now, pace] = [performance.now(), this.#pace ?? 1];
     const hasProbed = this.#probe.bytes > 0 || now - this.#probe.endedAt < 2000;
     if (!this.isSlow && (hasProbed || this.#queueMs < QUEUE_MS || pace > 0.9)) return null;
-    const lower = this.offered.filter(({ quality }) => quality < playing);
+    const lower = this.#usable.filter(({ quality }) => quality < playing);
     const line = Math.min(pace, 0.9) * this.#rate;
     // Video stays as long as it fits at all.
     const least = lower.find(({ quality, bits_per_s }) => quality !== AUDIO && bits_per_s < line) ?? lower[0];
@@ -166,6 +181,7 @@ export class Qualities {
 
   /** @param {number} playing */
   #higher(playing) {
+    if (playing === AUDIO && this.isMuted) return this.#usable[0]?.quality;
     const best = this.#bestWithin(Math.min(...this.#rates, this.#room));
     if (best <= playing) return null;
     this.#wentUpAt = performance.now();
