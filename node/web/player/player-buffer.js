@@ -168,6 +168,7 @@ export class Boxes {
   constructor() {
     this.bytes = new Uint8Array(0);
     this.pushed = [];
+    this.firstTrack = null;
   }
 
   push(bytes) {
@@ -182,7 +183,8 @@ export class Boxes {
     for (const box of boxesIn(bytes, 0, bytes.length)) {
       if (box.end > bytes.length) return null;
       if (box.name === "moov") part.timescale = timescaleIn(bytes, box);
-      if (box.name === "moof") part.keyframe = keyframeIn(bytes, box);
+      if (box.name === "moov") this.firstTrack = firstTrackIn(bytes, box);
+      if (box.name === "moof") part.keyframe = keyframeIn(bytes, box, this.firstTrack);
       if (box.name === "prft") part.reference = readReference(bytes, box);
       if (box.name === "moov" || box.name === "mdat") {
         part.bytes = bytes.subarray(0, box.end);
@@ -217,8 +219,17 @@ function* boxesIn(bytes, start, end) {
 
 /// The ticks per second of the first track.
 function timescaleIn(bytes, moov) {
+  return fieldAfterTimes(bytes, moov, ["trak", "mdia", "mdhd"]);
+}
+
+function firstTrackIn(bytes, moov) {
+  return fieldAfterTimes(bytes, moov, ["trak", "tkhd"]);
+}
+
+/// What follows the times of creation and modification in the box at this path.
+function fieldAfterTimes(bytes, moov, path) {
   let box = moov;
-  for (const name of ["trak", "mdia", "mdhd"]) {
+  for (const name of path) {
     for (const inner of boxesIn(bytes, box.start, box.end)) {
       if (inner.name === name) {
         box = inner;
@@ -230,11 +241,12 @@ function timescaleIn(bytes, moov) {
   return view.getUint32(view.getUint8(0) === 1 ? 20 : 12);
 }
 
-/// When the first track of a fragment begins, if it begins with a keyframe (ISO/IEC 14496-12, 8.8).
-function keyframeIn(bytes, moof) {
+/// When a fragment begins, if it begins with a keyframe of this track (ISO/IEC 14496-12, 8.8).
+function keyframeIn(bytes, moof, track) {
   const find = (outer, name) => [...boxesIn(bytes, outer.start, outer.end)].find((box) => box.name === name);
   const traf = find(moof, "traf");
-  const [tfdt, trun] = ["tfdt", "trun"].map((name) => new DataView(bytes.buffer, bytes.byteOffset + find(traf, name).start));
+  const [tfhd, tfdt, trun] = ["tfhd", "tfdt", "trun"].map((name) => new DataView(bytes.buffer, bytes.byteOffset + find(traf, name).start));
+  if (tfhd.getUint32(4) !== track) return null;
   const has = (flag) => (trun.getUint32(0) & flag ? 4 : 0);
   const flags = trun.getUint32(8 + has(0x1) + (has(0x4) ? 0 : has(0x100) + has(0x200)));
   if (flags & 0x10000) return null;

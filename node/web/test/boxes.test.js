@@ -46,3 +46,9 @@ test("a backlog is copied once", ({ mock }) => {
   const copied = set.mock.calls.reduce((sum, call) => sum + call.arguments[0].length, 0);
   assert.deepEqual([buffers.length, new Set(buffers).size, copied], [100, 1, 100 * chunk.length]);
 });
+
+test("audio between two frames is no keyframe", () => {
+  const boxes = new Boxes();
+  boxes.push(Uint8Array.from([...HEAD, ...fragment({ track: 2 })]));
+  assert.equal([...drain(boxes)][1].keyframe, null);
+});
