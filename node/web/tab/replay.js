@@ -1,12 +1,14 @@
 // Plays stored video from a node, verified like the live stream.
 
-import { MediaBuffer } from "../player-buffer.js";
+import { Boxes, MediaBuffer } from "../player-buffer.js";
 import { Backoff, Nodes, retryAfterMs } from "../player-nodes.js";
 import { Input, Verifier } from "./verifier.js";
 
 /** How much is loaded ahead, and how much is kept of what was played. */
 const AHEAD_S = 8;
 const KEPT_S = 60;
+/** How far a decoder reads ahead. */
+const DECODED_S = 0.5;
 const TICK_MS = 200;
 /** How long to wait when the node has nothing more, and how often it is asked about the stream. */
 const RETRY_MS = 500;
@@ -22,7 +24,9 @@ const text = (/** @type {Uint8Array} */ bytes) => new TextDecoder().decode(bytes
  * @property {URL} url The node's `live.mp4`, with ticket and player.
  * @property {Uint8Array} fingerprint
  * @property {number} atUnixMs
- * @property {number | null} quality The best that is wanted.
+ * @property {number | null} quality The viewer's choice; null leaves it to the ladder.
+ * @property {import("./ladder.js").Ladder} ladder
+ * @property {import("./load.js").Load} load
  * @property {State["about"]} about
  * @property {(state: State) => void} onState
  */
@@ -37,6 +41,12 @@ export class Replay {
   #marks = [];
   /** @type {MediaBuffer | null} */
   #buffer = null;
+  #boxes = new Boxes();
+  #timescale = 1;
+  /** The last answer's newest keyframe, and the signed time of its segment. @type {{ at: number, unixMs?: number } | null} */
+  #keyframe = null;
+  /** Where the next keyframe belongs, while it is loaded again in another quality. @type {number | null} */
+  #splice = null;
   /** Why nothing more comes, if nothing does. @type {{ state: string, message: string } | null} */
   #stop = null;
 
@@ -97,23 +107,61 @@ export class Replay {
   }
 
   async #run() {
-    const { fingerprint, atUnixMs, quality } = this.#options;
+    /** @type {number | null} */
+    let atUnixMs = this.#options.atUnixMs;
+    while (atUnixMs !== null) atUnixMs = await this.#playFrom(atUnixMs);
+  }
+
+  /**
+   * Plays one quality. Returns the time of the keyframe from which another is due, or null when it is closed.
+   * @param {number} atUnixMs
+   */
+  async #playFrom(atUnixMs) {
+    const { fingerprint, quality, ladder } = this.#options;
     const verifier = await Verifier.load(fingerprint);
+    const limit = quality ?? ladder.limit;
     let position = `at_unix_ms=${Math.round(atUnixMs)}`;
-    while (!this.#closing.signal.aborted) {
-      if (this.#end - this.#video.currentTime > AHEAD_S && this.#marks.length) {
-        await sleep(TICK_MS);
-        continue;
-      }
-      const part = await this.#request(`&${position}${quality ? `&quality=${quality}` : ""}`);
-      if (!part) {
-        await (this.#backoff.isDue ? sleep(RETRY_MS) : this.#backoff.wait());
-        continue;
-      }
-      for (const output of verifier.handle(Input.replay, 0, part.bytes)) await this.#take(output);
+    for (;;) {
+      const part = await this.#next(`&${position}${limit ? `&quality=${limit}` : ""}`);
+      if (!part) return null;
+      const videoS = await this.#takeAll(verifier.handle(Input.replay, 0, part.bytes));
+      if (this.#closing.signal.aborted) return null;
       position = `after=${part.place}`;
       this.#tick();
+      if (quality) continue;
+      ladder.measure(videoS, part.loadingS);
+      const changeAt = this.#adapt();
+      if (changeAt !== null) return changeAt;
     }
+  }
+
+  /** Prepares a change of quality if one is due and a keyframe has just come. Returns the signed time of that. */
+  #adapt() {
+    const [{ ladder, about }, keyframe] = [this.#options, this.#keyframe];
+    if (!keyframe?.unixMs || !ladder.adapt(about.qualities ?? [], this.#end - this.#video.currentTime)) return null;
+    const { at, unixMs } = keyframe;
+    this.#splice = at;
+    this.#marks = this.#marks.filter((mark) => mark.unixMs < unixMs);
+    return unixMs;
+  }
+
+  /**
+   * Asks until the node answers with video, once the buffer has room. Null when it is closed.
+   * @param {string} query
+   */
+  async #next(query) {
+    const { signal } = this.#closing;
+    while (!signal.aborted && this.#marks.length && this.#end - this.#video.currentTime > AHEAD_S) await sleep(TICK_MS);
+    let askedAt = performance.now();
+    while (!signal.aborted) {
+      const part = await this.#request(query);
+      const tookMs = performance.now() - askedAt;
+      if (part) return { ...part, loadingS: (tookMs - this.#options.load.busyMs(tookMs)) / 1000 };
+      await (this.#backoff.isDue ? sleep(RETRY_MS) : this.#backoff.wait());
+      // Only a refusal counts as loading: a node that is short of upload has more room for a lower quality.
+      if (this.#stop?.state !== "waiting") askedAt = performance.now();
+    }
+    return null;
   }
 
   /** @param {string} query */
@@ -140,6 +188,20 @@ export class Replay {
     return null;
   }
 
+  /**
+   * Takes what an answer holds, and returns the seconds of video in it.
+   * @param {import("./verifier.js").Output[]} outputs
+   */
+  async #takeAll(outputs) {
+    const [video, splice, end] = [this.#video, this.#splice, this.#end];
+    this.#keyframe = null;
+    for (const output of outputs) await this.#take(output);
+    // A decoder whose frames were replaced would skip to the next keyframe. A seek restarts it.
+    if (splice !== null && this.#end && video.currentTime > splice - DECODED_S) video.currentTime += 0.001;
+    const start = this.#buffer?.ranges()[0]?.[0] ?? 0;
+    return Math.max(this.#end - Math.max(splice ?? end, start), 0);
+  }
+
   /** @param {import("./verifier.js").Output} output */
   async #take({ kind, bytes }) {
     if (this.#closing.signal.aborted) return;
@@ -147,8 +209,24 @@ export class Replay {
     if (kind === "unsupported") throw new Error(`this browser cannot play ${text(bytes)}.`);
     if (kind === "codecs") await this.#open(text(bytes));
     if (kind === "segment" && this.#end) this.#marks.push({ end: this.#end, unixMs: Number(text(bytes)) });
-    const buffer = this.#buffer;
-    if (kind !== "mp4" || !buffer) return;
+    if (kind === "segment" && this.#keyframe) this.#keyframe.unixMs ??= Number(text(bytes));
+    if (kind === "mp4" && this.#buffer) await this.#append(this.#buffer, bytes);
+  }
+
+  /**
+   * @param {MediaBuffer} buffer
+   * @param {Uint8Array} bytes A head or a fragment.
+   */
+  async #append(buffer, bytes) {
+    this.#boxes.push(bytes);
+    const { timescale, keyframe } = this.#boxes.next() ?? {};
+    this.#timescale = timescale ?? this.#timescale;
+    if (typeof keyframe === "number") {
+      const at = keyframe / this.#timescale;
+      if (this.#splice !== null) [buffer.shift, this.#splice] = [this.#splice - at, null];
+      // A node begins with a whole segment, so only the first keyframe of each counts.
+      if (!this.#keyframe || this.#keyframe.unixMs) this.#keyframe = { at: at + buffer.shift };
+    }
     await buffer.append(bytes);
     const until = this.#video.currentTime - KEPT_S;
     if (this.#closing.signal.aborted || !(this.#marks[0]?.end < until - KEPT_S)) return;

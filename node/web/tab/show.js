@@ -94,11 +94,14 @@ export class Show {
     const count = Number(show.audience);
     const viewers = count < 10 ? String(count) : `About ${count.toLocaleString("en")}`;
     write(audience, count > 0 ? `${viewers} ${isLive ? "watching" : "waiting"}` : "");
-    this.#offer(verified ? (about.qualities ?? []) : []);
+    this.#offer(verified ? (about.qualities ?? []) : [], !replay);
   }
 
-  /** @param {import("./qualities.js").Offered[]} offered */
-  #offer(offered) {
+  /**
+   * @param {import("./qualities.js").Offered[]} offered
+   * @param {boolean} playsFeed
+   */
+  #offer(offered, playsFeed) {
     const [menu, qualities] = [this.#elements.quality, this.#feed?.qualities];
     menu.hidden = offered.length < 2;
     if (!qualities) return;
@@ -111,7 +114,7 @@ export class Show {
       );
       menu.replaceChildren(menu.options[0], ...options);
     }
-    const isAutomatic = qualities.chosen === null && qualities.playing !== null;
+    const isAutomatic = playsFeed && qualities.chosen === null && qualities.playing !== null;
     write(menu.options[0], isAutomatic ? `Auto (${name(qualities.playing ?? AUDIO)})` : "Auto");
   }
 }

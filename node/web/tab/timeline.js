@@ -1,5 +1,6 @@
 // Moves between the live stream and stored video: the slider, the signed time, and the button "Live".
 
+import { Ladder } from "./ladder.js";
 import { Replay } from "./replay.js";
 
 /** What is this near to the end of a running show is watched live. */
@@ -45,6 +46,7 @@ export class Timeline {
   /** @type {Player | null} */
   #player = null;
   #isDragged = false;
+  #ladder = new Ladder();
 
   /**
    * @param {HTMLVideoElement} video
@@ -109,7 +111,9 @@ export class Timeline {
       about,
       fingerprint: feed.fingerprint,
       atUnixMs: Math.min(Math.max(unixMs, kept.from_unix_ms), kept.to_unix_ms),
-      quality: feed.qualities.chosen ?? feed.qualities.playing,
+      quality: feed.qualities.chosen,
+      ladder: this.#ladder,
+      load: feed.load,
       onState: (state) => this.#show(state),
     });
   }

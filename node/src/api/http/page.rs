@@ -30,7 +30,7 @@ macro_rules! asset {
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 
-const ASSETS: [Asset; 32] = [
+const ASSETS: [Asset; 33] = [
     asset!("/page/page.css", "text/css; charset=utf-8", "page.css"),
     asset!("/page/chart.js", JAVASCRIPT, "chart.js"),
     asset!("/page/demo.js", JAVASCRIPT, "demo.js"),
@@ -56,6 +56,7 @@ const ASSETS: [Asset; 32] = [
         "../studio/studio.css"
     ),
     asset!("/studio/studio.js", JAVASCRIPT, "../studio/studio.js"),
+    asset!("/tab/ladder.js", JAVASCRIPT, "../tab/ladder.js"),
     asset!("/tab/qualities.js", JAVASCRIPT, "../tab/qualities.js"),
     asset!("/tab/queue.js", JAVASCRIPT, "../tab/queue.js"),
     asset!("/tab/replay.js", JAVASCRIPT, "../tab/replay.js"),
