@@ -109,17 +109,22 @@ function notice(text) {
   noticeUntil = Date.now() + IDLE_MS;
 }
 
+/** Until the sound was on once, a prompt stands in for the button. */
+let hadSound = false;
 function showSound() {
   if (sharing.feed) sharing.feed.qualities.isMuted = video.muted;
-  byId('mute').textContent = video.muted ? 'Sound on' : 'Sound off';
+  byId('mute').textContent = video.muted ? 'Unmute' : 'Mute';
   byId('volume').value = video.muted ? 0 : video.volume;
-  byId('unmute').hidden = !video.muted || video.readyState < 2;
+  hadSound ||= !video.muted;
+  byId('unmute').hidden = hadSound;
+  byId('mute').hidden = !hadSound;
 }
 
 /** One plain sentence while there is no picture. */
 function show(state) {
   const plays = state.state === 'playing' || state.state === 'paused';
   const between = betweenShows(state);
+  stage.classList.toggle('empty', Boolean(between) || !(video.src || state.replay));
   byId('replay').hidden = !timeline?.kept || !(between || state.state === 'ended');
   if (Date.now() > noticeUntil) {
     const text = plays ? (video.readyState > 1 && !video.videoWidth ? 'Audio only' : '') : between || (STARVED.has(state.state) && state.note) || SENTENCES[state.state] || state.message || state.note || 'Waiting for the stream.';
@@ -175,6 +180,7 @@ for (const [id, act] of Object.entries({ play: togglePlay, mute: toggleSound, un
 }
 byId('volume').addEventListener('input', event => setVolume(Number(event.target.value)));
 video.addEventListener('volumechange', showSound);
+for (const change of ['play', 'pause']) video.addEventListener(change, wake);
 video.addEventListener('dblclick', toggleFull);
 byId('full').hidden = !(document.fullscreenEnabled || video.webkitEnterFullscreen);
 byId('small').hidden = !document.pictureInPictureEnabled;
@@ -190,7 +196,7 @@ if (ticket && !sharing.isDamaged) {
   url.searchParams.set('player', playerNumber());
   const { feed } = sharing;
   const mountLive = onState => mountPlayer(video, { url: url.href, delayMs: DELAY_MS, onState, feed });
-  const elements = { row: byId('timeline'), slider: byId('position'), live: byId('live') };
+  const elements = { row: byId('timeline'), slider: byId('position'), elapsed: byId('elapsed'), live: byId('live') };
   // Scripts can ask it for its figures.
   window.player = timeline = new Timeline(video, { feed, mountLive, onState: show, elements });
 } else {

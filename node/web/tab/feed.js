@@ -64,6 +64,7 @@ export class Feed {
   #parts = new PartQueue();
   #codecs = "";
   #wakePlayer = () => {};
+  /** @type {{ at: number, timer: Parameters<typeof clearTimeout>[0] }} */
   #alarm = { at: Number.POSITIVE_INFINITY, timer: 0 };
   /** How often in a row each node has answered without a WebSocket. @type {Map<string, number>} */
   #withoutSocket = new Map();

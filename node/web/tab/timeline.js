@@ -31,13 +31,40 @@ const STEP_MS = 10_000;
  * @property {import("./feed.js").Feed | null} feed
  * @property {(onState: (state: State) => void) => Player} mountLive
  * @property {(state: State) => void} onState
- * @property {{ row: HTMLElement, slider: HTMLInputElement, live: HTMLElement }} elements
+ * @property {{ row: HTMLElement, slider: HTMLInputElement, elapsed: HTMLElement, live: HTMLElement }} elements
  */
 
 /** @param {number} unixMs */
 export function timeOfDay(unixMs) {
   const isToday = new Date(unixMs).toDateString() === new Date().toDateString();
   return new Date(unixMs).toLocaleString([], { dateStyle: isToday ? undefined : "medium", timeStyle: "medium" });
+}
+
+/**
+ * A channel knows of a show's end before its stream counts as silent.
+ * @param {About} about
+ */
+const isOnAir = (about) => about.state === "playing" && !about.ended_unix_ms;
+
+/** @param {number} ms */
+function duration(ms) {
+  const seconds = Math.floor(ms / 1000);
+  const [hours, minutes] = [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60];
+  const [first, ...rest] = hours ? [hours, minutes, seconds % 60] : [minutes, seconds % 60];
+  return [first, ...rest.map((number) => String(number).padStart(2, "0"))].join(":");
+}
+
+/**
+ * Where the slider stands, and the text beside it. Between shows that is the beginning of the last one.
+ * @param {Pick<State, "state" | "replay" | "source_unix_ms" | "about">} state
+ * @param {NonNullable<About["kept"]>} kept
+ */
+export function position({ state, replay, source_unix_ms, about }, { from_unix_ms: from, to_unix_ms: to }) {
+  const isBehind = replay || state === "paused";
+  const length = duration(Math.max(to - from, 0));
+  if (!isBehind && isOnAir(about)) return { at: to, isLive: true, text: length };
+  const at = Math.max(Math.min((isBehind && source_unix_ms) || from, to), from);
+  return { at, isLive: false, text: `${duration(at - from)} / ${length}` };
 }
 
 export class Timeline {
@@ -133,12 +160,13 @@ export class Timeline {
   /** @param {State} state */
   #show(state) {
     if (!this.#player) return;
-    const [{ row, slider, live }, { kept }] = [this.#options.elements, this];
+    const [{ row, slider, elapsed, live }, { kept }] = [this.#options.elements, this];
     row.hidden = !kept;
+    live.hidden = !isOnAir(state.about);
     live.classList.toggle("current", !state.replay && state.state === "playing");
     if (kept && !this.#isDragged) {
-      const isLive = !state.replay && state.state !== "paused";
-      const at = (!isLive && state.source_unix_ms) || kept.to_unix_ms;
+      const { at, isLive, text } = position(state, kept);
+      elapsed.textContent = text;
       Object.assign(slider, { min: kept.from_unix_ms, max: kept.to_unix_ms, value: at });
       slider.ariaValueText = isLive ? "Live" : timeOfDay(at);
     }
