@@ -1,70 +1,10 @@
 // @ts-nocheck
-// The nodes at which a player can get its stream: the one that it was given, and the others in its ticket. And when to ask them again.
+// The nodes at which a player can get its stream: the one that it was given, and the others in its ticket.
+
+import { Backoff, retryAfterMs } from "./player-backoff.js";
 
 // How long a node may take to say how the stream is.
 const ABOUT_MS = 1500;
-// The first wait after a lost connection and after a refusal, and the longest.
-const BACKOFF_MS = { lost: 100, refused: 1000, most: 15_000 };
-const RETRY_AFTER_MAX_MS = 300_000;
-
-/**
- * The least wait that an overloaded node asks for (RFC 9110, 10.2.3): 0 if it names none, null if this is no such refusal.
- * @param {{ status: number, headers?: Headers }} response
- */
-export function retryAfterMs({ status, headers }) {
-  if (status !== 429 && status !== 503) return null;
-  const value = headers?.get("retry-after") ?? "0";
-  const ms = /^\d+$/.test(value) ? value * 1000 : Date.parse(value) - (Date.parse(headers.get("date")) || Date.now());
-  return Math.min(Math.max(ms || 0, 0), RETRY_AFTER_MAX_MS);
-}
-
-/// Exponential back-off with jitter.
-export class Backoff {
-  constructor() {
-    this.reset();
-  }
-
-  reset() {
-    this.stepMs = 0;
-    this.dueAt = 0;
-    // The end of the node's Retry-After; null unless the last failure was a refusal.
-    this.allowedAt = null;
-  }
-
-  /** @param {number | null} [leastMs] What `retryAfterMs` says of the failure. */
-  fail(leastMs = null) {
-    const at = performance.now();
-    const firstMs = leastMs === null ? BACKOFF_MS.lost : BACKOFF_MS.refused;
-    this.stepMs = Math.min(Math.max(2 * this.stepMs, firstMs), BACKOFF_MS.most);
-    this.allowedAt = leastMs === null ? null : at + leastMs;
-    this.dueAt = at + Math.max(leastMs ?? 0, this.stepMs / 2) + (Math.random() * this.stepMs) / 2;
-  }
-
-  /**
-   * Cuts the wait short, though never a Retry-After, when the node returns or its stream changes state.
-   * @param {{ state?: string } | null} about Its `live.json`; null if it gave none.
-   */
-  observe(about) {
-    const hasChanged = about && about.state !== this.state;
-    this.state = about?.state;
-    if (!hasChanged) return;
-    if (this.allowedAt === null) this.reset();
-    else if (this.allowedAt <= performance.now()) this.dueAt = 0;
-    if (this.isDue) this.wake?.();
-  }
-
-  get isDue() {
-    return performance.now() >= this.dueAt;
-  }
-
-  /// Resolves when the next attempt is due.
-  wait() {
-    return new Promise((resolve) => {
-      this.wake = resolve;
-      setTimeout(resolve, this.dueAt - performance.now());
-    });
-  }
-}
 
 export class Nodes {
   constructor(url) {

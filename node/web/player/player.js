@@ -18,7 +18,8 @@
 // 8. When no node serves it, it backs off until one returns or a show begins.
 
 import { Boxes, Session, Source, mediaType, now } from "./player-buffer.js";
-import { Backoff, Nodes, retryAfterMs } from "./player-nodes.js";
+import { Backoff, retryAfterMs } from "./player-backoff.js";
+import { Nodes } from "./player-nodes.js";
 
 // The longest delay after stalls.
 const DELAY_MAX_S = 6;

@@ -1,6 +1,6 @@
 // The verified stream for a player: it comes from a node's WebSocket and from other tabs, and leaves as parts of MP4.
 
-import { retryAfterMs } from "../player-nodes.js";
+import { retryAfterMs } from "../player-backoff.js";
 import { Channels } from "./channels.js";
 import { Load } from "./load.js";
 import { Qualities } from "./qualities.js";

@@ -1,7 +1,8 @@
 // Plays stored video from a node, verified like the live stream.
 
+import { Backoff, retryAfterMs } from "../player-backoff.js";
 import { Boxes, MediaBuffer } from "../player-buffer.js";
-import { Backoff, Nodes, retryAfterMs } from "../player-nodes.js";
+import { Nodes } from "../player-nodes.js";
 import { Input, Verifier } from "./verifier.js";
 
 /** How much is loaded ahead, and how much is kept of what was played. */

@@ -1,6 +1,6 @@
 // What a page says of the show: its title and audience, its qualities, and when it ended.
 
-import { Backoff, retryAfterMs } from "../player-nodes.js";
+import { Backoff, retryAfterMs } from "../player-backoff.js";
 import { AUDIO } from "./qualities.js";
 
 /**

@@ -1,6 +1,6 @@
 // The WebAssembly module that verifies, relays and remuxes. `../verifier/src/lib.rs` has the same numbers.
 
-import { Backoff, retryAfterMs } from "../player-nodes.js";
+import { Backoff, retryAfterMs } from "../player-backoff.js";
 
 /** As in `overlay/tabs/src/message.rs`. */
 export const VERSION = 1;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Backoff, Nodes, retryAfterMs } from "../player-nodes.js";
+import { Backoff, retryAfterMs } from "../player-backoff.js";
+import { Nodes } from "../player-nodes.js";
 import { mockClock } from "./clock.js";
 
 test("nodes keep the paths of their sites", () => {

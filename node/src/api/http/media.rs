@@ -41,6 +41,7 @@ use tokio::time::timeout;
 
 /// The script that plays a stream in a page, and what it imports.
 const PLAYER: &str = include_str!("../../../web/player/player.js");
+const PLAYER_BACKOFF: &str = include_str!("../../../web/player/player-backoff.js");
 const PLAYER_BUFFER: &str = include_str!("../../../web/player/player-buffer.js");
 const PLAYER_NODES: &str = include_str!("../../../web/player/player-nodes.js");
 /// The script that defines `<hamlet-player>`.
@@ -60,6 +61,7 @@ pub fn router(service: Arc<Service>) -> Router {
         .route("/replay", get(replay::read))
         .route("/segments", get(by_segments))
         .route("/player.js", get(|| script(PLAYER)))
+        .route("/player-backoff.js", get(|| script(PLAYER_BACKOFF)))
         .route("/player-buffer.js", get(|| script(PLAYER_BUFFER)))
         .route("/player-nodes.js", get(|| script(PLAYER_NODES)))
         .route("/player-element.js", get(|| script(PLAYER_ELEMENT)))

@@ -135,6 +135,7 @@ pub fn is_file(path: &str) -> bool {
         "/" | "/w"
             | VERIFIER_PATH
             | "/player.js"
+            | "/player-backoff.js"
             | "/player-buffer.js"
             | "/player-nodes.js"
             | "/player-element.js"
