@@ -475,8 +475,8 @@ impl Tickets {
     ) -> Result<Viewer, Refusal> {
         let viewer = self.seat(ticket, player)?;
         if let Some((Visitor(from), host)) = from.zip(ticket.host(self.me())) {
-            let most = share_of_address(host.seats, self.room());
-            self.state().seats.limit_address(viewer, from, most)?;
+            let (most, room) = (seats_of_address(host.seats), self.room());
+            self.state().seats.limit_address(viewer, from, most, room)?;
         }
         Ok(viewer)
     }
@@ -529,7 +529,7 @@ impl Tickets {
         if let Some(Visitor(from)) = from {
             state
                 .replays
-                .limit_address(viewer, from, share_of_address(host.seats, room))?;
+                .limit_address(viewer, from, seats_of_address(host.seats), room)?;
         }
         state.replays.charge(viewer, bytes, now)
     }
@@ -594,12 +594,9 @@ impl fmt::Debug for Tickets {
     }
 }
 
-/// An address that has this many of a ticket's seats, or this much of the upload, gets no more.
-fn share_of_address(seats: u16, room: Room) -> Room {
-    Room {
-        viewers: Some((seats / 4).max(USUAL_SEATS)),
-        bits_per_s: room.bits_per_s.map(|all| all / 3),
-    }
+/// How many of a ticket's seats one address may take.
+fn seats_of_address(seats: u16) -> usize {
+    (seats / 4).max(USUAL_SEATS).into()
 }
 
 fn unix_s() -> u32 {

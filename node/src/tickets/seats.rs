@@ -51,7 +51,8 @@ struct Seat {
 
 impl Seats {
     /// Gives a viewer one of its ticket's `seats`, or lets it keep the one that it has. If the stream's rate has risen so far
-    /// that the viewers exceed the upload by a quarter, some lose their seats, so that the others play on.
+    /// that the viewers exceed the upload by a quarter, some lose their seats, so that the others play on. At a full node, so do
+    /// those of an address that has more than its share.
     pub fn take(
         &mut self,
         viewer: Viewer,
@@ -61,13 +62,15 @@ impl Seats {
         now: Instant,
     ) -> Result<(), Refusal> {
         if let Some(seat) = self.0.get_mut(&viewer) {
-            let has_risen = share.planned > seat.share.planned;
+            let (has_risen, from) = (share.planned > seat.share.planned, seat.from);
             (seat.kept_until, seat.share) = (now + KEPT, share);
             let Some(most) = room.bits_per_s.filter(|_| has_risen) else {
                 return Ok(());
             };
             self.count(now);
-            if self.upload() > most.saturating_add(most / 4) {
+            let is_full = self.upload().saturating_add(share.whole) > most;
+            let crowds_out = from.is_some_and(|from| is_full && self.has_share(from, viewer, most));
+            if crowds_out || self.upload() > most.saturating_add(most / 4) {
                 self.0.remove(&viewer);
                 return Err(Refusal::Full);
             }
@@ -95,12 +98,13 @@ impl Seats {
         Ok(())
     }
 
-    /// Frees a viewer's new seat again if others at its address have taken this much.
+    /// Frees a viewer's new seat again if others at its address have this many, or their share of the upload.
     pub fn limit_address(
         &mut self,
         viewer: Viewer,
         from: IpAddr,
-        most: Room,
+        most: usize,
+        room: Room,
     ) -> Result<(), Refusal> {
         if self
             .0
@@ -109,13 +113,10 @@ impl Seats {
         {
             return Ok(());
         }
-        let others = || self.0.values().filter(|seat| seat.from == Some(from));
-        let upload: u64 = others().map(|seat| seat.share.planned).sum();
-        if most
-            .viewers
-            .is_some_and(|most| others().count() >= most.into())
-            || most.bits_per_s.is_some_and(|most| upload > most)
-        {
+        let has_share = room
+            .bits_per_s
+            .is_some_and(|all| self.has_share(from, viewer, all));
+        if has_share || self.others_at(from, viewer).count() >= most {
             self.0.remove(&viewer);
             return Err(Refusal::Full);
         }
@@ -123,6 +124,19 @@ impl Seats {
             .entry(viewer)
             .and_modify(|seat| seat.from = Some(from));
         Ok(())
+    }
+
+    /// Whether the others at a viewer's address take over a third of this upload. A household always gets two seats.
+    fn has_share(&self, from: IpAddr, viewer: Viewer, upload: u64) -> bool {
+        let others = || self.others_at(from, viewer).map(|seat| seat.share.planned);
+        others().count() >= 2 && others().sum::<u64>() > upload / 3
+    }
+
+    fn others_at(&self, from: IpAddr, viewer: Viewer) -> impl Iterator<Item = &Seat> {
+        let seats = self.0.iter();
+        seats.filter_map(move |(other, seat)| {
+            (*other != viewer && seat.from == Some(from)).then_some(seat)
+        })
     }
 
     /// Begins the one session of a seat. The result completes when the seat is lost, or another session has it.
@@ -279,11 +293,12 @@ mod tests {
         let (mut seats, now) = (Seats::default(), Instant::now());
         let mut take = |number, host| {
             seats.take(((0, 0), number), 20, share(1), Room::default(), now)?;
-            let most = Room {
-                viewers: Some(2),
-                bits_per_s: None,
-            };
-            seats.limit_address(((0, 0), number), [192, 0, 2, host].into(), most)
+            seats.limit_address(
+                ((0, 0), number),
+                [192, 0, 2, host].into(),
+                2,
+                Room::default(),
+            )
         };
         let taken = [(1, 1), (2, 1), (3, 1), (2, 1), (4, 2)]
             .map(|(number, host)| take(number, host).is_ok());
@@ -297,6 +312,25 @@ mod tests {
                 oneshot::error::TryRecvError::Empty
             ]
         );
+    }
+
+    #[test]
+    fn an_address_that_came_before_the_show_leaves_room_and_keeps_two_seats() {
+        let (mut seats, now) = (Seats::default(), Instant::now());
+        let room = Room {
+            viewers: None,
+            bits_per_s: Some(20_000),
+        };
+        let mut seated = |rate| {
+            let mut take = |viewer| {
+                seats.take(viewer, 20, share(rate), room, now)?;
+                seats.limit_address(viewer, [192, 0, 2, 1].into(), 20, room)
+            };
+            (0..20)
+                .filter(|number| take(((0, 0), *number)).is_ok())
+                .count()
+        };
+        assert_eq!([1_000, 4_000, 8_000].map(&mut seated), [7, 4, 2]);
     }
 
     #[test]
