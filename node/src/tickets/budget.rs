@@ -7,10 +7,13 @@
 use std::{
     hash::{BuildHasher, RandomState},
     net::IpAddr,
-    sync::{Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::{Instant, sleep},
+};
 
 const LEAST_PART: f64 = 0.1;
 /// The most credit and the most debt, in seconds at the limit.
@@ -18,14 +21,21 @@ const CREDIT_S: f64 = 1.0;
 const DEBT_S: f64 = 2.0;
 /// Addresses are hashed to this many queues, as in stochastic fair queuing.
 const QUEUES: usize = 256;
+/// A queue holds the files of about ten pages.
+const PLACES: usize = 256;
 
 /// Rates are in bytes per second.
 pub(crate) struct Budget {
     limit: f64,
     level: Mutex<Level>,
     hasher: RandomState,
-    queues: Vec<tokio::sync::Mutex<()>>,
+    queues: Vec<Queue>,
     turn: tokio::sync::Mutex<()>,
+}
+
+struct Queue {
+    places: Arc<Semaphore>,
+    first: tokio::sync::Mutex<()>,
 }
 
 #[derive(Clone, Copy)]
@@ -47,7 +57,12 @@ impl Budget {
                 at: Instant::now(),
             }),
             hasher: RandomState::new(),
-            queues: (0..QUEUES).map(|_| Default::default()).collect(),
+            queues: (0..QUEUES)
+                .map(|_| Queue {
+                    places: Semaphore::new(PLACES).into(),
+                    first: Default::default(),
+                })
+                .collect(),
             turn: Default::default(),
         }
     }
@@ -63,11 +78,18 @@ impl Budget {
         self.change(|level| level.bytes -= bytes as f64).bytes < -self.limit * DEBT_S / 2.0
     }
 
+    /// Takes this many places in an address's queue, unless it is full.
+    pub fn enter(&self, to: IpAddr, places: u32) -> Option<OwnedSemaphorePermit> {
+        self.queue(to)
+            .places
+            .clone()
+            .try_acquire_many_owned(places)
+            .ok()
+    }
+
     /// Waits until these bytes, which are not live video, may be sent to an address.
     pub async fn wait(&self, to: IpAddr, bytes: usize) {
-        let _first = self.queues[self.hasher.hash_one(to) as usize % QUEUES]
-            .lock()
-            .await;
+        let _first = self.queue(to).first.lock().await;
         let _turn = self.turn.lock().await;
         let longest = Duration::from_secs_f64(bytes as f64 / (self.limit * LEAST_PART));
         let deadline = Instant::now() + longest;
@@ -80,6 +102,10 @@ impl Budget {
                 .await;
         }
         self.spend(bytes);
+    }
+
+    fn queue(&self, to: IpAddr) -> &Queue {
+        &self.queues[self.hasher.hash_one(to) as usize % QUEUES]
     }
 
     fn change(&self, change: impl FnOnce(&mut Level)) -> Level {

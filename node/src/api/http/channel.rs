@@ -45,7 +45,7 @@ pub(crate) fn routes(service: Arc<Service>) -> Router {
         .merge(media::router(service.clone()))
         .merge(page::files())
         .layer(middleware::from_fn_with_state(
-            service.clone(),
+            (service.clone(), downloads::Clients::All),
             downloads::pace,
         ))
         .layer(middleware::from_fn_with_state(service, public_playlist))

@@ -1,66 +1,91 @@
 //! Keeps the page's files and replays within what live video leaves of the upload limit, and sends no file twice.
 
-use super::{page, proxy::FORWARDED_FOR, server::source_of};
-use crate::{api::service::Service, transport::swarm::is_local};
+use super::{api::with_status, page, proxy::FORWARDED_FOR, server::source_of};
+use crate::{api::service::Service, error::Kind, transport::swarm::is_local};
 use axum::{
     body::{Body, to_bytes},
     extract::{ConnectInfo, Request, State},
-    http::{HeaderValue, StatusCode, header},
+    http::{HeaderValue, StatusCode, header, response::Parts},
     middleware::Next,
     response::{IntoResponse, Response},
 };
+use bytes::Bytes;
 use futures::stream;
 use hamlet_overlay::base::hash::{Domain, hex};
 use std::{convert::Infallible, net::SocketAddr, sync::Arc};
 
 const PIECE_BYTES: usize = 16 << 10;
+/// A replay's answer waits in memory, so it counts for this many files.
+const REPLAY_PLACES: u32 = 16;
+
+/// Whose downloads are paced.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Clients {
+    /// A tunnel makes any client look local.
+    All,
+    /// Not the node's own network, unless a reverse proxy is there.
+    Remote,
+}
 
 /// The middleware.
 pub(super) async fn pace(
-    State(service): State<Arc<Service>>,
+    State((service, paced)): State<(Arc<Service>, Clients)>,
     request: Request,
     next: Next,
 ) -> Response {
-    let (path, headers) = (request.uri().path(), request.headers());
-    let is_file = page::is_file(path) || path == "/studio";
-    if !is_file && path != "/replay" {
-        return next.run(request).await;
-    }
-    // The node's own network is not behind its uplink, unless a reverse proxy is there.
+    let places = match request.uri().path() {
+        "/replay" => REPLAY_PLACES,
+        path if page::is_file(path) || matches!(path, "/studio" | "/channel.json") => 1,
+        _ => return next.run(request).await,
+    };
+    let may_be_remote = paced == Clients::All || request.headers().contains_key(FORWARDED_FOR);
     let to = request
         .extensions()
         .get::<ConnectInfo<SocketAddr>>()
         .map(|it| it.ip().to_canonical());
-    let to = to.filter(|ip| !is_local(*ip) || headers.contains_key(FORWARDED_FOR));
-    let cached = headers.get(header::IF_NONE_MATCH).cloned();
-    let response = next.run(request).await;
-    if response.status() != StatusCode::OK {
-        return response;
-    }
-    // These bodies are in memory already.
-    let (mut head, body) = response.into_parts();
-    let bytes = to_bytes(body, usize::MAX).await.unwrap_or_default();
+    let to = to
+        .filter(|ip| may_be_remote || !is_local(*ip))
+        .map(source_of);
+    let Some((to, budget)) = to.zip(service.tickets().and_then(|it| it.budget.clone())) else {
+        let (head, bytes) = answer(request, next).await;
+        return Response::from_parts(head, bytes.into());
+    };
+    let Some(places) = budget.enter(to, places) else {
+        let why =
+            "too many downloads of your address wait for the upload limit; try again in a moment";
+        return with_status(StatusCode::TOO_MANY_REQUESTS, Kind::Unreachable, why).into_response();
+    };
+    let (mut head, bytes) = answer(request, next).await;
     if bytes.is_empty() {
         return head.into_response();
     }
-    if is_file {
+    head.headers
+        .insert(header::CONTENT_LENGTH, bytes.len().into());
+    let pieces = stream::unfold(
+        (bytes, budget, places),
+        move |(mut rest, budget, places)| async move {
+            let piece =
+                Some(rest.split_to(rest.len().min(PIECE_BYTES))).filter(|it| !it.is_empty())?;
+            budget.wait(to, piece.len()).await;
+            Some((Ok::<_, Infallible>(piece), (rest, budget, places)))
+        },
+    );
+    Response::from_parts(head, Body::from_stream(pieces))
+}
+
+/// The whole answer, which is in memory anyway. That for a file has an entity tag, and no body if the client has the file.
+async fn answer(request: Request, next: Next) -> (Parts, Bytes) {
+    let is_file = page::is_file(request.uri().path());
+    let cached = request.headers().get(header::IF_NONE_MATCH).cloned();
+    let (mut head, body) = next.run(request).await.into_parts();
+    let mut bytes = to_bytes(body, usize::MAX).await.unwrap_or_default();
+    if is_file && head.status == StatusCode::OK && !bytes.is_empty() {
         let tag = format!("\"{}\"", hex(&Domain::Payload.hash_one(&bytes).0[..12]));
         head.headers
             .extend(HeaderValue::from_str(&tag).map(|tag| (header::ETAG, tag)));
         if cached.is_some_and(|it| it.to_str().is_ok_and(|it| it.contains(&tag))) {
-            head.status = StatusCode::NOT_MODIFIED;
-            return head.into_response();
+            (head.status, bytes) = (StatusCode::NOT_MODIFIED, Bytes::new());
         }
     }
-    let Some((to, budget)) = to.zip(service.tickets().and_then(|it| it.budget.clone())) else {
-        return Response::from_parts(head, bytes.into());
-    };
-    head.headers
-        .insert(header::CONTENT_LENGTH, bytes.len().into());
-    let pieces = stream::unfold((bytes, budget), move |(mut rest, budget)| async move {
-        let piece = Some(rest.split_to(rest.len().min(PIECE_BYTES))).filter(|it| !it.is_empty())?;
-        budget.wait(source_of(to), piece.len()).await;
-        Some((Ok::<_, Infallible>(piece), (rest, budget)))
-    });
-    Response::from_parts(head, Body::from_stream(pieces))
+    (head, bytes)
 }

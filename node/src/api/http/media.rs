@@ -330,10 +330,11 @@ async fn playlist(
         false => format!("?{}", query.join("&")),
     };
     with_playlist(&service, chosen.stream, async |qualities: Vec<Offered>| {
-        Ok(match qualities.is_empty() || chosen.quality.is_some() {
+        let playlist = match qualities.is_empty() || chosen.quality.is_some() {
             true => chosen.hls(&service).await?.playlist(&query).await,
             false => master_playlist::of_qualities(&qualities, &query),
-        })
+        };
+        chosen.charge(&service, playlist.len()).map(|()| playlist)
     })
     .await
 }
@@ -360,7 +361,7 @@ pub(super) async fn playlist_for(service: &Service, ticket: &Ticket) -> Result<R
 }
 
 /// Answers with the playlist that `write` makes of a stream's qualities, which its first keyframe names.
-async fn with_playlist<F: Future<Output = Result<String, Stopped>>>(
+async fn with_playlist<F: Future<Output = Result<String, Failure>>>(
     service: &Service,
     stream: StreamNumber,
     write: impl FnOnce(Vec<Offered>) -> F,
@@ -381,6 +382,8 @@ async fn media(
     Path(name): Path<String>,
     chosen: Chosen,
 ) -> Result<Response, Refused> {
+    // Cutting a quality out is work, which a viewer that has had too much must not cause.
+    chosen.charge(&service, 0)?;
     let hls = chosen.hls(&service).await?;
     let sequence = name.strip_suffix(".ts").and_then(|name| name.parse().ok());
     let bytes = sequence

@@ -89,7 +89,7 @@ pub fn routes(service: Arc<Service>, base: String, token: Option<Token>) -> Rout
         .fallback(api::not_found)
         .merge(page::routes())
         .layer(middleware::from_fn_with_state(
-            state.service,
+            (state.service, downloads::Clients::Remote),
             downloads::pace,
         ))
         // The guard bounds bodies, and says so in its answer.
