@@ -77,6 +77,30 @@ async fn slides_become_steady_video() {
 }
 
 #[tokio::test]
+async fn video_after_slides_gets_its_frame_rate_back_and_time_goes_on() {
+    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let source = "-f lavfi -i testsrc2=s=64x64:r=60,select='gt(t,3)+not(mod(n,60))'";
+    let got = transcoded(&sent(&format!("{source} -t 9 {X264}")), &ffmpeg).await;
+    let times = got.frames("v", "pts_time");
+    let last = times.last().unwrap();
+    assert!((last - times[0] - 9.0).abs() < 0.2, "{times:?}");
+    assert_eq!(times.iter().filter(|at| last - **at < 0.99).count(), 60);
+}
+
+#[tokio::test]
+async fn video_does_not_wait_for_audio_that_is_only_announced() {
+    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let got = transcoded(
+        &sent(&format!(
+            "{PICTURES} {SOUND} -t 4 {X264} -bsf:a noise=drop=1"
+        )),
+        &ffmpeg,
+    )
+    .await;
+    assert_eq!(got.frames("v", "width").len(), 120);
+}
+
+#[tokio::test]
 async fn a_dead_ffmpeg_is_replaced_at_the_next_keyframe() {
     let Some(_) = tool("ffmpeg") else { return };
     let folder = tempfile::tempdir().unwrap();

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 use futures::StreamExt;
-use std::{cmp::Reverse, ops::RangeInclusive, path::Path, str::FromStr};
+use std::{cmp::Reverse, ops::RangeInclusive, path::Path, str::FromStr, time::Duration};
 
 /// Players are told one level of H.264 for all qualities, which ends at 1080 lines.
 const HEIGHTS: RangeInclusive<Quality> = 144..=1080;
@@ -94,14 +94,19 @@ impl Ladder {
         frame_rate: FrameRate,
     ) -> Input {
         let ladder = self.clone();
-        transcode(program, input, format, frame_rate, move |layout| {
-            ladder.output(layout)
-        })
+        transcode(
+            program,
+            input,
+            format,
+            frame_rate,
+            Duration::ZERO,
+            move |layout| ladder.output(layout),
+        )
     }
 
     fn output(&self, layout: &Layout) -> Words {
         let has_video = layout.streams.iter().any(Elementary::is_pictures);
-        let has_audio = layout.streams.iter().any(Elementary::is_sound);
+        let has_audio = layout.streams.iter().any(Elementary::is_sound) && !layout.is_mute;
         let mut words = Words::default();
         words.add(&format!("{AAC} {AUDIO_BITS_PER_S}"));
         if !has_video {

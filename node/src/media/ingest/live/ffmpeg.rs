@@ -79,7 +79,7 @@ pub async fn listen_and_encode(
         return Ok(listener.input());
     };
     let program = program.to_owned();
-    let encode = move |input| transcoder::encode(&program, input, encoding);
+    let encode = move |input| transcoder::encode(&program, input, encoding, began.elapsed());
     Ok(senders::join(senders(listener.input()).map(encode)))
 }
 
@@ -91,8 +91,13 @@ pub async fn encode(
     encoding: Encoding,
 ) -> Result<Input, FfmpegError> {
     ffmpeg::check(program, "--transcode").await?;
-    let program = program.to_owned();
-    let encode = move |input| logged(&address, transcoder::encode(&program, input, encoding));
+    let (program, began) = (program.to_owned(), Instant::now());
+    let encode = move |input| {
+        logged(
+            &address,
+            transcoder::encode(&program, input, encoding, began.elapsed()),
+        )
+    };
     Ok(senders::join(senders(received).map(encode)))
 }
 

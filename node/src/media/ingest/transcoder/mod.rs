@@ -1,6 +1,6 @@
 //! Encodes MPEG-TS anew with ffmpeg.
 //!
-//! * **change**: a track is added, the video changes its size, or slides begin → another ffmpeg goes on from that keyframe.
+//! * **change**: a track is added, the video changes its size, or slides begin or end → another ffmpeg goes on from that keyframe.
 //! * **failure**: the ffmpeg of a live source ends or hangs → another goes on from the next keyframe.
 //! * **overload**: ffmpeg is slower than the stream → a warning says by how much.
 
@@ -36,12 +36,13 @@ const JUDGED_AFTER: Duration = Duration::from_secs(8);
 const LONGEST_WAIT: Duration = Duration::from_secs(2);
 const LEAST_SPEED: f64 = 0.95;
 
-/// The stream of one sender, encoded by the options that `output` gives for its layout.
+/// The stream of one sender, encoded by the options that `output` gives for its layout. Its timestamps begin at `start`.
 pub(super) fn transcode(
     program: &Path,
     input: Input,
     format: Format,
     frame_rate: FrameRate,
+    start: Duration,
     output: impl Fn(&Layout) -> Words + Send + 'static,
 ) -> Input {
     let transcoder = Transcoder {
@@ -49,6 +50,7 @@ pub(super) fn transcode(
         output: Box::new(output),
         is_live: format == Format::LiveTs,
         runs: Runs::new(input, frame_rate),
+        start,
         running: None,
         failures: 0,
     };
@@ -58,15 +60,19 @@ pub(super) fn transcode(
 }
 
 /// The live stream of one sender in one encoding.
-pub(super) fn encode(program: &Path, input: Input, encoding: Encoding) -> Input {
+pub(super) fn encode(program: &Path, input: Input, encoding: Encoding, start: Duration) -> Input {
     transcode(
         program,
         input,
         Format::LiveTs,
         FrameRate::Constant,
+        start,
         move |layout| {
             let mut words = Words::default();
-            words.add("-map 0:V:0? -map 0:a?");
+            words.add("-map 0:V:0?");
+            if !layout.is_mute {
+                words.add("-map 0:a?");
+            }
             encoding.add(&mut words, layout.frame_rate);
             words
         },
@@ -78,6 +84,7 @@ struct Transcoder {
     output: Box<dyn Fn(&Layout) -> Words + Send>,
     is_live: bool,
     runs: Runs,
+    start: Duration,
     running: Option<Running>,
     failures: u64,
 }
@@ -103,7 +110,9 @@ impl Transcoder {
     }
 
     fn start(&mut self, layout: &Layout, head: Bytes) -> io::Result<()> {
-        let ((writer, input), output) = (pipe(), (self.output)(layout));
+        let ((writer, input), mut output) = (pipe(), (self.output)(layout));
+        let offset = self.start + self.runs.begun;
+        output.add(&format!("-output_ts_offset {:.3}", offset.as_secs_f64()));
         let feed = Feed::convert(&self.program, input, "mpegts", layout.frame_rate, output)?;
         self.running = Some(Running {
             output: feed.input(),

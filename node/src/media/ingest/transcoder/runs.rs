@@ -13,20 +13,28 @@ use hamlet_media::sps::Sps;
 use std::{io, time::Duration};
 
 /// The tables of a stream have to come within this many bytes.
-const TABLES_WITHIN: usize = 4 << 20;
+const TABLES_WITHIN: u64 = 4 << 20;
 /// This many frames in a row with such gaps between them, in 90 kHz ticks, are slides.
 const SLIDES: u64 = 3;
 const SLIDE_GAP: u64 = PTS_HZ * 2 / 5;
+/// They have ended after this many frames without such a gap.
+const STEADY: u64 = 150;
+/// How long audio that the tables list is waited for.
+const AUDIO_WAIT: Duration = Duration::from_secs(1);
 
 /// What an ffmpeg is set up for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::media::ingest) struct Layout {
     pub streams: Vec<Elementary>,
+    /// Whether the tables list audio of which nothing has come. ffmpeg fails on such a track.
+    pub is_mute: bool,
     pub frame_rate: FrameRate,
     size: Option<(u32, u32)>,
 }
 
 pub(super) struct Runs {
+    /// When the current run began, by the stream's clock.
+    pub begun: Duration,
     input: Fuse<Input>,
     framer: Framer,
     program: Program,
@@ -38,11 +46,16 @@ pub(super) struct Runs {
     frames: u64,
     last_dts: Option<u64>,
     slides: u64,
+    /// The frame that last followed a gap, and the frame rate without slides.
+    last_slide: u64,
+    usual: FrameRate,
+    has_had_audio: bool,
 }
 
 impl Runs {
     pub fn new(input: Input, frame_rate: FrameRate) -> Runs {
         Runs {
+            begun: Duration::ZERO,
             input: input.fuse(),
             framer: Framer::patient(),
             program: Program::default(),
@@ -55,6 +68,9 @@ impl Runs {
             frames: 0,
             last_dts: None,
             slides: 0,
+            last_slide: 0,
+            usual: frame_rate,
+            has_had_audio: false,
         }
     }
 
@@ -66,12 +82,21 @@ impl Runs {
     /// Begins the next run, and returns its first bytes. A run that was not read to its end is skipped up to a keyframe.
     pub async fn begin(&mut self) -> io::Result<Option<(Layout, Bytes)>> {
         let head = match self.current {
-            None => self.probe().await?,
+            None => Some(Vec::new()),
             Some(_) => self.keyframe().await?,
         };
+        let Some(mut head) = head else {
+            return Ok(None);
+        };
+        self.begun = self.elapsed();
+        self.probe(&mut head).await?;
         self.layout.streams = self.program.tables().streams().to_vec();
         self.current = Some(self.layout.clone());
-        Ok(head.map(|head| (self.layout.clone(), head.into())))
+        match self.layout.streams[..] {
+            [] if self.framer.position() == 0 => Ok(None),
+            [] => Err(io::Error::other("it is not MPEG-TS with a program")),
+            _ => Ok(Some((self.layout.clone(), head.into()))),
+        }
     }
 
     /// More of the current run. It is cancel safe.
@@ -88,21 +113,20 @@ impl Runs {
         Ok((!bytes.is_empty()).then(|| bytes.into()))
     }
 
-    /// Reads the tables and the first frames.
-    async fn probe(&mut self) -> io::Result<Option<Vec<u8>>> {
-        let mut head = Vec::new();
-        while self.frames < SLIDES && self.framer.position() < TABLES_WITHIN as u64 {
+    /// Reads on until the layout is known.
+    async fn probe(&mut self, head: &mut Vec<u8>) -> io::Result<()> {
+        let end = self.framer.position() + TABLES_WITHIN;
+        while self.framer.position() < end
+            && (self.frames < SLIDES
+                || self.layout.is_mute && self.elapsed() < self.begun + AUDIO_WAIT)
+        {
             match self.packet()? {
                 Some(packet) => head.extend_from_slice(packet.bytes()),
                 None if self.read().await? => {}
                 None => break,
             }
         }
-        match self.program.tables().streams() {
-            [] if self.framer.position() == 0 => Ok(None),
-            [] => Err(io::Error::other("it is not MPEG-TS with a program")),
-            _ => Ok(Some(head)),
-        }
+        Ok(())
     }
 
     /// The tables, and the first packet of the next keyframe.
@@ -156,6 +180,9 @@ impl Runs {
     fn observe(&mut self, packet: &Packet) {
         self.program.observe(packet);
         let tables = self.program.tables();
+        let audio = || tables.streams().iter().filter(|it| it.is_sound());
+        self.has_had_audio = self.has_had_audio || audio().any(|it| it.pid == packet.pid());
+        self.layout.is_mute = !self.has_had_audio && audio().next().is_some();
         let Some(at) = packet
             .timestamps()
             .filter(|_| tables.main_pid() == Some(packet.pid()))
@@ -170,13 +197,14 @@ impl Runs {
             .last_dts
             .replace(at.dts)
             .map(|last| at.dts.wrapping_sub(last) % PTS_WRAP);
-        self.slides = if gap >= Some(SLIDE_GAP) {
-            self.slides + 1
-        } else {
-            1
-        };
+        match gap >= Some(SLIDE_GAP) {
+            true => (self.slides, self.last_slide) = (self.slides + 1, self.frames),
+            false => self.slides = 1,
+        }
         if self.slides >= SLIDES {
             self.layout.frame_rate = FrameRate::Variable;
+        } else if self.frames > self.last_slide + STEADY {
+            self.layout.frame_rate = self.usual;
         }
         self.layout.size = Sps::of(packet).map(|it| it.size).or(self.layout.size);
     }

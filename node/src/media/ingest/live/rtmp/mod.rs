@@ -65,7 +65,7 @@ impl Conversion {
         let (hand_over, handover) = oneshot::channel();
         let mut remuxed = remux(tags, Remuxer::new(self.began.elapsed()), hand_over);
         if let Some(encoding) = self.encoding {
-            remuxed = transcoder::encode(&self.ffmpeg, remuxed, encoding);
+            remuxed = transcoder::encode(&self.ffmpeg, remuxed, encoding, self.began.elapsed());
         }
         let handover = stream::once(handover).flat_map(stream::iter);
         let rest = handover.then(move |it| self.clone().through_ffmpeg(it));
