@@ -39,6 +39,19 @@ impl Tag {
         self.0
     }
 
+    /// Whether it configures a track of H.264 or AAC.
+    pub fn is_config(&self) -> bool {
+        matches!(
+            self.content(),
+            Ok(Content::AacConfig(_) | Content::AvcConfig(_))
+        )
+    }
+
+    /// Whether it is a frame of H.264 or AAC.
+    pub fn is_frame(&self) -> bool {
+        matches!(self.content(), Ok(Content::Aac(_) | Content::Avc { .. }))
+    }
+
     /// Whether it is audio or video.
     pub(crate) fn is_media(&self) -> bool {
         matches!(self.0[0], AUDIO | VIDEO)
@@ -51,6 +64,8 @@ impl Tag {
     fn content(&self) -> Result<Content<'_>, OtherCodec> {
         let body = &self.0[HEAD_BYTES..self.0.len() - TAIL_BYTES];
         Ok(match (self.0[0], body) {
+            // ffmpeg sends an empty configuration until it has seen the first frame.
+            (AUDIO, [0xa0..=0xaf, 0]) => Content::Nothing,
             (AUDIO, [0xa0..=0xaf, 0, config @ ..]) => Content::AacConfig(config),
             (AUDIO, [0xa0..=0xaf, 1, frame @ ..]) => Content::Aac(frame),
             (AUDIO, [..0xa0 | 0xb0.., _, ..]) => return Err(OtherCodec::Audio),
@@ -118,7 +133,7 @@ impl Remuxer {
     /// The packets for the next tag; there may be none.
     pub fn push(&mut self, tag: &Tag) -> Result<Vec<u8>, OtherCodec> {
         let frame = match tag.content()? {
-            Content::Nothing | Content::AacConfig([]) => None,
+            Content::Nothing => None,
             Content::AacConfig(bytes) => {
                 self.audio = Some((
                     aac::Config::read(bytes).ok_or(OtherCodec::Audio)?,

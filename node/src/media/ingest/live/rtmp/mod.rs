@@ -11,18 +11,26 @@ use crate::media::ingest::{
     transcoder,
 };
 use bytes::Bytes;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{
+    Stream, StreamExt, TryStreamExt,
+    stream::{self, BoxStream},
+};
 use hamlet_media::flv::{OtherCodec, Remuxer, Tag};
 use std::{
     io,
     path::{Path, PathBuf},
-    time::Instant,
+    time::Duration,
 };
 use tokio::{
     net::TcpListener,
     sync::{mpsc, oneshot},
+    time::{Instant, timeout_at},
 };
 use tracing::{info, warn};
+
+/// How long, and for how many tags, a publisher's second track is waited for.
+const CONFIG_WAIT: Duration = Duration::from_secs(1);
+const CONFIG_WITHIN: usize = 16;
 
 /// The transport streams of those who publish at a listener's address, one after the other.
 pub(super) fn listen(
@@ -63,6 +71,7 @@ struct Conversion {
 impl Conversion {
     fn convert(self, tags: mpsc::Receiver<Tag>) -> Input {
         let (hand_over, handover) = oneshot::channel();
+        let tags = stream::once(configs_first(tags)).flatten().boxed();
         let mut remuxed = remux(tags, Remuxer::new(self.began.elapsed()), hand_over);
         if let Some(encoding) = self.encoding {
             remuxed = transcoder::encode(&self.ffmpeg, remuxed, encoding, self.began.elapsed());
@@ -88,9 +97,25 @@ impl Conversion {
     }
 }
 
+/// Moves the first configurations to the front. A track that is configured after the first frame would wait for a keyframe.
+async fn configs_first(mut tags: mpsc::Receiver<Tag>) -> impl Stream<Item = Tag> {
+    let (mut head, mut deadline) = (Vec::<Tag>::new(), None);
+    while head.len() < CONFIG_WITHIN && head.iter().filter(|it| it.is_config()).count() < 2 {
+        let tag = match deadline {
+            Some(deadline) => timeout_at(deadline, tags.recv()).await.unwrap_or_default(),
+            None => tags.recv().await,
+        };
+        let Some(tag) = tag else { break };
+        deadline = deadline.or(tag.is_frame().then(|| Instant::now() + CONFIG_WAIT));
+        head.push(tag);
+    }
+    head.sort_by_key(|it| !it.is_config());
+    stream::iter(head).chain(stream::poll_fn(move |context| tags.poll_recv(context)))
+}
+
 /// Remuxes tags until they end, or one has another codec.
 fn remux(
-    tags: mpsc::Receiver<Tag>,
+    tags: BoxStream<'static, Tag>,
     remuxer: Remuxer,
     hand_over: oneshot::Sender<Handover>,
 ) -> Input {
@@ -98,7 +123,7 @@ fn remux(
         (tags, remuxer, hand_over),
         async |(mut tags, mut remuxer, hand_over)| {
             let (codec, tag) = loop {
-                let tag = tags.recv().await?;
+                let tag = tags.next().await?;
                 match remuxer.push(&tag) {
                     Ok(packets) if packets.is_empty() => {}
                     Ok(packets) => {
@@ -107,7 +132,7 @@ fn remux(
                     Err(codec) => break (codec, tag),
                 }
             };
-            let rest = stream::poll_fn(move |context| tags.poll_recv(context)).map(Tag::into_bytes);
+            let rest = tags.map(Tag::into_bytes);
             let flv = stream::iter([remuxer.handover(), tag.into_bytes()]).chain(rest);
             hand_over
                 .send((codec, Box::pin(flv.map(Ok))))
