@@ -200,6 +200,8 @@ class Player {
   /// Says how the browser's own player does. If it fails or stands still, it begins anew at the next node.
   async followNatively() {
     const { video } = this;
+    // A playlist ends with its show, and the next show has its own.
+    if (video.ended) return this.about.state === "playing" ? this.playNatively() : this.say("silent", this.about.says ?? "The show has ended.");
     if (!video.error && (video.currentTime !== this.progress.at || (video.paused && video.readyState > 0))) {
       this.progress = { at: video.currentTime, since: now() };
       return video.paused ? this.say("paused", "Paused.") : this.say("playing");
