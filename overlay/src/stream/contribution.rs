@@ -11,6 +11,8 @@
 //!   least), or if fewer than [`TIMELY`] of [`REMEMBERED`] were timely; but not if the last two came and one of them
 //!   was timely. A fellow with uplink relief only has to deliver something. A free rider that returns is refused until
 //!   its last two shards came.
+//! * **grace**: a member with a good record stops delivering → it is refused as usual, but reported only after [`GRACE`].
+//!   In a small cluster one second fills a record, and a member whose downlink fails needs longer to ask for a pause.
 //! * **outage**: this peer skips two segments in a row → it clears the records of members that sent anything lately, and
 //!   counts them again from [`LATER`] segments after the newest. A congested source starves some relays more than others.
 //!   Once refused, these could neither decode nor deliver when it has recovered.
@@ -51,6 +53,7 @@ const LOST: u8 = 3;
 /// A new member has this long to deliver its first shard: it learns later than others that it is a member, and who else
 /// is.
 const ARRIVING: Duration = Duration::from_secs(15);
+const GRACE: Duration = Duration::from_secs(5);
 /// A segment is counted this many segments after it was judged; later deliveries are of no use.
 const LATER: SegmentNumber = 8;
 /// Deliveries within this many segments after the judgement are timely: the relay itself may have got the shard late,
@@ -67,6 +70,8 @@ pub(super) struct Contribution {
     owed: u8,
     /// Since when it is a fellow, if it is newer than this peer and has delivered nothing yet.
     arrives: Option<Time>,
+    /// When it last delivered with a good record, until the grace after that is over.
+    was_good: Option<Time>,
     is_relieved: bool,
     /// Whether it was evicted here for free-riding, and has not delivered since it returned.
     is_free_rider: bool,
@@ -95,6 +100,15 @@ impl Contribution {
         self.timely = self.timely << 1 | u16::from(delivery == Delivery::Timely);
         self.owed = REMEMBERED.min(self.owed + 1);
         self.is_free_rider &= !self.gives();
+        let is_good = gave && self.gave.count_zeros() < MISSES.into();
+        self.was_good = is_good
+            .then_some(now)
+            .or(self.was_good.filter(|at| now < *at + GRACE));
+    }
+
+    /// Whether the cluster is told this record.
+    fn is_reported(&self) -> bool {
+        self.arrives.is_none() && !(self.was_good.is_some() && self.is_short())
     }
 
     /// Clears the record, and counts again from this segment on.
@@ -132,10 +146,10 @@ impl Contribution {
 
 impl Stream {
     /// How many of the last shards that a link owed it delivered, and how many those are: at most [`REMEMBERED`], none
-    /// while it arrives.
+    /// while it arrives or has its grace.
     pub fn contribution_of(&self, link: LinkId) -> (u8, u8) {
         let contribution = self.links.get(link).map(|state| state.contribution);
-        let contribution = contribution.filter(|contribution| contribution.arrives.is_none());
+        let contribution = contribution.filter(Contribution::is_reported);
         let Contribution { gave, owed, .. } = contribution.unwrap_or_default();
         (gave.count_ones() as u8, owed)
     }
@@ -374,5 +388,20 @@ mod tests {
         assert!(!relieved.is_refused());
         relieved.note(Missing, Time::ZERO);
         assert!(relieved.is_refused());
+    }
+
+    #[test]
+    fn only_a_good_record_earns_a_grace_which_ends() {
+        for (delivered, has_grace) in [(16, true), (8, false)] {
+            let mut record = Contribution::default();
+            (0..delivered).for_each(|_| record.note(Delivery::Timely, Time::ZERO));
+            (0..16).for_each(|_| record.note(Delivery::Missing, Time::ZERO + GRACE / 2));
+            assert_eq!(
+                (record.is_refused(), record.is_reported()),
+                (true, !has_grace)
+            );
+            record.note(Delivery::Missing, Time::ZERO + GRACE);
+            assert!(record.is_reported());
+        }
     }
 }
