@@ -177,6 +177,16 @@ impl Tickets {
         Tickets { terms, ..self }
     }
 
+    /// The node's web address.
+    pub(crate) fn site(&self) -> Result<&Origin, Failure> {
+        let text =
+            "the node's web address is unknown: set site in hamlet.toml, or name it with --at";
+        self.setup
+            .site
+            .as_ref()
+            .ok_or_else(|| Failure::new(Kind::Configuration, text))
+    }
+
     /// Sets the nodes that serve this node's channel.
     pub(crate) fn choose(&self, nodes: Vec<PeerId>) {
         self.state().chosen = nodes;
@@ -272,10 +282,7 @@ impl Tickets {
 
     /// This node and those that may stand beside it in a ticket, with all their seats. A viewer here takes this `part` of the stream.
     fn hosts(&self, wanted: &Wanted, part: f64) -> Result<Vec<Host>, Failure> {
-        let site = wanted.site.as_ref().or(self.setup.site.as_ref()).ok_or_else(|| {
-            let text = "the node's web address is unknown: set site in hamlet.toml, or name it with --at";
-            Failure::new(Kind::Configuration, text)
-        })?;
+        let site = wanted.site.as_ref().map_or_else(|| self.site(), Ok)?;
         let source = self.source(wanted.stream);
         let source =
             source.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;

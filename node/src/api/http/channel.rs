@@ -97,7 +97,7 @@ async fn front_page(
     }
     let agent = text(header::USER_AGENT);
     if !agent.is_some_and(|agent| PLAYERS.iter().any(|player| agent.contains(player))) {
-        return Ok(page::channel().into_response());
+        return Ok(page::channel(links::tickets(&service)?.site()?));
     }
     Ok(Redirect::temporary("hls/live.m3u8").into_response())
 }

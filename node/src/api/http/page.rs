@@ -107,10 +107,10 @@ pub(super) async fn watch() -> impl IntoResponse {
     reply(HTML, WATCH)
 }
 
-/// The same on a public channel, with a video for clients that run no scripts, such as yt-dlp.
-pub(super) fn channel() -> impl IntoResponse {
-    let video = r#"<noscript><video src="hls/live.m3u8" controls></video></noscript></body>"#;
-    reply(HTML, WATCH.replacen("</body>", video, 1))
+/// The same on a public channel at this site. It names the playlist for clients that run no scripts, such as yt-dlp.
+pub(super) fn channel(site: &Origin) -> Response {
+    let video = format!(r#"<meta property="og:video" content="{site}/hls/live.m3u8"></head>"#);
+    reply(HTML, WATCH.replacen("</head>", &video, 1)).into_response()
 }
 
 /// The page from which a browser publishes.

@@ -36,7 +36,7 @@ fn the_public_playlist_has_sizes_peak_rates_and_one_numbering() {
     let Some(live) = Live::new(&["--clip", "--qualities", "180p=2Mbit,144p"]) else {
         return;
     };
-    assert!(get(&live, 1, "").contains(r#"<video src="hls/live.m3u8""#));
+    assert!(get(&live, 1, "").contains(live.address("playlist")));
     let master = get(&live, 1, "hls/live.m3u8");
     assert_eq!(values(&master, "RESOLUTION="), ["320x180", "256x144"]);
     let peak: u64 = values(&master, "BANDWIDTH=")[0].parse().unwrap();
