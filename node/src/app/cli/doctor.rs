@@ -6,7 +6,7 @@ use super::folder::NodeArguments;
 use crate::{
     api::{
         client::Client,
-        http::status::{Reason, Status, StreamStatus},
+        http::status::{Halted, Reason, Status, StreamStatus},
         tabs::TabsStatus,
     },
     config::LogSettings,
@@ -81,14 +81,20 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         listening: &status.listening,
         connectivity: status.connectivity.clone(),
     };
-    let tabs_relay = node.channel(None).await.is_ok_and(|it| it.tabs_relay);
+    let channel = node.channel(None).await.ok();
+    let (tabs_relay, is_between_shows) = channel
+        .map(|it| (it.tabs_relay, !it.live))
+        .unwrap_or_default();
     let findings: Vec<Finding> = [links(&status)]
         .into_iter()
         .chain(seen.findings())
         .chain([files()])
         .chain(videos(&status.streams))
-        .chain(stun(&status.tabs).filter(|_| tabs_relay))
-        .chain(troubles(&status))
+        .chain(
+            (tabs_relay && !is_between_shows && status.tabs.watching >= 2)
+                .then(|| tabs(&status.tabs)),
+        )
+        .chain(troubles(&status, is_between_shows))
         .chain(clock())
         .chain([ffmpeg().await])
         .collect();
@@ -187,21 +193,27 @@ fn links(status: &Status) -> Finding {
     }
 }
 
-/// Why the tabs of a channel do not relay, if that is for want of STUN.
-fn stun(tabs: &TabsStatus) -> Option<Finding> {
-    let port = tabs
-        .unreached_stun_port
-        .filter(|_| tabs.watching >= 2 && tabs.relaying == 0)?;
-    Some(Finding::wrong(
-        "tabs",
-        format!(
-            "{} watch and none relays; no STUN request has reached UDP port {port}, and tabs behind NAT need STUN",
-            tabs.watching
+/// Whether the tabs of a channel relay.
+fn tabs(tabs: &TabsStatus) -> Finding {
+    let found = format!("{} watch, {} relay", tabs.watching, tabs.relaying);
+    match (tabs.relaying, tabs.unreached_stun_port) {
+        (0, Some(port)) => Finding::wrong(
+            "tabs",
+            format!(
+                "{found}; no STUN request has reached UDP port {port}, and tabs behind NAT need STUN"
+            ),
+            format!(
+                "open or forward that port; a reverse proxy or tunnel on another host does not, so add --stun THIS-HOST:{port}, or name another STUN server"
+            ),
         ),
-        format!(
-            "open or forward that port; a reverse proxy or tunnel on another host does not, so add --stun THIS-HOST:{port}, or name another STUN server"
+        (0, None) => Finding::fine(
+            "tabs",
+            format!(
+                "{found}; phones and tabs behind symmetric NAT do not, nor do any if --stun is wrong"
+            ),
         ),
-    ))
+        _ => Finding::fine("tabs", found),
+    }
 }
 
 fn files() -> Finding {
@@ -212,10 +224,11 @@ fn files() -> Finding {
 }
 
 /// The complaints of the node itself.
-fn troubles(status: &Status) -> Vec<Finding> {
+fn troubles(status: &Status, is_between_shows: bool) -> Vec<Finding> {
     let still = status
         .standstill
         .iter()
+        .filter(|one| !is_between_shows || one.what != Halted::Stream)
         .map(|one| match one.ends_with_term {
             true => Finding::fine("node", one.to_string()),
             false => complaint("node", &one.to_string()),
@@ -240,10 +253,14 @@ fn clock() -> Option<Finding> {
 }
 
 async fn ffmpeg() -> Finding {
-    match ffmpeg::check(Path::new("ffmpeg"), "whatever is no MPEG-TS").await {
-        Ok(_) => Finding::fine("ffmpeg", "is there, for sources that are no MPEG-TS"),
-        Err(error) => complaint("ffmpeg", &error.to_string()),
-    }
+    let state = match ffmpeg::check(Path::new("ffmpeg"), "").await {
+        Ok(_) => "is there, for",
+        Err(_) => "is missing; install it if you need",
+    };
+    Finding::fine(
+        "ffmpeg",
+        format!("{state} transcoding, a camera, SRT, or files other than MPEG-TS"),
+    )
 }
 
 /// An error that names its remedy behind a semicolon.
