@@ -65,7 +65,12 @@ impl Origin {
         let text = text.trim().trim_end_matches('/');
         let slash = text.match_indices('/').nth(2).map(|(at, _)| at);
         let (origin, path) = text.split_at(slash.unwrap_or(text.len()));
-        let site = origin.parse::<Origin>()?.0 + path;
+        let wrong = |_| {
+            format!(
+                "{text:?} is not a web site; write for example https://my.site or https://my.site/tv"
+            )
+        };
+        let site = origin.parse::<Origin>().map_err(wrong)?.0 + path;
         let is_plain = |it: char| it.is_ascii_alphanumeric() || "/-._~%".contains(it);
         match path.chars().all(is_plain) && site.len() <= SITE_BYTES_MAX {
             true => Ok(Origin(site)),

@@ -70,7 +70,7 @@ async function choose(capture) {
 /** Why this page cannot publish, if it cannot. */
 function obstacle() {
   if (!isSecureContext) {
-    return "Browsers give the camera only to HTTPS pages. Open this page as localhost on the machine that runs `hamlet live`, or start that with --tls-cert and --tls-key.";
+    return "Browsers give the camera only to HTTPS pages. Open this page as localhost on the machine that runs `hamlet live`, or serve it by HTTPS: with --tls-cert and --tls-key, or through a reverse proxy.";
   }
   if (!key) return "This address is incomplete: open the whole one that `hamlet live` prints.";
   return navigator.mediaDevices && globalThis.MediaRecorder ? null : "This browser cannot record video.";

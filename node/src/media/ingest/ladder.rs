@@ -20,6 +20,7 @@ use std::{cmp::Reverse, ops::RangeInclusive, path::Path, str::FromStr, time::Dur
 /// Players are told one level of H.264 for all qualities, which ends at 1080 lines.
 const HEIGHTS: RangeInclusive<Quality> = 144..=1080;
 const AUDIO_BITS_PER_S: u64 = 96_000;
+const LEAST_BITS_PER_S: u64 = 10_000;
 
 /// The qualities to encode, the best first: the height of each, and the highest rate of its video.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,11 +51,15 @@ fn rung(text: &str) -> Result<(Quality, u64), String> {
     })?;
     let rate = rate.map(str::parse::<Rate>).transpose();
     let usual = 5 * u64::from(height).pow(2);
-    Ok((
-        height,
-        rate.map_err(|it| it.to_string())?
-            .map_or(usual, |it| it.bits_per_s),
-    ))
+    match rate
+        .map_err(|it| it.to_string())?
+        .map_or(usual, |it| it.bits_per_s)
+    {
+        ..LEAST_BITS_PER_S => Err(format!(
+            "{text:?} is too low a rate for video; write its unit, as in 720p=2Mbit"
+        )),
+        rate => Ok((height, rate)),
+    }
 }
 
 impl Ladder {
@@ -157,6 +162,7 @@ mod tests {
             "2160p",
             "hd",
             "720p=",
+            "720p=2500",
             "720p;360p",
             "144,240,360,480,720",
         ] {

@@ -182,6 +182,9 @@ impl Addresses {
         };
         let ports = format!("ports {web_port} and {port}, both TCP and UDP");
         let remedy = match host {
+            _ if !arguments.trusted_proxy.is_empty() => format!(
+                "Point your reverse proxy at port {web_port}. Tabs that relay need that port\n          for UDP, and viewers who run a node need --host and port {port}."
+            ),
             Host::Ip(ip) if is_local(ip) => format!(
                 "Only your own network reaches {ip}. For others, forward\n          {ports}, on your router, and add --host with its public address."
             ),

@@ -41,6 +41,8 @@ use tracing::{info, warn};
 
 /// The viewer limit, unless one is set.
 const VIEWERS: u16 = 200;
+/// A lower upload limit, in bits per second, has most likely lost its unit.
+const LEAST_UPLOAD: u64 = 100_000;
 /// How often to look at the nodes of `--with`.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
@@ -141,6 +143,14 @@ impl Arguments {
         let port = addresses::peer_port(&folder, self.port)?;
         let mut settings = Settings::resolve(&self.overrides, self.folder.config()?);
         settings.viewers.get_or_insert(VIEWERS);
+        if let Some(limit) = settings
+            .upload_limit
+            .filter(|it| it.bits_per_s < LEAST_UPLOAD)
+        {
+            warn!(
+                "an upload limit of {limit}/s is too low for any viewer; write its unit, for example 20Mbit"
+            );
+        }
         if settings.site.is_none() {
             settings.site = Some(host.site(address.port(), settings.tls_cert.is_some())?);
         }

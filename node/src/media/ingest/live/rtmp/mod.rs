@@ -84,7 +84,9 @@ impl Conversion {
     async fn through_ffmpeg(self, (codec, flv): Handover) -> io::Result<Input> {
         ffmpeg::check(&self.ffmpeg, &codec.to_string())
             .await
-            .map_err(io::Error::other)?;
+            .map_err(|error| {
+                io::Error::other(format!("{error}; or set the encoder to H.264 and AAC"))
+            })?;
         info!("{codec} is taken through ffmpeg");
         let job = Job {
             origin: Origin::Bytes(flv),
