@@ -10,12 +10,15 @@ use rtmp_runtime::{
     amf0::{Amf0Value, Command},
     chunk::{ChunkWriter, Message},
     message::msg_type,
-    server::{DEFAULT_CHUNK_SIZE, ServerEvent, ServerSession},
+    server::{DEFAULT_CHUNK_SIZE, ServerConfig, ServerEvent, ServerSession},
 };
 
 /// The most that a client may send before it has named the stream key.
 pub const MAX_GREETING_BYTES: usize = 32 << 10;
 const COMMAND_CHUNK_STREAM: u32 = 3;
+/// The bytes between acknowledgements. One that reaches an encoder which has closed its socket resets the connection, and
+/// the end of its stream is lost.
+const WINDOW: u32 = 1 << 30;
 
 /// Why a session has to end.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -57,7 +60,11 @@ impl Session {
     /// One that admits a client with this key, or with any.
     pub fn new(key: Option<&str>) -> Session {
         Session {
-            server: ServerSession::with_defaults(),
+            server: ServerSession::new(
+                ServerConfig::default()
+                    .with_window_ack_size(WINDOW)
+                    .with_peer_bandwidth(WINDOW),
+            ),
             key: key.map(str::to_owned),
             is_admitted: false,
             greeting_bytes: 0,
