@@ -382,8 +382,6 @@ async fn media(
     Path(name): Path<String>,
     chosen: Chosen,
 ) -> Result<Response, Refused> {
-    // Cutting a quality out is work, which a viewer that has had too much must not cause.
-    chosen.charge(&service, 0)?;
     let hls = chosen.hls(&service).await?;
     let sequence = name.strip_suffix(".ts").and_then(|name| name.parse().ok());
     let bytes = sequence

@@ -9,7 +9,7 @@
 //!    number. None holds less than one of ours, so the numbers only grow, whenever and wherever a playlist is
 //!    begun anew: by a node that was restarted, or after a while in which nobody watched.
 //! 4. Players begin three target durations before the end (6.3.3), so a playlist is as long before it is shown.
-//! 5. All qualities share one playlist, and so its numbers (6.2.4). Each is cut out of a media segment on request.
+//! 5. All qualities share one playlist, and so its numbers (6.2.4). They are cut out of a media segment at the first request.
 //! 6. After `ENDED` without a segment the playlist ends. The next show's playlist has nothing of this one.
 
 use super::player::{self, Channel, Played, Player};
@@ -21,7 +21,7 @@ use crate::media::ts::{
 use bytes::Bytes;
 use hamlet_overlay::io::Segment;
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     fmt::Write as _,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -99,24 +99,15 @@ impl Hls {
 
     /// The bytes of a media segment, if it is still kept.
     pub fn media(&self, sequence: u64) -> Option<Vec<Bytes>> {
-        let shelf = self.shelf();
-        let media = shelf
-            .media
-            .iter()
-            .find(|media| media.sequence == sequence)?;
-        Some(media.bytes.clone())
+        self.media_in(sequence, None)
     }
 
     /// The same in one quality, if it has that.
     pub(crate) fn media_in(&self, sequence: u64, quality: Option<Quality>) -> Option<Vec<Bytes>> {
-        let pieces = self.media(sequence)?;
-        let rendition = quality.and_then(|quality| {
-            let whole = pieces.concat();
-            Some(vec![
-                Rendition::of(&whole, quality)?.program.rendition(&whole),
-            ])
-        });
-        Some(rendition.unwrap_or(pieces))
+        let mut shelf = self.shelf();
+        let media = shelf.media.iter_mut().find(|it| it.sequence == sequence)?;
+        let rendition = quality.and_then(|quality| media.rendition(quality));
+        Some(rendition.map_or_else(|| media.bytes.clone(), |it| vec![it]))
     }
 
     fn shelf(&self) -> MutexGuard<'_, Shelf> {
@@ -151,6 +142,21 @@ struct Media {
     bytes: Vec<Bytes>,
     /// Whether clock, counters or codecs change before it.
     discontinuity: bool,
+    /// Its qualities, once a player has asked for one.
+    renditions: Option<BTreeMap<Quality, Bytes>>,
+}
+
+impl Media {
+    fn rendition(&mut self, quality: Quality) -> Option<Bytes> {
+        let renditions = self.renditions.get_or_insert_with(|| {
+            let whole = self.bytes.concat();
+            let programs = Rendition::all(&whole).into_iter().map(|it| it.program);
+            programs
+                .map(|it| (it.quality, it.rendition(&whole)))
+                .collect()
+        });
+        renditions.get(&quality).cloned()
+    }
 }
 
 /// A media segment that may go on.
@@ -279,6 +285,7 @@ impl Shelf {
             // One of our segments alone may be a picture longer.
             duration: lasts.min(MEDIA_MAX),
             bytes: filling.bytes,
+            renditions: None,
             discontinuity: std::mem::take(&mut self.discontinuity),
         });
         while self.media.len() > 1 && (self.lasts(1) >= KEPT || self.bytes() > BYTES) {
