@@ -12,7 +12,7 @@ use muxer::{Muxer, Track};
 use std::time::Duration;
 
 /// What a file with audio and video has before its first tag.
-pub const HEADER: &[u8] = b"FLV\x01\x05\0\0\0\x09\0\0\0\0";
+pub(crate) const HEADER: &[u8] = b"FLV\x01\x05\0\0\0\x09\0\0\0\0";
 
 const AUDIO: u8 = 8;
 const VIDEO: u8 = 9;
