@@ -101,7 +101,7 @@ fn a_recording_outlives_the_node_and_is_added_to() {
     let other = fs::read(town.path("other.ts")).unwrap();
     assert_eq!(
         code,
-        if log.contains("no video came") { 6 } else { 0 },
+        if other == b"an old recording" { 6 } else { 0 },
         "{log}"
     );
     assert!(

@@ -8,7 +8,12 @@ use crate::{
     tools::tool,
 };
 use hamlet_node::ingest::{ffmpeg::Encoding, live::ffmpeg::listen_and_encode};
-use std::{io::Write, net::TcpStream, thread, time::Duration};
+use std::{
+    io::{Read, Write},
+    net::TcpStream,
+    thread,
+    time::Duration,
+};
 
 /// What comes of a film that is sent by RTMP, to a port that health checks and idle clients have visited first.
 async fn published(film: &Film, ffmpeg: &str, encoding: Option<Encoding>) -> Film {
@@ -20,7 +25,11 @@ async fn published(film: &Film, ffmpeg: &str, encoding: Option<Encoding>) -> Fil
     for mut check in (0..10).map(connect) {
         check.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
     }
-    let _idle: Vec<_> = (0..100).map(connect).collect();
+    let mut idle: Vec<_> = (0..100).map(connect).collect();
+    idle[0]
+        .set_read_timeout(Some(Duration::from_secs(5)))
+        .unwrap();
+    assert_eq!(idle[0].read(&mut [0]).ok(), Some(0), "the oldest is closed");
     // After 2^24 ms RTMP needs extended timestamps.
     let words = format!(
         "-i {} -c copy -output_ts_offset 16776 -f flv {url}",
