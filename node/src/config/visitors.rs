@@ -63,8 +63,7 @@ impl Origin {
     /// Reads a node's site, with the path under which a reverse proxy may serve it.
     pub(crate) fn with_path(text: &str) -> Result<Origin, String> {
         let text = text.trim().trim_end_matches('/');
-        let slash = text.match_indices('/').nth(2).map(|(at, _)| at);
-        let (origin, path) = text.split_at(slash.unwrap_or(text.len()));
+        let (origin, path) = Origin::split_path(text);
         let wrong = |_| {
             format!(
                 "{text:?} is not a web site; write for example https://my.site or https://my.site/tv"
@@ -78,6 +77,12 @@ impl Origin {
                 "{path:?} is no plain path; write for example https://example.org/tv"
             )),
         }
+    }
+
+    /// Divides a site into origin and path.
+    pub(crate) fn split_path(site: &str) -> (&str, &str) {
+        let slash = site.match_indices('/').nth(2).map(|(at, _)| at);
+        site.split_at(slash.unwrap_or(site.len()))
     }
 
     /// Whether only its own machine reaches it.

@@ -114,9 +114,22 @@ fn tell_playlist(link: &str) {
     }
 }
 
+/// Older nodes refuse a site with a path. They are told the origin, and the path is added to their link.
+async fn issue(node: &Client, mut request: LinkRequest) -> Result<Written, Failure> {
+    match (node.issue_link(&request).await, request.wish.site.take()) {
+        (Err(refusal), Some(site)) if refusal.error.contains("scheme and host alone") => {
+            request.wish.site = Some(Origin::split_path(&site).0.to_owned());
+            let mut written = node.issue_link(&request).await?;
+            written.link = site + Origin::split_path(&written.link).1;
+            Ok(written)
+        }
+        (answer, _) => answer,
+    }
+}
+
 /// Has a link written, and says who can open it.
 async fn give(node: &Client, wish: Wish, server_only: bool) -> Result<Written, Failure> {
-    let written = node.issue_link(&LinkRequest { wish, server_only }).await?;
+    let written = issue(node, LinkRequest { wish, server_only }).await?;
     let until = output::utc(u64::from(written.until_unix_s) * 1000);
     info!(
         "the link expires at {until}, also for those who are watching then; --for sets how long it lasts"
