@@ -9,7 +9,8 @@
 //!    number. None holds less than one of ours, so the numbers only grow, whenever and wherever a playlist is
 //!    begun anew: by a node that was restarted, or after a while in which nobody watched.
 //! 4. Players begin three target durations before the end (6.3.3), so a playlist is as long before it is shown.
-//! 5. All qualities share one playlist, and so its numbers (6.2.4). They are cut out of a media segment at the first request.
+//! 5. All qualities share one playlist, and so its numbers (6.2.4). They are cut out of a media segment at the
+//!    first request.
 //! 6. After `ENDED` without a segment the playlist ends. The next show's playlist has nothing of this one.
 
 use super::player::{self, Channel, Played, Player};

@@ -1,5 +1,6 @@
 //! Measures a stream as it is played.
 
+use bytes::Bytes;
 use std::time::{Duration, Instant};
 
 /// The rate is the mean over this much of the stream, so that keyframes hardly matter.
@@ -33,7 +34,8 @@ impl Meter {
     }
 
     /// Counts the next segment.
-    pub fn note(&mut self, cut_unix_ms: u64, bytes: usize) {
+    pub fn note(&mut self, cut_unix_ms: u64, payload: &[Bytes]) {
+        let bytes: usize = payload.iter().map(Bytes::len).sum();
         let window = self.window.filter(|(from, _)| *from <= cut_unix_ms);
         let window = window.map(|(from, before)| (from, before + bytes as u64));
         self.window = Some(match window {
@@ -61,7 +63,8 @@ mod tests {
     fn the_rate_does_not_depend_on_the_length_of_segments() {
         for ms in [100, 250, 1_000] {
             let mut meter = Meter::start();
-            (0..100).for_each(|number| meter.note(number * ms, ms as usize * 125));
+            let payload = [25, 100].map(|bytes| Bytes::from(vec![0; ms as usize * bytes]));
+            (0..100).for_each(|number| meter.note(number * ms, &payload));
             assert_eq!(meter.read().bits_per_s, 1_000_000);
         }
     }
