@@ -105,8 +105,9 @@ fn a_source_whose_uplink_is_slower_than_the_stream_sends_whole_segments() {
         let (shares, upload) = show.run(10);
         assert!(shares.iter().all(|share| *share >= 0.4) && upload < 0.75);
         show.measure_source(None);
-        show.run(2);
-        assert!(all_play(&show.run(4).0));
+        let ((_, recovering), (shares, steady)) = (show.run(2), show.run(4));
+        assert!(all_play(&shares));
+        assert!(recovering < steady * 1.05, "dropped segments were repaired");
     }
 }
 

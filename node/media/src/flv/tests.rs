@@ -162,7 +162,13 @@ fn adts_names_the_core_of_he_aac() {
 
 #[test]
 fn another_codec_is_handed_over_with_the_last_keyframe() {
-    let (mut remuxer, tags) = (Remuxer::default(), [avc_config(1), frame(0, &[0x65])]);
+    let mut remuxer = Remuxer::default();
+    let tags = [
+        avc_config(1),
+        frame(0, &[0x65]),
+        frame(40, &[0x65]),
+        frame(80, &[0x41]),
+    ];
     assert!(tags.iter().all(|it| remuxer.push(it).is_ok()));
     assert_eq!(
         remuxer.push(&tag(AUDIO, 0, &[0x2f, 0xff])),
@@ -174,7 +180,7 @@ fn another_codec_is_handed_over_with_the_last_keyframe() {
     );
     assert_eq!(
         remuxer.handover(),
-        [HEADER, &tags[0].0, &tags[1].0].concat()
+        [HEADER, &tags[0].0, &tags[2].0, &tags[3].0].concat()
     );
 }
 
