@@ -239,6 +239,27 @@ fn a_relay_is_confirmed_when_it_delivers_and_dropped_when_it_is_late() {
     }
 }
 
+#[test]
+fn a_relay_that_delivers_late_is_kept_for_a_while_but_not_for_repeating_itself() {
+    let (first, rest) = (ShardSet::one(0), ALL.without(ShardSet::one(0)));
+    for (repeats, dropped_at) in [(false, 40), (true, 4)] {
+        let mut tab = awaiting_a_relay(0);
+        let dropped = (1..100).find(|&number| {
+            let ms = number * 1000;
+            from_node(&mut tab, ms, messages(&coded(1, number, PAYLOAD), rest));
+            let outputs = give(&mut tab, ms + 700, [Input::Wake]);
+            let sent = coded(1, if repeats { 1 } else { number }, PAYLOAD);
+            give(
+                &mut tab,
+                ms + 900,
+                sent.shards(first).map(|it| Input::FromPeer(7, it)),
+            );
+            outputs.contains(&to_node(ToNode::Close(7, Reason::Late)))
+        });
+        assert_eq!(dropped, Some(dropped_at));
+    }
+}
+
 /// A tab whose relay in pair 7 has delivered stripe 0 of segment 0 this late, and that has the rest of segment 1 at 1 s.
 fn awaiting_a_relay(delay_ms: u64) -> Tab {
     let mut tab = tab(Mode::Receive, 1);

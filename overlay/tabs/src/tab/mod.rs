@@ -6,7 +6,8 @@
 //! * **confirmation**: a relay has delivered its stripe of a segment in time → tell the node, which then stops sending it.
 //! * **repair**: shards are missing at their deadline, at most [`REPAIR_AFTER`] after their header, or their relay is gone →
 //!   request them from the node. Deadlines are also checked at every message, since browsers throttle the timers of hidden tabs.
-//! * **late relay**: a confirmed relay misses three segments in a row → close the pair.
+//! * **late relay**: a confirmed relay misses three segments in a row → close the pair. One that still delivers, only late,
+//!   may miss forty: a busy processor makes all pairs late at once, and connecting anew would keep it busy.
 //! * **back-off**: the uplink's queue grows → close the newest third of the pairs that it relays.
 
 mod timeout;
@@ -40,8 +41,9 @@ use window::{Invalid, Window};
 
 /// The latest after its header that a segment's missing shards are requested: just under three segments of the usual length.
 pub const REPAIR_AFTER: Duration = Duration::from_millis(700);
-/// A relay is dropped after this many misses in a row.
+/// A relay is dropped after this many misses in a row, and after that many if it still delivers.
 const MISSES: u8 = 3;
+const LATE_MISSES: u8 = 40;
 /// The most shards of one relay that wait for their headers.
 const EARLY_SHARDS: usize = 16;
 /// How many shards a relay may send in a second, and at once. The most that it owes are 8 of each segment of 50 ms.
@@ -128,8 +130,9 @@ struct Pair {
     /// The rest is a receiver's.
     is_confirmed: bool,
     misses: u8,
-    /// The shards that the relay has sent of segments that are not due.
+    /// The shards that the relay has sent of segments that can still be played, and when it last completed its stripe of one.
     delivered: BTreeMap<SegmentNumber, ShardSet>,
+    delivered_at: Time,
     early: VecDeque<(Shard, Bytes)>,
     allowance: Bucket,
 }
@@ -289,7 +292,7 @@ impl Tab {
                 self.window.begin(now, claim);
                 self.timeout.decay();
                 self.tell(ToNode::Probe(now.as_micros() / 1000));
-                self.take_early_shards(&stream);
+                self.take_early_shards(now, &stream);
             }
             ToTab::Shard(shard) => {
                 if let Some(is_new) = self.window.add(&stream, &shard)? {
@@ -346,6 +349,7 @@ impl Tab {
             is_confirmed: false,
             misses: 0,
             delivered: BTreeMap::new(),
+            delivered_at: Time::ZERO,
             early: VecDeque::new(),
             allowance: Bucket::new(SHARDS_PER_S, SHARDS_PER_S),
         };
@@ -415,7 +419,7 @@ impl Tab {
                 if let Some(since) = self.window.since(shard.segment) {
                     self.timeout.measure(now.since(since));
                 }
-                self.take_shard(&stream, id, (shard, bytes))
+                self.take_shard(now, &stream, id, (shard, bytes))
             }
             _ => Err(Invalid),
         }
@@ -423,6 +427,7 @@ impl Tab {
 
     fn take_shard(
         &mut self,
+        now: Time,
         stream: &Stream,
         id: PairId,
         (shard, message): (Shard, Bytes),
@@ -442,23 +447,36 @@ impl Tab {
             self.forward(stream.stripe_of(shard.number), &message);
         }
         let is_awaited = self.window.awaited().any(|(it, _)| it == shard.segment);
-        let Some(pair) = self.pairs.get_mut(&id).filter(|_| is_awaited) else {
+        let is_recent = |segment| {
+            self.window
+                .since(segment)
+                .is_some_and(|at| now < at + SKIP_AFTER)
+        };
+        let Some(pair) = self.pairs.get_mut(&id).filter(|_| is_recent(shard.segment)) else {
             return Ok(());
         };
+        while pair
+            .delivered
+            .first_key_value()
+            .is_some_and(|(it, _)| !is_recent(*it))
+        {
+            pair.delivered.pop_first();
+        }
         let delivered = pair.delivered.entry(shard.segment).or_default();
-        delivered.insert(shard.number);
-        if *delivered == stream.shards_of(pair.stripe) && !pair.is_confirmed {
-            pair.is_confirmed = true;
-            self.tell(ToNode::Confirm(id));
+        if delivered.insert(shard.number) && *delivered == stream.shards_of(pair.stripe) {
+            pair.delivered_at = now;
+            if is_awaited && !std::mem::replace(&mut pair.is_confirmed, true) {
+                self.tell(ToNode::Confirm(id));
+            }
         }
         Ok(())
     }
 
-    fn take_early_shards(&mut self, stream: &Stream) {
+    fn take_early_shards(&mut self, now: Time, stream: &Stream) {
         let pairs = self.pairs.iter_mut();
         let early = pairs.flat_map(|(&id, it)| it.early.drain(..).map(move |shard| (id, shard)));
         for (id, shard) in early.collect::<Vec<_>>() {
-            let taken = self.take_shard(stream, id, shard);
+            let taken = self.take_shard(now, stream, id, shard);
             self.close_if_invalid(id, taken);
         }
     }
@@ -478,7 +496,6 @@ impl Tab {
             }
             let mut late = Vec::new();
             for (&id, pair) in &mut self.pairs {
-                pair.delivered.retain(|segment, _| *segment > number);
                 let lacks = !stream
                     .shards_of(pair.stripe)
                     .intersection(missing)
@@ -488,7 +505,9 @@ impl Tab {
                 } else {
                     0
                 };
-                late.extend((pair.misses >= MISSES).then_some(id));
+                let delivers = now < pair.delivered_at + self.timeout.get() * MISSES.into();
+                let most = if delivers { LATE_MISSES } else { MISSES };
+                late.extend((pair.misses >= most).then_some(id));
             }
             for id in late {
                 self.close(id, Reason::Late);
