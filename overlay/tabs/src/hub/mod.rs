@@ -266,6 +266,7 @@ impl<K: Copy + Ord> Hub<K> {
         let (mut loaded, mut carried, mut fluent) = (Vec::new(), 0.0, 0.0);
         for session in self.sessions.values_mut() {
             let Some(mut reading) = session.path.read(now) else {
+                carried += session.path.first_bytes_per_s(now).unwrap_or(0.0);
                 continue;
             };
             reading.lags &= !report::is_recent(now, session.busy_at);

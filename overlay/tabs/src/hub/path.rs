@@ -101,6 +101,14 @@ impl Path {
             })
     }
 
+    /// What a path carries that is too new to be [read](Path::read). It fills a player's buffer, and so takes the most.
+    pub fn first_bytes_per_s(&self, now: Time) -> Option<f64> {
+        let (first, last) = self.samples.front().zip(self.samples.back())?;
+        let age = now.since(first.header.sent).max(RECENT);
+        (first.header.bytes_before == 0)
+            .then(|| last.header.bytes_before as f64 / age.as_secs_f64())
+    }
+
     /// Its state, if it has carried live video lately.
     pub fn read(&self, now: Time) -> Option<Reading> {
         let mut samples = self.samples.iter().rev().peekable();

@@ -253,3 +253,24 @@ fn signalling_overtakes_video() {
         ToTab::Echo(7, now_ms).encode()
     );
 }
+
+#[test]
+fn a_newcomer_that_fills_its_buffer_does_not_make_the_uplink_look_short() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 5.6, 3);
+        world.join(VERSION);
+        let mut segment = world.segment.clone();
+        for number in 4..16 {
+            (segment.number, segment.random_access) = (number, number == 4);
+            world
+                .hub
+                .offer(at(world.now_ms), 3, &segment, SEGMENT_BYTES);
+            if number % 2 == 0 {
+                (0..10).for_each(|_| world.step());
+            }
+        }
+        world.run(3);
+        let streams = world.hub.uplink.budget().unwrap() / (4 * SEGMENT_BYTES) as f64;
+        assert!(streams > 4.0, "{streams}");
+    }
+}
