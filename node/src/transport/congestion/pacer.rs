@@ -4,8 +4,8 @@
 //!   below the *defended* rate: the floor, or a little less than the line is known to carry.
 //! * **overload**: loss is heavy even at that rate, or the queue is very long → defend only a little less than gets through.
 //!   A peer that only relays takes long waits of its bursts for that too: others can do its work.
-//! * **competition**: the queue stands all the same, so it is somebody else's → go back up to the floor, as Copa does in its
-//!   competitive mode.
+//! * **competition**: the queue stands all the same, so it is somebody else's → defend the floor and no more, as Copa does in its
+//!   competitive mode. A rate that is hardly used stays: a longer route looks the same.
 //! * **probing**: there is no queue → raise the rate, faster and faster. While little of it is used, a short queue says nothing
 //!   (RFC 7661), and it grows slowly.
 
@@ -70,6 +70,7 @@ impl Pacer {
         let is_long = standing > OVERLOAD_DELAY.max(self.overload_delay * 2) && !drains;
         let waits = sample.delay.min(before.delay) > RELAY_DELAY.max(self.overload_delay * 2);
         let is_long = is_long || waits && !is_source && (floor / 4.0..floor / 2.0).contains(&sent);
+        let is_used = sent >= rate / 3.0;
         let is_at_defended = rate <= self.defended(floor) * 1.05;
 
         if (loses && is_at_defended || is_long) && self.since_cut > SAMPLES {
@@ -85,8 +86,8 @@ impl Pacer {
                 let burst = sent * SAMPLE_EVERY.as_secs_f64();
                 self.cut(CUT * burst / (burst / rate + 2.0 * sample.delay.as_secs_f64()));
             }
-        } else if self.standing >= COMPETITION && !drains && !loses {
-            self.carried = self.carried.max((1.05 * rate).min(floor) / CUT);
+        } else if self.standing >= COMPETITION && is_used && !drains && !loses {
+            self.carried = self.carried.max(1.05 * rate / CUT).min(floor / CUT);
         }
 
         let is_quiet = sample.delay < QUIET && !loses;
@@ -101,7 +102,7 @@ impl Pacer {
         if sample.standing < QUIET && is_quiet {
             self.overload_delay = Duration::ZERO;
         }
-        self.quiet = match (is_quiet, sent >= rate / 3.0) {
+        self.quiet = match (is_quiet, is_used) {
             (true, true) => self.quiet + u32::from(is_busy),
             (true, false) => 1,
             // Jitter must not keep it below the floor.

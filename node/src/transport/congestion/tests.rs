@@ -314,6 +314,37 @@ fn video_and_a_bulk_transfer_share_the_uplink() {
 }
 
 #[test]
+fn a_standing_queue_leaves_at_most_the_floor_and_raises_no_unused_rate() {
+    let after = |phases: &[(usize, u64, u64)]| {
+        let (mut pacer, mut rate) = (Pacer::default(), None);
+        for &(samples, wanted, queue_ms) in phases {
+            let delay = Duration::from_millis(queue_ms);
+            for _ in 0..samples {
+                let bytes = wanted.min(rate.unwrap_or(wanted)) / 32;
+                rate = pacer.sample(
+                    Sample {
+                        delay,
+                        standing: delay,
+                        loss: 0.0,
+                        bytes,
+                    },
+                    FLOOR,
+                    false,
+                );
+            }
+        }
+        rate.unwrap()
+    };
+    let beside_others = after(&[(8, 2 * FLOOR, 0), (200, 2 * FLOOR, 60)]);
+    assert!(
+        (FLOOR..FLOOR * 11 / 10).contains(&beside_others),
+        "{beside_others}"
+    );
+    let on_a_longer_route = after(&[(8, 4 * MBIT, 300), (200, MBIT / 2, 60)]);
+    assert!(on_a_longer_route < 5 * MBIT, "{on_a_longer_route}");
+}
+
+#[test]
 fn a_slow_downlink_is_not_flooded_and_slows_no_other() {
     for mut world in worlds(500 * MBIT, 0).filter(|it| it.connections.len() > 1) {
         world.wanted = 6 * MBIT * world.connections.len() as u64;
