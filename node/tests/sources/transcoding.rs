@@ -110,7 +110,16 @@ async fn a_dead_ffmpeg_is_replaced_at_the_next_keyframe() {
 }
 
 #[test]
-fn only_an_ffmpeg_that_is_too_slow_is_reported() {
+fn only_an_ffmpeg_that_is_too_slow_for_qualities_is_reported() {
+    only_a_slow_ffmpeg_is_reported("--qualities=144p");
+}
+
+#[test]
+fn only_an_ffmpeg_that_is_too_slow_for_a_file_is_reported() {
+    only_a_slow_ffmpeg_is_reported("--transcode");
+}
+
+fn only_a_slow_ffmpeg_is_reported(option: &str) {
     let Some(_) = tool("ffmpeg") else { return };
     let film = Film::made(&format!("{PICTURES} -t 4 {X264} -f mpegts"));
     let stages = [Stage::begin(), Stage::begin()];
@@ -119,8 +128,7 @@ fn only_an_ffmpeg_that_is_too_slow_is_reported() {
         stages[at].publish(&[
             film.0.to_str().unwrap(),
             "--loop",
-            "--qualities",
-            "144p",
+            option,
             "--ffmpeg",
             ffmpeg.to_str().unwrap(),
         ])

@@ -7,6 +7,7 @@ use super::{
     live::{self, Address, AddressError, Protocol, udp},
     looping::{self, Opener},
     preview::Preview,
+    transcoder::warn_if_slow,
     transport_stream::Pace,
 };
 use crate::{
@@ -212,12 +213,19 @@ impl Opening {
         transcode: bool,
     ) -> Result<Input, SourceError> {
         ffmpeg::check(&self.ffmpeg, what).await?;
+        // A pipe may be slow itself.
+        let is_judged = transcode && matches!(origin, Origin::File { .. });
         let job = Job {
             origin,
             encoding: transcode.then_some(self.encoding),
             from: Duration::ZERO,
         };
-        Ok(Feed::start(&self.ffmpeg, job)?.input())
+        let output = Feed::start(&self.ffmpeg, job)?.input();
+        Ok(if is_judged {
+            warn_if_slow(output)
+        } else {
+            output
+        })
     }
 }
 

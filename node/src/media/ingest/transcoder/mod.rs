@@ -5,8 +5,10 @@
 //! * **overload**: ffmpeg is slower than the stream → a warning says by how much.
 
 mod runs;
+mod speed;
 
 pub(super) use runs::Layout;
+pub(super) use speed::warn_if_slow;
 
 use super::{
     Format, Input,
@@ -16,6 +18,7 @@ use super::{
 use bytes::Bytes;
 use futures::{TryStreamExt, stream};
 use runs::Runs;
+use speed::Speed;
 use std::{
     io,
     path::{Path, PathBuf},
@@ -30,11 +33,6 @@ use tracing::warn;
 /// An ffmpeg that neither reads nor writes for this long hangs.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RESTART_AFTER: Duration = Duration::from_millis(500);
-/// Its speed is judged once the input has waited for it this long in all.
-const JUDGED_AFTER: Duration = Duration::from_secs(8);
-/// A longer wait may be the reader's, who has paused.
-const LONGEST_WAIT: Duration = Duration::from_secs(2);
-const LEAST_SPEED: f64 = 0.95;
 
 /// The stream of one sender, encoded by the options that `output` gives for its layout. Its timestamps begin at `start`.
 pub(super) fn transcode(
@@ -175,32 +173,5 @@ impl Running {
         timeout(TIMEOUT, self.output.try_next())
             .await
             .map_err(hangs)?
-    }
-}
-
-/// Compares how long the input waits for ffmpeg with how much of the stream ffmpeg takes meanwhile.
-#[derive(Default)]
-struct Speed {
-    waited: Duration,
-    since: Duration,
-    is_slow: bool,
-}
-
-impl Speed {
-    fn note(&mut self, waited: Duration, position: Duration) {
-        self.waited += waited.min(LONGEST_WAIT);
-        let taken = position - self.since;
-        if self.waited.max(taken) < JUDGED_AFTER {
-            return;
-        }
-        let speed = taken.div_duration_f64(self.waited);
-        let is_slow = speed < LEAST_SPEED;
-        if is_slow && !self.is_slow {
-            warn!(
-                "transcoding is too slow: it runs at {:.0} % of real time, so the video falls behind; choose fewer or lower --qualities, or send smaller video or fewer frames",
-                100.0 * speed
-            );
-        }
-        (self.waited, self.since, self.is_slow) = (Duration::ZERO, position, is_slow);
     }
 }
