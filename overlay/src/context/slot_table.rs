@@ -36,6 +36,11 @@ pub(crate) struct SlotTable {
 }
 
 impl SlotTable {
+    /// Whether the cluster has so few members that a viewer can hardly do without any of them.
+    pub fn is_small(&self) -> bool {
+        self.fellows.len() <= 4
+    }
+
     pub fn new(
         epoch: &Arc<Epoch>,
         me: PeerId,

@@ -10,7 +10,7 @@
 //! * **refusal**: a fellow is refused if more than a quarter of the remembered shards are missing ([`MISSES`] at
 //!   least), or if fewer than [`TIMELY`] of [`REMEMBERED`] were timely; but not if the last two came and one of them
 //!   was timely. A fellow with uplink relief only has to deliver something. A free rider that returns is refused until
-//!   its last two shards came.
+//!   its last two shards came. In a small cluster, where one refusal starves a member, delivering something is enough too.
 //! * **grace**: a member with a good record stops delivering → it is refused as usual, but reported only after [`GRACE`].
 //!   In a small cluster one second fills a record, and a member whose downlink fails needs longer to ask for a pause.
 //! * **outage**: this peer skips two segments in a row → it clears the records of members that sent anything lately, and
@@ -211,7 +211,10 @@ impl Stream {
     pub(super) fn refuse(&mut self, table: &SlotTable) {
         let refused = |slot: &u8| {
             let state = table.holder(*slot).and_then(|link| self.links.get(link));
-            state.is_some_and(|state| state.contribution.is_refused())
+            let record = state.map(|state| state.contribution);
+            record.is_some_and(|it| {
+                it.is_refused() && (!table.is_small() || it.gave == 0 || it.is_free_rider)
+            })
         };
         self.refused = (0..self.n).filter(refused).collect();
     }

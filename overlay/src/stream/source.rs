@@ -17,6 +17,7 @@ use crate::{
         PeerContext, ablation::Mechanism, links::LinkId, segment_ops, slot_table::SlotTable,
     },
     io::{Class, Cut, Event, PublishError},
+    message::ShardWants,
     network::view::SegmentNumber,
 };
 
@@ -35,6 +36,8 @@ pub(super) struct Source {
     budget: Budget,
     /// Whether relays got enough of the last segment to decode it.
     pub feeds_relays: bool,
+    /// How many shards of it they got.
+    pub copies: usize,
 }
 
 impl Source {
@@ -46,6 +49,7 @@ impl Source {
             bucket,
             budget: Budget::default(),
             feeds_relays: false,
+            copies: 0,
         }
     }
 
@@ -132,6 +136,7 @@ impl Stream {
             self.carry(context, number);
             let (first, further) = routes.copies(rotation, parity, budget);
             self.own.feeds_relays = first.len() >= k;
+            self.own.copies = first.len() + further.len();
             // Without relays, the first copies are those for a subscriber.
             let count = first.len().max(self.subscribers.granted().min(k));
             self.own.budget.spend(context, count * shard_bytes);
@@ -150,15 +155,20 @@ impl Stream {
     ///
     /// A shard goes to two neighbours if some members call the relay silent, and not to the relay at all if most do,
     /// unless fewer than `k` slots would be left: then this peer may have been late itself, and relays that get nothing
-    /// could never show otherwise.
+    /// could never show otherwise. Those that say themselves that they serve nobody are the last to get that chance.
     fn routes(&self, context: &PeerContext, rotation: Rotation, table: &SlotTable) -> Routes {
         let silent = self.silent_to(table, |callers, fellows| callers * 2 > fellows);
-        let left = self.n - silent.union(table.mine).len();
-        let silent = if left < self.k { Set64::EMPTY } else { silent };
+        // A member that delivers on most of its slots would on the others too, if it got their shards.
+        let members = table.fellows.iter().map(|link| table.slots_of(*link));
+        let delivering = members.filter(|slots| slots.intersection(silent).len() * 2 < slots.len());
+        let silent = delivering.fold(silent, Set64::without);
+        let leaves_enough = |slots: &Set64| self.n - slots.union(table.mine).len() >= self.k;
+        let silent = [silent, silent.intersection(self.refusing_all(table))];
+        let silent = silent.into_iter().find(leaves_enough).unwrap_or_default();
         let doubtful = self.silent_to(table, |callers, fellows| callers * SOME > fellows);
         // On a tight uplink whole streams for some are better than the same few shards for each.
         let silent = match context.upload.ceiling() {
-            Some(_) if table.fellows.len() > 1 => silent.union(self.cut_off(table)),
+            Some(_) if table.fellows.len() > 1 => silent.union(self.cut_off(context, table)),
             _ => silent,
         };
         let (mut routes, bypassed) = (Routes::default(), self.bypassed(table));
@@ -213,13 +223,33 @@ impl Stream {
             && table.fellows.iter().filter(refuses).count() >= 2
     }
 
-    /// The slots of members that all others call silent, and that ask this peer for a subscription.
-    fn cut_off(&self, table: &SlotTable) -> Set64 {
-        let asking = self.subscribers.links().map(|link| table.slots_of(link));
+    /// The slots of members that all others call silent, that call all others silent, and that ask this peer for the
+    /// whole stream. One that gets shards from another member is only late, and needs its own shards to catch up.
+    fn cut_off(&self, context: &PeerContext, table: &SlotTable) -> Set64 {
         let silent = self.silent_to(table, |callers, fellows| {
             callers > 0 && callers + 1 >= fellows
         });
-        silent.intersection(asking.fold(Set64::EMPTY, Set64::union))
+        let asking = self.subscribers.wanting_all(context.now);
+        silent.intersection(self.naming_all(table, asking, |wants| wants.silent))
+    }
+
+    /// The slots of members that refuse all others, as those do whose uplink is too slow.
+    fn refusing_all(&self, table: &SlotTable) -> Set64 {
+        self.naming_all(table, table.fellows.iter().copied(), |wants| wants.refused)
+    }
+
+    /// The slots of those `links` whose wants have all other viewers' slots in this field.
+    fn naming_all(
+        &self,
+        table: &SlotTable,
+        links: impl Iterator<Item = LinkId>,
+        field: fn(ShardWants) -> Set64,
+    ) -> Set64 {
+        let slots = links.filter_map(|link| {
+            let (own, named) = (table.slots_of(link), field(self.wants_of(link, table)?));
+            (named.union(own).union(table.mine).len() == self.n).then_some(own)
+        });
+        slots.fold(Set64::EMPTY, Set64::union)
     }
 
     /// The percentage of slots that deliver nothing, as at least some fellows report it. Most fellows may be liars that

@@ -158,6 +158,35 @@ fn a_member_that_was_refused_plays_again_once_it_can_relay() {
 }
 
 #[test]
+fn a_small_cluster_serves_a_member_whose_shards_are_late() {
+    for size in [4, 5] {
+        let mut show = Show::new(1, size);
+        show.measure_source(Some(RATE * 2));
+        let late = show.viewers[0];
+        show.town.course.late.insert(late, SEGMENT * 5);
+        show.run(3);
+        assert!(all_play(&show.run(8).0));
+        assert!(reception(&show.town, late).cluster_shards >= 16);
+    }
+}
+
+#[test]
+fn a_source_keeps_room_for_repairs_after_its_only_two_relays_were_late() {
+    let mut show = Show::new(1, 4);
+    show.measure_source(Some(RATE * 2));
+    let weak = show.town.peers.get_mut(&show.viewers[2]).unwrap();
+    weak.measure_uplink(Some(RATE / 2));
+    show.run(2);
+    let late = show.viewers[..2].iter().map(|id| (*id, SEGMENT * 3));
+    show.town.course.late.extend(late);
+    show.run(2);
+    show.town.course.late.clear();
+    show.run(4);
+    let (shares, upload) = show.run(4);
+    assert!(all_play(&shares) && upload < 1.75);
+}
+
+#[test]
 fn a_newcomer_whose_shards_come_later_than_their_probes_is_no_free_rider() {
     let mut show = Show::new(1, 1);
     let (newcomer, source) = (show.town.stranger(0), show.town.source());

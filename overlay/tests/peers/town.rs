@@ -55,6 +55,8 @@ pub struct Links {
     pub withheld: BTreeSet<(PeerId, PeerId)>,
     /// Peers behind symmetric NAT, which reach each other only through a circuit relay.
     pub symmetric: BTreeSet<PeerId>,
+    /// How long the shards of these senders wait in their uplinks.
+    pub late: BTreeMap<PeerId, Duration>,
     /// The downlinks that limit shards.
     pub downlinks: BTreeMap<PeerId, Downlink>,
     pub agreed: BTreeMap<PeerId, Vec<Agreed>>,
@@ -114,7 +116,8 @@ impl Course for Links {
             Some(downlink) => downlink.carry(now, frame.len())?,
             None => Duration::ZERO,
         };
-        (!is_lost).then_some(queued + Duration::from_millis(delay))
+        let late = self.late.get(&way.0).copied().filter(|_| is_shard);
+        (!is_lost).then_some(late.unwrap_or_default() + queued + Duration::from_millis(delay))
     }
 
     fn is_relayed(&self, (a, b): (PeerId, PeerId)) -> bool {

@@ -82,6 +82,8 @@ struct Subscriber {
     from: SegmentNumber,
     /// Whether it ever asked for slots.
     has_asked: bool,
+    /// When it last asked for the whole stream.
+    wanted_all: Option<Time>,
     changes: Bucket,
     /// When it may be probed next, and how often it was since it last sent a shard.
     probe_at: Time,
@@ -99,6 +101,13 @@ impl Subscribers {
 
     pub fn remove(&mut self, link: LinkId) {
         self.all.remove(&link);
+    }
+
+    /// The subscribers that have lately asked for the whole stream, whether they get it or not.
+    pub fn wanting_all(&self, now: Time) -> impl Iterator<Item = LinkId> {
+        let is_recent = move |at: Time| now < at + LEASE / 2;
+        let all = self.all.iter();
+        all.filter_map(move |(link, one)| one.wanted_all.is_some_and(is_recent).then_some(*link))
     }
 
     /// The subscribers that get shards.
@@ -157,6 +166,9 @@ impl Stream {
             sends_list: known.is_some_and(|known| known.sends_list),
             from: known.filter(|_| !had.is_empty()).map_or(next, |k| k.from),
             has_asked: known.is_some_and(|known| known.has_asked) || !wanted.slots.is_empty(),
+            wanted_all: (wanted.slots.len() >= self.k)
+                .then_some(now)
+                .or(known.and_then(|known| known.wanted_all)),
             changes,
             probed: known.map_or(0, |known| known.probed),
             probe_at: known.map_or(now, |known| known.probe_at),
@@ -273,14 +285,20 @@ impl Stream {
             (Some(ceiling), true) => {
                 // Whatever others make it send, some peers have to get the stream.
                 let least = upload.shards_in(ceiling / 4, self.k).min(2 * k);
-                let least = if self.own.feeds_relays {
-                    least
-                } else {
-                    least.max(k)
+                let least = match self.own.feeds_relays {
+                    // These shards queue before the first copies of a relay that nobody can do without.
+                    true if context.newest().is_small() => least / 2,
+                    true => least,
+                    false => least.max(k),
                 };
                 let left = (ceiling / 4 * 3).saturating_sub(upload.urgent.rate);
+                // The measured load takes seconds to show that relays have come.
+                let beside_relays = upload
+                    .shards_in(ceiling / 4 * 3, self.k)
+                    .saturating_sub(self.own.copies);
                 upload
                     .shards_in(left, self.k)
+                    .min(beside_relays)
                     .clamp(least, MAX_AT_SOURCE * k)
             }
             (None, true) => MAX_AT_SOURCE * k,
