@@ -12,7 +12,8 @@
 //!   was timely. A fellow with uplink relief only has to deliver something. A free rider that returns is refused until
 //!   its last two shards came. In a small cluster, where one refusal starves a member, delivering something is enough too.
 //! * **grace**: a member with a good record stops delivering → it is refused as usual, but reported only after [`GRACE`].
-//!   In a small cluster one second fills a record, and a member whose downlink fails needs longer to ask for a pause.
+//!   A member whose downlink fails needs that long to ask for a pause. In a small cluster one second fills a record, even
+//!   between two pauses, so there the grace lasts as long as the member has sent any shard lately.
 //! * **outage**: this peer skips two segments in a row → it clears the records of members that sent anything lately, and
 //!   counts them again from [`LATER`] segments after the newest. A congested source starves some relays more than others.
 //!   Once refused, these could neither decode nor deliver when it has recovered.
@@ -147,8 +148,10 @@ impl Contribution {
 impl Stream {
     /// How many of the last shards that a link owed it delivered, and how many those are: at most [`REMEMBERED`], none
     /// while it arrives or has its grace.
-    pub fn contribution_of(&self, link: LinkId) -> (u8, u8) {
-        let contribution = self.links.get(link).map(|state| state.contribution);
+    pub fn contribution_of(&self, context: &PeerContext, link: LinkId) -> (u8, u8) {
+        let state = self.links.get(link);
+        let state = state.filter(|it| !(context.newest().is_small() && it.gives(context.now)));
+        let contribution = state.map(|state| state.contribution);
         let contribution = contribution.filter(Contribution::is_reported);
         let Contribution { gave, owed, .. } = contribution.unwrap_or_default();
         (gave.count_ones() as u8, owed)

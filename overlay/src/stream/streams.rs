@@ -219,7 +219,7 @@ impl Streams {
         let link = context.links.find(peer).into_iter();
         let streams = link.flat_map(|link| {
             let streams = self.all.iter();
-            streams.map(move |stream| stream.contribution_of(link))
+            streams.map(move |stream| stream.contribution_of(context, link))
         });
         let (gave, owed) = streams.fold((0, 0), |(gave, owed), (more, due)| {
             (gave + u32::from(more), owed + u32::from(due))

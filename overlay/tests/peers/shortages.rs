@@ -158,6 +158,18 @@ fn a_member_that_was_refused_plays_again_once_it_can_relay() {
 }
 
 #[test]
+fn a_small_cluster_keeps_a_member_through_an_outage_but_not_for_ever() {
+    let mut show = Show::new(1, 5);
+    let (weak, source) = (show.viewers[0], show.town.source());
+    let others = show.viewers[1..].iter().map(|other| (weak, *other));
+    show.town.course.withheld.extend(others);
+    show.run(10);
+    assert_eq!(show.town.put_out(source), []);
+    show.run(10);
+    assert!(show.town.put_out(source).iter().any(|(id, _)| *id == weak));
+}
+
+#[test]
 fn a_small_cluster_serves_a_member_whose_shards_are_late() {
     for size in [4, 5] {
         let mut show = Show::new(1, size);
