@@ -7,6 +7,7 @@
 use std::{
     hash::{BuildHasher, RandomState},
     net::IpAddr,
+    panic::RefUnwindSafe,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -32,6 +33,9 @@ pub(crate) struct Budget {
     queues: Vec<Queue>,
     turn: tokio::sync::Mutex<()>,
 }
+
+// `Tickets` is public and unwind safe. Tokio's locks are not, but here they guard no data.
+impl RefUnwindSafe for Budget {}
 
 struct Queue {
     places: Arc<Semaphore>,
