@@ -13,6 +13,7 @@ pub mod arena;
 pub mod attack;
 pub mod baselines;
 mod compat;
+pub mod compression;
 pub mod data;
 pub mod experiment;
 pub mod graph;

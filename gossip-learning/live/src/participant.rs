@@ -258,6 +258,10 @@ impl Participant {
         }
     }
 
+    pub(crate) fn has_partner(&self, peer: PeerId) -> bool {
+        self.partners.contains_key(&peer)
+    }
+
     /// Whether a round is to begin at this time.
     pub fn is_due(&self, unix_ms: u64) -> bool {
         self.task.round_at(unix_ms) > self.round

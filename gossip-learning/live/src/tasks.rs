@@ -130,7 +130,12 @@ impl Tasks {
         match item {
             Item::Tasks(names) => {
                 for (name, part) in &mut self.parts {
-                    part.partner(from, names.iter().take(MAX_TASKS).any(|one| one == name));
+                    let takes_part = names.iter().take(MAX_TASKS).any(|one| one == name);
+                    // It ignored what it was told before it joined.
+                    if takes_part && !part.has_partner(from) {
+                        self.told.to.remove(&from);
+                    }
+                    part.partner(from, takes_part);
                 }
             }
             Item::Model(model) => {

@@ -50,7 +50,8 @@ impl Arena {
             bench.panel.note(model, plane.start(), peer as u32, age)
         };
         bench.newest.clear();
-        bench.newest.extend((0..self.peers()).map(note));
+        let models = self.peers() + usize::from(self.options.has_server());
+        bench.newest.extend((0..models).map(note));
     }
 
     /// Lets a peer's panel weigh what came.
@@ -69,6 +70,7 @@ impl Arena {
             weights,
         } = bench;
         let plane = &self.planes[slot];
+        let norm = crate::vector::norm(plane.newest(peer as usize));
         notes.clear();
         notes.extend(came.iter().map(|arrival| match arrival.letter {
             None => newest[arrival.from as usize],
@@ -78,11 +80,11 @@ impl Arena {
             }
         }));
         let (peers, graph) = (self.peers(), links(&self.settings, world));
+        // Clients judge nothing, so a server keeps its records and notes in the place of the first.
+        let is_server = peer == self.server();
+        let seat = if is_server { 0 } else { peer as usize };
         let first = slot * records(&self.settings, world);
-        let own = graph.map_or(
-            peer as usize * peers..(peer as usize + 1) * peers,
-            |graph| graph.arcs(peer),
-        );
+        let own = graph.map_or(seat * peers..(seat + 1) * peers, |graph| graph.arcs(peer));
         let records = self
             .records
             .get_mut(first + own.start..first + own.end)
@@ -99,25 +101,24 @@ impl Arena {
         };
         // The note of the own merged model lies behind those of others.
         let is_own = |note: &Note| note.from == peer;
-        let merged = inbox.take_back(peer as usize, |numbers, age| {
-            Note::read(numbers, age).filter(is_own)
-        });
+        let merged = inbox.take_back(seat, |numbers, age| Note::read(numbers, age).filter(is_own));
         let held = inbox
-            .held(peer as usize)
+            .held(seat)
             .filter_map(|(numbers, age)| Note::read(numbers, age));
         before.clear();
         before.extend(held.filter(|note| !is_own(note)));
         let memory = Memory {
-            merged,
+            merged: merged.filter(|_| !is_server),
             before,
             records,
+            norm,
             place: &place,
         };
         let merged = panel.weigh(newest[peer as usize], notes, memory, weights);
         let mut numbers = [0.0; Note::WIDTH];
         for note in notes.iter().chain([&merged]) {
             note.write(&mut numbers);
-            inbox.push(peer as usize, &numbers, note.age);
+            inbox.push(seat, &numbers, note.age);
         }
     }
 }

@@ -12,6 +12,9 @@ pub(super) struct Sessions {
     /// Rounds left of the session of each peer; zero when it is offline.
     left: Vec<u32>,
     offline: Vec<u32>,
+    /// The peers whose sessions ended last.
+    #[serde(skip)]
+    ended: Vec<u32>,
 }
 
 impl Sessions {
@@ -23,6 +26,7 @@ impl Sessions {
             churn,
             left: vec![0; peers],
             offline,
+            ended: Vec::new(),
         };
         for peer in online {
             sessions.left[peer as usize] = sessions.draw(rng);
@@ -38,22 +42,27 @@ impl Sessions {
         length.clamp(1.0, 1e9) as u32
     }
 
-    /// Ends the sessions that are over and begins as many others.
-    pub(super) fn step(&mut self, rng: &mut impl Rng) {
-        let before = self.offline.len();
+    /// Ends the sessions that are over and begins as many others. Returns the number of peers that went offline.
+    pub(super) fn step(&mut self, rng: &mut impl Rng) -> u64 {
+        self.ended.clear();
         let left = self.left.iter_mut().enumerate();
         for (peer, left) in left.filter(|(_, left)| **left > 0) {
             *left -= 1;
             if *left == 0 {
-                self.offline.push(peer as u32);
+                self.ended.push(peer as u32);
             }
         }
         // Everybody left first, so that no number is favoured among those who may come back.
-        for _ in before..self.offline.len() {
+        self.offline.extend(&self.ended);
+        for _ in 0..self.ended.len() {
             let next = random::below(rng, self.offline.len());
             let back = self.offline.swap_remove(next) as usize;
             self.left[back] = self.draw(rng);
         }
+        let ended = self.ended.iter();
+        ended
+            .filter(|peer| !self.is_online(**peer as usize))
+            .count() as u64
     }
 
     #[inline]

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 /// label, the root mean squared distance of rows from the nearest. Where there are no rows to judge by, errors are NaN.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Scores {
-    /// The mean over peers, on the test rows of each peer's own community.
+    /// The mean over peers, on the test rows of each peer's own community. Peers whose community has none are left out.
     pub own_mean: f64,
     /// The 95th percentile over peers of the same.
     pub own_p95: f64,
@@ -95,8 +95,17 @@ pub fn evaluate_with<T: Trainer>(
 ) -> Result<Measures, T::Error> {
     let sizes = community_sizes(world);
     let mut judge = |kind| -> Result<Scores, T::Error> {
-        let misses = misses(arena, world, peers, kind, trainer)?;
-        Ok(scores(arena, world, peers, &misses, &sizes))
+        let together = (MISSES / world.data.test.len().max(1)).min(TOGETHER);
+        let mut errors = Vec::with_capacity(peers.len());
+        for peers in peers.chunks((together / arena.settings.cache).max(1)) {
+            let misses = misses(arena, world, peers, kind, trainer)?;
+            let rows = world.data.test.len();
+            let of = |(place, peer): (usize, &u32)| {
+                Errors::of(arena, world, *peer, &misses[place * rows..][..rows])
+            };
+            errors.extend(peers.iter().enumerate().map(of));
+        }
+        Ok(scores(&errors, &sizes))
     };
     let local = judge(Kind::Local)?;
     let gated = arena.planes.len() > 1;
@@ -109,8 +118,8 @@ pub fn evaluate_with<T: Trainer>(
         local,
         global,
         age_mean: mean(ages.iter().copied()).unwrap_or(0.0),
-        age_p5: percentile(&ages, 0.05),
-        age_p95: percentile(&ages, 0.95),
+        age_p5: percentile(&ages, 0.05).unwrap_or(0.0),
+        age_p95: percentile(&ages, 0.95).unwrap_or(0.0),
         cosine_within: within.unwrap_or(1.0),
         cosine_between: between,
     })
@@ -125,50 +134,54 @@ fn community_sizes(world: World<'_>) -> Vec<f64> {
     sizes
 }
 
-/// The scores of `peers`, whose models miss the test rows by so much, one peer after another.
-fn scores(arena: &Arena, world: World<'_>, peers: &[u32], misses: &[f64], sizes: &[f64]) -> Scores {
-    let test = &world.data.test;
-    let squares = world.data.task == Task::Regression || !arena.learner().predicts_labels();
-    let mut own_errors = Vec::with_capacity(peers.len());
-    // Of each community: peers looked at, sum of their errors on own rows and on all rows.
-    let mut by_community = vec![(0.0, 0.0, 0.0); sizes.len()];
-    for (place, &peer) in peers.iter().enumerate() {
+/// The errors of one peer; none where there are no rows to judge by.
+struct Errors {
+    community: u32,
+    own: Option<f64>,
+    all: Option<f64>,
+}
+
+impl Errors {
+    /// Those of a peer whose model misses each test row by so much.
+    fn of(arena: &Arena, world: World<'_>, peer: u32, misses: &[f64]) -> Errors {
+        let squares = world.data.task == Task::Regression || !arena.learner().predicts_labels();
+        let error = |mean: f64| if squares { mean.sqrt() } else { mean };
         let community = world.partition.community(peer as usize);
-        let (mut own, mut all) = ((0.0, 0u32), (0.0, 0u32));
-        for (row, &off) in misses[place * test.len()..][..test.len()]
-            .iter()
-            .enumerate()
-        {
-            all = (all.0 + off, all.1 + 1);
-            if world.data.test_community[row] == community {
-                own = (own.0 + off, own.1 + 1);
-            }
+        let rows = misses.iter().zip(&world.data.test_community);
+        let own = rows.filter(|(_, of)| **of == community);
+        Errors {
+            community,
+            own: mean(own.map(|(miss, _)| *miss)).map(error),
+            all: mean(misses.iter().copied()).map(error),
         }
-        let error = |(sum, count): (f64, u32)| {
-            let mean = sum / f64::from(count);
-            if squares { mean.sqrt() } else { mean }
-        };
-        // A community without test rows is judged on all of them.
-        let own = error(if own.1 > 0 { own } else { all });
-        own_errors.push(own);
-        let sums = &mut by_community[community as usize];
-        *sums = (sums.0 + 1.0, sums.1 + own, sums.2 + error(all));
     }
-    own_errors.sort_by(f64::total_cmp);
-    // The sample takes small communities in on purpose: weigh them back.
-    let weighted = |value: fn(&(f64, f64, f64)) -> f64| {
-        let both = || by_community.iter().zip(sizes);
-        let seen = || both().filter(|(sums, _)| sums.0 > 0.0);
-        let total: f64 = seen().map(|(_, size)| size).sum();
-        let sum: f64 = seen().map(|(sums, size)| size * value(sums) / sums.0).sum();
-        sum / total.max(1.0)
+}
+
+/// The scores of a sample of peers from communities of these sizes.
+fn scores(errors: &[Errors], sizes: &[f64]) -> Scores {
+    // The mean error and the size of each community that was judged.
+    let by_community = |error: fn(&Errors) -> Option<f64>| -> Vec<(f64, f64)> {
+        let mut each = vec![Vec::new(); sizes.len()];
+        for peer in errors {
+            each[peer.community as usize].extend(error(peer));
+        }
+        let both = each.into_iter().zip(sizes);
+        both.filter_map(|(errors, size)| Some((mean(errors.into_iter())?, *size)))
+            .collect()
     };
-    let seen = by_community.iter().filter(|sums| sums.0 > 0.0);
+    // The sample takes small communities in on purpose: weigh them back.
+    let weighted = |means: &[(f64, f64)]| {
+        let sum: f64 = means.iter().map(|(mean, size)| mean * size).sum();
+        sum / means.iter().map(|(_, size)| size).sum::<f64>()
+    };
+    let own = by_community(|peer| peer.own);
+    let mut own_errors: Vec<f64> = errors.iter().filter_map(|peer| peer.own).collect();
+    own_errors.sort_by(f64::total_cmp);
     Scores {
-        own_mean: weighted(|sums| sums.1),
-        own_p95: percentile(&own_errors, 0.95),
-        own_worst_community: seen.map(|sums| sums.1 / sums.0).fold(f64::NAN, f64::max),
-        all_mean: weighted(|sums| sums.2),
+        own_mean: weighted(&own),
+        own_p95: percentile(&own_errors, 0.95).unwrap_or(f64::NAN),
+        own_worst_community: own.iter().map(|(mean, _)| *mean).fold(f64::NAN, f64::max),
+        all_mean: weighted(&by_community(|peer| peer.all)),
     }
 }
 
@@ -191,27 +204,24 @@ fn misses<T: Trainer>(
         }
         return Ok(misses);
     }
-    for peers in peers.chunks((TOGETHER / arena.settings.cache).max(1)) {
-        models.clear();
-        // Where the models of each peer end: a young peer votes with fewer.
-        let mut ends = vec![0];
-        for &peer in peers {
-            let cached = arena.cached(peer as usize, kind);
-            ends.push(ends[ends.len() - 1] + cached.clone().count());
-            cached.for_each(|model| models.extend_from_slice(model));
-        }
-        if let Some(found) = trainer.misses(&models)? {
-            let first = |voters: &[usize]| &found[voters[0] * test.len()..][..test.len()];
-            misses.extend(ends.windows(2).flat_map(first).copied().map(f64::from));
-            continue;
-        }
-        let labels = trainer.predict(&models)?;
-        for voters in ends.windows(2) {
-            misses.extend((0..test.len()).map(|row| {
-                let votes = (voters[0]..voters[1]).map(|model| labels[model * test.len() + row]);
-                task.miss(majority(task, votes), test.label(row))
-            }));
-        }
+    // Where the models of each peer end: a young peer votes with fewer.
+    let mut ends = vec![0];
+    for &peer in peers {
+        let cached = arena.cached(peer as usize, kind);
+        ends.push(ends[ends.len() - 1] + cached.clone().count());
+        cached.for_each(|model| models.extend_from_slice(model));
+    }
+    if let Some(found) = trainer.misses(&models)? {
+        let first = |voters: &[usize]| &found[voters[0] * test.len()..][..test.len()];
+        misses.extend(ends.windows(2).flat_map(first).copied().map(f64::from));
+        return Ok(misses);
+    }
+    let labels = trainer.predict(&models)?;
+    for voters in ends.windows(2) {
+        misses.extend((0..test.len()).map(|row| {
+            let votes = (voters[0]..voters[1]).map(|model| labels[model * test.len() + row]);
+            task.miss(majority(task, votes), test.label(row))
+        }));
     }
     Ok(misses)
 }
@@ -235,20 +245,22 @@ fn cosines(arena: &Arena, world: World<'_>, peers: &[u32]) -> (Option<f64>, Opti
     (mean(within.into_iter()), mean(between.into_iter()))
 }
 
-fn mean(values: impl ExactSizeIterator<Item = f64>) -> Option<f64> {
-    let count = values.len();
-    (count > 0).then(|| values.sum::<f64>() / count as f64)
+fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let (sum, count) = values.fold((0.0, 0u32), |(sum, count), value| (sum + value, count + 1));
+    (count > 0).then(|| sum / f64::from(count))
 }
 
 /// The smallest value that at least `share` of the ascending `values` do not exceed.
-fn percentile(values: &[f64], share: f64) -> f64 {
+fn percentile(values: &[f64], share: f64) -> Option<f64> {
     let place = (share * values.len() as f64).ceil() as usize;
-    values.get(place.saturating_sub(1)).copied().unwrap_or(0.0)
+    values.get(place.saturating_sub(1)).copied()
 }
 
 /// Keeps the samples' draws apart from the rounds'.
 const SAMPLE: u64 = 0x5eed_0f5a_3b1e_0001;
 /// Models that predict in one call.
 const TOGETHER: usize = 128;
+/// The most predictions that are held at once, unless one peer makes more.
+const MISSES: usize = 1 << 18;
 /// Peers compared pair by pair.
 const COSINE_PEERS: usize = 64;

@@ -26,6 +26,9 @@ pub(super) struct Flight {
     next: usize,
     pool: Vec<f32>,
     free: Vec<u32>,
+    /// Which numbers of the pool their sender had left out, for the models that have arrived.
+    #[serde(skip)]
+    gaps: Vec<bool>,
 }
 
 impl Flight {
@@ -37,6 +40,7 @@ impl Flight {
             next: 0,
             pool: Vec::new(),
             free: Vec::new(),
+            gaps: Vec::new(),
         }
     }
 
@@ -83,6 +87,24 @@ impl Flight {
     pub(super) fn weights(&self, letter: &Letter, width: usize, count: usize) -> &[f32] {
         let start = letter.place as usize * width;
         &self.pool[start..start + count]
+    }
+
+    /// Puts the receiver's `own` parameters where compression has left NaN.
+    pub(super) fn fill_gaps(&mut self, letter: &Letter, own: &[f32]) {
+        self.gaps.resize(self.pool.len(), false);
+        let start = letter.place as usize * own.len();
+        let entries = self.pool[start..].iter_mut().zip(&mut self.gaps[start..]);
+        for ((entry, is_gap), own) in entries.zip(own) {
+            *is_gap = entry.is_nan();
+            if *is_gap {
+                *entry = *own;
+            }
+        }
+    }
+
+    /// Which parameters of a letter were [filled in](Flight::fill_gaps).
+    pub(super) fn gaps(&self, letter: &Letter, width: usize) -> &[bool] {
+        &self.gaps[letter.place as usize * width..][..width]
     }
 
     /// Ends a bucket: its places and its memory are used again.

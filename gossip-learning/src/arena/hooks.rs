@@ -29,8 +29,10 @@ impl<E> Default for Hooks<'_, E> {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Forgery<'a> {
-    /// The newest models of all peers, one after another.
+    /// The newest models of all peers, one after another; then that of the server, if there is one.
     pub models: &'a [f32],
+    /// The honest peers; under FedAvg those that have trained in this round, if any.
+    pub honest: &'a [u32],
     /// The sender of each message.
     pub senders: &'a [u32],
     /// The receiver of each message.

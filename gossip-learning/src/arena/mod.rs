@@ -10,21 +10,31 @@ mod arrival;
 mod bench;
 mod churn;
 mod evaluate;
+mod exchange;
+mod federated;
 mod flight;
 mod gather;
 mod hooks;
 mod inbox;
+mod measured;
+mod merge;
+mod options;
 mod plane;
 mod settings;
 mod steer;
+mod tally;
 mod together;
 mod turn;
+mod warnings;
 
 #[cfg(test)]
 mod tests;
 
 pub use evaluate::{Measures, Scores, evaluate, evaluate_with, sample};
 pub use hooks::{Forge, Forgery, Hooks, Meeting, Merge};
+pub use measured::{Availability, Latencies};
+pub use options::{Algorithm, Options};
+pub use tally::{Conditions, Share, Supplement};
 pub(crate) use turn::HOPS_PER_ROUND;
 
 pub use settings::{Churn, Defence, Delay, Settings, SettingsError, Way};
@@ -78,6 +88,10 @@ pub struct Arena {
     flight: Flight,
     traffic: Traffic,
     #[serde(skip)]
+    options: Options,
+    #[serde(skip)]
+    supplement: Supplement,
+    #[serde(skip)]
     attack_strength: Option<f32>,
     #[serde(skip)]
     assumed_byzantine: Option<f64>,
@@ -129,6 +143,8 @@ impl Arena {
             knowledge: (0..planes.len()).map(|_| Knowledge::new(width)).collect(),
             flight: Flight::new(settings.delay.map_or(0.0, |delay| delay.most)),
             traffic: Traffic::default(),
+            options: Options::default(),
+            supplement: Supplement::default(),
             attack_strength: None,
             assumed_byzantine: None,
             desk: turn::Desk::default(),
@@ -181,6 +197,10 @@ impl Arena {
     /// The model that all models of this arena are.
     pub fn learner(&self) -> &Learner {
         &self.settings.learner
+    }
+
+    fn honest_peers(&self) -> impl Iterator<Item = usize> {
+        (0..self.peers()).filter(|peer| !self.byzantine[*peer])
     }
 
     fn plane(&self, kind: Kind) -> &Plane {

@@ -102,6 +102,13 @@ impl Plane {
         (&mut self.newest, &mut self.ages)
     }
 
+    /// Gives a peer another newest model.
+    pub(super) fn replace(&mut self, peer: usize, model: &[f32], age: u32) {
+        let slot = self.slot(peer);
+        slot.newest.copy_from_slice(model);
+        slot.ages.fill(age);
+    }
+
     /// The model that everybody began with.
     pub(super) fn start(&self) -> &[f32] {
         &self.start

@@ -52,6 +52,11 @@ impl Arena {
         self.assumed_byzantine = Some(share);
     }
 
+    /// The share of Byzantine peers that classic defences assume in rounds taken together.
+    pub(super) fn assumed_share(&self) -> f64 {
+        self.assumed_byzantine.unwrap_or(self.settings.byzantine)
+    }
+
     /// Counts a round that another algorithm has taken with so many `messages`, so that its models are judged like those
     /// of gossip learning. `models` holds that of each peer, or one for all; `ages` that of each peer.
     ///
@@ -60,6 +65,7 @@ impl Arena {
     pub fn adopt_round(&mut self, models: &[f32], ages: &[u32], messages: u64) {
         let width = self.settings.learner.parameters();
         self.round += 1;
+        self.supplement.tally.rounds += 1;
         self.traffic.messages += messages;
         self.traffic.bytes += messages * 4 * (width as u64 + 1);
         for plane in &mut self.planes {

@@ -52,6 +52,7 @@ impl Arena {
             return;
         }
         let (mut desk, mut rng) = self.begin();
+        self.brief_liars(&desk);
         let order = std::mem::take(&mut desk.order);
         let start = f64::from(self.round - 1);
         for (turn, &peer) in order.iter().enumerate() {
@@ -70,7 +71,7 @@ impl Arena {
         self.desk = desk;
     }
 
-    /// Begins a round: who is online, in which order, and what liars know.
+    /// Begins a round: who is online, and in which order.
     pub(super) fn begin(&mut self) -> (Desk, ChaCha8Rng) {
         self.round += 1;
         let mut rng = random::stream(self.settings.seed, u64::from(self.round));
@@ -80,32 +81,54 @@ impl Arena {
         desk.forged.resize(width, 0.0);
         desk.spare.resize(width, 0.0);
         if let Some(sessions) = &mut self.sessions {
-            sessions.step(&mut rng);
+            let departures = sessions.step(&mut rng);
+            self.supplement.tally.departures += if self.round > 1 { departures } else { 0 };
+        }
+        if let Some(trace) = &self.options.availability {
+            self.supplement.tally.departures += trace.departures(self.peers(), self.round);
         }
         desk.order.clear();
         desk.order
             .extend((0..self.peers() as u32).filter(|peer| self.is_online(*peer)));
+        self.supplement.tally.rounds += 1;
+        self.supplement.tally.offline += (self.peers() - desk.order.len()) as u64;
         random::shuffle(&mut rng, &mut desk.order);
         self.sampler.begin(&desk.order, &mut rng);
-        self.brief_liars();
         (desk, rng)
     }
 
     pub(super) fn is_online(&self, peer: u32) -> bool {
-        self.sessions
-            .as_ref()
-            .is_none_or(|sessions| sessions.is_online(peer as usize))
+        match (&self.sessions, &self.options.availability) {
+            (Some(sessions), _) => sessions.is_online(peer as usize),
+            (None, Some(trace)) => trace.is_online(peer, self.round),
+            (None, None) => true,
+        }
+    }
+
+    /// The honest peers whose models an attack goes by: of a server its clients, if any are honest.
+    pub(super) fn watched(&self, desk: &Desk) -> Vec<u32> {
+        let clients = if self.options.has_server() {
+            &desk.order[..]
+        } else {
+            &[]
+        };
+        let mut honest = clients.to_vec();
+        honest.retain(|peer| !self.byzantine[*peer as usize]);
+        if honest.is_empty() {
+            honest.extend(self.honest_peers().map(|peer| peer as u32));
+        }
+        honest
     }
 
     /// Lets liars look at the honest models, if their attack uses them.
-    fn brief_liars(&mut self) {
+    pub(super) fn brief_liars(&mut self, desk: &Desk) {
         let watches = self.settings.attack.is_some_and(Attack::needs_knowledge);
         if !watches || self.settings.byzantine == 0.0 {
             return;
         }
+        let honest = self.watched(desk);
         for (plane, knowledge) in self.planes.iter().zip(&mut self.knowledge) {
-            let honest = (0..self.byzantine.len()).filter(|peer| !self.byzantine[*peer]);
-            knowledge.watch(honest.map(|peer| plane.newest(peer)));
+            knowledge.watch(honest.iter().map(|peer| plane.newest(*peer as usize)));
         }
     }
 
@@ -130,9 +153,7 @@ impl Arena {
                 random::below(rng, parts)
             };
             let (age, count) = self.write((from, to), slot, part, world, desk, rng);
-            self.traffic.messages += 1;
-            self.traffic.bytes += 4 * (count as u64 + 1);
-            if self.settings.drop > 0.0 && random::chance(rng, self.settings.drop) {
+            if !self.transmit(4 * count, rng) {
                 continue;
             }
             let envelope = Envelope {
@@ -144,8 +165,8 @@ impl Arena {
             };
             match self.settings.delay {
                 None => self.deliver(envelope, count, world, desk, rng),
-                Some(delay) => {
-                    let due = now + delay.least + random::unit(rng) * (delay.most - delay.least);
+                Some(_) => {
+                    let due = self.due(now, (from, to), rng);
                     let what = (slot as u8, part as u16, age);
                     let width = self.settings.learner.parameters();
                     self.flight
@@ -153,6 +174,27 @@ impl Arena {
                 }
             }
         }
+    }
+
+    /// When a message arrives that is sent `now`.
+    pub(super) fn due(&self, now: f64, (from, to): (u32, u32), rng: &mut ChaCha8Rng) -> f64 {
+        match (&self.options.latencies, self.settings.delay) {
+            (Some(latencies), _) => now + latencies.between(from, to),
+            (None, Some(delay)) => {
+                now + delay.least + random::unit(rng) * (delay.most - delay.least)
+            }
+            (None, None) => now,
+        }
+    }
+
+    /// Counts a message with so many bytes beside its age. False if it is lost.
+    pub(super) fn transmit(&mut self, bytes: usize, rng: &mut ChaCha8Rng) -> bool {
+        let is_lost = self.settings.drop > 0.0 && random::chance(rng, self.settings.drop);
+        self.traffic.messages += 1;
+        self.traffic.bytes += bytes as u64 + 4;
+        self.supplement.tally.sent += 1;
+        self.supplement.tally.lost += u64::from(is_lost);
+        !is_lost
     }
 
     /// Without a gate the one slot is everybody's, and counts as global.
@@ -253,7 +295,10 @@ impl Arena {
         let expected = part(learner.parameters(), index, parts).len();
         let age_honest = self.age_max() - self.limits.age_slack;
         let kind = self.kind(slot);
+        let honest = u64::from(!self.byzantine[from as usize]);
+        self.supplement.tally.honest += honest;
         if (self.limits.admit(weights, age, expected, age_honest)).is_err() {
+            self.supplement.tally.honest_out_of_bounds += honest;
             self.traffic.refused += 1;
             return;
         }
@@ -312,6 +357,7 @@ impl Arena {
                 let share = graph.degree(from) as f64 / graph.degree(to).max(1) as f64;
                 share < 1.0 && !random::chance(rng, share)
             });
+        let refused = self.traffic.refused;
         if passes {
             let slot = plane.slot(peer);
             slot.newest[part(learner.parameters(), index, parts)].copy_from_slice(weights);
@@ -342,6 +388,7 @@ impl Arena {
                 learn,
             );
         }
+        self.supplement.tally.honest_refused += honest * (self.traffic.refused - refused);
         plane.remember(peer);
         let account = &mut self.accounts[peer];
         let answers = self.settings.tokens.reactive(account, useful, rng);

@@ -122,6 +122,7 @@ impl Council {
             came.iter().enumerate().filter_map(seen).unzip();
         let memory = Memory {
             merged: self.merged,
+            norm: vector::norm(own),
             before: self.before.make_contiguous(),
             records: &mut self.records,
             place: &|from| self.senders.iter().position(|(_, number)| *number == from),

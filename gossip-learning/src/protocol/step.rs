@@ -48,6 +48,17 @@ pub enum Weighting {
 }
 
 impl Weighting {
+    /// The weight of a model of this age in an average of several.
+    pub(crate) fn among(self, age: u32, oldest: u32) -> f64 {
+        match self {
+            Weighting::Mean => 1.0,
+            Weighting::Limited { most } if oldest - age > most => 0.0,
+            Weighting::Age | Weighting::Limited { .. } => f64::from(age.max(1)),
+        }
+    }
+}
+
+impl Weighting {
     /// How much `theirs` counts beside `ours`, from 0 to 1.
     #[inline]
     pub fn share(self, ours: u32, theirs: u32) -> f32 {
@@ -189,14 +200,9 @@ pub fn average(
 ) -> u32 {
     let all = || std::iter::once(&own).chain(received);
     let oldest = all().map(|(_, age)| *age).max().unwrap_or(0);
-    let weight = |age: u32| match weighting {
-        Weighting::Mean => 1.0,
-        Weighting::Limited { most } if oldest - age > most => 0.0,
-        Weighting::Age | Weighting::Limited { .. } => f64::from(age.max(1)),
-    };
     let mut sum = 0.0;
     for (weights, age) in all() {
-        let weight = weight(*age);
+        let weight = weighting.among(*age, oldest);
         sum += weight;
         match sum == weight {
             true => out.copy_from_slice(weights),

@@ -78,6 +78,30 @@ impl Rule {
         self.apply(own.min(count - 1), byzantine, out, scratch);
     }
 
+    /// Whether it treats the receiver's own model unlike the others.
+    pub(crate) fn needs_own(&self) -> bool {
+        match self {
+            Rule::NearestFirst(rule) => rule.needs_own(),
+            rule => matches!(rule, Rule::Clip { .. } | Rule::Acute(_)),
+        }
+    }
+
+    /// Whether it comes down to the plain mean of `count` models, of which it takes `byzantine` for wrong.
+    pub(crate) fn is_mean_of(&self, count: usize, byzantine: usize) -> bool {
+        let byzantine = byzantine.min(count.saturating_sub(1) / 2);
+        match self {
+            Rule::Mean => true,
+            Rule::Median | Rule::GeometricMedian { .. } | Rule::Sieve { .. } => count <= 2,
+            Rule::TrimmedMean | Rule::NearestFirst(_) => byzantine == 0,
+            Rule::MultiKrum { best, .. } => best.unwrap_or(count - byzantine) >= count,
+            Rule::Bulyan { .. } => byzantine == 0 || count < 7,
+            Rule::Clip {
+                radius: Radius::Median,
+            } => count <= 2,
+            Rule::Clip { .. } | Rule::Krum { .. } | Rule::Acute(_) => false,
+        }
+    }
+
     fn apply(&self, own: usize, byzantine: usize, out: &mut [f32], scratch: &mut Scratch) {
         match self {
             Rule::Mean => mean(scratch.models.chunks_exact(out.len()), out),
@@ -167,6 +191,27 @@ mod tests {
             let out = merged(rule, &models, 2);
             let off = (out[0] - 1.4).abs() + (out[1] + 2.0).abs() + (out[2] - 0.5).abs();
             assert_eq!(off < 1.0, rule != "mean", "{rule}: {out:?}");
+        }
+    }
+
+    #[test]
+    fn a_rule_knows_when_it_is_the_plain_mean() {
+        let models: Vec<[f32; 1]> = (0..9).map(|place| [5f32.powi(place)]).collect();
+        let models: Vec<&[f32]> = models.iter().map(|model| &model[..]).collect();
+        for text in [
+            "median",
+            "trimmed-mean",
+            "krum",
+            "multi-krum",
+            "bulyan",
+            "nnm+median",
+        ] {
+            let rule: Rule = text.parse().unwrap();
+            for (count, f) in (2..=9).flat_map(|count| (0..3).map(move |f| (count, f))) {
+                let [found, mean] = [text, "mean"].map(|rule| merged(rule, &models[..count], f)[0]);
+                let is_mean = (found / mean - 1.0).abs() < 1e-5;
+                assert_eq!(rule.is_mean_of(count, f), is_mean, "{text}, {f} of {count}");
+            }
         }
     }
 

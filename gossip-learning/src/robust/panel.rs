@@ -14,9 +14,16 @@
 //! - **companions**: one is refused if two others, from other senders, are off in its direction, at a cosine above .8.
 //!   Byzantine peers repeat each other. Models of few parameters are alike by chance: as in [`judge`](super::judge), the cosine
 //!   has to exceed 3/√d as well.
+//! - **copies**: two models of a round that are nearly equal are refused. While they are remembered, so are further models
+//!   of their senders, and those off in their direction.
 //! - **driving apart**: one is refused if it lies beyond the own model, as seen from the centre, at a cosine above .3.
 //!   Honest models draw a peer back to the others.
 //! - **stale model**: one that is less than half as old as usual is refused.
+//!
+//! Where labels are skewed, honest peers of one class are companions too, and those of a hard class stay far off. Refusing
+//! them would keep their class from being learned. So both rules relax with the **skew**: how closely two thirds of the
+//! models each resemble some other. They do not relax for a model that leads back to the start, or is about as far off
+//! as the own one is long.
 //!
 //! The usual distance and age are medians over these models and the 32 that came before. A peer remembers these as **sketches**:
 //! sums of parameters under random signs, which keep lengths and angles (Achlioptas 2003). So a model costs
@@ -32,6 +39,8 @@ use crate::{
 const SKETCH: usize = 64;
 /// How many times the median distance counts in full.
 const REACH: f32 = 3.0;
+/// The most that the usual distance can be, over the lower quartile or the own model's.
+const OVER_QUARTILE: f32 = 2.0;
 /// How many more times a distance counts along what was learned, at most; and the root of the number of parameters from
 /// which on it counts once more.
 const STRESS: f32 = 3.0;
@@ -42,6 +51,19 @@ const LEAST: f32 = 0.1;
 const LIKENESS: f32 = 0.8;
 const DEVIATIONS: f32 = 3.0;
 const COMPANIONS: usize = 2;
+/// How many more companions are tolerated at a skew of 1.
+const SKEWED_COMPANIONS: f32 = 20.0;
+/// The share of the own model's norm beyond which skew does not explain a distance.
+const STEP: f32 = 0.75;
+/// The cosine with the way back to the start above which it does not explain a direction.
+const BACK: f32 = 0.35;
+/// The cosines between a model and the one most like it at which the skew is 0, and 1.
+const UNSKEWED: f32 = 0.5;
+const SKEWED: f32 = 0.65;
+/// The share of the usual distance from the centre, and of that from the own model, within which two models are copies.
+const COPY: f32 = 0.1;
+/// The share of the cosine of companions that is enough beside a copy.
+const AFTER_COPY: f32 = 0.875;
 /// The cosine above which a model drives its receiver away from the centre.
 const BEYOND: f32 = 0.3;
 
@@ -60,6 +82,8 @@ pub struct Note {
     length: f32,
     /// How far it was from the receiver's merged model.
     distance: f32,
+    /// Whether another sender had nearly the same model in its round.
+    is_copy: bool,
     /// Its sender.
     pub from: u32,
     /// Its age.
@@ -70,6 +94,8 @@ pub struct Note {
 pub struct Memory<'a> {
     /// Its model as it was merged last, before it learned.
     pub merged: Option<Note>,
+    /// The norm of its own model.
+    pub norm: f32,
     /// The models that it has received last.
     pub before: &'a [Note],
     /// Its records of senders.
@@ -113,6 +139,7 @@ impl Panel {
             sketch,
             length: 0.0,
             distance: 0.0,
+            is_copy: false,
             from,
             age,
         }
@@ -140,32 +167,53 @@ impl Panel {
             column.extend(came.iter().chain([&own]).map(|note| note.sketch[place]));
             *centre = median(&mut column);
         }
+        // Seen from a centre that huge models have set, the others are lost to rounding: the mean is taken of these.
+        let sketches: Vec<[f32; SKETCH]> = came.iter().map(|note| note.sketch).collect();
         let mut off = own;
         off.set_off(&centre);
         came.iter_mut().for_each(|note| note.set_off(&centre));
+        let likeness = LIKENESS.max(DEVIATIONS / (self.signs.len() as f32).sqrt());
+        let tells_directions = likeness < 1.0;
+        if tells_directions {
+            mark_copies(came, &off, memory.before, &mut column);
+        }
         let all = || came.iter().chain(memory.before);
+        let skew = if tells_directions {
+            skew(all(), &mut column)
+        } else {
+            0.0
+        };
         column.clear();
-        column.push(own.distance);
         // The few models of a first round may all be an adversary's: they do not say what is usual.
         if !memory.before.is_empty() {
             column.extend(all().map(|note| note.distance));
         }
-        let usual = median(&mut column);
+        // Now and then most models are adversaries' by chance, but hardly three quarters.
+        column.sort_unstable_by(f32::total_cmp);
+        let quartile = column.get(column.len() / 4).copied().unwrap_or(0.0);
+        column.push(own.distance);
+        let usual = median(&mut column).min(OVER_QUARTILE * quartile.max(own.distance));
         for note in came.iter().filter(|_| usual > 0.0) {
             if let Some(place) = (memory.place)(note.from) {
                 memory.records[place].note_distance(note.distance / usual);
             }
         }
-        let usual_record = Record::usual_distance(memory.records, &mut column);
+        let [strict, relaxed] =
+            [0.0, skew].map(|skew| Record::trusted_distance(memory.records, skew, &mut column));
         let mut ages: Vec<u32> = all().map(|note| note.age).collect();
         let usual_age = middle(&mut ages);
-        let likeness = LIKENESS.max(DEVIATIONS / (self.signs.len() as f32).sqrt());
         weights.clear();
-        weights.extend(came.iter().map(|note| {
+        weights.extend(came.iter().zip(&sketches).map(|(note, sketch)| {
+            let is_step = is_step(sketch, &anchor.sketch, memory.norm);
+            let too_many = COMPANIONS as f32 + SKEWED_COMPANIONS * skew * f32::from(is_step);
             let companions = all().filter(|other| note.is_like(other, likeness));
-            let is_repeated = companions.count() >= COMPANIONS;
-            let record = (memory.place)(note.from).zip(usual_record);
-            let trust = record.map_or(1.0, |(place, usual)| memory.records[place].trust(usual));
+            let mut copies = all().filter(|other| other.is_copy);
+            let is_repeated = companions.count() as f32 >= too_many
+                || copies.any(|copy| {
+                    copy.from == note.from || note.is_like(copy, likeness * AFTER_COPY)
+                });
+            let record = (memory.place)(note.from).zip(if is_step { relaxed } else { strict });
+            let trust = record.map_or(1.0, |(place, most)| memory.records[place].trust(most));
             // Where models are all alike, 0 / 0 counts as 1.
             let weight = trust * (REACH * usual / note.distance).min(1.0).powi(2);
             let is_stale = note.age.saturating_mul(2) < usual_age;
@@ -175,23 +223,67 @@ impl Panel {
             }
         }));
         let mut sum = 1.0;
-        for (note, weight) in came.iter().zip(&*weights) {
+        for (sketch, weight) in sketches.iter().zip(&*weights) {
             sum += weight;
-            mix(&mut off.sketch, &note.sketch, weight / sum);
+            mix(&mut own.sketch, sketch, weight / sum);
         }
-        off.set_off(&centre.map(|entry| -entry));
-        off
+        own
     }
+}
+
+/// Whether training on skewed rows can explain the way from `anchor`, a model of this `norm`, to another.
+fn is_step(sketch: &[f32], anchor: &[f32], norm: f32) -> bool {
+    let (length, learned) = (squared_distance(sketch, anchor).sqrt(), dot(anchor, anchor));
+    let back = learned - dot(sketch, anchor);
+    length < STEP * norm && back <= BACK * length * learned.sqrt()
+}
+
+/// Marks the models of a round that two senders have nearly in common.
+fn mark_copies(came: &mut [Note], own: &Note, before: &[Note], column: &mut Vec<f32>) {
+    column.clear();
+    column.extend(came.iter().chain(before).map(|note| note.length));
+    let usual = median(column);
+    for place in 0..came.len() {
+        let note = came[place];
+        // Beside a majority of far models, all honest ones would be near each other.
+        let near = COPY * usual.min(note.distance(own));
+        let is_near = |other: &Note| other.from != note.from && other.distance(&note) < near;
+        came[place].is_copy = came.iter().any(is_near);
+    }
+}
+
+/// How far the models fall into groups: 0 where rows are dealt evenly, 1 or more with one class a peer.
+fn skew<'a>(notes: impl Iterator<Item = &'a Note> + Clone, nearest: &mut Vec<f32>) -> f32 {
+    nearest.clear();
+    for note in notes.clone() {
+        let mut own = 0.0f32;
+        for (theirs, other) in nearest.iter_mut().zip(notes.clone()) {
+            if other.from != note.from {
+                let cosine = dot(&note.sketch, &other.sketch)
+                    / (note.length * other.length).max(f32::MIN_POSITIVE);
+                (own, *theirs) = (own.max(cosine), theirs.max(cosine));
+            }
+        }
+        nearest.push(own);
+    }
+    nearest.sort_unstable_by(f32::total_cmp);
+    let usual = nearest.get(nearest.len() / 3).copied().unwrap_or(0.0);
+    ((usual - UNSKEWED) / (SKEWED - UNSKEWED)).max(0.0)
 }
 
 impl Note {
     /// The numbers that a note is kept as, beside its age.
     pub const WIDTH: usize = SKETCH + 2;
 
-    /// Writes it as numbers.
+    /// Writes it as numbers. The sign of the distance marks a copy.
     pub fn write(&self, out: &mut [f32; Note::WIDTH]) {
         out[..SKETCH].copy_from_slice(&self.sketch);
-        out[SKETCH..].copy_from_slice(&[self.distance, f32::from_bits(self.from)]);
+        let signed = if self.is_copy {
+            -self.distance
+        } else {
+            self.distance
+        };
+        out[SKETCH..].copy_from_slice(&[signed, f32::from_bits(self.from)]);
     }
 
     /// Reads it again; none if these are not as many numbers.
@@ -201,7 +293,8 @@ impl Note {
         Some(Note {
             sketch: *sketch,
             length: dot(sketch, sketch).sqrt(),
-            distance,
+            distance: distance.abs(),
+            is_copy: distance.is_sign_negative(),
             from: from.to_bits(),
             age,
         })
@@ -282,6 +375,7 @@ mod tests {
         let mut weights = Vec::new();
         let memory = Memory {
             merged: Some(panel.note(&[LEARNED; WIDTH], &[0.0; WIDTH], 0, AGE)),
+            norm: crate::vector::norm(&models[0]),
             before: &[],
             records: &mut [],
             place: &|_| None,
@@ -322,12 +416,24 @@ mod tests {
         models[11] = shifted(&[LEARNED; WIDTH], lie);
         assert_eq!(weight(&models, AGE), 1.0);
         models[4] = shifted(&[LEARNED; WIDTH], lie);
+        assert_eq!(weight(&models, AGE), 0.0, "a copy");
+        models[4] = shifted(&[LEARNED; WIDTH], |place| 1.2 * lie(place));
         assert_eq!(weight(&models, AGE), 1.0);
-        models[7] = shifted(&[LEARNED; WIDTH], lie);
+        models[7] = shifted(&[LEARNED; WIDTH], |place| 0.8 * lie(place));
         assert_eq!(weight(&models, AGE), 0.0);
         let mut models = self::models(12);
         models[11] = models[0].iter().map(|own| 2.0 * own - LEARNED).collect();
         assert_eq!(weight(&models, AGE), 0.0);
+    }
+
+    #[test]
+    fn companions_count_where_everybody_has_some() {
+        let all = models(40);
+        let (classes, noises) = all.split_at(8);
+        let peers = noises.iter().zip(classes.iter().cycle());
+        let peers =
+            peers.map(|(noise, class)| shifted(class, |place| 0.2 * (noise[place] - LEARNED)));
+        assert_eq!(weight(&peers.collect::<Vec<_>>(), AGE), 1.0);
     }
 
     #[test]
@@ -343,6 +449,7 @@ mod tests {
         let mut weigh = |came: &mut [Note], merged, before: &[Note]| {
             let memory = Memory {
                 merged,
+                norm: crate::vector::norm(&honest[0]),
                 before,
                 records: &mut [],
                 place: &|_| None,
@@ -379,6 +486,7 @@ mod tests {
     fn a_note_is_kept_as_numbers() {
         let mut note = Panel::new(3, 1).note(&[1.0, 2.0, 3.0], &[0.0; 3], u32::MAX - 7, AGE);
         note.set_off(&[0.5; SKETCH]);
+        note.is_copy = true;
         let mut numbers = [0.0; Note::WIDTH];
         note.write(&mut numbers);
         assert_eq!(Note::read(&numbers, AGE), Some(note));

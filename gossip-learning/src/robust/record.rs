@@ -27,6 +27,9 @@ const FURTHEST: f32 = 5.0;
 /// How many times the usual mean distance a sender counts in full, and the power by which it counts less beyond that.
 const TRUSTED: f32 = 1.3;
 const STEEPNESS: i32 = 8;
+/// The power of the spread among senders that is trusted, and how much a skew of 1 adds to it.
+const SPREAD: f32 = 0.5;
+const SKEWED_SPREAD: f32 = 2.0;
 
 /// The record of one link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -63,20 +66,27 @@ impl Record {
         self.offset += NEWEST * (distance.min(FURTHEST) - 1.0 - self.offset);
     }
 
-    /// The mean distance that two thirds of the senders do not exceed, if enough are known. Fewer than a third cannot raise it.
-    pub(super) fn usual_distance(senders: &[Record], column: &mut Vec<f32>) -> Option<f32> {
+    /// The mean distance up to which a sender counts in full, if enough are known: a multiple of the one that two thirds
+    /// do not exceed. With the `skew` of the labels, that multiple grows by how much these two thirds differ.
+    pub(super) fn trusted_distance(
+        senders: &[Record],
+        skew: f32,
+        column: &mut Vec<f32>,
+    ) -> Option<f32> {
         column.clear();
         let known = senders.iter().filter(|sender| sender.models > 0);
         column.extend(known.map(|sender| 1.0 + sender.offset));
-        let place = 2 * column.len() / 3;
-        (column.len() >= LINKS).then(|| *column.select_nth_unstable_by(place, f32::total_cmp).1)
+        (column.len() >= LINKS).then(|| {
+            let places = [column.len() / 4, 2 * column.len() / 3];
+            let [low, usual] =
+                places.map(|place| *column.select_nth_unstable_by(place, f32::total_cmp).1);
+            usual * TRUSTED.max(libm::powf(usual / low, SPREAD + SKEWED_SPREAD * skew))
+        })
     }
 
-    /// How much this sender's models count, from 0 to 1, beside the `usual` mean distance.
-    pub(super) fn trust(self, usual: f32) -> f32 {
-        (TRUSTED * usual / (1.0 + self.offset))
-            .min(1.0)
-            .powi(STEEPNESS)
+    /// How much this sender's models count, from 0 to 1, beside the `trusted` mean distance.
+    pub(super) fn trust(self, trusted: f32) -> f32 {
+        (trusted / (1.0 + self.offset)).min(1.0).powi(STEEPNESS)
     }
 }
 

@@ -13,7 +13,7 @@ use super::{
     shown, wrong,
 };
 use crate::text::count;
-use std::{borrow::Cow, fmt::Write};
+use std::{borrow::Cow, collections::BTreeSet, fmt::Write};
 
 /// Reads an edge list.
 ///
@@ -100,6 +100,21 @@ impl Header {
     }
 }
 
+/// The line of a number that stands alone above the rows and counts their nodes, as in decentralizepy.
+fn node_count(text: &str, separator: Separator) -> Result<Option<u64>, GraphError> {
+    let (mut stated, mut names) = (None, BTreeSet::new());
+    each(text, separator, |row| {
+        match (stated, &row.fields[..]) {
+            (None, [count]) => stated = count.parse::<usize>().ok().map(|count| (row.line, count)),
+            (None, _) => {}
+            (Some(_), fields) => names.extend(fields.iter().take(2).cloned()),
+        }
+        stated.is_some()
+    })?;
+    let stated = stated.filter(|(_, count)| *count > 1 && *count == names.len());
+    Ok(stated.map(|(line, _)| line))
+}
+
 impl Columns {
     fn of(fields: &[Cow<'_, str>]) -> Option<Columns> {
         let plain = |field: &Cow<str>| {
@@ -138,6 +153,16 @@ pub(super) fn read_text(text: &str, incoming: &mut Incoming) -> Result<(), Graph
         header = Header::above_numbers(text, separator)?;
         let line = header.as_ref().map(|header| header.line);
         (incoming.notes).extend(line.map(|line| format!("line {line} counts as a header")));
+    }
+    if header.is_none()
+        && let Some(line) = node_count(text, separator)?
+    {
+        let (note, columns) = (
+            format!("line {line} counts as the number of nodes"),
+            FIRST_TWO,
+        );
+        incoming.notes.push(note);
+        header = Some(Header { line, columns });
     }
     let columns = (header.as_ref()).map_or(FIRST_TWO, |header| header.columns);
     let mut first = First::default();
@@ -239,6 +264,8 @@ struct First {
     met_again: bool,
     /// Its second number.
     size: Option<usize>,
+    /// Whether it is one number, too large to be that of the first node.
+    is_lone_number: bool,
 }
 
 impl First {
@@ -247,6 +274,7 @@ impl First {
             None => {
                 self.row = Some((line, ends));
                 self.met_again = number(names[0]).is_some();
+                self.is_lone_number = names[1].is_empty() && number(names[0]) > Some(1.0);
                 self.size = names[1].parse().ok().filter(|_| self.met_again);
             }
             Some((_, first)) => {
@@ -260,6 +288,9 @@ impl First {
         let (line, _) = self.row?;
         let what = match self.others {
             0 => return None,
+            _ if self.is_lone_number => {
+                "a node: delete it if it states the number of nodes or links"
+            }
             others if self.size == Some(others) => "a link: delete it if it states the sizes",
             _ if !self.met_again => "data: delete it if it is a title or a header",
             _ => return None,

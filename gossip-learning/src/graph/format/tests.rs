@@ -293,3 +293,25 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_count_above_an_edge_list_is_no_node() {
+    for text in [
+        "3\n0 1\n1 2\n",
+        "3\r\n1,2\r\n2,3\r\n",
+        "# ring\n3\na b\nb c\n",
+    ] {
+        let (graph, reading) = super::read("ring.edges", text.as_bytes()).unwrap();
+        assert_eq!((graph.peers(), graph.links()), (3, 2), "{text}");
+        assert!(
+            reading.to_string().contains("as the number of nodes"),
+            "{reading}"
+        );
+    }
+    let (graph, reading) = super::read("ring.edges", b"7\n0 1\n1 2\n").unwrap();
+    assert_eq!(graph.peers(), 4);
+    assert!(
+        reading.to_string().contains("line 1 counts as a node"),
+        "{reading}"
+    );
+}

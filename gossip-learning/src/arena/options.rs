@@ -1,0 +1,94 @@
+//! Options of an arena beyond its [`Settings`](super::Settings): other algorithms, compression, and measured networks.
+
+use super::{Arena, Availability, Latencies, SettingsError, Way, flight::Flight};
+use crate::{compression::Compression, sampler::Sampling};
+
+/// Who sends to whom in a synchronous round, and how models are averaged where no defence does it.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub enum Algorithm {
+    /// Peers send to those that the sampler names.
+    #[default]
+    Gossip,
+    /// Peers train, send to a fixed number of random others, and average (EL-Local, de Vos et al. 2023).
+    Epidemic,
+    /// Peers send to all neighbours, and add the step of their own model to the Metropolis-Hastings mean (Lian et al.
+    /// 2017). The weight of a model that does not arrive stays with the own one.
+    DPsgd,
+    /// This share of the online peers train the model of a server, which becomes their mean, weighted by rows (McMahan
+    /// et al. 2017). The server is honest and always online. Hooks know it by the number after the last peer's.
+    FedAvg(f64),
+}
+
+/// A stored arena forgets these: [set them](Arena::set_options) again.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// The algorithm.
+    pub algorithm: Algorithm,
+    /// Whether a synchronous round begins with training and ends with averaging, as those of epidemic learning and
+    /// FedAvg always do.
+    pub trains_first: bool,
+    /// How peers compress their models. A server sends its model whole.
+    pub compression: Option<Compression>,
+    /// When peers are online, in place of random churn.
+    pub availability: Option<Availability>,
+    /// How long messages take, in place of random delays.
+    pub latencies: Option<Latencies>,
+}
+
+impl Options {
+    pub(super) fn trains_first(&self) -> bool {
+        self.trains_first || self.algorithm == Algorithm::Epidemic
+    }
+
+    pub(super) fn has_server(&self) -> bool {
+        matches!(self.algorithm, Algorithm::FedAvg(_))
+    }
+}
+
+impl Arena {
+    /// Sets the options, before the first round or after the arena was deserialised.
+    ///
+    /// # Errors
+    /// When they contradict the settings.
+    pub fn set_options(&mut self, options: Options) -> Result<(), SettingsError> {
+        let (settings, algorithm) = (&self.settings, options.algorithm);
+        let is_plain = algorithm == Algorithm::Gossip
+            && !options.trains_first
+            && options.compression.is_none();
+        let sampling = match algorithm {
+            Algorithm::Gossip => settings.sampling,
+            Algorithm::DPsgd => Sampling::Graph,
+            Algorithm::Epidemic | Algorithm::FedAvg(_) => Sampling::Uniform,
+        };
+        let way = settings.defence.as_ref().map(|defence| &defence.way);
+        let delay = options
+            .latencies
+            .as_ref()
+            .map(Latencies::range)
+            .or(settings.delay);
+        let rules = table! {
+            is_plain || settings.takes_rounds_together(),
+                "baselines, compression and training first need synchronous rounds: merge by average";
+            sampling == settings.sampling, "D-PSGD sends over a graph, and other baselines to anybody: leave the sampler out";
+            options.compression.is_none_or(Compression::is_sound), Compression::USAGE;
+            !options.has_server() || !matches!(way, Some(Way::Together { fit: true, .. })),
+                "the server of FedAvg has no rows to try models on: take a defence without fit+";
+            !options.has_server() || delay.is_none(), "the server of FedAvg waits for its clients: leave delays out";
+            options.availability.is_none() || settings.churn.is_none(), "a trace replaces random churn: leave one out";
+            delay.is_none_or(|delay| 0.0 <= delay.least && delay.most <= 1000.0),
+                "a message takes 0 to 1000 rounds: make rounds longer";
+            self.round == 0 || delay == settings.delay, "the run began with other delays: give the same as then";
+        };
+        if let Some((_, problem)) = rules.iter().find(|(holds, _)| !holds) {
+            return Err(SettingsError::of(*problem));
+        }
+        if delay != settings.delay {
+            self.flight = Flight::new(delay.map_or(0.0, |delay| delay.most));
+            self.settings.delay = delay;
+        }
+        self.options = options;
+        Ok(())
+    }
+}

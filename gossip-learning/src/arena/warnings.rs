@@ -1,0 +1,182 @@
+//! Reasons why the figures of a run may not mean what its settings suggest.
+
+use super::{Arena, Kind, Way, World};
+use crate::{attack::Attack, model::Model, protocol::Tokens, robust::Rule, text::count};
+use std::collections::BTreeSet;
+
+/// By how much of itself a share may be missed without a warning.
+const TOLERANCE: f64 = 0.25;
+
+impl Arena {
+    /// What a reader of the results so far has to know, each with its cause and a remedy.
+    pub fn warnings(&self, world: World<'_>) -> Vec<String> {
+        if self.supplement.tally.rounds == 0 {
+            return Vec::new();
+        }
+        let others = [
+            self.no_departures(),
+            self.no_arrivals(),
+            self.short_delays(),
+            self.idle_compression(),
+            self.idle_attack(world),
+            self.idle_defence(),
+            self.honest_refusals(),
+            self.divergence(),
+            self.unjudged_communities(world),
+            isolated_peers(world),
+        ];
+        let others = others.into_iter().flatten();
+        self.missed_shares().chain(others).collect()
+    }
+
+    fn missed_shares(&self) -> impl Iterator<Item = String> {
+        let found = self.conditions();
+        let shares = table! {
+            "byzantine", found.byzantine, "peers were Byzantine", "peers";
+            "churn", found.offline, "peers were offline", "peers or rounds";
+            "message loss", found.message_loss, "messages were lost", "rounds";
+        };
+        shares.into_iter().filter_map(|(name, share, what, more)| {
+            let (asked, happened) = (100.0 * share.asked, 100.0 * share.happened);
+            ((happened - asked).abs() > TOLERANCE * asked).then(|| {
+                format!("{name}: {happened:.1} % of the {what}, not {asked:.1} %: take more {more}")
+            })
+        })
+    }
+
+    fn no_departures(&self) -> Option<String> {
+        let has_churn = self.sessions.is_some() || self.options.availability.is_some();
+        (has_churn && self.supplement.tally.departures == 0)
+            .then(|| "churn: no peer left: take more rounds, or shorter sessions".into())
+    }
+
+    fn no_arrivals(&self) -> Option<String> {
+        let may_hold_back = self.settings.delay.is_some() || self.settings.tokens != Tokens::Always;
+        (may_hold_back && self.supplement.tally.honest == 0)
+            .then(|| "no model arrived, so every peer learned alone: take more rounds".into())
+    }
+
+    fn short_delays(&self) -> Option<String> {
+        let delay = self.settings.delay?;
+        let is_short = delay.least < 1.0 && delay.most <= 1.0;
+        (is_short && self.settings.takes_rounds_together()).then(|| {
+            "delay: it has no effect, since every message arrives within its synchronous round: take longer delays or shorter rounds".into()
+        })
+    }
+
+    fn idle_compression(&self) -> Option<String> {
+        let width = self.settings.learner.parameters();
+        (self.options.compression?.bytes(width) >= 4 * width).then(|| {
+            format!(
+                "compression: it saves no bytes on {width} parameters: compress more, or not at all"
+            )
+        })
+    }
+
+    fn idle_attack(&self, world: World<'_>) -> Option<String> {
+        let problem = match self.settings.attack? {
+            Attack::WrongCommunity if world.data.communities.len() < 2 => {
+                "wrong-community has no effect with one community: name the communities of the rows"
+            }
+            attack @ Attack::StaleReplay if self.round <= attack.freezes_after() => {
+                "the run ended before stale-replay began: take more rounds"
+            }
+            _ => return None,
+        };
+        Some(format!("attack: {problem}"))
+    }
+
+    fn idle_defence(&self) -> Option<String> {
+        let (defence, tally) = (self.settings.defence.as_ref()?, &self.supplement.tally);
+        let together = self.settings.takes_rounds_together();
+        let needed = defence.models.div_ceil(2);
+        let arrivals = f64::from(self.round) * (1.0 - self.conditions().message_loss.happened);
+        if !together && arrivals < needed as f64 {
+            return Some(format!(
+                "defence: a peer merges nothing until it has received {needed} models, about one a round: take more rounds"
+            ));
+        }
+        let Way::Together {
+            rule,
+            byzantine,
+            fit: false,
+        } = &defence.way
+        else {
+            return None;
+        };
+        let share = match together {
+            true => tally.plain_merges as f64 / tally.merges.max(1) as f64,
+            false => f64::from(rule.is_mean_of(defence.models + 1, *byzantine)),
+        };
+        let remedy = match together && self.assumed_share() == 0.0 && rule.is_mean_of(64, 0) {
+            true => "it assumes no Byzantine peers: state a share of them",
+            false => {
+                "too few models came (to tolerate f, Bulyan needs 4f + 3 and other rules 2f + 1): give it more models, on a \
+                 graph more neighbours, or take jury"
+            }
+        };
+        let percent = 100.0 * share;
+        (share > TOLERANCE && *rule != Rule::Mean).then(|| {
+            format!(
+                "defence: {rule} was the plain mean in {percent:.0} % of the merges, since {remedy}"
+            )
+        })
+    }
+
+    fn honest_refusals(&self) -> Option<String> {
+        let tally = &self.supplement.tally;
+        let percent = |part: u64| 100.0 * part as f64 / tally.honest.max(1) as f64;
+        let (beyond, refused) = (tally.honest_out_of_bounds, tally.honest_refused);
+        let (beyond, refused, bound) = (percent(beyond), percent(refused), self.limits.norm_max);
+        if beyond > 1.0 {
+            return Some(format!(
+                "{beyond:.0} % of the messages of honest peers were refused for their age, or for a norm above {bound:.1e}: \
+                 unless an attack is the cause, scale features and labels, or take a smaller rate"
+            ));
+        }
+        let remedy = match self.settings.takes_rounds_together() {
+            true => "compare with a run without attack and defence",
+            false => "model by model it does not tolerate skewed labels: merge by average",
+        };
+        (refused > 33.0).then(|| {
+            format!(
+                "defence: the jury refused {refused:.0} % of the messages of honest peers: {remedy}"
+            )
+        })
+    }
+
+    fn divergence(&self) -> Option<String> {
+        let length = |peer: &usize| crate::vector::norm(self.newest(*peer, Kind::Local));
+        let diverged = self.honest_peers().filter(|peer| !length(peer).is_finite());
+        let diverged = diverged.count();
+        (diverged > 0).then(|| {
+            let peers = count(diverged, "honest peer");
+            format!(
+                "the models of {peers} diverged: scale features and labels, or take a smaller rate"
+            )
+        })
+    }
+
+    fn unjudged_communities(&self, world: World<'_>) -> Option<String> {
+        let judged: BTreeSet<u32> = world.data.test_community.iter().copied().collect();
+        let homes = self.honest_peers().map(|p| world.partition.community(p));
+        let unjudged: Vec<u32> = homes.filter(|home| !judged.contains(home)).collect();
+        let first = unjudged.first().filter(|_| !judged.is_empty())?;
+        let name = world.data.communities.get(*first as usize)?;
+        let peers = count(unjudged.len(), "peer");
+        Some(format!(
+            "errors on the own community leave out {peers} of communities without test rows, such as `{name}`: give each \
+             community test rows"
+        ))
+    }
+}
+
+fn isolated_peers(world: World<'_>) -> Option<String> {
+    let (graph, _) = world.links.filter(|(graph, _)| graph.peers() > 1)?;
+    let mut isolated = (0..graph.peers() as u32).filter(|peer| graph.degree(*peer) == 0);
+    let first = isolated.next()?;
+    let peers = count(1 + isolated.count(), "peer");
+    Some(format!(
+        "graph: no model reaches {peers} without neighbours, such as peer {first}: add edges, unless that is intended"
+    ))
+}
