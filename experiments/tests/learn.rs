@@ -408,3 +408,83 @@ predict models a=many => column `a` | `many` is not a number
 predict good.csv => good.csv holds no models",
     );
 }
+
+/// A table whose label is whether its only feature exceeds `threshold`.
+fn threshold_table(threshold: u32) -> String {
+    let rows = (0..200).map(|n| format!("{n}.5,{}\n", if n > threshold { "yes" } else { "no" }));
+    format!("a,type\n{}", rows.collect::<String>())
+}
+
+#[test]
+fn kept_runs_follow_the_content_of_their_files() {
+    let lab = Lab::new();
+    // Not the description of synthetic rows, though it begins like one.
+    let data = "--data synthetic_1.csv --label type";
+    lab.write("synthetic_1.csv", threshold_table(100));
+    lab.run(&format!("learn {data} --rounds 2 --save one.json.state"));
+    // A sweep that cannot write its table keeps its runs.
+    fs::create_dir(lab.path("out.json")).unwrap();
+    let sweep = format!("sweep {data} --vary rounds=2~3 --json");
+    assert!(!lab.output(&format!("{sweep} out.json")).status.success());
+    fs::remove_dir(lab.path("out.json")).unwrap();
+
+    lab.write("synthetic_1.csv", threshold_table(30));
+    let (_, said) = lab.run(&format!("{sweep} out.json --resume"));
+    assert!(said.contains("2 of the runs were kept before"), "{said}");
+    lab.run(&format!("{sweep} new.json"));
+    assert_eq!(lab.json("out.json"), lab.json("new.json"));
+    lab.refuses(&format!(
+        "learn {data} --json one.json --resume => other rows | leave out --resume
+         report one.json.state => other data"
+    ));
+}
+
+#[test]
+fn a_run_reports_what_happened_beside_what_was_asked() {
+    let lab = Lab::new();
+    let run = "--data synthetic:rows=400,features=4 --peers 50 --churn 0.2 --loss 0.3 --byzantine 0.1 --attack not-a-number";
+    let (outcome, said) = learned(&lab, &format!("{run} --rounds 40 --report run.html"));
+    assert!(!said.contains("warning"), "{said}");
+    let found = &outcome["conditions"];
+    for (name, asked) in [("offline", 0.2), ("message_loss", 0.3), ("byzantine", 0.1)] {
+        let off = |key: &str| (found[name][key].as_f64().unwrap() - asked).abs();
+        assert!(off("asked") < 1e-9 && off("happened") < 0.03, "{found}");
+    }
+    assert!(found["departures"].as_u64() > Some(100), "{found}");
+    assert!(
+        found["refused"].as_u64() > Some(50) && found["refused_honest"] == 0,
+        "{found}"
+    );
+    assert!(
+        lab.read("run.html")
+            .contains("Byzantine peers: 5, or 10.0 %")
+    );
+    lab.run(&format!("learn {run} --rounds 15 --save out.json.state"));
+    let (resumed, _) = learned(&lab, &format!("{run} --rounds 40 --resume"));
+    assert_eq!(resumed["conditions"], *found);
+}
+
+#[test]
+fn an_option_without_effect_gets_a_warning() {
+    let lab = Lab::new();
+    let cases = "--label type => --label has no effect
+        --attack sign-flip => --attack has no effect
+        --defence-models 4 => --defence-models has no effect
+        --defence median --weight age => --weight has no effect
+        --merge average --partner own => --partner has no effect
+        --graph regular:degree=4 --sampler uniform => --graph has no effect
+        --merge average --delay 0.5 => delay: it has no effect
+        --byzantine 0.01 --attack gaussian => byzantine: 0.0 % of the peers
+        --churn 0.2:mu=9 => churn: no peer left
+        --defence bulyan --defence-models 4 => was the plain mean
+        --delay 50 => no model arrived
+        --merge average:3 --sampler matching => sends only 1
+        --defence jury --defence-models 16 --loss 0.7 => merges nothing until
+        --defence jury => merges nothing until";
+    for (options, warning) in cases.lines().filter_map(|case| case.split_once(" => ")) {
+        let run = "--data synthetic:rows=100,features=2 --peers 20 --rounds 10";
+        let (outcome, said) = learned(&lab, &format!("{run} {options}"));
+        assert!(said.contains(warning), "{options}: {said}");
+        assert!(outcome["warnings"].to_string().contains(warning));
+    }
+}

@@ -9,7 +9,7 @@ use crate::{
     run::{
         self, News, Run,
         options::Options,
-        outcome::{self, Outcome},
+        outcome::{self, Documented, Outcome},
         plan,
         stage::Stage,
     },
@@ -18,6 +18,7 @@ use clap::Args;
 use hamlet_runner::{Outcome as Ended, interrupt, json, parallel, seeds::Seeds};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{
+    collections::BTreeSet,
     error::Error,
     fs,
     path::{Path, PathBuf},
@@ -91,9 +92,21 @@ pub fn run(arguments: Arguments) -> Ended {
     let outcomes: Vec<Outcome> = runs.iter().map(Outcome::of).collect();
     if arguments.json.as_deref() != Some(Path::new("-")) {
         table::print(&outcomes);
+        let conditions = runs.iter().filter_map(outcome::conditions);
+        conditions.for_each(|line| println!("{line}"));
     }
+    let documented = runs.iter().zip(&outcomes).map(|(run, outcome)| Documented {
+        outcome,
+        conditions: run.saved.experiment.arena.conditions(),
+        warnings: run.warnings(),
+    });
+    let documented: Vec<Documented<'_>> = documented.collect();
+    let warnings: BTreeSet<&String> = documented.iter().flat_map(|one| &one.warnings).collect();
+    warnings
+        .iter()
+        .for_each(|line| eprintln!("warning: {line}"));
     if let Some(path) = &arguments.json {
-        match &outcomes[..] {
+        match &documented[..] {
             [one] => json::write(path, one)?,
             several => json::write(path, &several)?,
         }

@@ -48,6 +48,7 @@ fn open(path: &Path) -> Result<Run, Box<dyn Error>> {
     let stage = Stage::set(&options, saved.seed)?;
     let features = |encoder: &Option<Encoder>| encoder.as_ref().map(Encoder::names);
     if stage.partition.peers() != saved.experiment.arena.peers()
+        || saved.had_another(&stage)
         || features(&stage.encoder) != features(&saved.encoder)
     {
         let path = path.display();

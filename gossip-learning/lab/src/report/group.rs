@@ -1,6 +1,6 @@
 //! Runs of one scenario under several seeds, what tells scenarios apart, and which of them can be compared.
 
-use crate::run::Run;
+use crate::run::{Run, outcome};
 use std::{
     collections::{BTreeMap, BTreeSet},
     error::Error,
@@ -136,6 +136,13 @@ pub fn settings(groups: &[&Group<'_>]) -> Vec<(String, String)> {
     let seeds: BTreeSet<u64> = runs.map(|run| run.saved.seed).collect();
     let seeds: Vec<String> = seeds.iter().map(u64::to_string).collect();
     lines.push(("seeds".into(), seeds.join(", ")));
+    for group in groups {
+        let line = |what: &str, text| (format!("{what} {}", group.name).trim().to_owned(), text);
+        let conditions = group.runs.iter().filter_map(|run| outcome::conditions(run));
+        lines.extend(conditions.map(|text| line("happened", text)));
+        let warnings: BTreeSet<String> = group.runs.iter().flat_map(|run| run.warnings()).collect();
+        lines.extend(warnings.into_iter().map(|text| line("warning", text)));
+    }
     lines
 }
 

@@ -7,6 +7,7 @@ pub mod outcome;
 pub mod plan;
 pub mod saved;
 pub mod stage;
+mod warnings;
 
 use hamlet_gossip_learning::{
     arena::Settings,
@@ -119,10 +120,16 @@ pub fn run(
                 )
                 .into());
             }
+            if saved.had_another(&stage) {
+                return Err(format!(
+                    "{place} is from a run with other rows, owners or links: restore its files and options, or leave out --resume"
+                )
+                .into());
+            }
             saved
         }
         None => Saved {
-            scenario: toml::to_string(&stage.options(&options))?,
+            scenario: Saved::scenario_of(&options, &stage)?,
             seed,
             encoder: stage.encoder.clone(),
             classes: stage.data.classes.clone(),

@@ -1,7 +1,9 @@
 //! The results of a run, as JSON and CSV.
 
 use super::{Run, plan};
-use hamlet_gossip_learning::{baselines::Baselines, experiment::Point, plan::Plan};
+use hamlet_gossip_learning::{
+    arena::Conditions, baselines::Baselines, experiment::Point, plan::Plan,
+};
 use hamlet_runner::process;
 use serde::Serialize;
 use std::fmt::Write as _;
@@ -64,6 +66,41 @@ impl Outcome {
             peak_rss_bytes: process::peak_rss_bytes(),
         }
     }
+}
+
+/// An outcome with the conditions that its run met, as JSON has it.
+#[derive(Serialize)]
+pub(crate) struct Documented<'a> {
+    #[serde(flatten)]
+    pub outcome: &'a Outcome,
+    pub conditions: Conditions,
+    pub warnings: Vec<String>,
+}
+
+/// What happened in a run beside what was asked for, in one line; none if nothing disturbed it.
+pub(crate) fn conditions(run: &Run) -> Option<String> {
+    let found = run.saved.experiment.arena.conditions();
+    let shares = [
+        (
+            found.byzantine,
+            format!("Byzantine peers: {}, or", found.adversaries),
+        ),
+        (
+            found.offline,
+            format!("departures: {}; offline:", found.departures),
+        ),
+        (found.message_loss, "lost messages:".to_owned()),
+    ];
+    let asked = shares.iter().filter(|(share, _)| share.asked > 0.0);
+    let parts = asked.map(|(share, name)| {
+        let (happened, asked) = (100.0 * share.happened, 100.0 * share.asked);
+        format!("{name} {happened:.1} % (asked: {asked:.1} %)")
+    });
+    let (refused, honest) = (found.refused, found.refused_honest);
+    let refusals =
+        format!("refused messages: {refused} (honest ones, by bounds or jury: {honest})");
+    let parts: Vec<String> = parts.chain((refused > 0).then_some(refusals)).collect();
+    (!parts.is_empty()).then(|| format!("Seed {}: {}", run.saved.seed, parts.join("; ")))
 }
 
 /// The curves as CSV, one row per seed and round.

@@ -1,6 +1,10 @@
 //! A network of models on disk: what a run goes on from, and what `predict` asks.
 
-use super::{options::Options, stage::is_made_up};
+use super::{
+    options::Options,
+    stage::{Stage, is_made_up},
+};
+use bincode::serde::decode_from_std_read;
 use hamlet_gossip_learning::{
     arena::Settings,
     data::Encoder,
@@ -11,12 +15,14 @@ use serde::{Deserialize, Serialize};
 use std::{
     error::Error,
     fs::{self, File},
-    io::{BufReader, BufWriter, Read, Write},
+    io::{BufRead, BufReader, BufWriter, Read, Write},
     path::Path,
 };
 
 /// The first bytes of every such file; the last is the version.
 const MAGIC: &[u8; 8] = b"HAMLEARN";
+/// What stands before the checksum in a scenario.
+const CHECKSUM: &str = "# checksum of rows, owners and graph: ";
 /// The most bytes of one file.
 const LIMIT: usize = 64 << 30;
 
@@ -52,6 +58,12 @@ impl Saved {
                 let mut to = BufWriter::with_capacity(1 << 20, file);
                 to.write_all(MAGIC)?;
                 bincode::serde::encode_into_std_write(self, &mut to, bincode::config::standard())?;
+                let supplement = self.experiment.arena.supplement();
+                bincode::serde::encode_into_std_write(
+                    supplement,
+                    &mut to,
+                    bincode::config::standard(),
+                )?;
                 to.into_inner()?.sync_all()?;
                 fs::rename(&beside, path)?;
                 Ok(())
@@ -69,8 +81,26 @@ impl Saved {
             return Err(format!("{place} holds no models: make them by `learn --save`").into());
         }
         let config = bincode::config::standard().with_limit::<LIMIT>();
-        bincode::serde::decode_from_std_read(&mut from, config)
-            .map_err(|problem| format!("{place} is damaged: {problem}").into())
+        let damaged = |problem| format!("{place} is damaged: {problem}");
+        let mut saved: Saved = decode_from_std_read(&mut from, config).map_err(damaged)?;
+        // The files of earlier releases end here.
+        if !from.fill_buf()?.is_empty() {
+            let supplement = decode_from_std_read(&mut from, config).map_err(damaged)?;
+            saved.experiment.arena.restore(supplement);
+        }
+        Ok(saved)
+    }
+
+    /// The scenario of a run with these options, with the checksum of its stage in a comment.
+    pub(super) fn scenario_of(options: &Options, stage: &Stage) -> Result<String, Box<dyn Error>> {
+        let options = toml::to_string(&stage.options(options))?;
+        Ok(format!("{options}{CHECKSUM}{}\n", stage.checksum()))
+    }
+
+    /// Whether it learned from other rows, owners or links. Files of earlier releases do not tell.
+    pub(crate) fn had_another(&self, stage: &Stage) -> bool {
+        let stated = self.scenario.rsplit_once(CHECKSUM);
+        stated.is_some_and(|(_, sum)| sum.trim() != stage.checksum().to_string())
     }
 
     /// What it was started with. What is usual for labels and intercepts has changed, so that the models say what they

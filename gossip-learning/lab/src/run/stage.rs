@@ -2,8 +2,9 @@
 
 use super::{options::Options, plan};
 use crate::files;
+use flate2::Crc;
 use hamlet_gossip_learning::{
-    Dataset, Partition,
+    Dataset, Partition, Row,
     arena::World,
     data::{self, DataError, Dealing, Encoder, Reading, Recipe, Synthetic},
     graph::{Graph, Spec, TriangleSupport, format},
@@ -83,6 +84,46 @@ impl Stage {
         }
     }
 
+    /// Tells these rows, owners and links from others, whichever files and options they come from.
+    pub(crate) fn checksum(&self) -> u32 {
+        let (mut sum, mut bytes) = (Crc::new(), Vec::new());
+        let mut add = |numbers: &mut dyn Iterator<Item = u32>| {
+            bytes.clear();
+            numbers.for_each(|number| bytes.extend(number.to_le_bytes()));
+            sum.update(&bytes);
+        };
+        let data = &self.data;
+        for (rows, homes) in [
+            (&data.train, &data.train_community),
+            (&data.test, &data.test_community),
+        ] {
+            for (row, home) in homes.iter().enumerate() {
+                let (columns, values) = match rows.row(row) {
+                    Row::Dense(values) => (&[][..], values),
+                    Row::Sparse {
+                        columns, values, ..
+                    } => (columns, values),
+                };
+                let values = values.iter().map(|value| value.to_bits());
+                let about = [rows.label(row).to_bits(), *home];
+                add(&mut values.chain(columns.iter().copied()).chain(about));
+            }
+        }
+        for peer in 0..self.partition.peers() {
+            let links = self
+                .graph()
+                .map_or(&[][..], |graph| graph.neighbours(peer as u32));
+            add(&mut self
+                .partition
+                .rows(peer)
+                .iter()
+                .chain(&[u32::MAX])
+                .chain(links)
+                .copied());
+        }
+        sum.sum()
+    }
+
     /// The graph, if there is one.
     pub fn graph(&self) -> Option<&Graph> {
         self.links.as_ref().map(|(graph, _)| graph)
@@ -112,7 +153,7 @@ struct Loaded {
 
 /// Whether data comes from a formula and not from a file.
 pub fn is_made_up(data: &str) -> bool {
-    data.starts_with("synthetic")
+    data.starts_with("synthetic:") || (data == "synthetic" && !Path::new(data).exists())
 }
 
 fn load(options: &Options, scaling: Scaling, seed: u64) -> Result<Loaded, Box<dyn Error>> {

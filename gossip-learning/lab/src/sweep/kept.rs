@@ -1,7 +1,7 @@
 //! Files of a sweep that is under way: the lines of finished runs, and the state of the others.
 
 use super::{Job, line::Line};
-use crate::run::{options::Options, saved::Saved};
+use crate::run::{options::Options, saved::Saved, stage::Stage};
 use serde::{Deserialize, Serialize};
 use std::{
     error::Error,
@@ -20,6 +20,8 @@ pub struct Kept {
 struct Finished {
     /// Its options, as a TOML scenario.
     scenario: String,
+    /// That of its rows, owners and links; earlier releases kept none.
+    checksum: Option<u32>,
     line: Line,
 }
 
@@ -105,6 +107,28 @@ impl Kept {
         Ok(false)
     }
 
+    /// Removes what is kept of a run with these options if its data or its graph has changed since. Whether it has.
+    ///
+    /// # Errors
+    /// When something cannot be read or removed.
+    pub fn forget_stale(&self, job: Job, options: &Options) -> Result<bool, Box<dyn Error>> {
+        if let Some((path, kept)) = self.read(job)?
+            && kept.scenario == toml::to_string(options)?
+            && let Some(checksum) = kept.checksum
+            && checksum != Stage::set(options, job.seed)?.checksum()
+        {
+            return remove(&path).map(|()| true);
+        }
+        if let Some(path) = self.state(job).filter(|path| self.resume && path.exists()) {
+            let (saved, stage) = (Saved::read(&path)?, Stage::set(options, job.seed)?);
+            let scenario = toml::to_string(&stage.options(options))?;
+            if saved.scenario.starts_with(&scenario) && saved.had_another(&stage) {
+                return remove(&path).map(|()| true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Where a run under way saves itself.
     pub fn state(&self, job: Job) -> Option<PathBuf> {
         self.file(job, "state")
@@ -114,13 +138,23 @@ impl Kept {
     ///
     /// # Errors
     /// When it cannot be written.
-    pub fn keep(&self, job: Job, options: &Options, line: &Line) -> Result<(), Box<dyn Error>> {
+    pub fn keep(
+        &self,
+        job: Job,
+        options: &Options,
+        checksum: u32,
+        line: &Line,
+    ) -> Result<(), Box<dyn Error>> {
         let (Some(path), Some(state)) = (self.finished(job), self.state(job)) else {
             return Ok(());
         };
         let scenario = toml::to_string(options)?;
         let line = line.clone();
-        let text = toml::to_string(&Finished { scenario, line })?;
+        let text = toml::to_string(&Finished {
+            scenario,
+            checksum: Some(checksum),
+            line,
+        })?;
         let beside = path.with_added_extension("new");
         fs::write(&beside, text)
             .and_then(|()| fs::rename(&beside, &path))
@@ -194,7 +228,7 @@ mod tests {
         let options = Options::default();
         let kept = Kept::beside(Some(&output), true).unwrap();
         assert!(kept.line(job, &options).unwrap().is_none());
-        kept.keep(job, &options, &line()).unwrap();
+        kept.keep(job, &options, 0, &line()).unwrap();
         let found = kept.line(job, &options).unwrap().unwrap();
         assert_eq!(format!("{found:?}"), format!("{:?}", line()));
         let other = Options {

@@ -79,9 +79,15 @@ pub fn run(arguments: Arguments) -> Ended {
         .flat_map(|seed| (0..cases.len()).map(move |place| Job { place, seed }))
         .collect();
     let kept = Kept::beside(arguments.json.as_deref(), arguments.resume)?;
-    let mut older = 0;
+    let (mut older, mut stale) = (0, 0);
     for job in &jobs {
         older += usize::from(kept.forget_older(*job, &cases[job.place].setting)?);
+        stale += usize::from(kept.forget_stale(*job, &cases[job.place].setting)?);
+    }
+    if stale > 0 {
+        eprintln!(
+            "{stale} of the runs were kept before their data or graph changed: they are run again"
+        );
     }
     if older > 0 {
         eprintln!(
@@ -152,17 +158,20 @@ fn line(
         return Ok(Some(line));
     }
     let state = kept.state(job);
-    let tell = |news: News<'_>| {
+    let hear = |news: News<'_>| {
         if let News::Read(line) = news {
             tell(line);
         }
     };
-    let run = run::run(options, job.seed, state.as_deref(), kept.resumes(), tell)?;
+    let run = run::run(options, job.seed, state.as_deref(), kept.resumes(), hear)?;
     if !run.is_finished() {
         return Ok(None);
     }
+    for warning in run.warnings() {
+        tell(&format!("warning: {}: {warning}", case.values.join(", ")));
+    }
     let line = Line::of(varied, &case.values, &run);
-    kept.keep(job, options, &line)?;
+    kept.keep(job, options, run.stage.checksum(), &line)?;
     Ok(Some(line))
 }
 
