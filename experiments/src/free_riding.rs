@@ -1,9 +1,12 @@
 //! `hamlet-lab free-riding`: which peers would lose their places for giving too little, and what giving less earns.
 
-use crate::{Outcome, interrupt, json, parallel, scenario::Overrides};
+use crate::{
+    Outcome, interrupt, json, parallel,
+    scenario::{Overrides, Scenario},
+};
 use clap::Args;
 use hamlet_simulator::{
-    Settings, Time, World,
+    Settings, Time,
     settings::SettingsError,
     world::{Dealings, MEDIAN_MAX},
 };
@@ -95,7 +98,7 @@ pub fn run(arguments: Arguments) -> Outcome {
     interrupt::listen()?;
     let seeds: Vec<u64> = scenario.seeds.iter().collect();
     let all = parallel::map(&seeds, |&seed| {
-        watch(scenario.settings(seed)).map_err(|problem| problem.to_string())
+        watch(&scenario, seed).map_err(|problem| problem.to_string())
     });
     let all = all.into_iter().collect::<Result<Vec<Figures>, String>>()?;
     if let Some(path) = &arguments.json {
@@ -107,10 +110,10 @@ pub fn run(arguments: Arguments) -> Outcome {
     Ok(interrupt::exit_code())
 }
 
-fn watch(settings: Settings) -> Result<Figures, SettingsError> {
+fn watch(scenario: &Scenario, seed: u64) -> Result<Figures, SettingsError> {
     let began = Time::ZERO + Settings::WARM_UP;
-    let (seed, publishing) = (settings.seed, settings.publishing);
-    let mut world = World::new(settings)?;
+    let mut world = scenario.world(seed, 1)?;
+    let publishing = world.settings().publishing;
     let mut seen = vec![
         Seen {
             lowest: MEDIAN_MAX,

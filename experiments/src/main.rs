@@ -14,6 +14,7 @@ mod simulate;
 mod soak;
 mod tabs;
 mod trial;
+mod warning;
 
 use clap::{Parser, Subcommand};
 use hamlet_learning_lab::{graph, learn, live, predict, report, sweep};

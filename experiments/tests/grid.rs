@@ -7,12 +7,17 @@ use serde_json::Value;
 
 #[test]
 fn a_released_grid_opens_and_goes_on_with_each_build_apart() {
+    // By `hamlet-lab grid --peers 12 --seconds 0.5 --seeds 1..2 --vary byzantine=0.2 --keep kept.jsonl`; the second is of 50a57a4.
+    opens_and_goes_on(include_str!("saved/grid-6464ab9.jsonl"));
+    opens_and_goes_on(include_str!("saved/released-grid.jsonl"));
+}
+
+fn opens_and_goes_on(released: &str) {
     let lab = Lab::new();
-    // By `hamlet-lab grid --peers 12 --seconds 0.5 --seeds 1..2 --vary byzantine=0.2 --keep kept.jsonl`.
-    let released = include_str!("saved/released-grid.jsonl");
     lab.write("kept.jsonl", released);
     let grid = "grid --peers 12 --seconds 0.5 --seeds 1..2 --json -";
-    let (rows, _) = lab.run(&format!("{grid} --vary byzantine=0.2 --keep kept.jsonl"));
+    let (rows, warnings) = lab.run(&format!("{grid} --vary byzantine=0.2 --keep kept.jsonl"));
+    assert!(warnings.contains("another build"), "{warnings}");
     assert_eq!(lab.read("kept.jsonl"), released, "kept worlds ran again");
     let rows: Value = serde_json::from_str(&rows).unwrap();
     let run: Value = serde_json::from_str(released.lines().next().unwrap()).unwrap();
@@ -51,6 +56,12 @@ fn a_comparison_writes_its_page_and_goes_on_from_what_it_kept() {
     let kept = lab.read("kept.jsonl");
     assert_eq!(lab.run(compare).0, tables);
     assert_eq!(lab.read("kept.jsonl"), kept);
+
+    let of_another_build = kept.replace("\"build\":\"", "\"build\":\"0");
+    lab.write("kept.jsonl", &of_another_build);
+    assert_eq!(lab.run(compare).0, tables);
+    lab.run("compare small.toml --byzantine 0.2 0 --protocols rotor --keep kept.jsonl");
+    assert_eq!(lab.read("kept.jsonl.1"), of_another_build);
 }
 
 #[test]
@@ -61,10 +72,12 @@ fn a_comparison_takes_its_scenario_as_it_is() {
     lab.write("mixed.toml", &scenario);
     let (tables, _) = lab.run("compare mixed.toml --protocols rotor");
     assert!(tables.contains("seeds 2..3"), "{tables}");
-    lab.refuses(
-        "compare mixed.toml --byzantine 0.4 => groups of adversaries | --behavior
-        compare mixed.toml --json mixed.toml => would replace | the scenario",
+    assert_eq!(
+        lab.run("compare mixed.toml --protocols rotor --byzantine 0.4")
+            .0,
+        tables
     );
+    lab.refuses("compare mixed.toml --json mixed.toml => would replace | the scenario");
 }
 
 #[test]
@@ -81,9 +94,11 @@ fn nobody_wins_where_nothing_is_scored() {
 fn a_comparison_refuses_what_the_rivals_cannot_share() {
     Lab::new().refuses(
         "compare --seconds 15 => seconds | give 30 or more
+        compare --preset streamer --seconds 30 => not scored | --seconds 40
+        compare --attack lie => eclipse or none
         compare --behavior slander => slander | choose silent
         compare --behavior slient => slient | choose silent
-        compare --preset claim-nat => links.routers | leave it out
+        compare --preset streams --seconds 30 => streams | leave it out
         compare --also peace => no preset `peace` | crowd
         compare --protocols bittorrent => choose from hamlet
         compare --report nowhere/page.html => no folder nowhere

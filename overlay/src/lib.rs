@@ -6,7 +6,7 @@
 //! | --- | --- |
 //! | [`peer`] | one participant: joins the machines below, and is the only door for drivers |
 //! | `join` | where the peer has its place, and how it comes to one |
-//! | [`stream`] | the coded push: how a stream gets from its source to everybody |
+//! | [`stream`] | how a stream gets from its source to everybody |
 //! | [`context`] | what all parts of a peer share: links, slots, counters, outputs |
 //! | [`io`] | what a peer and its driver say to each other |
 //! | [`cluster`] | the log of the own cluster: what members may order, what they decide, epochs |

@@ -7,7 +7,9 @@ use hamlet_consensus::{
 use hamlet_overlay::{
     base::wire::Frame,
     cluster::order::{Order, Saying},
+    io::Class,
     message::Message,
+    network::view::StreamNumber,
 };
 use std::collections::BTreeMap;
 
@@ -16,6 +18,16 @@ pub type Kind = &'static str;
 
 /// A connection that is made.
 pub const HANDSHAKE: Kind = "handshake";
+/// Headers, acknowledgements and retransmissions, in a world with packets.
+pub(crate) const TRANSPORT: Kind = "transport";
+
+/// The class that a frame counts as: data with which members catch up in agreement is no part of a stream.
+pub(crate) fn account_of(class: Class, stream: Option<StreamNumber>) -> Class {
+    match (class, stream) {
+        (Class::Backlog, None) => Class::Control,
+        _ => class,
+    }
+}
 
 /// Bytes by kind, and how many votes there were.
 #[derive(Clone, Debug, Default)]

@@ -1,7 +1,7 @@
 //! When peers are away, and how they come back.
 
 use crate::{
-    churn::{self, Begun, State},
+    churn::{self, State},
     machines::{self, DiskFate},
     settings::Settings,
     span::{self, Stretch},
@@ -120,14 +120,7 @@ impl Crowd {
 
 /// Per peer of the settings, whether it is there when the world begins.
 pub(crate) fn founders(settings: &Settings, cast: &Cast, byzantine: &[bool]) -> Vec<bool> {
-    let absences = churn::absences(
-        &settings.churn,
-        cast,
-        byzantine,
-        Time::ZERO,
-        Begun::Memoryless,
-    )
-    .into_iter();
+    let absences = churn::absences(&settings.churn, cast, byzantine, Time::ZERO).into_iter();
     let waits = |away: &Stretch| away.from == Time::ZERO;
     absences.map(|away| !away.iter().any(waits)).collect()
 }
@@ -139,11 +132,7 @@ fn plan(settings: &Settings, cast: &Cast, byzantine: &[bool]) -> Vec<Vec<Away>> 
         state: settings.churn.state,
         announced: settings.churn.announced,
     };
-    let begun = match settings.is_dynamic() {
-        true => Begun::Memoryless,
-        false => Begun::Uniform,
-    };
-    let absences = churn::absences(&settings.churn, cast, byzantine, end, begun).into_iter();
+    let absences = churn::absences(&settings.churn, cast, byzantine, end).into_iter();
     let away = |stretches: Vec<Stretch>| {
         let away = stretches.into_iter().map(|during| Away { during, how });
         away.collect()

@@ -1,5 +1,6 @@
 //! A peer's uplink: one message at a time at the rate of the line, the most urgent class first.
 
+use hamlet_congestion::queue::Queued;
 use hamlet_overlay::{
     io::Class,
     network::view::{SegmentNumber, StreamNumber},
@@ -31,6 +32,24 @@ pub struct Parcel<M> {
     pub stream: Option<StreamNumber>,
     /// The segment it belongs to.
     pub segment: SegmentNumber,
+}
+
+impl<M> Queued for Parcel<M> {
+    fn class(&self) -> Class {
+        self.class
+    }
+
+    fn stream(&self) -> Option<StreamNumber> {
+        self.stream
+    }
+
+    fn segment(&self) -> SegmentNumber {
+        self.segment
+    }
+
+    fn bytes(&self) -> usize {
+        self.bytes as usize
+    }
 }
 
 /// The queue of one peer.

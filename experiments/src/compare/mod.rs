@@ -1,5 +1,6 @@
 //! `hamlet-lab compare`: Hamlet beside its rivals, in the same worlds.
 
+mod pilot;
 mod plot;
 mod published;
 mod report;
@@ -19,7 +20,7 @@ use worlds::Worlds;
 /// Compare Hamlet with BAR Gossip, FlightPath, gossipsub, Rotor and Plumtree in the same worlds
 ///
 /// Every protocol gets the same peers, links, uplinks, churn and Byzantine peers. Hamlet runs whole, in the network of `hamlet network
-/// init`. Each rival runs with several choices of parameters, and each figure is that of its best choice. Plumtree needs a build
+/// init`. Each rival runs with several choices of parameters, and the tables show its best choice and its defaults. Plumtree needs a build
 /// with `--features plumtree`. Exit status: 130 after Ctrl-C, which shows what was finished.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
@@ -30,7 +31,7 @@ use worlds::Worlds;
 pub struct Arguments {
     #[command(flatten)]
     worlds: Worlds,
-    /// The protocols to run: hamlet, bar-gossip, flightpath, gossipsub, rotor, plumtree [default: all of this build]
+    /// The protocols to run: hamlet, bar-gossip, flightpath, gossipsub, rotor, plumtree, rotor-measured [default: all of this build]
     #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
     protocols: Vec<String>,
     /// Check each rival's model against a figure that its authors published, in place of a comparison; exit status 1 if one

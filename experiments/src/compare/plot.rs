@@ -75,9 +75,9 @@ pub fn svg(panels: &[Panel], columns: usize, caption: &str) -> String {
     let protocols: BTreeMap<usize, &str> = curves
         .map(|curve| (curve.protocol.1, curve.protocol.0))
         .collect();
-    let left = (width - 115.0 * protocols.len() as f64) / 2.0 + 20.0;
+    let left = (width - 104.0 * protocols.len() as f64) / 2.0 + 20.0;
     for (at, (place, title)) in protocols.into_iter().enumerate() {
-        let (x, y) = (left + 115.0 * at as f64, bottom + 14.0);
+        let (x, y) = (left + 104.0 * at as f64, bottom + 14.0);
         let (colour, marker) = STYLES[place % STYLES.len()];
         svg += &format!(
             "<path d=\"M{x} {y}{marker}\" fill=\"{colour}\"/><text x=\"{}\" y=\"{}\" text-anchor=\"start\">{}</text>\n",

@@ -28,6 +28,9 @@ pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> Strin
     if comparison.interrupted {
         cards += &card("Incomplete", &format!("<p>{INTERRUPTED}</p>\n"));
     }
+    if series(comparison).first().is_some_and(|it| it.len() > 1) {
+        cards += &card("Delivery and its cost", &summary(comparison));
+    }
     for series in series(comparison).iter().filter(|series| series.len() > 1) {
         let panels: Vec<Panel> = Figure::all()
             .map(|figure| by_share(series, figure))
@@ -45,6 +48,7 @@ pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> Strin
     for world in &comparison.worlds {
         cards += &card(&world.title(), &standings(world));
     }
+    cards += &card("Method", &format!("<p>{METHOD} {VARIANTS}</p>\n"));
     let model = |(_, contender): &(usize, Contender)| {
         format!(
             "<tr><th>{}</th><td>{}</td></tr>\n",
@@ -58,7 +62,7 @@ pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> Strin
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<title>Hamlet beside its rivals</title>\n\
          <style>\n{STYLE}{TABLE_STYLE}</style>\n</head>\n<body>\n<header>\n<h1>Hamlet beside its rivals</h1>\n\
-         <p class=\"quiet\">{METHOD} {VARIANTS}</p>\n</header>\n<main>\n{cards}</main>\n</body>\n</html>\n"
+         </header>\n<main>\n{cards}</main>\n</body>\n</html>\n"
     )
 }
 
@@ -106,7 +110,7 @@ fn by_share(series: &[&Standings], figure: Figure) -> Panel {
                 .protocols
                 .iter()
                 .find(|other| other.place == entry.place)?;
-            Some((percent(world), same.variant(figure).values(figure)))
+            Some((percent(world), same.best.values(figure)))
         };
         Curve {
             protocol: (entry.title, entry.place),
@@ -144,14 +148,7 @@ fn by_deadline(world: &Standings) -> Panel {
     let curve = |entry: &Entry| Curve {
         protocol: (entry.title, entry.place),
         points: DEADLINES_S
-            .map(|deadline_s| {
-                (
-                    deadline_s,
-                    entry
-                        .variant(Figure::OnTime(deadline_s))
-                        .values(Figure::OnTime(deadline_s)),
-                )
-            })
+            .map(|deadline_s| (deadline_s, entry.best.values(Figure::OnTime(deadline_s))))
             .to_vec(),
     };
     Panel {
@@ -169,16 +166,13 @@ fn standings(world: &Standings) -> String {
     let heads: String = Figure::all()
         .map(|figure| format!("<th>{}</th>", figure.name().replacen(' ', "<br>", 1)))
         .collect();
-    let mut html =
-        format!("<table>\n<tr><th></th>{heads}<th>parameters of the mean upload</th></tr>\n");
-    for entry in &world.protocols {
-        html += &format!("<tr><td class=\"figure\">{}</td>", escape(entry.title));
+    let mut html = format!("<table>\n<tr><th></th>{heads}<th>parameters</th></tr>\n");
+    let rows = || world.protocols.iter().flat_map(Entry::rows);
+    for (title, variant) in rows() {
+        html += &format!("<tr><td class=\"figure\">{}</td>", escape(&title));
         for figure in Figure::all() {
-            let value = entry.mean(figure);
-            let is_beaten = world
-                .protocols
-                .iter()
-                .any(|other| figure.beats(other.mean(figure), value));
+            let value = variant.mean(figure);
+            let is_beaten = rows().any(|(_, other)| figure.beats(other.mean(figure), value));
             html += &match is_beaten || value.is_none() {
                 true => format!("<td class=\"figure\">{}</td>", figure.show(value)),
                 false => format!("<td class=\"figure\"><b>{}</b></td>", figure.show(value)),
@@ -186,7 +180,7 @@ fn standings(world: &Standings) -> String {
         }
         html += &format!(
             "<td class=\"quiet\">{}</td></tr>\n",
-            escape(&entry.best.parameters)
+            escape(&variant.parameters)
         );
     }
     let wins: String = world

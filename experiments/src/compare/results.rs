@@ -7,13 +7,12 @@ use serde::Serialize;
 
 /// The deadlines of the tables, in seconds. Variants are ranked by their mean delivery at these.
 pub const DEADLINES_S: [f64; 4] = [1.5, 5.0, 10.0, 20.0];
-/// Costs are taken from variants whose delivery is this near the best.
+/// Among variants whose delivery is this near the best, the upload decides.
 const EQUAL_DELIVERY: f64 = 0.0005;
 
 pub const VARIANTS: &str = "Figures are means over the seeds, also those of the worst and the busiest peer. \
-    Each figure of a rival comes from the parameters that are best at it, so no single choice need reach a \
-    whole row. For upload and the first segment only parameters count whose mean delivery at the four deadlines is \
-    within 0.05 % of the best. Of the deadlines under 1.5 s, a win names the one at which the rival leads most. \
+    A row is one choice of parameters. A rival's best delivers most, as the mean over the four deadlines; within 0.05 % of that, it has the \
+    least mean upload. With packets the first 10 s are not scored. Of the deadlines under 1.5 s, a win names the one at which the rival leads most. \
     A dash means that the run was too short for a deadline, or had no newcomer.";
 pub const INTERRUPTED: &str =
     "Interrupted: protocols whose runs were not all finished are left out.";
@@ -106,7 +105,7 @@ impl Tried {
         (!values.is_empty()).then(|| values.iter().sum::<f64>() / values.len() as f64)
     }
 
-    fn delivery(&self) -> f64 {
+    pub fn delivery(&self) -> f64 {
         let means =
             DEADLINES_S.map(|deadline_s| self.mean(Figure::OnTime(deadline_s)).unwrap_or(0.0));
         means.iter().sum::<f64>() / means.len() as f64
@@ -122,27 +121,23 @@ pub struct Entry {
     /// Its place among all protocols.
     #[serde(skip)]
     pub place: usize,
+    /// The parameters of its defaults.
+    pub defaults: String,
     pub best: Tried,
     pub others: Vec<Tried>,
 }
 
 impl Entry {
-    /// The variant that is best in a figure; for a cost, among those that deliver about the most.
-    pub fn variant(&self, figure: Figure) -> &Tried {
-        let all = self.others.iter().chain([&self.best]);
-        let most = all.map(Tried::delivery).fold(0.0, f64::max);
-        let counts = |one: &&Tried| figure.is_delivery() || one.delivery() >= most - EQUAL_DELIVERY;
-        let others = self.others.iter().filter(counts);
-        others.fold(&self.best, |best, other| {
-            match figure.beats(other.mean(figure), best.mean(figure)) {
-                true => other,
-                false => best,
-            }
-        })
+    /// Its rows with their titles: the best variant, and the defaults if these differ.
+    pub fn rows(&self) -> impl Iterator<Item = (String, &Tried)> {
+        let defaults = self.others.iter().find(|it| it.parameters == self.defaults);
+        [(self.title.to_owned(), &self.best)]
+            .into_iter()
+            .chain(defaults.map(|it| (format!("{}, defaults", self.title), it)))
     }
 
     pub fn mean(&self, figure: Figure) -> Option<f64> {
-        self.variant(figure).mean(figure)
+        self.best.mean(figure)
     }
 
     /// `best` is the variant with the least mean upload among those that deliver about the most.
@@ -155,6 +150,7 @@ impl Entry {
             protocol: contender.name,
             title: contender.title,
             place,
+            defaults: contender.variants.first()?.name().to_owned(),
             best: tried.remove(best),
             others: tried,
         })
@@ -281,13 +277,21 @@ impl Comparison {
         let heads: Vec<&str> = ["protocol"]
             .into_iter()
             .chain(names.iter().map(String::as_str))
+            .chain(["parameters"])
             .collect();
-        let row = |entry: &Entry| {
-            let cells = Figure::all().map(|figure| figure.show(entry.mean(figure)));
-            [entry.title.to_owned()].into_iter().chain(cells).collect()
+        let row = |(title, variant): (String, &Tried)| {
+            let cells = Figure::all().map(|figure| figure.show(variant.mean(figure)));
+            [title]
+                .into_iter()
+                .chain(cells)
+                .chain([variant.parameters.clone()])
+                .collect()
         };
         let of = |world: &Standings| {
-            let table = table::markdown(&heads, world.protocols.iter().map(row));
+            let table = table::markdown(
+                &heads,
+                world.protocols.iter().flat_map(Entry::rows).map(row),
+            );
             let wins: String = world.wins().iter().map(|win| format!("{win}\n")).collect();
             format!(
                 "{} ({}; {})\n\n{table}\n{wins}\n",
@@ -330,21 +334,30 @@ mod tests {
         let entry = Entry::best(1, &contenders()[1], all).unwrap();
         assert_eq!((&*entry.best.parameters, entry.others.len()), ("fair", 2));
         assert_eq!(entry.mean(Figure::UploadMean), Some(3.0));
-        assert_eq!(entry.mean(Figure::OnTime(5.0)), Some(1.0));
+        assert_eq!(entry.mean(Figure::OnTime(5.0)), Some(0.9999));
     }
 
     #[test]
-    fn each_cost_comes_from_the_best_variant_that_delivers_about_the_most() {
+    fn a_row_is_one_variant_and_the_defaults_have_their_own() {
         let mut modest_source = tried("modest source", 1.0, 4.0);
         modest_source.runs[0].source_upload_ratio = 2.0;
         let all = vec![
-            tried("lossy", 0.99, 1.0),
+            tried(contenders()[1].variants[0].name(), 0.99, 1.0),
             tried("fair", 1.0, 3.0),
             modest_source,
         ];
         let entry = Entry::best(1, &contenders()[1], all).unwrap();
-        assert_eq!(entry.mean(Figure::UploadMean), Some(3.0));
-        assert_eq!(entry.mean(Figure::UploadSource), Some(2.0));
+        let rows: Vec<_> = entry
+            .rows()
+            .map(|(title, it)| (title, it.mean(Figure::UploadSource)))
+            .collect();
+        assert_eq!(
+            rows,
+            [
+                ("BAR Gossip".into(), Some(3.0)),
+                ("BAR Gossip, defaults".into(), Some(1.0))
+            ]
+        );
     }
 
     #[test]

@@ -4,6 +4,7 @@ use crate::{
     scenario::{Scenario, read_options},
     seeds::Seeds,
     units,
+    warning::warn,
 };
 use clap::Args;
 use hamlet_simulator::{behaviour::AdversarySpec, compare};
@@ -25,6 +26,9 @@ pub struct Worlds {
     /// with each [default: its own]
     #[arg(long, value_name = "BEHAVIOR", num_args = 1.., value_delimiter = ',', value_parser = behavior)]
     behavior: Vec<AdversarySpec>,
+    /// What they also do, in every world: overstate or understate (their uplinks), or eclipse (which only Hamlet is open to); or none
+    #[arg(long)]
+    attack: Option<String>,
     /// More presets, each with its own Byzantine peers: no-faults, crowd, next-show, home
     #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
     also: Vec<String>,
@@ -53,13 +57,6 @@ impl Worlds {
         let mut worlds = Vec::new();
         let first = self.preset.as_deref().unwrap_or("claim");
         let first = self.scenario.is_none().then_some(first);
-        let is_mixed = |world: World| world.scenario.adversaries.len() > 1;
-        let needs_behavior = !shares.is_empty() && self.behavior.is_empty();
-        if needs_behavior && self.world(first, None, None).is_ok_and(is_mixed) {
-            return Err(
-                "--byzantine would replace this world's groups of adversaries by one: give its --behavior too".into(),
-            );
-        }
         for behavior in each(&self.behavior) {
             for share in each(&shares) {
                 worlds.push(self.world(first, share, behavior.clone())?);
@@ -104,6 +101,7 @@ impl Worlds {
             ),
             ("byzantine", share),
             ("behavior", behavior),
+            ("attack", self.attack.clone()),
         ];
         let given = options
             .iter()
@@ -115,6 +113,18 @@ impl Worlds {
         };
         let scenario = options.scenario()?;
         compare::check(&scenario.settings(0)).map_err(|problem| format!("{name}: {problem}"))?;
+        if scenario.has_packets() && scenario.seconds < 31.0 {
+            return Err(format!("{name}: with packets the first 10 s and the last 20 s are not scored: give --seconds 40 or more").into());
+        }
+        if scenario
+            .adversaries
+            .iter()
+            .any(|it| it.from_s >= scenario.seconds - compare::UNSCORED.as_secs_f64())
+        {
+            warn(format!(
+                "{name}: some adversaries begin only in the last 20 s, which are not scored: give more --seconds"
+            ));
+        }
         Ok(World { name, scenario })
     }
 }

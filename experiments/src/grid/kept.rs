@@ -1,9 +1,11 @@
 //! The file of what was run already: one world a line, so that a grid goes on where it was stopped.
 
+use crate::warning::warn;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
+    env,
     fs::{self, File, OpenOptions},
     io::{self, Read, Write},
     path::{Path, PathBuf},
@@ -14,6 +16,9 @@ use std::{
 pub struct Kept {
     worlds: BTreeMap<String, Value>,
     file: Option<(PathBuf, File)>,
+    /// The hash of this program, and of the one that ran each world.
+    build: String,
+    builds: BTreeMap<String, String>,
 }
 
 /// How every line begins. Only such a line is taken for a torn one.
@@ -24,6 +29,8 @@ const LINE_START: &str = r#"{"scenario":"#;
 struct Line {
     scenario: String,
     run: Value,
+    #[serde(default)]
+    build: String,
 }
 
 impl Kept {
@@ -50,26 +57,58 @@ impl Kept {
         if !last.starts_with(LINE_START) && !LINE_START.starts_with(last) {
             whole = text.len();
         }
-        let mut worlds = BTreeMap::new();
+        let program = blake3::hash(&fs::read(env::current_exe()?)?);
+        let mut kept = Kept {
+            build: program.to_hex()[..16].to_owned(),
+            ..Kept::default()
+        };
         for (number, line) in (1..).zip(text[..whole].lines()) {
-            let Line { scenario, run } = serde_json::from_str(line).map_err(|problem| {
+            let Line { scenario, run, build } = serde_json::from_str(line).map_err(|problem| {
                 let problem = format!(
                     "line {number} is no result of a world ({problem}); name another file, or delete that line"
                 );
                 io::Error::new(io::ErrorKind::InvalidData, problem)
             })?;
-            worlds.insert(scenario, run);
+            kept.builds.insert(scenario.clone(), build);
+            kept.worlds.insert(scenario, run);
         }
         file.set_len(whole as u64)?;
-        let file = Some((path.to_owned(), file));
-        Ok(Kept { worlds, file })
+        kept.file = Some((path.to_owned(), file));
+        Ok(kept)
     }
 
-    /// Moves the results of another build to a file of their own, says so, and begins without any.
+    /// Makes sure that the results of these worlds will not mix this build's with another's. If another has run them all they are
+    /// taken, with a warning.
     ///
     /// # Errors
     /// The file cannot be moved or made anew.
-    pub fn set_aside(self) -> Result<Kept, String> {
+    pub fn of_one_build<'a>(
+        self,
+        scenarios: impl Iterator<Item = &'a str>,
+    ) -> Result<Kept, String> {
+        let builds: BTreeSet<_> = scenarios
+            .map(|it| self.builds.get(it).unwrap_or(&self.build))
+            .collect();
+        if builds.len() > 1 {
+            return self.set_aside();
+        }
+        if builds.iter().any(|it| **it != self.build) {
+            warn(
+                "these are the kept results of another build: give --keep another file to run this one",
+            );
+        }
+        Ok(self)
+    }
+
+    /// Whether another build has kept a result for this scenario.
+    pub fn is_of_another_build(&self, scenario: &str) -> bool {
+        self.builds
+            .get(scenario)
+            .is_some_and(|it| *it != self.build)
+    }
+
+    /// Moves the results to a file of their own, says so, and begins without any.
+    fn set_aside(self) -> Result<Kept, String> {
         let Some((path, _)) = self.file else {
             return Ok(Kept::default());
         };
@@ -94,7 +133,11 @@ impl Kept {
     /// # Errors
     /// It cannot be written.
     pub fn add(&mut self, scenario: String, run: Value) -> Result<(), String> {
-        let line = Line { scenario, run };
+        let line = Line {
+            scenario,
+            run,
+            build: self.build.clone(),
+        };
         if let Some((path, file)) = &mut self.file {
             let text = serde_json::to_string(&line).map_err(|problem| problem.to_string())?;
             let written = file.write_all(format!("{text}\n").as_bytes());

@@ -7,6 +7,7 @@ use crate::{
     Outcome, interrupt, json, parallel,
     scenario::{Overrides, Scenario, read_options},
     simulate, trial,
+    warning::warn,
 };
 use clap::Args;
 use hamlet_runner::vary::{Case, Vary};
@@ -81,6 +82,11 @@ pub fn run(arguments: Arguments) -> Outcome {
     if let Some(path) = &arguments.json {
         json::write(path, &to_json(&arguments.vary, &rows))?;
     }
+    for row in &rows {
+        for doubt in simulate::doubts(&row.results) {
+            warn(format!("row {}: {doubt}", row.values.join(" ")));
+        }
+    }
     if interrupt::asked() {
         let again = match &arguments.keep {
             Some(_) => "the same command goes on from here",
@@ -119,11 +125,11 @@ fn vary(text: &str) -> Result<Vary, String> {
 
 /// Runs the worlds that were not run yet.
 fn fill(kept: Kept, cases: &[Case<Scenario>], threads: usize) -> Result<Kept, String> {
-    let (done, missing): (Vec<_>, Vec<_>) =
-        (worlds(cases)?.into_iter()).partition(|world| kept.get(&world.text).is_some());
-    if !missing.is_empty() && !is_of_this_build(&kept, &done)? {
-        return fill(kept.set_aside()?, cases, threads);
-    }
+    let worlds = worlds(cases)?;
+    let kept = kept.of_one_build(worlds.iter().map(|world| &world.text[..]))?;
+    let (done, missing): (Vec<_>, Vec<_>) = worlds
+        .into_iter()
+        .partition(|world| kept.get(&world.text).is_some());
     let kept = Mutex::new(kept);
     parallel::run(threads, &missing, done.len(), |world, tell| {
         let run = run_one(world)?;
@@ -167,8 +173,7 @@ fn worlds(cases: &[Case<Scenario>]) -> Result<Vec<World<'_>>, String> {
 
 /// The scenario that makes a world, as text.
 fn text(scenario: &Scenario, seed: u64) -> Result<String, String> {
-    let one = scenario.with_seed(seed);
-    let text = one.to_toml().map_err(|problem| problem.to_string())?;
+    let text = scenario.key(seed)?;
     // Results are found again by the word that they were first kept under.
     let text = text.replace("membership = \"dynamic\"", "membership = \"living\"");
     #[cfg(feature = "ablation")]
@@ -188,21 +193,6 @@ fn run_one(world: &World) -> Result<Value, String> {
         value["violations"] = all.collect();
     }
     Ok(value)
-}
-
-/// Runs the kept world that took least again: results of another build may not be mixed with today's.
-fn is_of_this_build(kept: &Kept, done: &[World]) -> Result<bool, String> {
-    let took = |world: &&World| {
-        let run = kept.get(&world.text);
-        run.and_then(|run| run["events"].as_u64())
-            .unwrap_or(u64::MAX)
-    };
-    let Some(world) = done.iter().min_by_key(took) else {
-        return Ok(true);
-    };
-    let then = kept.get(&world.text).map(|run| &run["trace_hash"]);
-    let now = run_one(world)?;
-    Ok(interrupt::asked() || then == Some(&now["trace_hash"]))
 }
 
 /// The cases of which anything was run.
@@ -347,11 +337,7 @@ kind = "none"
         );
         assert_eq!(rows[3].results["seeds"], serde_json::json!([1, 2]));
 
-        fs::write(
-            &path,
-            first.replace("\"trace_hash\":\"", "\"trace_hash\":\"0"),
-        )
-        .unwrap();
+        fs::write(&path, first.replace("\"build\":\"", "\"build\":\"0")).unwrap();
         let other = fs::read(&path).unwrap();
         let (first, second) = (
             path.with_added_extension("1"),

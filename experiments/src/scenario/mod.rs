@@ -13,16 +13,21 @@ mod read;
 pub use overrides::{Overrides, read_options};
 pub use preset::list as presets;
 
-use crate::{seeds::Seeds, units::Rate};
+use crate::{seeds::Seeds, units::Rate, warning::warn};
 use clap::ValueEnum;
 use hamlet_simulator::{
-    Parameters, Settings,
+    Options, Parameters, Settings, World,
+    behaviour::Attack,
     churn::{Churn, Sessions},
-    links::LinkSettings,
+    links::{Latency, LinkSettings},
     machines::MachineFault,
     moves::Move,
+    packets::Packets,
     publisher::SourceSettings,
-    settings::{Adversaries, FaultModel, Membership, Origin, Rules, Signatures, TERMS},
+    settings::{
+        Adversaries, FaultModel, Membership, Origin, Rules, SettingsError, Signatures, TERMS,
+    },
+    wrong::Wrong,
 };
 use read::Source;
 use serde::{Deserialize, Serialize};
@@ -55,6 +60,15 @@ pub struct Scenario {
     /// The protocol version that members of clusters execute at first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rules: Option<Rules>,
+    /// Whether links carry whole messages or packets. Left out, packets if the scenario has settings for them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link_model: Option<LinkModel>,
+    /// What all Byzantine peers do from the start, whatever their behaviour.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub attack: Option<Attack>,
+    /// The settings for packets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub packets: Option<Packets>,
     /// The parameters of the network.
     pub parameters: Wishes,
     /// The behaviour of the first stream's source.
@@ -69,6 +83,9 @@ pub struct Scenario {
     pub moves: Vec<Move>,
     /// The Byzantine peers.
     pub adversaries: Vec<Adversaries>,
+    /// The hash of the file that the ping matrix is from, if it is from one.
+    #[serde(skip)]
+    pub matrix_hash: Option<blake3::Hash>,
     /// The mechanism that all peers lack, if any.
     #[cfg(feature = "ablation")]
     #[serde(skip)]
@@ -124,6 +141,16 @@ pub enum Signer {
     Simulated,
 }
 
+/// What links carry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LinkModel {
+    /// Whole messages, without congestion control or retransmission
+    Messages,
+    /// Packets, under the node's congestion control; slower
+    Packets,
+}
+
 impl Default for Scenario {
     fn default() -> Scenario {
         Scenario {
@@ -139,6 +166,9 @@ impl Default for Scenario {
             network: None,
             membership: None,
             rules: None,
+            link_model: None,
+            attack: None,
+            packets: None,
             parameters: Wishes::default(),
             source: SourceSettings::default(),
             links: LinkSettings::default(),
@@ -146,6 +176,7 @@ impl Default for Scenario {
             machines: Vec::new(),
             moves: Vec::new(),
             adversaries: Vec::new(),
+            matrix_hash: None,
             #[cfg(feature = "ablation")]
             without: None,
         }
@@ -199,9 +230,39 @@ impl Overrides {
         let others = others.above(&own);
         let scenario = others.over(own.over(written.over(scenario)));
         // Options of the command line stand in no line of the file.
-        if let Err(problem) = scenario.settings(0).check() {
-            return Err(source.place(&problem).into());
+        let settings = scenario.settings(scenario.seeds.first());
+        settings.check().map_err(|problem| source.place(&problem))?;
+        let packets = scenario
+            .packets
+            .as_ref()
+            .map_or(Ok(()), |it| it.check(&settings));
+        packets.map_err(|problem| source.place(&problem.into()))?;
+        if scenario.packets.is_some() && !scenario.has_packets() {
+            warn("the table `packets` has no effect with --link-model messages");
         }
+        for field in settings
+            .ineffective()
+            .into_iter()
+            .chain(scenario.ineffective())
+            .chain(
+                scenario
+                    .packets
+                    .iter()
+                    .flat_map(|it| it.ineffective(&settings)),
+            )
+        {
+            warn(source.place(&field.into()));
+        }
+        if !scenario.churn.phases.is_empty()
+            && [&written, &own, &others]
+                .iter()
+                .any(|it| it.churn_per_minute.is_some())
+        {
+            warn(
+                "--churn-per-minute adds to this scenario's churn.phases, and does not replace them",
+            );
+        }
+        others.warn_of_adversaries(&scenario);
         Ok(scenario)
     }
 
@@ -228,6 +289,30 @@ impl Scenario {
 
     fn rules(&self) -> Rules {
         self.rules.unwrap_or(if self.is_init() { TERMS } else { 0 })
+    }
+
+    /// What it asks of agreement although its clusters agree on nothing.
+    fn ineffective(&self) -> impl Iterator<Item = Wrong> {
+        let Wishes {
+            epoch_ms,
+            lease_ms,
+            silence_ms,
+            ..
+        } = self.parameters;
+        let wishes = [
+            ("epoch_ms", epoch_ms),
+            ("lease_ms", lease_ms),
+            ("silence_ms", silence_ms),
+        ];
+        let ignored = wishes
+            .into_iter()
+            .filter(|(_, wish)| wish.is_some() && self.membership() == Membership::Fixed);
+        ignored.map(|(name, _)| {
+            Wrong::new(
+                format!("parameters.{name}"),
+                "has no effect without --membership dynamic",
+            )
+        })
     }
 
     /// The values of the parameters that the scenario leaves out.
@@ -292,6 +377,27 @@ impl Scenario {
         }
     }
 
+    /// Whether its links carry packets.
+    pub fn has_packets(&self) -> bool {
+        self.link_model
+            .map_or(self.packets.is_some(), |it| it == LinkModel::Packets)
+    }
+
+    /// The world with this seed, run on this many threads.
+    pub fn world(&self, seed: u64, threads: usize) -> Result<World, SettingsError> {
+        World::with_options(self.settings(seed), &self.options(), threads)
+    }
+
+    /// The options of its worlds.
+    pub fn options(&self) -> Options {
+        let mut options = Options::default();
+        options.packets = self
+            .has_packets()
+            .then(|| self.packets.clone().unwrap_or_default());
+        options.attack = self.attack;
+        options
+    }
+
     /// The same with one seed.
     pub fn with_seed(&self, seed: u64) -> Scenario {
         Scenario {
@@ -307,22 +413,39 @@ impl Scenario {
 
     /// The behaviour of the Byzantine peers; `none` if there are none.
     pub fn behavior(&self) -> String {
-        match &self.adversaries[..] {
-            [] => "none".to_owned(),
+        let behavior = match &self.adversaries[..] {
+            [] => return "none".to_owned(),
             [all] => all.behavior.to_string(),
             several => {
-                let one = |some: &Adversaries| format!("{} of {}", some.share, some.behavior);
+                let one =
+                    |some: &Adversaries| format!("{} of {}", some.share as f32, some.behavior);
                 several.iter().map(one).collect::<Vec<_>>().join(", ")
             }
+        };
+        match self.attack {
+            Some(attack) => format!("{behavior} ({attack})"),
+            None => behavior,
         }
     }
 
-    /// The share of the peers that leave in a minute, where that is constant.
-    pub fn churn_per_minute(&self) -> f64 {
-        match self.churn.sessions {
-            Sessions::Poisson { per_minute, .. } => per_minute,
-            _ => 0.0,
+    /// What the results of one seed are kept under: the scenario, and a hash of the content of each file that it names.
+    pub fn key(&self, seed: u64) -> Result<String, String> {
+        let mut one = self.with_seed(seed);
+        let mut hashes = String::new();
+        if let Sessions::Trace { read, .. } = &one.churn.sessions {
+            let numbers = read
+                .iter()
+                .flat_map(|it| [it.peer.into(), it.from_s, it.to_s.unwrap_or(f64::INFINITY)]);
+            let bytes: Vec<u8> = numbers.flat_map(f64::to_le_bytes).collect();
+            hashes += &format!("# trace {}\n", blake3::hash(&bytes));
         }
+        if let (Some(hash), Latency::Geographic { matrix, .. }) =
+            (one.matrix_hash, &mut one.links.latency)
+        {
+            *matrix = None;
+            hashes += &format!("# matrix {hash}\n");
+        }
+        Ok(one.to_toml().map_err(|problem| problem.to_string())? + &hashes)
     }
 
     /// The scenario as a file. Grids find kept results by this text: without `network` it always names the membership, and

@@ -3,14 +3,15 @@
 // Comments here are help texts, in which brackets make no links.
 #![allow(rustdoc::broken_intra_doc_links)]
 
-use super::{Scenario, Signer};
+use super::{LinkModel, Scenario, Signer};
 use crate::{
     seeds::Seeds,
     units::{self, Milliseconds, Rate},
+    warning::warn,
 };
 use clap::{Arg, Args, CommandFactory, Parser};
 use hamlet_simulator::{
-    behaviour::{AdversarySpec, Kind},
+    behaviour::{AdversarySpec, Attack, Kind},
     churn::Sessions,
     links::{Latency, Loss, Rates, Routers},
     publisher::Publishing,
@@ -55,9 +56,12 @@ pub struct Overrides {
     /// @ON/EVERY in seconds after them, as in late:200+slander@4/8 [default: silent]
     #[arg(long, value_name = "BEHAVIOR")]
     behavior: Option<AdversarySpec>,
+    /// What the Byzantine peers also do, from the start: overstate or understate (their uplinks), or eclipse (by referrals); or none
+    #[arg(long, value_parser = attack)]
+    attack: Option<MaybeAttack>,
     /// The share of the peers that leave in a minute; each comes back after 10 seconds in the mean [default: 0]
     #[arg(long, value_parser = units::rate_of_leaving, value_name = "SHARE")]
-    churn_per_minute: Option<f64>,
+    pub(super) churn_per_minute: Option<f64>,
     /// The seed of the world: everything in it follows from this number [default: 1]
     #[arg(long, conflicts_with = "seeds")]
     seed: Option<u64>,
@@ -87,7 +91,7 @@ pub struct Overrides {
     /// How peers get their places in clusters: fixed, by the founding; dynamic, as clusters agree [default: fixed]
     #[arg(long, value_name = "MEMBERSHIP", value_parser = membership)]
     membership: Option<Membership>,
-    /// The rules that members of clusters execute at first: 0 or 1
+    /// The protocol version that clusters begin with: 0 to 3
     #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(Rules).range(..=i64::from(RULES)))]
     rules: Option<Rules>,
     /// How long an epoch of a cluster lasts at least [default: 4000]
@@ -106,13 +110,16 @@ pub struct Overrides {
     /// How much of the stream one segment holds [default: 250]
     #[arg(long, value_name = "MS")]
     segment_ms: Option<u16>,
+    /// What links carry: messages, or packets under the node's congestion control [default: messages]
+    #[arg(long, value_enum, value_name = "MODEL")]
+    link_model: Option<LinkModel>,
     /// One-way latency of a link in milliseconds, uniform over pairs of peers [default: 20..100]
     #[arg(long, value_name = "LOW..HIGH")]
     latency: Option<Latency>,
     /// Milliseconds added to the latency for each message, uniform from 0 up to this [default: 0]
     #[arg(long, value_name = "MS")]
     jitter: Option<Milliseconds>,
-    /// The share of messages that are lost [default: 0]
+    /// The share of messages or packets that are lost [default: 0]
     #[arg(long, value_name = "SHARE")]
     loss: Option<Loss>,
     /// The share of peers behind routers, which others cannot dial [default: 0]
@@ -132,6 +139,16 @@ pub struct Overrides {
     #[cfg(feature = "ablation")]
     #[arg(long, value_name = "MECHANISM", value_parser = mechanism)]
     without: Option<hamlet_simulator::Mechanism>,
+}
+
+/// Under this name clap does not take it for an option whose value may be left out.
+type MaybeAttack = Option<Attack>;
+
+fn attack(text: &str) -> Result<MaybeAttack, &'static str> {
+    let attack = (text != "none").then(|| text.parse());
+    attack
+        .transpose()
+        .map_err(|_| "choose overstate, understate, eclipse or none")
 }
 
 fn origin(text: &str) -> Result<Origin, String> {
@@ -185,6 +202,8 @@ impl Overrides {
         );
         scenario.network = self.network.or(scenario.network);
         scenario.membership = self.membership.or(scenario.membership);
+        set(&self.attack, &mut scenario.attack);
+        scenario.link_model = self.link_model.or(scenario.link_model);
         scenario.rules = self.rules.or(scenario.rules);
         set(&self.streams, &mut scenario.streams);
         set(&self.source, &mut scenario.source.behavior);
@@ -249,24 +268,67 @@ impl Overrides {
         scenario
     }
 
-    /// A share and a behaviour stand for all adversaries of a scenario, which only then may be of several kinds.
-    fn over_adversaries(&self, adversaries: &mut Vec<Adversaries>) {
-        if self.byzantine.is_none() && self.behavior.is_none() {
-            return;
+    /// A behaviour holds for every group. A share is divided in proportion among the groups that are drawn among all peers, or
+    /// among the others if there are no such groups.
+    fn over_adversaries(&self, groups: &mut Vec<Adversaries>) {
+        if groups.is_empty() && self.byzantine.is_some() {
+            groups.push(Adversaries::new(1.0, AdversarySpec::only(Kind::Silent)));
         }
-        let share = adversaries.iter().map(|some| some.share).sum();
-        let share = self.byzantine.unwrap_or(share);
-        let first = adversaries.first().cloned();
-        let mut all =
-            first.unwrap_or_else(|| Adversaries::new(0.0, AdversarySpec::only(Kind::Silent)));
-        all.share = share;
         if let Some(behavior) = &self.behavior {
-            all.behavior.clone_from(behavior);
+            groups
+                .iter_mut()
+                .for_each(|it| it.behavior.clone_from(behavior));
+            groups.dedup_by(|next, first| {
+                let are_alike = next.among.is_none()
+                    && *first
+                        == Adversaries {
+                            share: first.share,
+                            ..next.clone()
+                        };
+                first.share += if are_alike { next.share } else { 0.0 };
+                are_alike
+            });
         }
-        *adversaries = match share {
-            0.0 => Vec::new(),
-            _ => vec![all],
-        };
+        let Some(share) = self.byzantine else { return };
+        groups.retain(|_| share > 0.0);
+        let all_are_targeted = groups.iter().all(|it| it.among.is_some());
+        let scaled: Vec<_> = groups
+            .iter_mut()
+            .filter(|it| all_are_targeted || it.among.is_none())
+            .collect();
+        let (sum, count) = (
+            scaled.iter().map(|it| it.share).sum::<f64>(),
+            scaled.len() as f64,
+        );
+        for group in scaled {
+            group.share = share
+                * if sum > 0.0 {
+                    group.share / sum
+                } else {
+                    1.0 / count
+                };
+        }
+    }
+
+    /// Warns if the adversaries of the resulting scenario are not what these options suggest.
+    pub(super) fn warn_of_adversaries(&self, scenario: &Scenario) {
+        if self.behavior.is_some() && self.byzantine.is_none() && scenario.adversaries.is_empty() {
+            warn("--behavior has no effect without Byzantine peers: give --byzantine 0.3 too");
+        }
+        if scenario.attack.is_some() && self.byzantine.is_none() && scenario.adversaries.is_empty()
+        {
+            warn("--attack has no effect without Byzantine peers: give --byzantine 0.3 too");
+        }
+        if scenario.attack.is_some() && scenario.network.is_none() {
+            warn(
+                "--attack aims at the forest, and has little or no effect without one: give --network init",
+            );
+        }
+        if self.byzantine.is_some() && scenario.adversaries.iter().any(|it| it.among.is_some()) {
+            warn(
+                "--byzantine is not the share of all peers here, since some adversaries are drawn `among` certain peers",
+            );
+        }
     }
 }
 

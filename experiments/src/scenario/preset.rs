@@ -11,7 +11,7 @@ macro_rules! presets {
 }
 
 /// Name, what it shows, and the text of the file.
-const PRESETS: [(&str, &str, &str); 32] = presets! {
+const PRESETS: [(&str, &str, &str); 35] = presets! {
     "no-faults": "what the network costs when nobody lies",
     "silent": "30 % take everything and give nothing; with --byzantine 0.1, 10 %",
     "adversaries": "a cell of the table of adversaries; choose it by --behavior and --byzantine",
@@ -39,6 +39,9 @@ const PRESETS: [(&str, &str, &str); 32] = presets! {
     "free-riders": "a crowd arrives of which half subscribes everywhere and gives nothing",
     "sybil-flood": "as many Byzantine peers as honest ones arrive in mid-show, and take a fresh key every 5 s",
     "home": "home uplinks of 5 to 100 Mbit/s carry 6 Mbit/s, and 30 % neither relay nor vote; --byzantine 0 for none",
+    "streamer": "a source at home; viewers on lossy home lines behind NAT, with churn, 30 % silent",
+    "covert-flash": "the same, but the 30 % serve well for 30 s and then fall silent together",
+    "cold-boot": "the same, but the 30 % are there first and refer newcomers only to each other",
     "hard-times": "honest peers whose disks, machines and links fail; shows who loses a place for it",
     "hunted": "the worst adversaries that an hour of `hunt` found, with churn",
     "growth": "one peer becomes 1,000 within ten minutes, and clusters split as they come",

@@ -4,8 +4,14 @@ use super::{
     Scenario,
     overrides::{Overrides, options, read_options},
 };
+use crate::warning::warn;
 use hamlet_gossip_learning::text;
-use hamlet_simulator::settings::{Membership, SettingsError};
+use hamlet_simulator::{
+    churn::Sessions,
+    links::{Latency, Matrix},
+    settings::{Membership, SettingsError},
+};
+use hamlet_traces::{Availability, Pings};
 use serde::Deserialize;
 use std::{
     borrow::Cow,
@@ -65,6 +71,7 @@ impl Source {
     pub fn parse(&self) -> Result<(Scenario, Overrides), String> {
         let mut root = DeTable::parse(&self.text).map_err(|problem| self.tell(&problem))?;
         let options = self.take_options(root.get_mut())?;
+        let matrix_file = take_matrix_file(root.get_mut());
         let read = |root| Scenario::deserialize(Deserializer::from(root));
         let mut scenario = read(root.clone()).or_else(|problem| {
             // Numbers may stand in quotes.
@@ -75,12 +82,42 @@ impl Source {
         if scenario.network.is_none() {
             scenario.membership.take_if(|it| *it == Membership::Fixed);
         }
-        let trace = scenario
-            .churn
-            .sessions
-            .read(|file| read_text(&self.folder.join(file)));
-        trace.map_err(|problem| format!("{}: {problem}", self.name))?;
+        if let Sessions::Trace { file, read } = &mut scenario.churn.sessions {
+            let (trace, _) = self.read_beside(file, Availability::parse)?;
+            trace
+                .warnings
+                .iter()
+                .for_each(|it| warn(format!("{file}: {it}")));
+            *read = trace.sessions.into_iter().map(Into::into).collect();
+        }
+        if let (Some(file), Latency::Geographic { matrix, .. }) =
+            (matrix_file, &mut scenario.links.latency)
+        {
+            let (pings, hash) = self.read_beside(&file, Pings::parse)?;
+            pings
+                .warnings
+                .iter()
+                .for_each(|it| warn(format!("{file}: {it}")));
+            *matrix = Some(Matrix {
+                regions: pings.hosts,
+                round_trip_ms: pings.round_trip_ms,
+            });
+            scenario.matrix_hash = Some(hash);
+        }
         Ok((scenario, options))
+    }
+
+    /// The content of a file that the scenario names, and the hash of its text.
+    fn read_beside<T>(
+        &self,
+        file: &str,
+        parse: fn(&str) -> Result<T, hamlet_traces::Error>,
+    ) -> Result<(T, blake3::Hash), String> {
+        let place = format!("{}: {file}", self.name);
+        let text =
+            read_text(&self.folder.join(file)).map_err(|problem| format!("{place}: {problem}"))?;
+        let content = parse(&text).map_err(|problem| format!("{place}: {problem}"))?;
+        Ok((content, blake3::hash(text.as_bytes())))
     }
 
     /// Takes out what the scenario's own fields do not take, and options of the command line do.
@@ -190,6 +227,22 @@ impl Source {
         }
         Some(self.text[..at?].matches('\n').count() + 1)
     }
+}
+
+/// Takes out `links.latency.matrix` if it names a file.
+fn take_matrix_file(mut table: &mut DeTable) -> Option<String> {
+    for name in ["links", "latency"] {
+        let DeValue::Table(inner) = table.get_mut(name)?.get_mut() else {
+            return None;
+        };
+        table = inner;
+    }
+    let text = |name: &str| table.get(name)?.get_ref().as_str();
+    let file = text("matrix")
+        .filter(|_| text("kind") == Some("geographic"))?
+        .to_owned();
+    table.remove("matrix");
+    Some(file)
 }
 
 fn read_text(path: &Path) -> io::Result<String> {

@@ -1,17 +1,19 @@
 //! `hamlet-lab simulate`: a stream through a deterministic world of whole peers.
 
 mod arguments;
+mod doubts;
 mod learning;
 mod results;
 mod runner;
 mod table;
 
 pub use arguments::Arguments;
+pub use doubts::doubts;
 pub use learning::Learning;
 pub use results::{Run, summary};
 pub use runner::{Threads, run_one};
 
-use crate::{Outcome, interrupt, json, process, scenario};
+use crate::{Outcome, interrupt, json, process, scenario, warning::warn};
 use std::{env, io, path::Path, process::ExitCode};
 
 /// Runs the command.
@@ -31,9 +33,11 @@ pub fn run(arguments: Arguments) -> Outcome {
     if !on_stdout {
         table::print(io::stdout().lock(), &runs)?;
     }
+    let results = results::to_json(&runs, process::peak_rss_bytes())?;
     if let Some(path) = &arguments.json {
-        json::write(path, &results::to_json(&runs, process::peak_rss_bytes())?)?;
+        json::write(path, &results)?;
     }
+    doubts(&results).into_iter().for_each(warn);
     let mut broken = false;
     for run in runs.iter().filter(|run| !run.violations.is_empty()) {
         broken = true;

@@ -16,8 +16,14 @@ pub struct Run {
     pub learning: Option<Learned>,
     /// The adversaries' behaviour.
     pub behavior: String,
-    /// The share of the peers that leave in a minute.
+    /// The share of the peers that leave in a minute: in the long run if the scenario has one such rate, otherwise as measured.
     pub churn_per_minute: f64,
+    /// The same as measured, crashes included.
+    pub measured_churn_per_minute: f64,
+    /// The uplinks of the honest peers together, if all are limited.
+    pub honest_supply_bits_per_s: Option<f64>,
+    /// One copy of each stream for each honest viewer.
+    pub honest_demand_bits_per_s: f64,
     /// How long the run took, in seconds.
     pub wall_seconds: f64,
     /// The processor time that it took, in seconds; less than `wall_seconds` on a busy machine.

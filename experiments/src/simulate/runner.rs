@@ -2,7 +2,7 @@
 
 use super::{Learning, results::Run};
 use crate::{interrupt, parallel, process, scenario::Scenario};
-use hamlet_simulator::{Settings, Time, World, settings::SettingsError};
+use hamlet_simulator::{Settings, Time, settings::SettingsError};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::time::{Duration, Instant};
 
@@ -67,7 +67,7 @@ pub fn run_one(
 ) -> Result<Run, SettingsError> {
     let Threads { count, cpu_time } = threads;
     let (began, cpu_began) = (Instant::now(), cpu_time());
-    let mut world = World::with_threads(scenario.settings(seed), count)?;
+    let mut world = scenario.world(seed, count)?;
     let mut class = learning.begin(&mut world, seed)?;
     let end = world.end();
     while world.now() < end && !interrupt::asked() {
@@ -86,12 +86,20 @@ pub fn run_one(
     let streamed = publishing.min(world.settings().publishing);
     let figures = world.figures();
     let behavior = scenario.behavior();
-    let churn_per_minute = scenario.churn_per_minute();
+    let measured_churn_per_minute = world.departures_per_minute();
+    let churn_per_minute = scenario
+        .churn
+        .per_minute()
+        .unwrap_or(measured_churn_per_minute);
+    let (honest_supply_bits_per_s, honest_demand_bits_per_s) = world.supply_and_demand();
     Ok(Run {
+        honest_supply_bits_per_s,
+        honest_demand_bits_per_s,
         figures,
         learning: class.map(|class| class.learned(&world, seed)),
         behavior,
         churn_per_minute,
+        measured_churn_per_minute,
         wall_seconds: wall.as_secs_f64(),
         cpu_seconds: cpu.map(|time| time.as_secs_f64()),
         sim_seconds_per_wall_second: streamed.as_secs_f64() / wall.as_secs_f64().max(1e-9),

@@ -15,7 +15,7 @@ macro_rules! table {
 /// A line: its name, the digits behind the point, whether a higher value is the worse one, and the value, if the run has one.
 type Line = (&'static str, usize, bool, fn(&Run) -> Option<f64>);
 
-const LINES: [Line; 23] = table! {
+const LINES: [Line; 27] = table! {
     ("delivered", 5, false, |run| Some(run.figures.delivered_ratio)),
     ("on time", 5, false, |run| Some(run.figures.on_time_ratio)),
     ("  from 3 s after arrival", 5, false, |run| Some(run.figures.on_time_ratio_from_3s)),
@@ -37,6 +37,10 @@ const LINES: [Line; 23] = table! {
     ("stalled clusters", 3, true, |run| run.figures.stalled_cluster_share),
     ("in a deciding cluster", 3, false, |run| run.figures.deciding_place_ratio),
     ("upload of the source", 3, true, |run| Some(run.figures.source_upload_ratio)),
+    ("honest supply, Mbit/s", 1, false, |run| Some(run.honest_supply_bits_per_s? / 1e6)),
+    ("  demand, Mbit/s", 1, true, |run| run.honest_supply_bits_per_s.map(|_| run.honest_demand_bits_per_s / 1e6)),
+    ("churn per minute", 3, true, |run| Some(run.churn_per_minute).filter(|it| *it > 0.0)),
+    ("  measured", 3, true, |run| (run.churn_per_minute > 0.0).then_some(run.measured_churn_per_minute)),
     ("invariants broken", 0, true, |run| Some(run.figures.invariant_violations as f64)),
     ("seconds per second", 2, false, |run| Some(run.sim_seconds_per_wall_second)),
 };

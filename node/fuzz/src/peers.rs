@@ -20,7 +20,9 @@ use hamlet_overlay::{
         card::Card,
         order::{Ask, EpochProof, Order, Said, Saying},
     },
-    message::{Message, Notice, Proof, ShardOffer, ShardWants, Subscription},
+    message::{
+        Extension, Message, Notice, Proof, RootReport, ShardOffer, ShardWants, Subscription,
+    },
     network::{
         address_record::AddressRecord,
         admission::{Admission, Credential},
@@ -145,6 +147,32 @@ pub fn messages() -> Vec<Vec<u8>> {
         .frame(),
     ];
     frames.iter().map(joined).chain(of_mesh()).collect()
+}
+
+/// The messages with which a source makes its peers roots, and all that they may then be told.
+pub fn of_forest() -> Vec<Vec<u8>> {
+    let stream = 0;
+    let extensions = [
+        Extension::Roots {
+            stream,
+            serial: 1,
+            roots: (1..4).map(id).collect(),
+        },
+        Extension::RootReport {
+            stream,
+            report: RootReport::default(),
+        },
+        Extension::Pause {
+            stream,
+            from: 3,
+            resume: 7,
+        },
+    ];
+    extensions
+        .iter()
+        .map(|it| joined(&it.frame()))
+        .chain(of_mesh())
+        .collect()
 }
 
 /// The messages with which a peer joins the mesh, subscribes and offers shards.

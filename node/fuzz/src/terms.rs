@@ -11,7 +11,7 @@ use hamlet_overlay::{
         wire::MAX_FRAME_BYTES,
     },
     io::{Event, Input, Output},
-    message::Message,
+    message::{Extension, Message},
     network::{
         admission::Credential,
         genesis::{Genesis, MAX_PUBLISHERS, Network, Publisher},
@@ -220,9 +220,15 @@ pub fn owner(bytes: &[u8]) {
     hears(0, bytes);
 }
 
-/// A call, answers to pass on, and two rosters.
+/// A call, answers to pass on, and two rosters; and the life of a root.
 pub fn to_viewer() -> Vec<Vec<u8>> {
-    conversations(110)
+    let frames = super::peers::of_forest();
+    let from = |peer| frames.iter().flat_map(move |frame| turn(peer, 20, frame));
+    [
+        conversations(110),
+        vec![(0..PEERS).flat_map(from).collect()],
+    ]
+    .concat()
 }
 
 /// So does any other peer.
@@ -238,7 +244,9 @@ fn hears(peer: u8, bytes: &[u8]) {
             assert!(term.replace(roster.term()) < Some(roster.term()));
             assert_is_bounded(roster);
         }
-        Output::Send { frame, .. } => assert!(Message::decode(frame).is_ok()),
+        Output::Send { frame, .. } => {
+            assert!(Message::decode(frame).is_ok() || Extension::decode(frame).is_ok())
+        }
         _ => {}
     });
 }

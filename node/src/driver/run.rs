@@ -8,7 +8,7 @@ use super::{
     outage::Outage,
     shard_trace::ShardTrace,
     status::{AgreementStatus, KnownEvidence, LinkStatus, PeerStatus},
-    uplink::{self, SAMPLE_EVERY, Uplink},
+    uplink::{SAMPLE_EVERY, Uplink},
 };
 use crate::{
     storage::journal::{Done, Job, Worker},
@@ -160,6 +160,8 @@ impl<T: Transport> Driver<T> {
         let mut look_around = interval(LOOK_AROUND);
         let mut sample = interval(SAMPLE_EVERY);
         sample.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut pace = interval(hamlet_congestion::SAMPLE_EVERY);
+        pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let end = loop {
             tokio::select! {
                 event = self.transport.next() => match event {
@@ -174,6 +176,7 @@ impl<T: Transport> Driver<T> {
                 opened = end_of(&mut self.outage) => self.begin_anew(opened),
                 _ = look_around.tick() => self.look_around(),
                 _ = sample.tick() => self.sample_uplink(),
+                _ = pace.tick() => self.pace(),
                 request = requests.recv() => match request {
                     Some(Request::Shutdown(done)) => break End::Farewell(Some(done)),
                     Some(Request::Kill) => break End::Silence,
@@ -460,17 +463,27 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    fn sample_uplink(&mut self) {
+    /// The rates of all streams together, and of its own.
+    fn stream_rates(&self) -> (u64, u64) {
         let (peer, mut all, mut own) = (&self.made.peer, 0, 0);
         for (number, publisher) in (0..).zip(&peer.view().publishers[..]) {
             let rate = peer.reception(number).map_or(0, |it| it.bits_per_s);
             all += rate;
             own += rate * u64::from(publisher.stream == self.origin.me);
         }
-        let limit = self.origin.config.upload_bits_per_s;
+        (all, own)
+    }
+
+    fn sample_uplink(&mut self) {
+        let (limit, (_, own)) = (self.origin.config.upload_bits_per_s, self.stream_rates());
         self.uplink.sample(&self.transport.report(), limit, own);
+    }
+
+    /// Tells the transport of the streams, and the peer of the line.
+    fn pace(&mut self) {
+        let (all, own) = self.stream_rates();
         self.transport.set_publishing(own > 0);
-        self.transport.pace(uplink::floor(all));
+        self.transport.pace(hamlet_congestion::floor(all));
         let is_congested = self.transport.is_line_congested();
         self.made.peer.set_line_congested(is_congested);
     }

@@ -1,6 +1,7 @@
-//! The rate that a peer defends on its uplink, and whether that uplink is too slow for the peer's own stream.
+//! Whether the uplink is too slow for the peer's own stream.
 
 use crate::transport::counters::TransportReport;
+use hamlet_congestion::COPIES;
 use hamlet_overlay::io::Class;
 use std::time::Duration;
 
@@ -9,14 +10,6 @@ pub(super) const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 /// After this many short samples in a row the uplink is too slow. Frames for a peer that vanished are dropped too, but
 /// only until the idle timeout of 5 s.
 const LASTING: u32 = 6;
-/// The floor is this many times the live streams, and at least this many bits per second.
-const COPIES: u64 = 2;
-const LEAST_BITS_PER_S: u64 = 500_000;
-
-/// The floor of the congestion control, from the rate of all streams together. Without live video there is none.
-pub(super) fn floor(streams: u64) -> Option<u64> {
-    (streams > 0).then(|| LEAST_BITS_PER_S.max(COPIES * streams))
-}
 
 /// The state of the uplink. All rates are in bits per second.
 #[derive(Default)]

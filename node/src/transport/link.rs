@@ -9,17 +9,18 @@ use super::{
 };
 use bytes::Bytes;
 use futures::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use hamlet_congestion::queue::{self, Queued, SendQueue};
 use hamlet_overlay::{
     base::{
         identity::PeerId,
         wire::{Frame, MAX_FRAME_BYTES},
     },
     io::Class,
+    network::view::{SegmentNumber, StreamNumber},
 };
 use rand_chacha::ChaCha12Rng;
 use rand_core::{Rng, SeedableRng};
 use std::{
-    collections::{BTreeMap, VecDeque},
     io,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -30,47 +31,34 @@ use tokio::{
 };
 
 /// The most frames that wait for one link.
-pub const MAX_FRAMES: usize = 4096;
+pub const MAX_FRAMES: usize = queue::MAX_FRAMES;
 /// The most bytes that wait for one link.
-pub const MAX_BYTES: usize = 4 * MAX_FRAME_BYTES;
+pub const MAX_BYTES: usize = queue::MAX_BYTES;
 /// How long a frame may wait: after that, its segment is too late for live players.
-pub const MAX_WAIT: Duration = Duration::from_secs(2);
-/// How long a shard may wait ahead of those of a newer segment, unless others of its own have left.
-const STALE: Duration = Duration::from_secs(1);
-/// The lanes share a connection equally, so a newcomer's backlog waits this long whenever live shards do.
-const YIELD: Duration = Duration::from_millis(10);
+pub const MAX_WAIT: Duration = queue::MAX_WAIT;
 
-#[derive(Debug)]
-struct Waiting {
-    parcel: Parcel,
-    /// When it may leave at the earliest.
-    due: Instant,
-}
+impl Queued for Parcel {
+    fn class(&self) -> Class {
+        self.class
+    }
 
-impl Waiting {
-    /// Whether nobody could play it any more. `last` is the newest frame of its class.
-    fn is_late(&self, now: Instant, last: &Parcel, begun: Option<u64>) -> bool {
-        let Waiting { parcel, due } = self;
-        let is_superseded = matches!(parcel.class, Class::Live | Class::Pull)
-            && begun != Some(parcel.segment)
-            && (parcel.stream != last.stream || parcel.segment < last.segment);
-        now > *due + if is_superseded { STALE } else { MAX_WAIT }
+    fn stream(&self) -> Option<StreamNumber> {
+        self.stream
+    }
+
+    fn segment(&self) -> SegmentNumber {
+        self.segment
+    }
+
+    fn bytes(&self) -> usize {
+        self.len()
     }
 }
 
-/// Frames that wait for one link.
-///
-/// Within a class frames leave in the order in which they came, and earlier classes go first. A queue that would exceed its
-/// bound drops frames of its least urgent class: of the stream that fills most of it, so that no stream crowds out another,
-/// the oldest segment, since a live stream is better served by new ones. Frames that have waited too long are dropped too:
-/// nobody could play them any more.
+/// Frames that wait for one link: a [`SendQueue`] whose drops are counted.
 #[derive(Debug, Default)]
 pub struct Queue {
-    classes: [VecDeque<Waiting>; Class::ALL.len()],
-    /// The segment of the last live shard that has left. A part of a segment is of little use.
-    begun: Option<u64>,
-    frames: usize,
-    bytes: usize,
+    waiting: SendQueue<Parcel, Instant>,
 }
 
 impl Queue {
@@ -80,12 +68,8 @@ impl Queue {
             counters.dropped(parcel.class, 1);
             return;
         }
-        self.frames += 1;
-        self.bytes += parcel.len();
-        self.classes[parcel.class as usize].push_back(Waiting { parcel, due });
-        while self.frames > MAX_FRAMES || self.bytes > MAX_BYTES {
-            self.drop_one(counters);
-        }
+        self.waiting
+            .push(parcel, due, |class| counters.dropped(class, 1));
     }
 
     /// Moves parcels of a lane that may leave now into `batch`: about `max_bytes`, and at least one if there is any. Returns
@@ -98,91 +82,21 @@ impl Queue {
         batch: &mut Vec<Parcel>,
         counters: &Counters,
     ) -> Option<Instant> {
-        let mut taken = 0;
-        let mut next: Option<Instant> = None;
-        for class in lane.classes() {
-            if class == Class::Backlog && self.backlog_yields(now) {
-                next = next.into_iter().chain([now + YIELD]).min();
-                continue;
-            }
-            let waiting = &mut self.classes[class as usize];
-            while let Some((first, last)) = waiting.front().zip(waiting.back()) {
-                if first.due > now {
-                    next = Some(next.map_or(first.due, |next| next.min(first.due)));
-                    break;
-                }
-                if taken > 0 && taken + first.parcel.len() > max_bytes {
-                    return None;
-                }
-                let late = first.is_late(now, &last.parcel, self.begun);
-                let Some(Waiting { parcel, .. }) = waiting.pop_front() else {
-                    break;
-                };
-                self.frames -= 1;
-                self.bytes -= parcel.len();
-                if late {
-                    counters.dropped(class, 1);
-                } else {
-                    if class == Class::Live {
-                        self.begun = Some(parcel.segment);
-                    }
-                    taken += parcel.len();
-                    batch.push(parcel);
-                }
-            }
-        }
-        if taken > 0 { None } else { next }
-    }
-
-    /// Rosters and the state of a cluster travel in that class too, and do not wait.
-    fn backlog_yields(&self, now: Instant) -> bool {
-        let [live, backlog] = [Class::Live, Class::Backlog].map(|it| &self.classes[it as usize]);
-        live.front().is_some_and(|first| first.due <= now)
-            && !backlog.is_empty()
-            && backlog.iter().all(|it| it.parcel.stream.is_some())
+        let dropped = |class| counters.dropped(class, 1);
+        self.waiting
+            .take(lane == Lane::Repair, now, max_bytes, batch, dropped)
     }
 
     /// Whether nothing waits on a lane.
     pub fn is_empty(&self, lane: Lane) -> bool {
-        lane.classes()
-            .all(|class| self.classes[class as usize].is_empty())
+        self.waiting.is_empty(lane == Lane::Repair)
     }
 
     /// Forgets all that waits.
     pub fn clear(&mut self) {
         *self = Queue::default();
     }
-
-    fn drop_one(&mut self, counters: &Counters) {
-        let Some(class) = Class::ALL
-            .into_iter()
-            .rev()
-            .find(|&class| !self.classes[class as usize].is_empty())
-        else {
-            return;
-        };
-        let waiting = &mut self.classes[class as usize];
-        let mut held = BTreeMap::<_, usize>::new();
-        for Waiting { parcel, .. } in waiting.iter() {
-            *held.entry(parcel.stream).or_default() += parcel.len();
-        }
-        let most = held.into_iter().max_by_key(|&(_, bytes)| bytes);
-        let oldest = waiting
-            .iter()
-            .enumerate()
-            .filter(|(_, waiting)| most.is_some_and(|(stream, _)| stream == waiting.parcel.stream))
-            .min_by_key(|(place, waiting)| (waiting.parcel.segment, *place))
-            .map(|(place, _)| place);
-        if let Some(Waiting { parcel, .. }) = oldest.and_then(|place| waiting.remove(place)) {
-            self.frames -= 1;
-            self.bytes -= parcel.len();
-            counters.dropped(class, 1);
-        }
-    }
 }
-
-/// About how much is written to a stream at once: urgent frames wait behind that.
-const BATCH_BYTES: usize = 16 * 1024;
 
 /// The queue of one link. The driver fills it, the link's writers empty it.
 #[derive(Debug, Default)]
@@ -277,7 +191,7 @@ impl Writer {
                 return error;
             }
             buffer.clear();
-            buffer.shrink_to(8 * BATCH_BYTES);
+            buffer.shrink_to(8 * queue::batch_bytes(None));
         }
     }
 
@@ -286,10 +200,7 @@ impl Writer {
         let Gates { cap, link, .. } = &self.gates;
         while batch.is_empty() {
             let rate = cap.iter().chain(link).filter_map(|one| one.rate()).min();
-            // About 10 ms of sending.
-            let max_bytes = rate.map_or(BATCH_BYTES, |rate| {
-                (rate / 800).min(BATCH_BYTES as u64) as usize
-            });
+            let max_bytes = queue::batch_bytes(rate);
             let link_turn = self.turn(link).await;
             let cap_turn = self.turn(cap).await;
             let next = self.outbox.queue().take(
@@ -534,7 +445,7 @@ mod tests {
         for (class, segment) in [(Class::Live, 1), (Class::Control, 1), (Class::Live, 2)] {
             queue.push(parcel(class, segment, 10), now, &counters);
         }
-        let left = take_all(&mut queue, Lane::Live, now + STALE * 3 / 2);
+        let left = take_all(&mut queue, Lane::Live, now + Duration::from_millis(1500));
         assert_eq!(left, [(Class::Control, 1), (Class::Live, 2)]);
     }
 
@@ -545,7 +456,7 @@ mod tests {
             queue.push(parcel(Class::Live, segment, 10), now, &counters);
         }
         queue.take(Lane::Live, now, 1, &mut Vec::new(), &counters);
-        let left = take_all(&mut queue, Lane::Live, now + STALE * 3 / 2);
+        let left = take_all(&mut queue, Lane::Live, now + Duration::from_millis(1500));
         assert_eq!(left, [(Class::Live, 1), (Class::Live, 3)]);
     }
 
@@ -557,7 +468,7 @@ mod tests {
         }
         assert_eq!(take_all(&mut queue, Lane::Repair, now), [(Class::Pull, 1)]);
         let again = queue.take(Lane::Repair, now, usize::MAX, &mut Vec::new(), &counters);
-        assert_eq!(again, Some(now + YIELD));
+        assert_eq!(again, Some(now + Duration::from_millis(10)));
         take_all(&mut queue, Lane::Live, now);
         assert_eq!(
             take_all(&mut queue, Lane::Repair, now),
@@ -599,12 +510,13 @@ mod tests {
             let mut queue = Queue::default();
             for &(class, segment, len) in &pushes {
                 queue.push(parcel(Class::ALL[class], segment, len), now, &counters);
-                prop_assert!(queue.bytes <= MAX_BYTES && queue.frames <= MAX_FRAMES);
+                let (bytes, frames) = queue.waiting.size();
+                prop_assert!(bytes <= MAX_BYTES && frames <= MAX_FRAMES);
             }
             let left = take_all(&mut queue, Lane::Live, now).len() + take_all(&mut queue, Lane::Repair, now).len();
             let dropped: u64 = counters.report(0).dropped_frames.values().sum();
             prop_assert_eq!(left as u64 + dropped, pushes.len() as u64);
-            prop_assert_eq!((queue.bytes, queue.frames), (0, 0));
+            prop_assert_eq!(queue.waiting.size(), (0, 0));
         }
     }
 

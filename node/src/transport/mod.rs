@@ -9,13 +9,11 @@
 //! | --- | --- |
 //! | [`link`] | one link: its queue, and the tasks that write and read its streams |
 //! | [`cap`] | the upload cap over all links, and a link's own rate |
-//! | `congestion` | congestion control: the windows of connections, and the rate of the uplink |
 //! | `tcp` | the options of TCP sockets |
 //! | [`counters`] | what passed, what was dropped, what was refused |
 //! | [`swarm`] | libp2p: QUIC, and TCP with Noise and Yamux |
 
 pub mod cap;
-mod congestion;
 pub mod counters;
 pub mod link;
 pub mod swarm;
@@ -78,17 +76,10 @@ impl Lane {
 
     /// The lane on which frames of this class travel.
     pub fn of(class: Class) -> Lane {
-        match class {
-            Class::Control | Class::Notice | Class::Digest | Class::Live => Lane::Live,
-            Class::Pull | Class::Backlog | Class::Learning | Class::Records => Lane::Repair,
+        match hamlet_congestion::queue::is_repair(class) {
+            false => Lane::Live,
+            true => Lane::Repair,
         }
-    }
-
-    /// The classes of frames on this lane, the urgent ones first.
-    fn classes(self) -> impl Iterator<Item = Class> {
-        Class::ALL
-            .into_iter()
-            .filter(move |&class| Lane::of(class) == self)
     }
 }
 

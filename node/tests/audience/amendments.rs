@@ -30,7 +30,7 @@ fn amend(show: &Show, words: &[&str], viewer: &Viewer) -> Value {
         (number >= amended["term"]["number"].as_u64()).then_some(())
     });
     let took = begun.elapsed();
-    assert!(took <= IN_EFFECT, "{words:?}: {took:?}");
+    assert!(took <= IN_EFFECT, "missed deadline: {words:?}: {took:?}");
     amended
 }
 

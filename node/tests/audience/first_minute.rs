@@ -30,7 +30,7 @@ fn first_segment_beside(others: usize) {
         let mut newcomer = [show.viewer(&[])];
         let took = first_segments(&mut newcomer);
         println!("first segment beside {others} viewers after {took:?}");
-        assert!(took <= FIRST_SEGMENT, "{took:?}");
+        assert!(took <= FIRST_SEGMENT, "missed deadline: {took:?}");
         newcomer[0].node.take().unwrap().stop();
     }
 }
@@ -65,7 +65,7 @@ fn others_notice_ctrl_c_at_once_and_the_place_is_kept() {
     let took = pressed.elapsed();
     println!("Ctrl-C is noticed after {took:?}");
     // Without a goodbye it takes QUIC's idle timeout of 5 s.
-    assert!(took < Duration::from_secs(1), "{took:?}");
+    assert!(took < Duration::from_secs(1), "missed deadline: {took:?}");
     assert!(node.wait().success());
     let cluster = ask(show.at_source(&["cluster", "show"])).unwrap();
     assert_eq!(cluster["members"].as_array().unwrap().len(), 2);

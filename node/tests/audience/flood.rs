@@ -87,7 +87,7 @@ fn a_thousand_idle_connections_keep_no_viewer_out_and_time_out() {
     let mut viewers = [show.viewer(&[]), show.viewer(&["--prefer", "tcp"])];
     let took = first_segments(&mut viewers);
     println!("viewers play after {took:?}");
-    assert!(took <= Duration::from_secs(3), "{took:?}");
+    assert!(took <= Duration::from_secs(3), "missed deadline: {took:?}");
 
     let all_end = async {
         for mut connection in idle {

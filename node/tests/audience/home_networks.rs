@@ -217,7 +217,7 @@ fn a_laptop_changes_its_address_and_plays_on() {
     println!("the video goes on within {:?}", moved.elapsed());
     assert!(
         moved.elapsed() < Duration::from_secs(8),
-        "{:?}",
+        "missed deadline: {:?}",
         moved.elapsed()
     );
     assert_all_play(&viewers);

@@ -17,6 +17,8 @@ pub struct Host {
     entry: Option<(PathBuf, u32)>,
     /// Its IP address as others see it.
     pub outside: String,
+    /// Environment variables for all programs in its namespace.
+    pub variables: Vec<(&'static str, &'static str)>,
 }
 
 impl Host {
@@ -24,6 +26,7 @@ impl Host {
     pub fn this() -> Host {
         Host {
             entry: None,
+            variables: Vec::new(),
             outside: "127.0.0.1".to_owned(),
         }
     }
@@ -47,6 +50,7 @@ impl Host {
         there.args(["--net", "--target", &process.to_string()]);
         there.arg(command.get_program()).args(command.get_args());
         there.env_clear().stdin(Stdio::null());
+        there.envs(self.variables.iter().copied());
         let variables = command.get_envs();
         there.envs(variables.filter_map(|(name, value)| Some((name, value?))));
         there
@@ -151,6 +155,7 @@ impl Internet {
         });
         let host = Host {
             entry: Some((self.nsenter.clone(), id)),
+            variables: Vec::new(),
             outside,
         };
         host.sh("ip link set lo up");

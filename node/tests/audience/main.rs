@@ -58,7 +58,7 @@ fn the_only_viewer_vanishes_and_the_next_one_plays() {
     wait_for_departures(&show, 0);
     let mut next = [show.viewer(&[])];
     let took = first_segments(&mut next);
-    assert!(took <= FIRST_SEGMENT, "{took:?}");
+    assert!(took <= FIRST_SEGMENT, "missed deadline: {took:?}");
     assert_all_play(&next);
 }
 
@@ -133,7 +133,7 @@ fn video_returns_when_the_uplink_of_the_source_recovers() {
     }
     let took = recovered.elapsed();
     println!("video is back after {took:?}");
-    assert!(took <= RETURN, "{took:?}");
+    assert!(took <= RETURN, "missed deadline: {took:?}");
     assert_all_play(&viewers);
 }
 

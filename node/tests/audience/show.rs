@@ -259,6 +259,6 @@ pub fn assert_all_play_at(viewers: &[Viewer], bytes_per_s: u64) {
     let shares: Vec<f64> = shares.collect();
     assert!(
         shares.iter().all(|&share| share >= ENOUGH),
-        "played: {shares:.2?}"
+        "missed deadline: played: {shares:.2?}"
     );
 }

@@ -14,6 +14,8 @@ const TICK: Duration = Duration::from_millis(1);
 /// An Ethernet frame at the default MTU.
 const LARGEST_PACKET: usize = 1514;
 const ETHERTYPE_ARP: [u8; 2] = [0x08, 0x06];
+const ETHERTYPE_IPV4: [u8; 2] = [8, 0];
+const PROTOCOL_UDP: u8 = 17;
 
 /// Runs until it is dropped.
 pub struct Emulator {
@@ -73,6 +75,11 @@ impl Cable {
         self.host.sent_bytes
     }
 
+    /// The part of that which is UDP.
+    pub fn sent_udp_bytes(&self) -> usize {
+        self.host.sent_udp_bytes
+    }
+
     fn carry(&mut self, now_ms: f64) {
         self.host.forward(&self.switch.device, &self.line, now_ms);
         self.switch.forward(&self.host.device, &self.line, now_ms);
@@ -86,6 +93,7 @@ struct End {
     /// Ordered by their times of arrival.
     in_flight: VecDeque<(f64, Vec<u8>)>,
     sent_bytes: usize,
+    sent_udp_bytes: usize,
 }
 
 impl End {
@@ -97,6 +105,7 @@ impl End {
             channel: Channel::new(direction, seed),
             in_flight: VecDeque::new(),
             sent_bytes: 0,
+            sent_udp_bytes: 0,
         }
     }
 
@@ -106,6 +115,9 @@ impl End {
         while let Ok(size) = self.device.recv(&mut buffer) {
             let packet = &buffer[..size];
             self.sent_bytes += size;
+            if packet[12..14] == ETHERTYPE_IPV4 && packet[23] == PROTOCOL_UDP {
+                self.sent_udp_bytes += size;
+            }
             if packet[12..14] == ETHERTYPE_ARP {
                 // On the Internet no host waits for another's ARP reply.
                 let _ = to.send(packet);
@@ -133,13 +145,15 @@ mod tests {
         };
         let (home, server) = (network.home(OVERSEAS), network.backbone());
         let [least_ms, ..] = home.host.ping_ms(&server, 1);
-        assert!((150.0..165.0).contains(&least_ms), "{least_ms}");
+        assert!(least_ms >= 150.0, "{least_ms}");
+        assert!(least_ms < 165.0, "missed deadline: {least_ms}");
         home.set(Line {
             up_mbit: 4.0,
             ..CABLE
         });
         let mbit = tcp::upload(&home.host, &server, "cubic", 2).unwrap();
-        assert!((3.0..4.0).contains(&mbit), "{mbit}");
+        assert!(mbit < 4.0, "{mbit}");
+        assert!(mbit >= 3.0, "missed deadline: {mbit} Mbit/s");
     }
 
     #[test]

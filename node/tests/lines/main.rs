@@ -19,6 +19,7 @@ mod rivals;
 mod score;
 mod show;
 mod shows;
+mod simulated;
 mod tab;
 mod tcp;
 #[path = "../tools/mod.rs"]

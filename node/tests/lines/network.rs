@@ -86,4 +86,8 @@ impl Site {
     pub fn sent_bytes(&self) -> usize {
         self.cable.lock().unwrap().sent_bytes()
     }
+
+    pub fn sent_udp_bytes(&self) -> usize {
+        self.cable.lock().unwrap().sent_udp_bytes()
+    }
 }

@@ -48,7 +48,7 @@ impl Delays {
         let (played_s, length_s) = (duration_s(delays.len()), window.end - window.start);
         assert!(
             played_s >= 0.99 * length_s - 1.0,
-            "the source played {played_s:.1} s of {length_s:.1} s"
+            "missed deadline: the source played {played_s:.1} s of {length_s:.1} s"
         );
         Delays(delays)
     }

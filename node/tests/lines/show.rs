@@ -55,7 +55,7 @@ pub struct Show {
     /// The source's own player.
     reference: Player,
     live: Live,
-    film: Film,
+    pub film: Film,
     pub source: Site,
 }
 
@@ -128,7 +128,10 @@ impl Show {
             .iter()
             .map(|it| self.delays(it, window).on_time())
             .collect();
-        assert!(shares.iter().all(|&it| it >= 0.99), "on time: {shares:.3?}");
+        assert!(
+            shares.iter().all(|&it| it >= 0.99),
+            "missed deadline: on time: {shares:.3?}"
+        );
         nodes.iter().for_each(|it| it.player.assert_decodes());
     }
 }

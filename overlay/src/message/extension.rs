@@ -3,6 +3,7 @@
 use super::{EXTENSIONS, Version};
 use crate::{
     base::wire::{self, Frame, Malformed},
+    base::{identity::PeerId, set::SlotSet},
     network::view::{SegmentNumber, StreamNumber},
 };
 use serde::{Deserialize, Serialize};
@@ -23,13 +24,43 @@ pub enum Extension {
         /// The pause ends at the first keyframe from this segment on.
         resume: SegmentNumber,
     },
+    /// A source tells the roots of its stream, and those that it has just replaced, who they are.
+    Roots {
+        /// The stream.
+        stream: StreamNumber,
+        /// Counts the changes.
+        serial: u32,
+        /// The root of each slot.
+        roots: Vec<PeerId>,
+    },
+    /// A root tells the source how the others deliver.
+    RootReport {
+        /// The stream.
+        stream: StreamNumber,
+        /// What it has seen.
+        report: RootReport,
+    },
+}
+
+/// What a root has seen of the others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RootReport {
+    /// That of the last list of roots that it got.
+    pub serial: u32,
+    /// The slots whose roots serve it.
+    pub served: SlotSet,
+    /// The slots whose roots have lately failed to.
+    pub failed: SlotSet,
 }
 
 impl Extension {
     /// The first version that has it.
     pub(crate) fn version(&self) -> Version {
         match self {
-            Extension::Pause { .. } => EXTENSIONS,
+            Extension::Pause { .. } | Extension::Roots { .. } | Extension::RootReport { .. } => {
+                EXTENSIONS
+            }
         }
     }
 
@@ -63,7 +94,37 @@ mod tests {
         assert_eq!(pause.frame().head[..], [128, 0, 1, 7, 251, 44, 1]);
     }
 
+    #[test]
+    fn roots_and_their_reports_keep_their_bytes() {
+        let roots = Extension::Roots {
+            stream: 1,
+            serial: 2,
+            roots: vec![PeerId([9; 32])],
+        };
+        assert_eq!(
+            roots.frame().head[..],
+            [&[128, 1, 1, 2, 1][..], &[9; 32]].concat()
+        );
+        let report = RootReport {
+            serial: 2,
+            served: SlotSet::one(0),
+            failed: SlotSet::one(3),
+        };
+        assert_eq!(
+            Extension::RootReport { stream: 1, report }.frame().head[..],
+            [128, 2, 1, 2, 1, 8]
+        );
+    }
+
     proptest! {
+        #[test]
+        fn no_bytes_decode_to_more_than_they_hold(variant in 0..4u8, rest: Vec<u8>) {
+            let frame = Frame::received([vec![TAG, variant], rest].concat().into());
+            if let Ok(extension) = Extension::decode(&frame) {
+                prop_assert!(extension.frame().len() <= frame.len());
+            }
+        }
+
         #[test]
         fn only_a_whole_extension_is_read_and_never_as_a_message(stream: u16, from: u64, resume: u64) {
             let pause = Extension::Pause { stream, from, resume };

@@ -2,7 +2,7 @@
 
 mod extension;
 
-pub use extension::Extension;
+pub use extension::{Extension, RootReport};
 
 use crate::{
     base::{
@@ -42,7 +42,7 @@ pub const SUBSCRIPTIONS: Version = 6;
 /// The first version with roll calls and rosters. Programs that understand it execute rules 3.
 pub const TERMS: Version = 7;
 /// The first version with [extensions](Extension).
-const EXTENSIONS: Version = 8;
+pub(crate) const EXTENSIONS: Version = 8;
 /// The newest version of the messages.
 pub const VERSION: Version = 8;
 

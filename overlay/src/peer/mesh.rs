@@ -3,7 +3,8 @@
 //! - **hello**: a link begins, in a network that peers may join → each side shows its credential and its addresses.
 //! - **referral**: a receiver needs providers → it asks a linked peer for others. That peer names some of its own links,
 //!   half of them peers that give, and tells each of these of the receiver. So both sides dial, and NAT is no obstacle.
-//! - **last resort**: a receiver decodes nothing → it connects to the source, and asks there.
+//! - **last resort**: a receiver decodes nothing → it connects to the source, and asks there. In a large network most members
+//!   wait with that: they would all come at once whenever a show begins or ends.
 //! - **mesh links**: a link is kept for as long as either side wants offers over it.
 
 use super::Peer;
@@ -43,6 +44,8 @@ const FEW: u8 = 2;
 /// [`LONELY`].
 const SOURCE_EVERY: Duration = Duration::from_secs(32);
 const LONELY: usize = 3;
+/// The members of about this many clusters turn to the source within each [`DIAL`], unless their own clusters are gone.
+const AT_SOURCE: usize = 4;
 /// How many addresses a link may ask for or bring in a second, and at once.
 const RATE_PER_S: u64 = 8;
 const BURST: u64 = 48;
@@ -64,6 +67,8 @@ pub(super) struct Mesh {
     asked: u32,
     source_at: Time,
     starved: u32,
+    /// Since when it has decoded nothing of some stream.
+    dark_since: Option<Time>,
     /// Counts questions and answers, so that each goes to other peers.
     turn: u64,
 }
@@ -164,7 +169,7 @@ impl Peer {
             },
         );
         self.context.links.admit(link, watches);
-        self.streams.review_soon(&self.context);
+        self.streams.review_soon(&mut self.context);
         Ok(())
     }
 
@@ -206,7 +211,11 @@ impl Peer {
     pub(super) fn on_find_peers(&mut self, from: PeerId, count: u8) -> Result<(), Refusal> {
         let count = usize::from(count.clamp(1, MAX_REFERRED));
         self.allow(from, count)?;
+        if self.streams.only_takes(&self.context, from) {
+            return Ok(());
+        }
         let mut others = self.relays();
+        others.retain(|peer| !self.streams.only_takes(&self.context, *peer));
         // Everybody knows the sources, and they have enough to do.
         others.retain(|peer| *peer != from && self.context.view.stream(*peer).is_none());
         let gives = |&&peer: &&PeerId| {
@@ -275,10 +284,37 @@ impl Peer {
             links.dismiss(peer);
             self.mesh.known.remove(&peer);
         }
-        let (appetite, sources) = self.streams.appetite(&self.context);
+        let (appetite, mut sources) = self.streams.appetite(&self.context);
+        self.mesh.dark_since = self
+            .mesh
+            .dark_since
+            .or(Some(now))
+            .filter(|_| !sources.is_empty());
+        if self
+            .mesh
+            .dark_since
+            .is_some_and(|since| now < since + self.wait_for_source())
+        {
+            sources.clear();
+        }
         self.dial_sources(&sources);
         self.ask_for_peers(appetite, &sources);
         self.keep_mesh_links();
+    }
+
+    /// How long this peer decodes nothing before it turns to the source.
+    fn wait_for_source(&self) -> Duration {
+        let (context, network) = (&self.context, &self.context.view.founding);
+        let members = context.view.newest().own.members();
+        let is_there =
+            |it: &&PeerId| context.is_active(**it) || context.links.heard(**it) == Some(Time::ZERO);
+        let has_cluster = members.contains(&context.me)
+            && members.iter().filter(is_there).count() * 2 > members.len();
+        let turns = network.clusters().len().div_ceil(AT_SOURCE);
+        match has_cluster && network.owner().is_some() {
+            true => DIAL * (usize::from(context.me.0[1]) % turns) as u32,
+            false => Duration::ZERO,
+        }
     }
 
     /// Wants a link with a peer for a few seconds.
@@ -345,7 +381,10 @@ impl Peer {
         let used = self.streams.mesh_links();
         let used = used.filter(|&link| self.context.links.connected(link));
         let used = used.map(|link| self.context.links.peer(link));
-        let mut peers: Vec<PeerId> = used.chain(self.mesh.dials.keys().copied()).collect();
+        let mut peers: Vec<PeerId> = used
+            .chain(self.mesh.dials.keys().copied())
+            .chain(self.streams.contacts())
+            .collect();
         peers.sort_unstable();
         peers.dedup();
         self.context.set_mesh(peers);

@@ -52,6 +52,22 @@ impl Peer {
                 .streams
                 .trusting(stream, link)?
                 .on_pause(link, from, resume),
+            Extension::Roots {
+                stream,
+                serial,
+                roots,
+            } => self.streams.trusting(stream, link)?.on_roots(
+                &mut self.context,
+                link,
+                serial,
+                roots,
+            ),
+            Extension::RootReport { stream, report } => {
+                self.streams
+                    .trusting(stream, link)?
+                    .on_root_report(&self.context, link, report);
+                Ok(())
+            }
         }
     }
 

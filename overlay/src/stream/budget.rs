@@ -1,7 +1,7 @@
 //! The source's budget: what it sends when its uplink does not carry all copies.
 //!
 //! * **first copies**: one copy of each shard goes to a relay that works. Parity shrinks until these fit into two thirds of
-//!   the upload, down to an eighth of a segment, or to nothing if not even that fits into the whole upload.
+//!   the upload, down to an eighth of a segment, or to one shard if not even that fits into the whole upload.
 //! * **further copies**: they get half of what is left, first those of slots that have no working relay here.
 //!   Subscriptions and requests get the rest. Members that need their shards but do not relay now may take more: a part
 //!   of these shards is of little use.

@@ -90,11 +90,16 @@ impl Stream {
         };
         let lag = now.since(segment.expected_at);
         // Shards of long segments take longer anyway.
-        let is_stale =
-            context.is_line_congested && lag > STALE.max(context.view.parameters.segment() * 2);
+        let is_stale = context.is_line_congested
+            && self
+                .forest
+                .as_ref()
+                .is_none_or(|it| it.provider.granted() <= 2)
+            && lag > STALE.max(context.view.parameters.segment() * 2);
         self.downlink.stale = self.downlink.stale << 1 | u16::from(is_stale);
         self.downlink.arrived = now;
-        let is_drained = |pause: Pause| number >= pause.resume && !self.covers(pause, number);
+        let is_drained =
+            |pause: Pause| number >= pause.resume && !pause.covers(&self.window, number);
         if !self.downlink.is_short(now) || !self.downlink.pause.is_none_or(is_drained) {
             return;
         }
@@ -124,7 +129,13 @@ impl Stream {
         let table = context.newest_table();
         let senders = table.fellows.iter().chain(&table.outward).copied();
         let senders = senders
-            .chain(self.providers.links())
+            .chain(self.push.providers.links())
+            .chain(
+                self.forest
+                    .iter()
+                    .flat_map(|it| it.receiver.grants())
+                    .map(|it| it.0),
+            )
             .chain(context.links.find(self.source));
         let senders: BTreeSet<LinkId> = senders.collect();
         context.send_extension(
@@ -142,7 +153,9 @@ impl Stream {
         let now = context.now;
         if self.downlink.lags(now, STALE) && !self.downlink.is_short(now) {
             self.downlink.short_until = now + RECOVERED;
-            self.relay_health.excuse(|gave| now < gave + RECOVERED * 2);
+            self.push
+                .relay_health
+                .excuse(|gave| now < gave + RECOVERED * 2);
         }
     }
 
@@ -153,7 +166,7 @@ impl Stream {
         number: SegmentNumber,
     ) -> Option<Time> {
         let (now, downlink) = (context.now, &self.downlink);
-        let is_paused = |pause| self.covers(pause, number);
+        let is_paused = |pause: Pause| pause.covers(&self.window, number);
         let is_busy =
             downlink.is_short(now) && context.is_line_congested && now < downlink.arrived + IDLE;
         let is_old = |segment: &Segment| segment.expected_at + STALE * 2 < now;

@@ -21,7 +21,7 @@ impl Stream {
         self.joins_sent = 0;
         // The epoch that made it a member may not govern the stream yet.
         let is_member = (context.view.epochs()).all(|epoch| epoch.own.place(context.me).is_some());
-        self.providers.begin(context.now, is_member);
+        self.push.providers.begin(context.now, is_member);
         self.review_now(context);
         self.tell_wants(context);
         for link in context.newest_table().fellows.clone() {
@@ -46,7 +46,8 @@ impl Stream {
         let wanted = self.watching
             && !self.is_source(context)
             && !self.playout.begun()
-            && self.joins_sent < 2;
+            && self.joins_sent < 2
+            && self.forest.is_none();
         if wanted && context.links.connected(link) {
             self.joins_sent += 1;
             context.notify(
@@ -106,7 +107,11 @@ impl Stream {
         };
         // Lists are small beside shards. With a part of them a newcomer could not begin.
         let cost = self.window.range(start..).count().div_ceil(2) as u8;
-        if self.spend(context, from, cost) < cost {
+        let is_allowed = match self.forest(context) {
+            Some((forest, shared)) => forest.provider.allow(&shared, from, shared.share()) > 0,
+            None => self.spend(context, from, cost) == cost,
+        };
+        if !is_allowed {
             return Err(Refusal::TooManyRequests);
         }
         for segment in self

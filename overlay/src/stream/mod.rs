@@ -1,17 +1,14 @@
-//! The coded push: how a stream gets from its source to everybody.
+//! How a stream gets from its source to everybody.
 //!
 //! Each module states the rules of `docs/protocol.md` that it carries out. On its way a segment passes
 //!
-//! 1. `source`: signs and codes it, and gives each shard to its relay and to a neighbouring cluster;
-//! 2. `receive`: checks every shard against bounds, duties and the signed digest;
-//! 3. `relay`: passes a verified shard on at once, as [`duty`] and [`column`] say, and answers requests;
-//! 4. `receive` again: restores the segment from `k` shards and sends what was owed but never came;
-//! 5. `playout`: hands segments out in order.
+//! 1. `source`: signs and codes it, and gives out as many shards as its `budget` allows;
+//! 2. `receive`: checks every shard against bounds and the signed digest, and decodes the segment from `k` of them;
+//! 3. `delivery`: passes shards on and requests late ones, by the `forest` where the network has an owner and a larger audience, and
+//!    by the coded `push` elsewhere;
+//! 4. `playout`: hands segments out in order.
 //!
-//! `pull` requests late shards of one segment. `subscription` requests those of every segment that the cluster does
-//! not deliver, before anybody misses them. `relay_health`, `contribution` and `accusations` decide which relays
-//! to rely on and whom to serve; `budget` keeps the source within its upload, `shedding` a relay, and `downlink` a
-//! receiver within its download.
+//! `downlink` and `pause` keep a receiver within its download.
 //!
 //! # Why it is safe
 //!
@@ -23,68 +20,54 @@
 //! * *Nobody sends what is not theirs.* A shard is accepted from its relay, from the same slot of a neighbouring
 //!   cluster, from the source, by subscription, or as an answer. Everything else is dropped and counted against the
 //!   sender.
-//!
-//! # Why it is live
-//!
-//! A segment reaches a cluster through `k` of its columns, or through a neighbouring cluster that has it. A column
-//! reaches a slot if honest holders connect it to one that got the shard from the source. A member completes a segment
-//! when `k` of the slots that get their shards are held by fellows that deliver; the others are known after three
-//! segments. Where these are too few, or the peer has no cluster, it subscribes at any admitted peers that have the
-//! stream, the source among them. None of this needs a cluster that decides.
 
-mod accusations;
 mod budget;
-mod column;
-mod contribution;
+mod delivery;
 mod downlink;
 pub mod duty;
 mod estimate;
+mod forest;
 mod join;
 mod link;
 mod pause;
 mod playout;
-mod pull;
+mod push;
 mod rate;
 mod receive;
-mod relay;
-mod relay_health;
+mod reception;
 mod segment;
-mod shard_wants;
-mod shedding;
 mod source;
 mod streams;
-mod subscription;
 mod window;
 
 pub use crate::{cluster::order::REMEMBERED, network::view::WINDOW};
+pub(crate) use push::subscription::Appetite;
+pub use reception::Reception;
 pub(crate) use streams::Streams;
-pub(crate) use subscription::Appetite;
-pub use subscription::Reception;
 
 use crate::{
     base::{
         bucket::Bucket,
         digest::Claim,
         identity::PeerId,
-        set::SlotSet,
         time::{Duration, Time},
     },
     context::{PeerContext, links::LinkSet, report::StreamReport, slot_table::SlotTable},
     io::StopReason,
     message::ShardWants,
-    network::view::{EpochName, SegmentNumber, StreamNumber, View},
+    network::view::{SegmentNumber, StreamNumber, View},
 };
 use downlink::Downlink;
 use duty::Rotation;
 use estimate::Estimate;
-use link::{LastWants, LinkState};
+use forest::Forest;
+use link::LinkState;
 use playout::Playout;
+use push::Push;
 use rate::Rate;
-use relay_health::RelayHealth;
 use segment::Segment;
 use source::Source;
 use std::sync::Arc;
-use subscription::{Providers, Requested, Subscribers};
 use window::Window;
 
 /// The most segments without a digest that may be begun.
@@ -106,15 +89,6 @@ pub struct Sizes {
     pub held_shards_max: usize,
 }
 
-/// The wants that this peer sent to its fellows.
-#[derive(Clone, Copy)]
-struct Told {
-    /// The epoch whose slots these wants name.
-    epoch: EpochName,
-    wants: ShardWants,
-    at: Time,
-}
-
 /// One stream, as one peer relays and receives it.
 pub(crate) struct Stream {
     number: StreamNumber,
@@ -124,9 +98,6 @@ pub(crate) struct Stream {
     /// The certified rate, which is 0 once the publisher is removed, and the largest segment at that rate.
     max_bits_per_s: u64,
     max_segment_bytes: usize,
-    /// How many shards a link may request before it has delivered anything: all links together suffice for a newcomer
-    /// to catch up, so each may request more where there are few.
-    first_allowance: u16,
     window: Window,
     /// The newest segment whose digest was verified.
     newest: Option<SegmentNumber>,
@@ -134,38 +105,15 @@ pub(crate) struct Stream {
     parity: u8,
     /// The state of each link in this stream.
     links: Vec<LinkState>,
-    /// How many shards each link may still request. They change with every segment, so they lie apart.
-    allowances: Vec<u16>,
-    /// The wants of each link, and the links that sent something false.
-    wants: Vec<LastWants>,
+    /// The links that sent something false.
     distrusted: LinkSet,
-    relay_health: RelayHealth,
-    /// The subscriptions of this peer and at this peer, and when they are reviewed next.
-    providers: Providers,
-    subscribers: Subscribers,
-    review_at: Time,
-    requested: Requested,
+    push: Push,
+    /// It replaces the coded push and its subscriptions.
+    forest: Option<Box<Forest>>,
     rate: Rate,
     downlink: Downlink,
     /// When a segment was last decoded.
     decoded_at: Option<Time>,
-    /// The slots of members that this peer refuses to serve, and those of members that refuse this peer.
-    refused: SlotSet,
-    refusers: SlotSet,
-    /// The slots of members for which its upload does not suffice.
-    shed: SlotSet,
-    /// The slots that most fellows call silent.
-    decried: SlotSet,
-    /// The slots of accused members.
-    accused: SlotSet,
-    /// The first segment of which this peer got a shard without a request: a guest cannot complain of earlier ones.
-    served_from: Option<SegmentNumber>,
-    /// Whether a link requested something of a segment that was not here yet.
-    asked_early: bool,
-    /// The wants that fellows were told last.
-    told: Option<Told>,
-    /// The wants that they were told in the epoch before.
-    told_before: Option<(EpochName, ShardWants)>,
     /// Whether the content is wanted here.
     watching: bool,
     joins_sent: u8,
@@ -199,36 +147,21 @@ impl Stream {
             k: parameters.k,
             max_bits_per_s: publisher.max_bits_per_s,
             max_segment_bytes: parameters.max_segment_bytes(publisher.max_bits_per_s),
-            first_allowance: link::first_allowance(view),
             window: Window::default(),
             newest: None,
             parity: 0,
             links: Vec::new(),
-            allowances: Vec::new(),
-            wants: Vec::new(),
             distrusted: LinkSet::default(),
-            relay_health: RelayHealth::new(parameters.k, parameters.n),
-            providers: Providers::default(),
-            subscribers: Subscribers::default(),
-            review_at: Time::ZERO,
-            requested: Requested::default(),
+            push: Push::new(view),
+            forest: None,
             rate: Rate::new(parameters.segment()),
             downlink: Downlink::default(),
             decoded_at: None,
-            refused: SlotSet::EMPTY,
-            refusers: SlotSet::EMPTY,
-            shed: SlotSet::EMPTY,
-            decried: SlotSet::EMPTY,
-            accused: SlotSet::EMPTY,
-            served_from: None,
-            asked_early: false,
-            told: None,
-            told_before: None,
             watching: false,
             joins_sent: 0,
             join_at: Time::ZERO,
             heard: (0, 0),
-            completion: Estimate::new(ms(250), ms(40), ms(400)),
+            completion: Stream::first_completion(false),
             answer: Estimate::new(ms(250), ms(60), ms(500)),
             bucket: Bucket::for_stream(publisher.max_bits_per_s, burst),
             playout: Playout::default(),
@@ -259,7 +192,7 @@ impl Stream {
                 .values()
                 .filter(|segment| segment.restored() && !segment.played)
                 .count(),
-            silent_slots: self.relay_health.silent().iter().collect(),
+            silent_slots: self.push.relay_health.silent().iter().collect(),
             stopped: self.stopped.as_ref().map(StopReason::to_string),
             ..self.report.clone()
         }
@@ -290,6 +223,7 @@ impl Stream {
             return;
         }
         self.wake = Time::NEVER;
+        self.follow_network(context);
         let (due, next) = self.window.due(context.now);
         self.wake_at(next);
         for number in due {
@@ -358,7 +292,7 @@ impl Stream {
         let table = table.clone();
         // Nobody owes anything to a peer that is not a member yet, or any more.
         let member = table.is_member(context.me);
-        let judges = member || self.served_from.is_some_and(|first| first <= number);
+        let judges = member || self.push.served_from.is_some_and(|first| first <= number);
         let mut segment = Segment::new(
             number,
             table,
@@ -368,9 +302,20 @@ impl Stream {
             context.now,
         );
         segment.late_at = context.now + self.completion.timeout();
-        segment.arrivals.expected = self.providers.expected(rotation);
-        if self.watching && (member || context.may_visit) && context.me != self.source {
-            let grace = match self.relay_health.knows() {
+        segment.arrivals.expected = self.push.providers.expected(rotation);
+        if let Some(forest) = &self.forest {
+            let grants = forest.receiver.grants();
+            segment.arrivals.expected = grants
+                .map(|(link, slots)| (link, rotation.shards(slots)))
+                .collect();
+            let at = match forest.supply().len() < self.k {
+                true => context.now + SHORT_OF_RELAYS,
+                false => segment.late_at,
+            };
+            segment.chase_at = self.watching.then_some(at);
+            self.wake_at(at);
+        } else if self.watching && (member || context.may_visit) && context.me != self.source {
+            let grace = match self.push.relay_health.knows() {
                 true => receive::GRACE,
                 false => receive::FIRST_GRACE,
             };
@@ -386,7 +331,7 @@ impl Stream {
             self.wake = self.wake.min(at);
         }
         self.wake = self.wake.min(context.now + playout::PATIENCE);
-        if std::mem::take(&mut self.asked_early) {
+        if std::mem::take(&mut self.push.asked_early) {
             for (link, state) in self.links.iter_mut().enumerate() {
                 // Segments may begin out of order; a request for one that never began serves no other.
                 let of_no_use = |early: SegmentNumber| early + (AHEAD as u64) < number;
@@ -397,53 +342,10 @@ impl Stream {
                     segment.exchange(link).waits_for = shards;
                     segment.awaited = true;
                 }
-                self.asked_early |= state.early.is_some();
+                self.push.asked_early |= state.early.is_some();
             }
         }
         segment
-    }
-
-    /// Moves on from the epoch of this table to the newest.
-    pub fn follow_epoch(&mut self, context: &mut PeerContext, old: &SlotTable) {
-        let new = context.newest_table();
-        if new.epoch.own != old.epoch.own {
-            let is_new_term = new.epoch.own.term() != old.epoch.own.term();
-            if is_new_term {
-                self.note_free_riders(context, old);
-            }
-            self.follow_members(context, old, &new);
-            if old.is_member(context.me) && !new.is_member(context.me) {
-                self.providers.lose_place(context.now);
-            }
-            self.relay_health = self
-                .relay_health
-                .dealt_anew(|slot| old.slot_held_by(new.holder(slot)?));
-            if is_new_term {
-                self.own.learn_anew();
-                self.allow_anew(context, &new);
-                self.relay_health
-                    .learn_anew(self.slots_of_free_riders(&new));
-                self.providers.hold(context.now);
-            }
-            let distrusted = (0..context.links.len()).filter(|&link| self.distrusts(link));
-            let slots = distrusted.map(|link| new.slots_of(link));
-            let slots = slots.fold(SlotSet::EMPTY, SlotSet::union);
-            self.relay_health.distrust(slots);
-            let told = self.told.take();
-            self.told_before = told
-                .map(|told| (told.epoch, told.wants))
-                .or(self.told_before);
-        }
-        let kept = (0..self.n).filter(|&slot| new.reaches_across_as(old, slot));
-        let kept: SlotSet = kept.collect();
-        for state in &mut self.links {
-            state.lazy = state.lazy.intersection(kept);
-            state.told_lazy = state.told_lazy.intersection(kept);
-        }
-        self.refuse(&new);
-        self.count_refusals(context);
-        self.shed_load(context);
-        self.tell_wants(context);
     }
 }
 

@@ -6,13 +6,25 @@
 //! * **excuse**: a member has gone without a quarter of the last 16 segments, and has delivered something within memory → it
 //!   is not refused for what it misses. A free rider gets this excuse too, at the same price.
 
-use super::{Stream, WINDOW, link::Pause, receive::NUMBER_MAX, relay_health::MEMORY};
+use super::{
+    Stream, WINDOW, link::Pause, push::relay_health::MEMORY, receive::NUMBER_MAX, window::Window,
+};
 use crate::{
     base::set::SlotSet,
     context::{PeerContext, links::LinkId, slot_table::SlotTable},
     io::Refusal,
     network::view::SegmentNumber,
 };
+
+impl Pause {
+    pub(super) fn covers(self, window: &Window, number: SegmentNumber) -> bool {
+        let has_resumed = || {
+            let mut since = window.range(self.resume..);
+            since.any(|(&at, segment)| at <= number && segment.is_keyframe())
+        };
+        (self.from..self.from + WINDOW).contains(&number) && !has_resumed()
+    }
+}
 
 impl Stream {
     /// A link asks for a pause.
@@ -29,18 +41,10 @@ impl Stream {
         Ok(())
     }
 
-    pub(super) fn covers(&self, pause: Pause, number: SegmentNumber) -> bool {
-        let has_resumed = || {
-            let mut since = self.window.range(pause.resume..);
-            since.any(|(&at, segment)| at <= number && segment.is_keyframe())
-        };
-        (pause.from..pause.from + WINDOW).contains(&number) && !has_resumed()
-    }
-
     /// Whether a link wants nothing pushed of a segment.
     pub(super) fn has_paused(&self, link: LinkId, number: SegmentNumber) -> bool {
         let pause = self.links.get(link).and_then(|state| state.pause);
-        pause.is_some_and(|pause| self.covers(pause, number))
+        pause.is_some_and(|pause| pause.covers(&self.window, number))
     }
 
     /// Records which members go without the newest segment, and excuses them.

@@ -268,6 +268,13 @@ impl Stream {
         if std::mem::replace(&mut self.playout.discontinuity, true) {
             self.excuse_outage(context);
             self.note_outage(context);
+            if self
+                .window
+                .get(&number)
+                .is_some_and(|it| it.at_hand().is_empty() && !it.backlog)
+            {
+                self.push.relay_health.note_short_source(context.now);
+            }
         }
         context.event(Event::Skipped {
             stream: self.number,

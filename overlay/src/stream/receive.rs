@@ -3,7 +3,6 @@
 
 use super::{
     AHEAD, Stream, WINDOW,
-    relay_health::tables_alike,
     segment::{Exchange, Segment, Taken},
 };
 use crate::{
@@ -59,6 +58,10 @@ impl Stream {
     ) -> Result<(), Refusal> {
         self.check_window(number)?;
         let given = self.check_owed(context, from, number, shard, bytes.len())?;
+        // In a forest no list of leaves would come, and a forgery would count as a delivery.
+        if self.forest.is_some() && self.window.get(&number).and_then(Segment::leaves).is_none() {
+            return Err(Refusal::NotOwed);
+        }
         let segment = self.segment(context, number);
         let taken = segment.take(&*context.ops, from, shard, bytes);
         if taken == Taken::Mismatch {
@@ -96,7 +99,7 @@ impl Stream {
                 return Err(Refusal::Mismatch);
             }
             // A sender is not superfluous just because this peer restored the shard itself.
-            if self.note_given(context, number, given) {
+            if self.note_given(context, number, given) && self.forest.is_none() {
                 self.prune(context, from, given.slot);
             }
             return Err(Refusal::Duplicate);
@@ -209,7 +212,10 @@ impl Stream {
         let known = self.window.get(&number);
         let (rotation, table) = self.plan(context, number);
         let slot = rotation.slot(shard);
-        let source = || table.mine.contains(slot) && context.links.peer(from) == self.source;
+        let source = || {
+            (table.mine.contains(slot) || self.forest.is_some())
+                && context.links.peer(from) == self.source
+        };
         let owed = table.relays(from, slot) || source();
         let subscribed = self.is_subscribed(from, slot, context.now);
         // Members of earlier versions stand in for silent slots unasked.
@@ -241,7 +247,13 @@ impl Stream {
             owed,
             subscribed,
         } = given;
+        let has_forest = self.forest.is_some();
         let state = self.link(from);
+        // The first shard over a connection takes longest.
+        if state.delivered.is_none() && has_forest {
+            state.avoid_until = Time::ZERO;
+            state.failures = 0;
+        }
         (state.delivered, state.probes, state.has_failed_probes) = (Some(context.now), 0, false);
         let Some(segment) = self.window.get_mut(&number) else {
             return false;
@@ -254,12 +266,12 @@ impl Stream {
         let came = &mut segment.arrivals.came;
         if subscribed && !came.iter().any(|one| (one.0, one.1) == (from, shard)) {
             came.push((from, shard, context.now));
-            self.providers.heard(from, context.now);
+            self.push.providers.heard(from, context.now);
         }
         // An answer that arrives after another one was requested as well.
         if owed && !subscribed && !segment.asked(from, shard) {
-            self.served_from.get_or_insert(number);
-            self.providers.served(context.now);
+            self.push.served_from.get_or_insert(number);
+            self.push.providers.served(context.now);
         }
         if let Some(ask) = segment.asks.get(&shard).filter(|ask| ask.of == from) {
             self.answer.sample(context.now.since(ask.at));
@@ -270,7 +282,7 @@ impl Stream {
         }
         let again = owed && !segment.gave.insert(slot);
         if owed && let Some(slot) = Stream::slot_now(context, &segment.table, slot) {
-            self.relay_health.gave(slot, context.now);
+            self.push.relay_health.gave(slot, context.now);
         }
         if segment.most_given_at.is_none() {
             let expected = segment.rotation.owed(&segment.wants, self.parity);
@@ -347,6 +359,9 @@ impl Stream {
         let number = header.segment;
         let newest = self.newest;
         let expected_at = self.expected_at(context, &header);
+        if newest < Some(number) {
+            self.follow_source(context, &header);
+        }
         let segment = self.segment(context, number);
         segment.digest = Some(digest);
         segment.expected_at = segment.expected_at.min(expected_at);
@@ -452,7 +467,7 @@ impl Stream {
     /// Restores a segment if possible, plays it, and sends the shards that this peer owed and had not received.
     pub(super) fn restore(&mut self, context: &mut PeerContext, number: SegmentNumber) {
         let now = context.now;
-        if !self.watching {
+        if !self.watching && !self.is_root() {
             return;
         }
         let Some(segment) = self.window.get_mut(&number) else {
@@ -482,12 +497,15 @@ impl Stream {
         let took = match repaired {
             // Nobody waited for this segment until now.
             _ if backlog => None,
-            true => segment
+            true if self.forest.is_none() => segment
                 .most_given_at
                 .map(|at| at.since(segment.first_seen) * 5 / 4),
-            false => Some(after),
+            _ => Some(after),
         };
-        let fills = !context.ablated.lacks(Mechanism::FillingIn);
+        let fills = !context.ablated.lacks(Mechanism::FillingIn) && self.forest.is_none();
+        if self.forest.is_some() {
+            segment.complete(&*context.ops, &context.coder);
+        }
         segment.fill_across_at = (fills && !own.is_empty()).then_some(fill_at);
         self.wake_at(fill_at);
         self.report.restored += 1;
@@ -505,90 +523,8 @@ impl Stream {
             self.relay_inside(context, number, shard);
         }
         self.provide(context, number);
-        self.answer_waiting(context, number);
+        self.spread(context, number, ShardSet::EMPTY);
         self.offer(context, number);
         self.play(context);
-    }
-
-    /// Sends own shards to neighbours if none of them brought them: the column may be broken before this peer.
-    pub(super) fn fill_across(&mut self, context: &mut PeerContext, number: SegmentNumber) {
-        let Some(segment) = self.window.get_mut(&number) else {
-            return;
-        };
-        match segment.fill_across_at {
-            Some(at) if at <= context.now => segment.fill_across_at = None,
-            Some(at) => return self.wake_at(at),
-            None => return,
-        }
-        let own = segment.rotation.shards(segment.table.mine);
-        for shard in own.iter() {
-            self.relay_across(context, number, shard);
-        }
-    }
-
-    /// Records which slots delivered what they owed, if it is time. Returns whether it was.
-    pub(super) fn judge(&mut self, context: &mut PeerContext, number: SegmentNumber) -> bool {
-        let Some(segment) = self.window.get_mut(&number) else {
-            return false;
-        };
-        match segment.judge_at {
-            Some(at) if at <= context.now => segment.judge_at = None,
-            Some(at) => {
-                self.wake_at(at);
-                return false;
-            }
-            None => return false,
-        }
-        let (gave, repaired) = (segment.gave, segment.rounds > 0);
-        let parity = segment
-            .digest
-            .as_ref()
-            .map_or(self.parity, |digest| digest.header().parity);
-        if segment.backlog || self.downlink.is_short(context.now) {
-            return true;
-        }
-        let table = segment.table.clone();
-        let owed = self.owing(context, number, parity);
-        // If nothing came at all, the relays are not to blame.
-        if owed.intersection(gave).is_empty() {
-            return true;
-        }
-        let silent = self.relay_health.silent();
-        for slot in owed.iter() {
-            if let Some(now) = Stream::slot_now(context, &table, slot) {
-                self.relay_health.note(now, gave.contains(slot));
-            }
-        }
-        if let Some(segment) = self.window.get_mut(&number) {
-            segment.owed = owed;
-        }
-        let newly_silent = self.relay_health.silent() != silent;
-        self.relay_health.note_repair(repaired && !newly_silent);
-        true
-    }
-
-    /// The slots that owed this peer a shard of a segment. Of its own slots these are the ones that it counts on or
-    /// calls silent.
-    fn owing(&self, context: &PeerContext, number: SegmentNumber, parity: u8) -> SlotSet {
-        let Some(segment) = self.window.get(&number) else {
-            return SlotSet::EMPTY;
-        };
-        let (rotation, table, wants) = (segment.rotation, &segment.table, &segment.wants);
-        let refusers = match tables_alike(context, table) {
-            true => self.refusers,
-            false => self.refusers_of(context, table),
-        };
-        let of_source = table.slots_of_source(self.number);
-        let owes = |shard: &u8| {
-            let slot = rotation.slot(*shard);
-            if table.mine.contains(slot) {
-                return wants.silent.contains(slot) || rotation.owes(wants, parity, *shard);
-            }
-            let (me, refused) = ((table.mine, wants), refusers.contains(slot));
-            !of_source.contains(slot) && rotation.owes_fellow((number, *shard), parity, me, refused)
-        };
-        let given_out = rotation.given_out(parity).iter();
-        let slots = given_out.filter(owes).map(|shard| rotation.slot(shard));
-        slots.collect()
     }
 }

@@ -406,6 +406,19 @@ impl Segment {
         self.shards.get(usize::from(shard))?.clone()
     }
 
+    /// Computes all shards of a restored segment, and from them the list of leaves, so that each can be proved.
+    pub fn complete(&mut self, ops: &dyn SegmentOps, coder: &Coder) {
+        let shards = (0..self.rotation.n).filter_map(|it| self.shard(ops, coder, it));
+        let tree = ops.tree(&shards.map(|it| ops.leaf(&it)).collect());
+        if self
+            .digest
+            .as_ref()
+            .is_some_and(|it| it.root == tree.root())
+        {
+            self.list(tree);
+        }
+    }
+
     /// The data shards of a restored segment.
     fn data(&self) -> Option<&[Option<Bytes>]> {
         self.shards.get(..self.restored?)

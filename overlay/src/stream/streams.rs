@@ -120,6 +120,16 @@ impl Streams {
         live.fold(0, |all, stream| all | 1 << stream.number)
     }
 
+    /// Whether some streams are live, and forests carry them all.
+    pub fn use_forests(&self, context: &PeerContext) -> bool {
+        let mut live = self
+            .all
+            .iter()
+            .filter(|it| it.rate.is_live(context.now))
+            .peekable();
+        live.peek().is_some() && live.all(|it| it.forest.is_some())
+    }
+
     /// The segments that live streams will have come to after this time.
     pub fn segments_after(&self, context: &PeerContext, time: Duration) -> First {
         let live = self
@@ -156,7 +166,10 @@ impl Streams {
     /// Whether the streams are known to need more than this peer may upload.
     pub fn exceed_upload(&self, context: &PeerContext) -> bool {
         context.upload.ceiling().is_some_and(|limit| {
-            let settled = self.all.iter().filter(|stream| stream.rate.is_settled());
+            let settled = self
+                .all
+                .iter()
+                .filter(|stream| stream.rate.is_settled() && stream.forest.is_none());
             limit
                 < settled
                     .map(|stream| stream.rate.bits_per_s(context.now))
@@ -175,8 +188,18 @@ impl Streams {
     }
 
     /// There is a further peer to subscribe at.
-    pub fn review_soon(&mut self, context: &PeerContext) {
-        for stream in self.all.iter_mut().filter(|one| !one.providers.is_idle()) {
+    pub fn review_soon(&mut self, context: &mut PeerContext) {
+        for stream in &mut self.all {
+            let soon = context.now + Duration::from_millis(25);
+            if let Some((forest, mut shared)) = stream.forest(context) {
+                forest.review_by(&mut shared, soon);
+            }
+        }
+        for stream in self
+            .all
+            .iter_mut()
+            .filter(|one| !one.push.providers.is_idle())
+        {
             stream.review_now(context);
         }
     }
@@ -184,6 +207,26 @@ impl Streams {
     /// The links that subscriptions or offers use, some more than once.
     pub fn mesh_links(&self) -> impl Iterator<Item = LinkId> {
         self.all.iter().flat_map(Stream::mesh_links)
+    }
+
+    /// The peers that sources and roots have to be connected with, some more than once.
+    pub fn contacts(&self) -> impl Iterator<Item = PeerId> {
+        self.all
+            .iter()
+            .flat_map(|it| &it.forest)
+            .flat_map(|it| it.contacts())
+    }
+
+    /// Whether a peer takes shards of a forest and returns none.
+    pub fn only_takes(&self, context: &PeerContext, peer: PeerId) -> bool {
+        context.links.find(peer).is_some_and(|link| {
+            let mut streams = self.all.iter().filter(|it| it.forest.is_some());
+            streams.any(|it| {
+                it.links
+                    .get(link)
+                    .is_some_and(|state| state.has_failed_probes)
+            })
+        })
     }
 
     /// Whether a peer has sent a shard of any stream lately.

@@ -4,7 +4,7 @@ use super::{Behaviour, Heard, Place};
 use hamlet_overlay::{
     base::set::{ShardSet, SlotSet},
     io::{Class, Input, Output},
-    message::{Message, Notice, ShardWants},
+    message::{Extension, Message, Notice, ShardWants},
     network::view::{SegmentNumber, StreamNumber},
 };
 
@@ -96,13 +96,27 @@ impl Beg {
 /// Calls the slots of all honest fellows silent but one.
 ///
 /// The holder of the slot that is left has to stand in for all the others, and the source hears that
-/// nearly nothing gets through.
+/// nearly nothing gets through. As a root it reports that all others fail.
 pub struct Slander;
 
 impl Behaviour for Slander {
     fn output(&mut self, at: &Place, output: Output, outputs: &mut Vec<Output>) {
-        outputs.push(claim(output, || slandered(at)));
+        outputs.push(accuse_roots(at, claim(output, || slandered(at))));
     }
+}
+
+fn accuse_roots(at: &Place, mut output: Output) -> Output {
+    if let Output::Send {
+        frame,
+        class: Class::Notice,
+        ..
+    } = &mut output
+        && let Ok(Extension::RootReport { stream, mut report }) = Extension::decode(frame)
+    {
+        (report.served, report.failed) = (SlotSet::EMPTY, SlotSet::below(at.view.parameters.n));
+        *frame = Extension::RootReport { stream, report }.frame();
+    }
+    output
 }
 
 /// All slots of the own cluster but its own, those of other adversaries, and the first after its own.

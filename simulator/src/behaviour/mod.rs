@@ -4,6 +4,7 @@
 //! only. Its behaviour sees every input before the peer does and every output before the world does, and may
 //! change, drop or add any. Behaviours compose by [`Chain`].
 
+mod attack;
 mod claims;
 mod collusion;
 mod equivocate;
@@ -15,6 +16,7 @@ mod spec;
 #[cfg(test)]
 mod tests;
 
+pub use attack::Attack;
 pub use claims::{Beg, Slander};
 pub use collusion::Collusion;
 pub use equivocate::{Equivocate, contradiction};

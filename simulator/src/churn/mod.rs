@@ -5,7 +5,6 @@ mod plan;
 mod trace;
 
 pub use phases::{Group, Phase};
-pub(crate) use plan::Begun;
 pub use trace::{Session, TraceError};
 
 use crate::{
@@ -111,10 +110,9 @@ pub(crate) fn absences(
     cast: &Cast,
     byzantine: &[bool],
     end: Time,
-    begun: Begun,
 ) -> Vec<Vec<Stretch>> {
     match churn.phases.is_empty() {
-        true => plan::by_one_law(&churn.sessions, cast, end, begun),
+        true => plan::by_one_law(&churn.sessions, cast, end),
         false => phases::absences(churn, cast, byzantine, end),
     }
 }
@@ -137,6 +135,22 @@ impl Sessions {
 }
 
 impl Churn {
+    /// The departures per minute of a peer that is online, in the long run; `None` unless one law holds for all peers and all times.
+    pub fn per_minute(&self) -> Option<f64> {
+        match self.sessions {
+            _ if !self.phases.is_empty() => None,
+            Sessions::None => Some(0.0),
+            Sessions::Poisson { per_minute, .. } => Some(per_minute),
+            Sessions::Weibull { shape, scale_s, .. } => {
+                Some(60.0 / (scale_s * libm::tgamma(1.0 + 1.0 / shape)))
+            }
+            Sessions::Lognormal {
+                median_s, sigma, ..
+            } => Some(60.0 / (median_s * libm::exp(sigma * sigma / 2.0))),
+            _ => None,
+        }
+    }
+
     /// Says what is wrong with it in a world of this many peers; `at` is where it stands in the scenario.
     pub fn check(&self, at: &str, peers: usize) -> Result<(), Wrong> {
         self.sessions.check(at, peers)?;
@@ -208,12 +222,12 @@ impl Sessions {
                     let remedy = format!("no session of {file} was read");
                     return Err(Wrong::new(wrong::field(&at, "file"), remedy));
                 }
-                match read.iter().find(|session| session.peer as usize >= peers) {
+                match read.iter().rfind(|session| session.peer as usize >= peers) {
                     None => Ok(()),
                     Some(session) => Err(Wrong::new(
                         wrong::field(&at, "file"),
                         format!(
-                            "{file} tells of peer {}, and they are numbered from 0 to {}",
+                            "{file} tells of peer {}, and they are numbered from 0 to {}: raise `peers`",
                             session.peer,
                             peers - 1
                         ),

@@ -2,7 +2,7 @@
 
 use super::{
     Churn, Sessions,
-    plan::{self, Begun, absence},
+    plan::{self, absence},
 };
 use crate::{
     random::{Purpose, Randomness},
@@ -146,15 +146,15 @@ impl Phase {
     ) {
         let from = span::at(self.from_s.unwrap_or(0.0));
         let until = self.until_s.map_or(end, span::at).min(end);
-        let is_memoryless = matches!(self.sessions, Sessions::Poisson { .. });
         let mut begins = absences.back_at(from);
         let mut turn = 0;
         while begins < until {
-            let mut stays_s = plan::length(&self.sessions, dice, [peer, SESSION, turn]);
-            if begins == from && !is_memoryless {
-                // This session began before the phase.
-                stays_s *= dice.unit([peer, REST]);
-            }
+            let draw = if begins == from {
+                plan::residual
+            } else {
+                plan::length
+            };
+            let stays_s = draw(&self.sessions, dice, [peer, SESSION, turn]);
             let leaves = begins + span::duration(stays_s);
             let earlier = absences.next_after(begins).filter(|&other| other <= leaves);
             if earlier.is_none() {
@@ -180,7 +180,6 @@ const SHORTEST_S: f64 = 0.001;
 const ORDER: u64 = 0;
 const ARRIVAL: u64 = 1;
 const SESSION: u64 = 2;
-const REST: u64 = 3;
 const ABSENCE: u64 = 4;
 
 /// When one peer is away: in the order of time, apart from one another.
@@ -227,7 +226,7 @@ pub(super) fn absences(
     let peers = cast.clusters.len();
     let mut all = match &churn.sessions {
         trace @ Sessions::Trace { .. } => {
-            let traced = plan::by_one_law(trace, cast, end, Begun::Memoryless);
+            let traced = plan::by_one_law(trace, cast, end);
             traced.into_iter().map(Absences).collect()
         }
         _ => vec![Absences::default(); peers],
@@ -274,13 +273,7 @@ mod tests {
         let byzantine: Vec<bool> = (0..BYZANTINE.end)
             .map(|peer| BYZANTINE.contains(&peer))
             .collect();
-        let plan = crate::churn::absences(
-            &churn,
-            &cast,
-            &byzantine,
-            span::at(300.0),
-            Begun::Memoryless,
-        );
+        let plan = crate::churn::absences(&churn, &cast, &byzantine, span::at(300.0));
         assert!(plan[0].is_empty(), "the source stays");
         for absences in &plan {
             assert!(absences.windows(2).all(|pair| pair[0].to < pair[1].from));

@@ -8,22 +8,8 @@ use crate::{
 };
 use hamlet_overlay::base::time::Time;
 
-/// The sessions in which a world begins, as far as they are known.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Begun {
-    /// Each began at a moment uniform in it. So more of them end in the first minutes than later.
-    Uniform,
-    /// The same, but those of a constant rate are as long from then on as any.
-    Memoryless,
-}
-
 /// Per peer, when it is away in a world that ends at `end`, where one law holds for all peers, all the time.
-pub(super) fn by_one_law(
-    sessions: &Sessions,
-    cast: &Cast,
-    end: Time,
-    begun: Begun,
-) -> Vec<Vec<Stretch>> {
+pub(super) fn by_one_law(sessions: &Sessions, cast: &Cast, end: Time) -> Vec<Vec<Stretch>> {
     let peers = cast.clusters.len();
     let dice = Randomness::new(cast.seed, Purpose::Churn);
     let mut all = vec![Vec::new(); peers];
@@ -60,7 +46,7 @@ pub(super) fn by_one_law(
         | Sessions::Weibull { away_s, .. }
         | Sessions::Lognormal { away_s, .. } => {
             for (peer, absences) in all.iter_mut().enumerate() {
-                *absences = alternate((sessions, begun), *away_s, dice, peer as u64, end);
+                *absences = alternate(sessions, *away_s, dice, peer as u64, end);
             }
         }
     }
@@ -76,7 +62,7 @@ pub(super) fn absence(from: Time, to: Time) -> Stretch {
 
 /// Sessions and absences by turns. The first session has begun before the world.
 fn alternate(
-    (sessions, begun): (&Sessions, Begun),
+    sessions: &Sessions,
     away_s: f64,
     dice: Randomness,
     peer: u64,
@@ -85,13 +71,8 @@ fn alternate(
     let mut absences = Vec::new();
     let mut second = 0.0;
     for turn in 0.. {
-        let is_constant = matches!(sessions, Sessions::Poisson { .. });
-        let first = match turn {
-            0 if is_constant && begun == Begun::Memoryless => 1.0,
-            0 => dice.unit([peer, 2]),
-            _ => 1.0,
-        };
-        second += first * length(sessions, dice, [peer, 0, turn]);
+        let draw = if turn == 0 { residual } else { length };
+        second += draw(sessions, dice, [peer, 0, turn]);
         let from = span::at(second);
         if from >= end {
             break;
@@ -116,6 +97,35 @@ pub(super) fn length(sessions: &Sessions, dice: Randomness, place: [u64; 3]) -> 
         _ => span::MAX_S,
     };
     drawn.clamp(0.001, span::MAX_S)
+}
+
+/// What is left of a session that is in progress, in seconds. Long sessions are likelier to be in progress (the inspection paradox):
+/// it is a uniform part of a length-biased session. So peers leave at their long-run rate from the first moment on.
+pub(super) fn residual(sessions: &Sessions, dice: Randomness, place: [u64; 3]) -> f64 {
+    let own = Randomness::new(dice.at(place), Purpose::Churn);
+    let length_biased = match sessions {
+        Sessions::Weibull { shape, scale_s, .. } => {
+            scale_s * libm::pow(gamma(1.0 + 1.0 / shape, own), 1.0 / shape)
+        }
+        Sessions::Lognormal {
+            median_s, sigma, ..
+        } => median_s * libm::exp(sigma * (sigma + own.normal([0]))),
+        _ => return length(sessions, dice, place),
+    };
+    (own.unit([1]) * length_biased).clamp(0.001, span::MAX_S)
+}
+
+/// A gamma variate with a shape of at least 1 (Marsaglia and Tsang, ACM TOMS 26(3), 2000).
+fn gamma(shape: f64, dice: Randomness) -> f64 {
+    let d = shape - 1.0 / 3.0;
+    let attempt = |number| {
+        let x = dice.normal([number, 0]);
+        let v = libm::pow(1.0 + x / libm::sqrt(9.0 * d), 3.0);
+        let is_accepted = v > 0.0
+            && libm::log(dice.unit([number, 1])) < x * x / 2.0 + d * (1.0 - v + libm::log(v));
+        is_accepted.then_some(d * v)
+    };
+    (0..u64::MAX).find_map(attempt).unwrap_or(shape)
 }
 
 pub(super) fn exponential(mean: f64, dice: Randomness, place: [u64; 3]) -> f64 {
@@ -157,7 +167,7 @@ mod tests {
         };
         churn.check("churn", 1000).unwrap();
         let end = Time::ZERO + Duration::from_secs(seconds);
-        absences(&churn, &cast, &[], end, Begun::Uniform)
+        absences(&churn, &cast, &[], end)
     }
 
     fn departures(plan: &[Vec<Stretch>]) -> usize {
@@ -173,9 +183,9 @@ mod tests {
             },
             601,
         );
-        // Sessions of 200 s and absences of 10 s: 1000 / 210 in a second, but the first has begun before.
+        // Sessions of 200 s and absences of 10 s: 1000 / 210 in a second.
         let left = departures(&plan);
-        assert!((2_800..3_400).contains(&left), "{left}");
+        assert!((2_700..3_020).contains(&left), "{left}");
         assert!(plan[0].is_empty(), "the source stays");
         let away: f64 = plan
             .iter()
@@ -204,9 +214,37 @@ mod tests {
             ..Churn::default()
         };
         let end = Time::ZERO + Duration::from_secs(61);
-        let left = departures(&absences(&churn, &cast, &[], end, Begun::Memoryless));
+        let left = departures(&absences(&churn, &cast, &[], end));
         // 1 - e^-0.3 of them.
         assert!((2_450..2_740).contains(&left), "{left}");
+    }
+
+    #[test]
+    fn every_law_has_its_long_run_rate_in_a_short_run() {
+        let laws = [
+            "kind = 'poisson', per_minute = 0.3",
+            "kind = 'weibull', shape = 0.5, scale_s = 100",
+            "kind = 'weibull', shape = 3, scale_s = 224",
+            "kind = 'lognormal', median_s = 65, sigma = 1.5",
+        ];
+        for (seed, law) in (1..=12).zip(laws.iter().cycle()) {
+            let cast = Cast {
+                seed,
+                sources: vec![0],
+                clusters: vec![0; 40_000],
+            };
+            let sessions = format!("sessions = {{ {law}, away_s = 0.1 }}");
+            let [alone, phase]: [Churn; 2] = ["", "[[phases]]\n"]
+                .map(|table| toml::from_str(&format!("{table}{sessions}")).unwrap());
+            assert!((alone.per_minute().unwrap() - 0.3).abs() < 0.001, "{law}");
+            for churn in [alone, phase] {
+                let left = departures(&absences(&churn, &cast, &[false; 40_000], span::at(10.0)));
+                assert!(
+                    (1800..2200).contains(&left),
+                    "seed {seed}, {churn:?}: {left}"
+                );
+            }
+        }
     }
 
     #[test]

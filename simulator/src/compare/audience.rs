@@ -1,13 +1,16 @@
 //! Who is in a world, when, on which line, and with which intent: the draws of Hamlet's own world.
 
 use crate::{
+    Options,
     behaviour::{AdversarySpec, Kind},
     churn::{Churn, State},
+    packets::AccessLine,
     presence::{self, Away},
     random::{Purpose, Randomness},
     settings::{Settings, SettingsError},
+    span::Stretch,
     targets::Cast,
-    world::{are_byzantine, draw_byzantine, draw_sources},
+    world::{active, are_byzantine, draw_byzantine, draw_sources},
     wrong::Wrong,
 };
 use hamlet_overlay::base::time::{Duration, Time};
@@ -37,6 +40,10 @@ pub enum Conduct {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Attendee {
     pub conduct: Conduct,
+    /// When it shows that conduct; it is honest otherwise.
+    pub active: Option<Stretch>,
+    /// Its line, in a world with packets.
+    pub line: Option<AccessLine>,
     /// Zero for founders.
     pub comes: Time,
     pub leaves: Time,
@@ -49,11 +56,16 @@ pub(super) struct Audience {
     pub cast: Cast,
     pub source: Peer,
     pub peers: Vec<Attendee>,
+    pub options: Options,
 }
 
 impl Audience {
-    pub fn draw(settings: &Settings) -> Result<Audience, SettingsError> {
+    pub fn draw(settings: &Settings, options: &Options) -> Result<Audience, SettingsError> {
         check(settings)?;
+        options
+            .packets
+            .iter()
+            .try_for_each(|it| it.check(settings))?;
         // Nothing that passes the check depends on clusters.
         let mut cast = Cast {
             seed: settings.seed,
@@ -70,20 +82,29 @@ impl Audience {
             let kind = kinds[crowd.places[peer]];
             let conduct = kind.and_then(|kind| conduct(&settings.adversaries[kind].behavior));
             let (comes, leaves) = session(&crowd.absences[peer]);
+            let up_bits_per_s = match peer == source {
+                true => links.source_upload_bits_per_s,
+                false => links.upload.draw(uploads, peer as u64),
+            };
+            let down_bits_per_s = links.download.draw(downloads, peer as u64);
+            let line = options.packets.as_ref().map(|it| {
+                it.line(crowd.places[peer], &cast.sources)
+                    .with_rates(up_bits_per_s, down_bits_per_s)
+            });
             Attendee {
                 conduct: conduct.unwrap_or(Conduct::Honest),
+                active: kind.map(|kind| active(&settings.adversaries[kind])),
+                line,
                 comes,
                 leaves,
-                up_bits_per_s: match peer == source {
-                    true => links.source_upload_bits_per_s,
-                    false => links.upload.draw(uploads, peer as u64),
-                },
-                down_bits_per_s: links.download.draw(downloads, peer as u64),
+                up_bits_per_s: line.map_or(up_bits_per_s, |it| Some(it.upload?.bits_per_s)),
+                down_bits_per_s,
             }
         };
         Ok(Audience {
             peers: (0..crowd.places.len()).map(attendee).collect(),
             source: source as Peer,
+            options: options.clone(),
             cast,
         })
     }
@@ -119,8 +140,7 @@ pub fn check(settings: &Settings) -> Result<(), SettingsError> {
     settings.check()?;
     let refuse = |field: &str, remedy: &str| Err(Wrong::new(field, remedy).into());
     if settings.publishing < LONGEST_DEADLINE + settings.parameters.segment() {
-        let remedy =
-            "the last 20 s are not scored, since the longest deadline is 20 s: give 30 or more";
+        let remedy = "the last 20 s are not scored, since the longest deadline is 20 s: give 30 or more, and 40 with packets";
         return refuse("seconds", remedy);
     }
     for (number, some) in settings.adversaries.iter().enumerate() {
@@ -131,8 +151,8 @@ pub fn check(settings: &Settings) -> Result<(), SettingsError> {
             );
             return refuse(&format!("adversaries[{number}].behavior"), &remedy);
         }
-        if some.among.is_some() || some.from_s > 0.0 || some.until_s.is_some() {
-            let remedy = "a comparison takes a share and a behavior only: leave out among, from_s and until_s";
+        if some.among.is_some() {
+            let remedy = "the rivals have no clusters to draw from: leave out among";
             return refuse(&format!("adversaries[{number}]"), remedy);
         }
     }
@@ -148,7 +168,6 @@ pub fn check(settings: &Settings) -> Result<(), SettingsError> {
         ("churn.state", settings.churn.state == State::Kept),
         ("machines", !settings.machines.is_empty()),
         ("moves", !settings.moves.is_empty()),
-        ("links.routers", !settings.links.routers.is_none()),
         ("links.faults", !settings.links.faults.is_empty()),
     ];
     match unshared.into_iter().find(|(_, is_set)| *is_set) {

@@ -6,7 +6,7 @@ use super::{
     protocol::Protocol,
     rivals::{bar_gossip, flightpath, gossipsub, rotor},
 };
-use crate::settings::Settings;
+use crate::{Options, settings::Settings};
 use std::fmt::Display;
 
 /// A protocol in a comparison.
@@ -18,7 +18,7 @@ pub struct Contender {
     pub title: &'static str,
     /// What its model is, and what that leaves out.
     pub model: &'static str,
-    /// One for each choice of its uncertain parameters.
+    /// One for each choice of its uncertain parameters. The first has its defaults.
     pub variants: Vec<Variant>,
 }
 
@@ -28,7 +28,7 @@ pub struct Variant {
     run: Box<Run>,
 }
 
-type Run = dyn Fn(&Settings, Progress) -> Result<Measures, Error> + Send + Sync;
+type Run = dyn Fn(&Settings, &Options, Progress) -> Result<Measures, Error> + Send + Sync;
 
 impl Variant {
     pub(super) fn of<P>(parameters: P::Parameters) -> Variant
@@ -37,8 +37,8 @@ impl Variant {
     {
         Variant {
             name: parameters.to_string(),
-            run: Box::new(move |settings, progress| {
-                driver::run::<P>(settings, &parameters, progress)
+            run: Box::new(move |settings, options, progress| {
+                driver::run_with::<P>(settings, options, &parameters, progress)
             }),
         }
     }
@@ -53,7 +53,20 @@ impl Variant {
     /// # Errors
     /// See [`Error`].
     pub fn run(&self, settings: &Settings, progress: Progress) -> Result<Measures, Error> {
-        (self.run)(settings, progress)
+        self.run_with(settings, &Options::default(), progress)
+    }
+
+    /// The same in a world with options.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn run_with(
+        &self,
+        settings: &Settings,
+        options: &Options,
+        progress: Progress,
+    ) -> Result<Measures, Error> {
+        (self.run)(settings, options, progress)
     }
 }
 
@@ -99,7 +112,7 @@ pub fn contenders() -> Vec<Contender> {
             ["gossipsub", "gossipsub 1.2", gossipsub::MODEL],
             gossipsub::sweep(),
         ),
-        Contender::of::<rotor::Rotor>(["rotor", "Rotor", rotor::MODEL], rotor::sweep()),
+        Contender::of::<rotor::Rotor>(["rotor", "Rotor", rotor::MODEL], rotor::sweep(false)),
         #[cfg(feature = "plumtree")]
         {
             use super::rivals::plumtree;
@@ -108,5 +121,9 @@ pub fn contenders() -> Vec<Contender> {
                 plumtree::sweep(),
             )
         },
+        Contender::of::<rotor::Rotor>(
+            ["rotor-measured", "Rotor, measured", rotor::MEASURING],
+            rotor::sweep(true),
+        ),
     ]
 }

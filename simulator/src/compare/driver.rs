@@ -7,7 +7,7 @@ use super::{
     network::{Event, Network},
     protocol::{Context, Protocol},
 };
-use crate::{calendar::Entry, settings::Settings};
+use crate::{Options, calendar::Entry, settings::Settings};
 use hamlet_overlay::base::time::{Duration, Time};
 
 /// Runs a protocol in the world of these settings. Equal settings give equal measures.
@@ -19,7 +19,24 @@ pub fn run<P: Protocol>(
     parameters: &P::Parameters,
     progress: Progress,
 ) -> Result<Measures, Error> {
-    let mut network = Network::new(settings, Audience::draw(settings)?);
+    run_with::<P>(settings, &Options::default(), parameters, progress)
+}
+
+/// The same in a world with options.
+///
+/// # Errors
+/// See [`run`].
+pub fn run_with<P: Protocol>(
+    settings: &Settings,
+    options: &Options,
+    parameters: &P::Parameters,
+    progress: Progress,
+) -> Result<Measures, Error> {
+    let mut network = Network::new(
+        settings,
+        Audience::draw(settings, options)?,
+        P::chunks(parameters),
+    );
     let mut peers: Vec<Option<P>> = network.audience.peers.iter().map(|_| None).collect();
     let end = network.cut(0) + settings.publishing + Settings::DRAIN;
     let mut until = Time::ZERO;
@@ -58,15 +75,19 @@ fn happen<P: Protocol>(
             network.leave(me);
             *place = None;
         }
-        (Event::Missed, _) => network.unlist(me),
+        (Event::Missed, _) => network.miss(me),
         (_, None) => {}
         (Event::Cuts(segment), Some(peer)) => {
-            peer.publish(context, segment);
+            let chunks = context.network.chunks;
+            for chunk in segment * chunks..(segment + 1) * chunks {
+                peer.publish(context, chunk);
+            }
             let next = segment + 1;
             if u64::from(next) < network.settings.segments() {
                 network.enter(network.cut(next), me, me, Event::Cuts(next));
             }
         }
+        (Event::Transport(event), _) => network.drive_host(me, from, event),
         (Event::Sent, _) => network.sent(me),
         (Event::Arrives(message, bytes), Some(peer)) => {
             if let Some(message) = context.network.arrive(me, from, message, bytes) {

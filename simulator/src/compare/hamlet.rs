@@ -5,12 +5,16 @@ use super::{
     audience::Audience,
     measures::{Measures, Record},
 };
-use crate::{settings::Settings, world::World};
+use crate::{Options, settings::Settings, world::World};
 use hamlet_overlay::base::time::Duration;
 
-pub(super) fn run(settings: &Settings, progress: Progress) -> Result<Measures, Error> {
-    let audience = Audience::draw(settings)?;
-    let mut world = World::new(settings.clone())?;
+pub(super) fn run(
+    settings: &Settings,
+    options: &Options,
+    progress: Progress,
+) -> Result<Measures, Error> {
+    let audience = Audience::draw(settings, options)?;
+    let mut world = World::with_options(settings.clone(), options, 1)?;
     let end = world.end();
     while world.now() < end {
         world.run_until(end.min(world.now() + Duration::from_secs(1)));

@@ -98,6 +98,9 @@ impl Record {
         audience: &Audience,
         scored: Duration,
     ) -> Measures {
+        // With packets the founders have to find their uplinks, as newcomers do.
+        let scored_from =
+            cut(settings, 0) + Settings::SETTLING * audience.options.packets.is_some().into();
         let peers = audience.peers.iter().enumerate();
         let viewers: Vec<Viewer> = peers
             .filter(|(peer, who)| {
@@ -108,6 +111,7 @@ impl Record {
                 who,
                 sent: self.sent[peer],
                 delays: &self.delays[peer],
+                scored_from,
             })
             .collect();
         let stream_bytes = settings.segments() as f64 * settings.segment_bytes() as f64;
@@ -167,6 +171,8 @@ struct Viewer<'a> {
     who: &'a Attendee,
     sent: u64,
     delays: &'a [u32],
+    /// The cut of the first segment that is scored.
+    scored_from: Time,
 }
 
 impl Viewer<'_> {
@@ -185,7 +191,10 @@ impl Viewer<'_> {
         let (mut on_time, mut owed) = (0, 0);
         for segment in 0..segments as Segment {
             let cut = cut(self.settings, segment);
-            if self.who.comes <= cut - Settings::SETTLING && cut + deadline < self.who.leaves {
+            if self.scored_from <= cut
+                && self.who.comes <= cut - Settings::SETTLING
+                && cut + deadline < self.who.leaves
+            {
                 let delay = self.delays.get(segment as usize).copied().unwrap_or(NEVER);
                 on_time += u64::from(u128::from(delay) <= deadline.as_micros());
                 owed += 1;

@@ -25,7 +25,7 @@ mod tests;
 
 pub use audience::{Conduct, Peer, Segment, check};
 pub use contender::{Contender, Variant, contenders};
-pub use driver::run;
+pub use driver::{run, run_with};
 pub use measures::{DEADLINES_S, Delivery, Measures, UNSCORED};
 pub use protocol::{Context, Protocol};
 pub use published::Anchor;

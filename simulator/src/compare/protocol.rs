@@ -2,8 +2,9 @@
 
 use super::{
     audience::{Conduct, Peer, Segment},
-    network::{Event, Network},
+    network::{Event, HEAD_START, Network},
 };
+use crate::behaviour::Attack;
 use hamlet_overlay::base::time::{Duration, Time};
 
 /// One peer of a protocol of dissemination.
@@ -21,6 +22,11 @@ pub trait Protocol: Sized {
     /// Whether messages travel over connections. Then the first one to a peer waits for a handshake of two round trips and 4 KiB, as
     /// Hamlet's do, and [`Protocol::disconnected`] is called. Otherwise they are datagrams.
     const CONNECTS: bool = false;
+
+    /// Into how many chunks the source cuts each segment, up to 64. The protocol then sees every chunk as a segment of its own.
+    fn chunks(_parameters: &Self::Parameters) -> u32 {
+        1
+    }
 
     /// A peer comes. The source is the first.
     fn start(parameters: &Self::Parameters, context: &mut Context<Self>) -> Self;
@@ -55,9 +61,16 @@ impl<P: Protocol> Context<'_, P> {
         self.network.audience.source
     }
 
-    /// What this peer is after.
+    /// What this peer is after now.
     pub fn conduct(&self) -> Conduct {
-        self.network.audience.peers[self.me as usize].conduct
+        let (who, now) = (
+            &self.network.audience.peers[self.me as usize],
+            self.now() - HEAD_START,
+        );
+        match who.active.is_some_and(|it| (it.from..it.to).contains(&now)) {
+            true => who.conduct,
+            false => Conduct::Honest,
+        }
     }
 
     /// The time; all clocks agree.
@@ -67,7 +80,10 @@ impl<P: Protocol> Context<'_, P> {
 
     /// The length of a segment's payload.
     pub fn segment_bytes(&self) -> usize {
-        self.network.settings.segment_bytes()
+        self.network
+            .settings
+            .segment_bytes()
+            .div_ceil(self.network.chunks as usize)
     }
 
     /// The time from one cut to the next.
@@ -81,13 +97,31 @@ impl<P: Protocol> Context<'_, P> {
         let more = time.since(first).as_micros() / self.segment_duration().as_micros();
         match time < first {
             true => 0,
-            false => (more + 1).min(self.network.settings.segments().into()) as Segment,
+            false => {
+                (more + 1).min(self.network.settings.segments().into()) as Segment
+                    * self.network.chunks
+            }
         }
     }
 
-    /// The rate of a peer's uplink in bits per second; `None` if it has no limit.
+    /// The rate of a peer's uplink in bits per second, unless that peer lies about it; `None` if it has no limit.
     pub fn uplink(&self, peer: Peer) -> Option<u64> {
-        self.network.audience.peers[peer as usize].up_bits_per_s
+        let audience = &self.network.audience;
+        let may_lie = peer != self.me && audience.peers[peer as usize].conduct != Conduct::Honest;
+        match audience.options.attack.filter(|_| may_lie) {
+            Some(Attack::Overstate) => None,
+            Some(Attack::Understate) => Some(self.network.settings.bits_per_s.div_ceil(16)),
+            Some(Attack::Eclipse) | None => audience.peers[peer as usize].up_bits_per_s,
+        }
+    }
+
+    /// The same as far as that peer has measured it. Hamlet's peers know no more.
+    pub fn measured_uplink(&self, peer: Peer) -> Option<u64> {
+        match self.network.audience.peers[peer as usize].conduct {
+            Conduct::Honest => self.network.measured_uplink(peer),
+            // A silent peer never finds a limit, and would overstate without meaning to.
+            _ => self.uplink(peer),
+        }
     }
 
     /// The tracker's list, in ascending order. It includes the source, and peers whose departure is not noticed yet.
@@ -157,6 +191,10 @@ impl<P: Protocol> Context<'_, P> {
     /// # Panics
     /// If the segment has not been cut yet.
     pub fn decoded(&mut self, segment: Segment) {
+        if !self.network.completes(self.me, segment) {
+            return;
+        }
+        let segment = segment / self.network.chunks;
         let cut = self.network.cut(segment);
         assert!(
             cut <= self.now(),

@@ -137,6 +137,7 @@ fn gossipsub() -> Anchor {
             degree: [6, 8, 12],
             heartbeat: Duration::from_secs(1),
             expects_deliveries: false,
+            chunks: super::rivals::Chunks(1),
         }),
         read: |measures| Some(measures.upload_ratio_mean),
     }
@@ -150,7 +151,10 @@ fn rotor() -> Anchor {
         published: "2 (32 of 64 shreds)",
         agrees: 1.95..=2.05,
         settings: world(200, 30, (1000, 8_000_000), 0.0),
-        variant: Variant::of::<rotor::Rotor>(rotor::Parameters { repair_after: None }),
+        variant: Variant::of::<rotor::Rotor>(rotor::Parameters {
+            repair_after: None,
+            measures: false,
+        }),
         read: |measures| Some(measures.upload_ratio_mean),
     }
 }

@@ -1,9 +1,9 @@
 use super::{audience::Audience, measures::Record, *};
 use crate::{
-    Settings, World,
-    behaviour::{AdversarySpec, Kind},
+    Options, Settings, World,
+    behaviour::{AdversarySpec, Attack, Kind},
     churn::Sessions,
-    links::{Latency, Rates},
+    links::{Latency, Loss, Rates},
     settings::{Adversaries, Membership, Signatures},
 };
 use hamlet_overlay::base::time::{Duration, Time};
@@ -41,7 +41,7 @@ fn rivals_get_the_audience_of_hamlets_world_and_its_definition_of_on_time() {
         low_ms: 300.0,
         high_ms: 900.0,
     };
-    let audience = Audience::draw(&settings).unwrap();
+    let audience = Audience::draw(&settings, &Options::default()).unwrap();
     let mut world = World::new(settings.clone()).unwrap();
     let truth = world.truth();
     assert!(audience.peers.len() > 12, "seed {SEED}");
@@ -145,7 +145,10 @@ fn a_newcomer_waits_for_the_tracker_and_what_never_comes_is_late() {
     assert_eq!(measures.first_segment_ms_p50, Some(560.0));
     assert_eq!(measures.within(1.5).unwrap().owed, 9 * 4);
 
-    let nothing = Record::new(2).measures(&settings, &Audience::draw(&settings).unwrap());
+    let nothing = Record::new(2).measures(
+        &settings,
+        &Audience::draw(&settings, &Options::default()).unwrap(),
+    );
     assert_eq!((nothing.newcomers, nothing.first_segment_ms_p50), (1, None));
     assert_eq!(on_time(&nothing, 20.0), 0.0);
 }
@@ -203,4 +206,82 @@ fn every_rival_repeats_itself_under_churn_on_slow_lines() {
         assert_ne!(of(SEED), of(SEED + 1), "{}, seed {SEED}", rival.name);
         assert_eq!(variant.run(&settings, &mut |_| false), Err(Error::Stopped));
     }
+}
+
+#[test]
+fn packets_are_sent_again_and_cost_their_headers() {
+    let mut settings = world(5, 0.0, Kind::Silent);
+    (settings.publishing, settings.links.loss) =
+        (Duration::from_secs(40), Loss::Random { share: 0.05 });
+    let options = Options {
+        packets: Some(Default::default()),
+        attack: None,
+    };
+    let [messages, packets] = [Options::default(), options]
+        .map(|it| run_with::<Star<true>>(&settings, &it, &(), &mut |_| true).unwrap());
+    assert!(
+        on_time(&messages, 20.0) < 0.99 && on_time(&packets, 1.5) == 1.0,
+        "seed {SEED}: {packets:?}"
+    );
+    assert!(
+        (4.3..4.8).contains(&packets.source_upload_ratio),
+        "seed {SEED}: {packets:?}"
+    );
+}
+
+#[test]
+fn chunks_arrive_sooner_over_slow_lines_and_count_only_together() {
+    let mut settings = world(40, 0.0, Kind::Silent);
+    settings.links.latency = Latency::Constant { ms: 1.0 };
+    settings.links.upload = Rates::Constant {
+        bits_per_s: 8_000_000,
+    };
+    let [whole, cut] = [0, 1].map(|it| {
+        contenders()[3].variants[it]
+            .run(&settings, &mut |_| true)
+            .unwrap()
+    });
+    assert!(
+        on_time(&cut, 0.1) > on_time(&whole, 0.1),
+        "seed {SEED}: {cut:?} {whole:?}"
+    );
+
+    let mut network = network::Network::<(), ()>::new(
+        &settings,
+        Audience::draw(&settings, &Options::default()).unwrap(),
+        2,
+    );
+    assert_eq!(
+        [1, 1, 2, 0].map(|chunk| network.completes(0, chunk)),
+        [false, false, false, true]
+    );
+}
+
+#[test]
+fn overstated_uplinks_buy_the_relays_of_rotor_and_silence_can_begin_later() {
+    let mut settings = world(40, 0.3, Kind::Silent);
+    settings.links.upload = Rates::Constant {
+        bits_per_s: 8_000_000,
+    };
+    settings.bits_per_s = 3_000_000;
+    let of = |settings: &Settings, attack| {
+        let measures = contenders()[4].variants[0].run_with(
+            settings,
+            &Options {
+                packets: None,
+                attack,
+            },
+            &mut |_| true,
+        );
+        on_time(&measures.unwrap(), 1.5)
+    };
+    assert!(
+        of(&settings, None) > 0.99 && of(&settings, Some(Attack::Overstate)) < 0.1,
+        "seed {SEED}"
+    );
+
+    // Half of the scored segments are cut before they begin.
+    let mut settings = world(40, 0.7, Kind::Silent);
+    settings.adversaries[0].from_s = 2.0;
+    assert_eq!(of(&settings, None), 0.5, "seed {SEED}");
 }

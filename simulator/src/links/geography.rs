@@ -4,6 +4,7 @@ use crate::{
     random::{Purpose, Randomness},
     wrong::{self, Wrong},
 };
+use hamlet_traces::MAX_HOSTS;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
@@ -17,7 +18,7 @@ pub struct Matrix {
     /// The names of the regions.
     pub regions: Vec<String>,
     /// A row for each region: the round trips to all of them, in milliseconds. The mean of both directions
-    /// counts; within a region it is what the diagonal says.
+    /// counts, or one if the other is 0; within a region it is what the diagonal says.
     pub round_trip_ms: Vec<Vec<f64>>,
 }
 
@@ -62,8 +63,8 @@ impl Matrix {
 
     pub(super) fn check(&self, at: &str) -> Result<(), Wrong> {
         let regions = self.regions.len();
-        if regions == 0 || regions > 256 {
-            let remedy = format!("{regions} regions: name from 1 to 256");
+        if regions == 0 || regions > MAX_HOSTS {
+            let remedy = format!("{regions} regions: name from 1 to {MAX_HOSTS}");
             return Err(Wrong::new(wrong::field(at, "regions"), remedy));
         }
         let field = wrong::field(at, "round_trip_ms");
@@ -134,8 +135,12 @@ impl Geography {
         });
         let one_way = |place: usize| {
             let (row, column) = (place / regions, place % regions);
-            let both = matrix.round_trip_ms[row][column] + matrix.round_trip_ms[column][row];
-            micros(both / 4.0)
+            let (there, back) = (
+                matrix.round_trip_ms[row][column],
+                matrix.round_trip_ms[column][row],
+            );
+            let directions = if there.min(back) > 0.0 { 2.0 } else { 1.0 };
+            micros((there + back) / directions / 2.0)
         };
         Geography {
             bounds: bounds.collect(),

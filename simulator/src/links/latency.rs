@@ -109,8 +109,8 @@ impl Latency {
                 access_high_ms,
                 matrix,
             } => {
-                ms("ms::<4>", *access_low_ms)?;
-                ms("ms::<15>", *access_high_ms)?;
+                ms("access_low_ms", *access_low_ms)?;
+                ms("access_high_ms", *access_high_ms)?;
                 wrong::ordered(at, "ms", *access_low_ms, *access_high_ms)?;
                 match matrix {
                     None => Matrix::shipped().check_shares(at, shares),

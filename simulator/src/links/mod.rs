@@ -109,6 +109,8 @@ impl LinkSettings {
 #[derive(Clone, Debug)]
 pub struct Lines {
     latencies: Latencies,
+    /// The delay of each peer's access line; empty in a world without packets.
+    access_micros: Vec<u64>,
     ways: routers::Ways,
     jitter_micros: RangeInclusive<u64>,
     jitter: Randomness,
@@ -135,7 +137,8 @@ impl Lines {
         let jitter = (settings.jitter_ms * 1000.0).round() as u64;
         Lines {
             latencies: Latencies::new(seed, &settings.latency),
-            ways: routers::Ways::new(seed, settings.routers, cast.clusters.len()),
+            access_micros: Vec::new(),
+            ways: routers::Ways::new(cast, settings.routers),
             jitter_micros: 0..=jitter,
             jitter: Randomness::new(seed, Purpose::Jitter),
             losses: Losses::new(&settings.loss),
@@ -144,16 +147,28 @@ impl Lines {
         }
     }
 
+    /// Adds what a world with packets has: the delay of each peer's access line, and hole punching that fails for a share of the pairs.
+    pub(crate) fn add_access(
+        &mut self,
+        delays_ms: impl Iterator<Item = f64>,
+        hole_punching_failure: f64,
+    ) {
+        self.access_micros = delays_ms.map(|ms| (ms * 1000.0).round() as u64).collect();
+        self.ways.refine(hole_punching_failure);
+    }
+
     /// The least time that anything takes from one peer to another, in microseconds; at least one.
     pub fn shortest_micros(&self) -> u64 {
-        self.latencies.shortest_micros()
+        self.latencies.shortest_micros() + 2 * self.access_micros.iter().min().unwrap_or(&0)
     }
 
     /// The latency between two peers: the same both ways.
     pub fn latency(&self, one: u32, other: u32) -> Duration {
+        let access = |peer: u32| self.access_micros.get(peer as usize).unwrap_or(&0);
+        let hop = |from, to| access(from) + self.latencies.micros(from, to) + access(to);
         let micros = match self.relay(one, other) {
-            None => self.latencies.micros(one, other),
-            Some(relay) => self.latencies.micros(one, relay) + self.latencies.micros(relay, other),
+            None => hop(one, other),
+            Some(relay) => hop(one, relay) + hop(relay, other),
         };
         Duration::from_micros(micros)
     }

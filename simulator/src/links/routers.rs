@@ -5,6 +5,7 @@
 
 use crate::{
     random::{Purpose, Randomness},
+    targets::Cast,
     units,
     wrong::{self, Wrong},
 };
@@ -86,24 +87,39 @@ impl Way {
 }
 
 /// Who is behind which kind of router.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Ways {
     routers: Routers,
     dice: Randomness,
     peers: u64,
+    sources: Vec<usize>,
+    /// Whether sources have forwarded a port. They have if nobody else can be reached.
+    are_sources_open: bool,
+    punching_failure: f64,
 }
 
 impl Ways {
-    pub fn new(seed: u64, routers: Routers, peers: usize) -> Ways {
-        Ways {
+    pub fn new(cast: &Cast, routers: Routers) -> Ways {
+        let mut ways = Ways {
             routers,
-            dice: Randomness::new(seed, Purpose::Routers),
-            peers: peers.max(1) as u64,
-        }
+            dice: Randomness::new(cast.seed, Purpose::Routers),
+            peers: cast.clusters.len().max(1) as u64,
+            sources: cast.sources.clone(),
+            are_sources_open: false,
+            punching_failure: 0.0,
+        };
+        ways.are_sources_open = (0..ways.peers).all(|peer| ways.is_hidden(peer));
+        ways
+    }
+
+    /// Opens the sources' ports, as real ones must, and lets hole punching fail for a share of the pairs.
+    pub fn refine(&mut self, punching_failure: f64) {
+        (self.are_sources_open, self.punching_failure) = (true, punching_failure);
     }
 
     fn is_hidden(&self, peer: u64) -> bool {
-        self.dice.unit([peer, 0]) < self.routers.share
+        let is_open = self.are_sources_open && self.sources.contains(&(peer as usize));
+        !is_open && self.dice.unit([peer, 0]) < self.routers.share
     }
 
     fn has_own_ports(&self, peer: u64) -> bool {
@@ -116,15 +132,16 @@ impl Ways {
         if self.routers.is_none() || !pair.iter().all(|&peer| self.is_hidden(peer)) {
             return Way::Open;
         }
-        if !pair.iter().any(|&peer| self.has_own_ports(peer)) {
+        let [first, second] = pair;
+        let fails = self.dice.unit([first, second, DRAWS]) < self.punching_failure;
+        if !fails && !pair.iter().any(|&peer| self.has_own_ports(peer)) {
             return Way::Punched;
         }
-        let [first, second] = pair;
-        let mut drawn = (0..DRAWS).map(|draw| self.dice.at([first, second, draw]) % self.peers);
-        match drawn.find(|&peer| !self.is_hidden(peer)) {
-            Some(relay) => Way::Relayed(relay as u32),
-            None => Way::Punched,
-        }
+        let drawn = (0..DRAWS).map(|draw| self.dice.at([first, second, draw]) % self.peers);
+        let relay = drawn
+            .chain(0..self.peers)
+            .find(|&peer| !self.is_hidden(peer));
+        Way::Relayed(relay.unwrap_or_default() as u32)
     }
 }
 
@@ -132,13 +149,51 @@ impl Ways {
 mod tests {
     use super::*;
 
+    fn cast(seed: u64, peers: usize) -> Cast {
+        Cast {
+            seed,
+            sources: vec![0],
+            clusters: vec![0; peers],
+        }
+    }
+
+    #[test]
+    fn symmetric_nats_never_connect_directly() {
+        for seed in 0..100 {
+            let ways = Ways::new(
+                &cast(seed, 4),
+                Routers {
+                    share: 0.95,
+                    own_ports: 1.0,
+                },
+            );
+            match ways.between(1, 2) {
+                Way::Relayed(relay) => assert_eq!(ways.between(1, relay), Way::Open, "seed {seed}"),
+                way => assert_eq!(way, Way::Open, "seed {seed}"),
+            }
+        }
+    }
+
+    #[test]
+    fn with_packets_sources_are_reachable_and_hole_punching_can_fail() {
+        let mut ways = Ways::new(&cast(1, 4_000), "0.95".parse().unwrap());
+        ways.refine(0.14);
+        assert!((1..4_000).all(|it| ways.between(0, it) == Way::Open));
+        let tried: Vec<Way> = (1..4_000)
+            .map(|it| ways.between(it - 1, it))
+            .filter(|it| *it != Way::Open)
+            .collect();
+        let percent = 100 * tried.iter().filter(|it| **it == Way::Punched).count() / tried.len();
+        assert!((67..73).contains(&percent), "{percent}");
+    }
+
     #[test]
     fn two_hidden_peers_need_a_third_one() {
         let routers = Routers {
             share: 0.7,
             own_ports: 0.2,
         };
-        let ways = Ways::new(3, routers, 2_000);
+        let ways = Ways::new(&cast(3, 2_000), routers);
         let mut counts = [0; 3];
         for one in 0..2_000 {
             for other in 0..one {
@@ -160,7 +215,7 @@ mod tests {
         for (place, expected) in [(0, 0.51), (1, 0.31), (2, 0.18)] {
             assert!((share(place) - expected).abs() < 0.06, "{counts:?}");
         }
-        let none = Ways::new(3, Routers::default(), 400);
+        let none = Ways::new(&cast(3, 400), Routers::default());
         assert_eq!(none.between(1, 2), Way::Open);
     }
 }

@@ -6,6 +6,7 @@ use crate::{
     links::Ends,
     machines::Machine,
     message::Message,
+    packets::Host,
     presence::Away,
     uplink::Uplink,
 };
@@ -79,6 +80,8 @@ pub struct Actor {
     /// Its ends of links, and what comes and goes over them.
     pub ends: Ends,
     pub downlink: Downlink,
+    /// Its transport, in a world with packets.
+    pub host: Option<Box<Host<Arc<Message>>>>,
     /// The character of a Byzantine peer.
     character: Option<Character>,
     peer: Peer,
@@ -107,6 +110,20 @@ impl Actor {
         }
     }
 
+    /// Tells the peer the rate that its host has found.
+    pub fn set_uplink(&mut self, bits_per_s: Option<u64>) {
+        self.peer.measure_uplink(bits_per_s);
+    }
+
+    /// Tells the peer whether its line is congested. Returns the rate of all streams that it has, in bits per second.
+    pub fn exchange_reports(&mut self, is_congested: bool) -> u64 {
+        self.peer.set_line_congested(is_congested);
+        let streams = (0..).take(self.view().publishers.len());
+        streams
+            .filter_map(|it| Some(self.peer.reception(it)?.bits_per_s))
+            .sum()
+    }
+
     /// A peer that has just started.
     pub fn new(
         me: u32,
@@ -122,6 +139,7 @@ impl Actor {
             uplink: Uplink::default(),
             upload,
             downlink,
+            host: None,
             made: 0,
             seen: 0,
             epoch: 0,

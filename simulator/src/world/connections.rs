@@ -3,8 +3,15 @@
 
 use super::{LENGTH_BYTES, region::Region};
 use crate::{
-    control::HANDSHAKE, downlink::Received, event::Event, ground_truth::Truth, invariant::Step,
-    links::Fate, message::Message, settings::Settings, uplink::Parcel,
+    control::{HANDSHAKE, account_of},
+    downlink::Received,
+    event::Event,
+    ground_truth::Truth,
+    invariant::Step,
+    links::Fate,
+    message::Message,
+    settings::Settings,
+    uplink::Parcel,
 };
 use hamlet_overlay::{
     base::{
@@ -39,6 +46,7 @@ impl Region {
 
     /// A peer does not want a link any more.
     pub fn release(&mut self, peer: usize, other: u32) {
+        self.with_host(peer, |host, _| host.close(other));
         if self.actor(peer).ends.release(other) {
             self.say_gone(peer, other);
         }
@@ -52,6 +60,7 @@ impl Region {
         let offer = actor.ends.offered(&lines, from, life, now);
         let (me, mine, theirs) = (peer as u32, actor.life(), life);
         if offer.replaces {
+            self.with_host(peer, |host, _| host.close(from));
             let other = truth.directory.id(from as usize);
             self.give(truth, peer, Input::Disconnected(other));
         }
@@ -82,6 +91,8 @@ impl Region {
                 self.ledger.control.count(HANDSHAKE, HANDSHAKE_BYTES);
             }
             self.ledger.connected(now);
+            let round_trip = self.lines.latency(peer as u32, from) * 2;
+            self.with_host(peer, |host, now| host.open(now, from, round_trip));
             let other = truth.directory.id(from as usize);
             let input = match self.actor(peer).ends.relay(from) {
                 Some(_) => Input::Relayed(other, VERSION),
@@ -94,6 +105,7 @@ impl Region {
     /// The other end of a link has let it go, or is gone.
     pub fn gone(&mut self, truth: &Truth, peer: usize, from: u32, life: u32) {
         if self.actor(peer).ends.gone(from, life) {
+            self.with_host(peer, |host, _| host.close(from));
             let other = truth.directory.id(from as usize);
             self.give(truth, peer, Input::Disconnected(other));
         }
@@ -122,6 +134,7 @@ impl Region {
         let found = self.actor(peer).ends.probe(&lines, now, silence);
         for other in found.dead {
             self.actor(peer).ends.give_up(other);
+            self.with_host(peer, |host, _| host.close(other));
             self.say_gone(peer, other);
             let id = truth.directory.id(other as usize);
             self.give(truth, peer, Input::Disconnected(id));
@@ -155,6 +168,7 @@ impl Region {
                 self.enter(noticed, peer, other, Event::Gone { life });
             }
         }
+        self.with_host(peer, |host, _| host.stop());
         self.actor(peer).ends.fall()
     }
 }
@@ -172,7 +186,10 @@ impl Region {
     ) {
         let bytes = frame.len() + LENGTH_BYTES;
         let account = account_of(class, stream);
-        self.ledger.sent(peer, account, (bytes * to.len()) as u64);
+        // A host counts frames when they leave its queues.
+        if self.packets.is_none() {
+            self.ledger.sent(peer, account, (bytes * to.len()) as u64);
+        }
         if account == Class::Control && !truth.byzantine[peer] {
             let control = &mut self.ledger.control;
             control.sent(&frame, bytes as u64, to.len() as u64);
@@ -190,10 +207,6 @@ impl Region {
                 continue;
             };
             let to = receiver as u32;
-            let Some(rate) = upload else {
-                self.launch(peer, to, message.clone());
-                continue;
-            };
             let parcel = Parcel {
                 message: message.clone(),
                 to,
@@ -201,6 +214,14 @@ impl Region {
                 class,
                 stream,
                 segment,
+            };
+            if self.packets.is_some() {
+                self.with_host(peer, |host, now| host.send(now, parcel));
+                continue;
+            }
+            let Some(rate) = upload else {
+                self.launch(peer, to, parcel.message);
+                continue;
             };
             let (sent_after, _dropped) = self.actor(peer).uplink.queue(parcel, rate);
             self.actor(peer).measure_uplink(rate);
@@ -277,13 +298,5 @@ impl Region {
         if let Some(Parcel { message, to, .. }) = sent {
             self.launch(peer, to, message);
         }
-    }
-}
-
-/// The class that a frame counts as: data with which members catch up in agreement is no part of a stream.
-fn account_of(class: Class, stream: Option<StreamNumber>) -> Class {
-    match (class, stream) {
-        (Class::Backlog, None) => Class::Control,
-        _ => class,
     }
 }

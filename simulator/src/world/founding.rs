@@ -8,8 +8,9 @@ use super::{
     region::{Publishing, Region},
 };
 use crate::{
+    Options,
     audit::Audit,
-    behaviour::{Collusion, Equivocate, Kind},
+    behaviour::{Attack, Chain, Collusion, Equivocate, Kind},
     calendar::Calendar,
     consistency::Consistency,
     directory::Directory,
@@ -21,6 +22,7 @@ use crate::{
     ledger::Ledger,
     links::{Lines, LinkSettings},
     machines, moves,
+    packets::Packets,
     presence::{self, Crowd},
     random::{Purpose, Randomness},
     settings::{Adversaries, Settings, SettingsError},
@@ -52,7 +54,18 @@ impl World {
 
     /// The same world, run on this many threads.
     pub fn with_threads(settings: Settings, threads: usize) -> Result<World, SettingsError> {
+        World::with_options(settings, &Options::default(), threads)
+    }
+
+    /// The same, with options.
+    pub fn with_options(
+        settings: Settings,
+        options: &Options,
+        threads: usize,
+    ) -> Result<World, SettingsError> {
+        let packets = options.packets.as_ref();
         settings.check()?;
+        packets.map_or(Ok(()), |it| it.check(&settings))?;
         let settings = Arc::new(settings);
         let seed = settings.seed;
         let mut keys = Keys::new(&settings);
@@ -82,12 +95,17 @@ impl World {
         let each = peers.div_ceil(threads.clamp(1, peers));
         let seats = Arc::new(seats(&cast));
         let keys = Arc::new(keys);
-        let lines = Arc::new(Lines::new(&cast, &settings.links));
+        let mut lines = Lines::new(&cast, &settings.links);
+        if let Some(packets) = packets {
+            let delays_ms = places.iter().map(|&it| packets.line(it, &sources).delay_ms);
+            lines.add_access(delays_ms, packets.hole_punching_failure);
+        }
+        let lines = Arc::new(lines);
         let mut regions: Vec<Region> = (0..peers)
             .step_by(each)
             .map(|first| {
                 let factory = PeerFactory::new(&settings, &keys, &sources);
-                region(&settings, factory, &lines, &seats, (first, peers))
+                region(&settings, packets, factory, &lines, &seats, (first, peers))
             })
             .collect();
         let mut actors = Vec::with_capacity(peers);
@@ -132,11 +150,20 @@ impl World {
                     collusion: collusion.clone(),
                 })
             } else {
-                kinds[peer].and_then(|kind| character(&settings, kind, &collusion))
+                kinds[peer].and_then(|kind| {
+                    character(&settings.adversaries[kind], options.attack, &collusion)
+                })
             };
-            let downlink = Downlink::new(download.draw(downloads, peer as u64));
+            let download = download.draw(downloads, peer as u64);
             let me = peer as u32;
-            let mut actor = Actor::new(me, state, character, upload, downlink);
+            let mut actor = Actor::new(me, state, character, upload, Downlink::new(download));
+            actor.host = packets.map(|packets| {
+                let line = packets
+                    .line(places[peer], &sources)
+                    .with_rates(upload, download);
+                actor.upload = line.upload.map(|it| it.bits_per_s);
+                packets.host(&line, seed, peer)
+            });
             (actor.machine, actor.absences) = (machine, absences);
             actor.agreeing = settings.is_dynamic().then(|| Box::new(Agreeing::new(disk)));
             actors.push(actor);
@@ -213,6 +240,7 @@ impl World {
 /// The region whose first seat this is, without its peers.
 fn region(
     settings: &Arc<Settings>,
+    packets: Option<&Packets>,
     factory: PeerFactory,
     lines: &Arc<Lines>,
     seats: &Arc<Vec<u32>>,
@@ -220,6 +248,7 @@ fn region(
 ) -> Region {
     Region {
         settings: settings.clone(),
+        packets: packets.cloned(),
         seats: seats.clone(),
         first,
         actors: Vec::new(),
@@ -372,7 +401,7 @@ pub(crate) fn draw_byzantine(settings: &Settings, cast: &Cast) -> Vec<Option<usi
 const AMONG: u64 = 1 << 34;
 
 /// When adversaries misbehave.
-fn active(adversaries: &Adversaries) -> Stretch {
+pub(crate) fn active(adversaries: &Adversaries) -> Stretch {
     let first = Time::ZERO + Settings::WARM_UP;
     // Peers that misbehave from the first segment on do so from the first moment.
     let after = |seconds: f64| first + Duration::from_secs_f64(seconds);
@@ -391,10 +420,19 @@ fn mute(adversaries: &Adversaries) -> Option<Stretch> {
 }
 
 /// The character of one more adversary of a kind; none if it acts as an honest peer.
-fn character(settings: &Settings, kind: usize, collusion: &Arc<Collusion>) -> Option<Character> {
-    let adversaries = &settings.adversaries[kind];
+fn character(
+    adversaries: &Adversaries,
+    attack: Option<Attack>,
+    collusion: &Arc<Collusion>,
+) -> Option<Character> {
     let Stretch { from, to } = active(adversaries);
-    let behaviour = adversaries.behavior.start(from, to)?;
+    let behaviour = match (
+        attack.map(Attack::start),
+        adversaries.behavior.start(from, to),
+    ) {
+        (Some(attack), Some(behaviour)) => Box::new(Chain(vec![attack, behaviour])),
+        (attack, behaviour) => attack.or(behaviour)?,
+    };
     Some(Character {
         behaviour,
         collusion: collusion.clone(),

@@ -13,6 +13,7 @@ mod publish;
 mod region;
 #[cfg(test)]
 mod tests;
+mod transport;
 mod watch;
 
 #[cfg(test)]
@@ -34,7 +35,7 @@ use crate::{
 use actor::Actor;
 use census::Observer;
 pub(crate) use connections::HANDSHAKE_BYTES;
-pub(crate) use founding::{are_byzantine, draw_byzantine, draw_sources};
+pub(crate) use founding::{active, are_byzantine, draw_byzantine, draw_sources};
 pub use giving::{Dealings, MEDIAN_MAX};
 use hamlet_consensus::epoch::Height;
 use hamlet_overlay::{
@@ -292,6 +293,53 @@ impl World {
             all.add(&region.ledger);
         }
         all
+    }
+
+    /// The departures so far, crashes included, per minute that a peer other than a source was online.
+    pub fn departures_per_minute(&self) -> f64 {
+        let begin = Time::ZERO + Settings::WARM_UP;
+        let (mut departures, mut online_s) = (0.0, 0.0);
+        for peer in (0..self.truth.absences.len()).filter(|it| !self.truth.sources.contains(it)) {
+            let mut absences = self.truth.absences[peer].clone();
+            absences.sort_by_key(|it| it.from);
+            let mut back = begin;
+            for away in absences.iter().filter(|it| it.from < self.now) {
+                departures += f64::from(away.from >= back);
+                online_s += away.from.since(back).as_secs_f64();
+                back = back.max(away.to);
+            }
+            online_s += self.now.since(back).as_secs_f64();
+        }
+        if online_s > 0.0 {
+            60.0 * departures / online_s
+        } else {
+            0.0
+        }
+    }
+
+    /// The honest peers' uplinks together, and what the honest viewers need of them: in bits per second, as means over the run so far.
+    /// The supply is `None` if an uplink has no limit.
+    pub fn supply_and_demand(&self) -> (Option<f64>, f64) {
+        let (mut supply, mut demand) = (Some(0.0), 0.0);
+        let moments =
+            (1..=100).map(|percent| Time::from_micros(self.now.as_micros() * percent / 100));
+        for actor in self
+            .actors()
+            .filter(|it| !self.truth.byzantine[it.me as usize])
+        {
+            let peer = actor.me as usize;
+            let presence = moments
+                .clone()
+                .filter(|&at| self.truth.was_there(peer, at, at))
+                .count() as f64
+                / 100.0;
+            let streams = self.truth.sources.iter().filter(|it| **it != peer).count();
+            supply = supply
+                .zip(actor.upload)
+                .map(|(sum, rate)| sum + presence * rate as f64);
+            demand += presence * streams as f64 * self.settings.bits_per_s as f64;
+        }
+        (supply, demand)
     }
 
     /// The figures of the run so far.

@@ -35,13 +35,24 @@ impl Region {
             0 => self.settings.source.at_once(since_first),
             _ => 1,
         };
+        let (length, mean_bytes) = (
+            self.settings.parameters.segment(),
+            self.settings.segment_bytes(),
+        );
+        let (bytes, random_access) = match &self.packets {
+            Some(packets) => packets.segment(number, length, mean_bytes),
+            None => (
+                mean_bytes,
+                u64::from(number).is_multiple_of(Settings::RANDOM_ACCESS_EVERY),
+            ),
+        };
         for turn in 0..at_once {
-            let mut payload = vec![0; self.settings.segment_bytes()];
+            let mut payload = vec![0; bytes];
             let place = u64::from(stream) << 48 | u64::from(turn) << 32 | u64::from(number);
             ChaCha8Rng::from_seed(self.payloads.bytes(place)).fill_bytes(&mut payload);
             let cut = Cut {
                 payload: payload.into(),
-                random_access: u64::from(number).is_multiple_of(Settings::RANDOM_ACCESS_EVERY),
+                random_access,
                 cut_unix_ms: self.now.as_micros() / 1000,
             };
             let publishing = &mut self.publishing[usize::from(stream)];

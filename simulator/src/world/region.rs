@@ -15,6 +15,8 @@ use crate::{
     ledger::Ledger,
     links::Lines,
     machines::{Disk, DiskFate},
+    message::Message,
+    packets::{Packet, Packets},
     random::Randomness,
     settings::Settings,
 };
@@ -26,6 +28,20 @@ use hamlet_overlay::{
     network::view::SegmentNumber,
 };
 use std::{cmp::Ordering, collections::VecDeque, mem, sync::Arc};
+
+/// What a calendar holds. Only events reach the protocol, and the audit.
+pub(super) enum Occurrence {
+    Event(Event),
+    /// A packet reaches the peer's downlink.
+    Packet(Box<Packet<Arc<Message>>>),
+    HostWakes,
+}
+
+impl From<Event> for Occurrence {
+    fn from(event: Event) -> Occurrence {
+        Occurrence::Event(event)
+    }
+}
 
 /// A signature check that was carried out.
 pub(super) type Checked = (Option<Tag>, Verdict);
@@ -62,6 +78,7 @@ impl Publishing {
 /// Some of the peers of a world.
 pub(super) struct Region {
     pub settings: Arc<Settings>,
+    pub packets: Option<Packets>,
     /// Where peers sit in memory: per peer, its seat among all. Fellow members sit side by side, since what one
     /// of them touches the next one touches too, and most messages stay within a region.
     pub seats: Arc<Vec<u32>>,
@@ -70,9 +87,9 @@ pub(super) struct Region {
     /// The peers in these seats.
     pub actors: Vec<Actor>,
     pub lines: Arc<Lines>,
-    pub calendar: Calendar<Event>,
+    pub calendar: Calendar<Occurrence>,
     /// Events for peers of other regions.
-    pub outbox: Vec<Entry<Event>>,
+    pub outbox: Vec<Entry<Occurrence>>,
     /// The operations that compute for all peers.
     pub work: Arc<dyn SegmentOps>,
     /// The payloads of segments.
@@ -96,9 +113,9 @@ pub(super) struct Region {
     /// The first moment after what is being lived through.
     pub closes: Time,
     /// Events of the peer at hand that it entered itself for the time before that.
-    pub soon: Vec<Entry<Event>>,
+    pub soon: Vec<Entry<Occurrence>>,
     /// Storage for events, and for a peer's outputs.
-    pub taken: Vec<Entry<Event>>,
+    pub taken: Vec<Entry<Occurrence>>,
     pub outputs: Vec<Output>,
 }
 
@@ -133,13 +150,14 @@ impl Region {
     }
 
     /// Lets those events happen that the peer at hand entered itself and that come before `next`.
-    fn catch_up(&mut self, truth: &Truth, next: Option<&Entry<Event>>) {
+    fn catch_up(&mut self, truth: &Truth, next: Option<&Entry<Occurrence>>) {
         while let Some(place) =
             (0..self.soon.len()).min_by(|&a, &b| self.soon[a].order(&self.soon[b]))
         {
             let first = &self.soon[place];
-            let later =
-                |next: &Entry<Event>| next.to == first.to && next.order(first) == Ordering::Less;
+            let later = |next: &Entry<Occurrence>| {
+                next.to == first.to && next.order(first) == Ordering::Less
+            };
             if next.is_some_and(later) {
                 return;
             }
@@ -154,7 +172,7 @@ impl Region {
         &mut self.actors[place]
     }
 
-    fn happen(&mut self, truth: &Truth, entry: Entry<Event>) {
+    fn happen(&mut self, truth: &Truth, entry: Entry<Occurrence>) {
         let Entry {
             time,
             to: seat,
@@ -165,6 +183,14 @@ impl Region {
         self.now = time;
         let actor = &mut self.actors[seat as usize - self.first];
         let (to, peer) = (actor.me, actor.me as usize);
+        let event = match event {
+            Occurrence::Event(event) => event,
+            _ if actor.is_away() => return,
+            Occurrence::Packet(packet) => {
+                return self.with_host(peer, |host, now| host.receive(now, from, packet));
+            }
+            Occurrence::HostWakes => return self.wake_host(truth, peer),
+        };
         if !event.is_of_the_world() {
             if actor.is_away() {
                 return;
@@ -287,12 +313,19 @@ impl Region {
     }
 
     /// Enters an event that a peer of this region brings about.
-    pub fn enter(&mut self, time: Time, by: usize, to: u32, event: Event) {
+    pub fn enter(&mut self, time: Time, by: usize, to: u32, event: impl Into<Occurrence>) {
         self.enter_from(time, by as u32, by, to, event);
     }
 
     /// The same, where the event is about the peer `from`.
-    pub fn enter_from(&mut self, time: Time, from: u32, by: usize, to: u32, event: Event) {
+    pub fn enter_from(
+        &mut self,
+        time: Time,
+        from: u32,
+        by: usize,
+        to: u32,
+        event: impl Into<Occurrence>,
+    ) {
         let made = &mut self.actor(by).made;
         let number = *made;
         *made = made.wrapping_add(1);
@@ -302,7 +335,7 @@ impl Region {
             to: seat as u32,
             from,
             number,
-            event,
+            event: event.into(),
         };
         let within = entry.time < self.closes;
         debug_assert!(to as usize == by || !within, "sooner than the lookahead");

@@ -1,7 +1,7 @@
-//! Puts the [congestion control](crate::transport::congestion) into quinn.
+//! Puts the [congestion control](hamlet_congestion) into quinn.
 
 use super::send_buffer::SendBuffer;
-use crate::transport::congestion::{Sample, path::Path};
+use hamlet_congestion::{Path, Sample};
 use quinn::congestion::{Controller, ControllerFactory, CubicConfig};
 use quinn_proto::RttEstimator;
 use std::{

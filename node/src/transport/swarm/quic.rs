@@ -13,12 +13,13 @@ use super::{
     send_buffer::Mark,
     wire::{CountingRuntime, Silence},
 };
-use crate::transport::{TransportKind, congestion::Sample, counters::Counters};
+use crate::transport::{TransportKind, counters::Counters};
 use futures::{
     FutureExt,
     future::BoxFuture,
     io::{AsyncRead, AsyncWrite},
 };
+use hamlet_congestion::{ACK_DELAY, ACK_EVERY_PACKETS, Sample};
 use libp2p::{
     Multiaddr, PeerId,
     core::{
@@ -61,9 +62,6 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// What is assumed of a new connection's round trip. The first packet is sent again after three of them, and routers that let
 /// in only whom their hosts write to often drop the first one.
 const FIRST_ROUND_TRIP: Duration = Duration::from_millis(100);
-/// Packets that may come before the other side acknowledges them, and how long it may take its time.
-const ACK_EVERY_PACKETS: u32 = 16;
-const ACK_DELAY: Duration = Duration::from_millis(20);
 /// The length of connections' names, in bytes.
 const CONNECTION_ID_BYTES: usize = 8;
 /// The size of a socket's buffers, if the system grants it: a segment comes from many sides at once.
@@ -131,7 +129,10 @@ impl Endpoints {
         Some(self.floor.load(Relaxed)).filter(|floor| *floor > 0)
     }
 
+    /// `HAMLET_PLAIN_CUBIC=1` takes the floor away, and with it the pacer, for comparisons.
     pub(super) fn set_floor(&self, floor: Option<u64>) {
+        let floor =
+            floor.filter(|_| std::env::var_os("HAMLET_PLAIN_CUBIC").is_none_or(|it| it != "1"));
         self.floor.store(floor.unwrap_or(0), Relaxed);
     }
 

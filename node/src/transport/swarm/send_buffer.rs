@@ -11,9 +11,6 @@ use std::{
 
 /// The least that a stream may write at once.
 const CHUNK_BYTES: usize = 16 << 10;
-/// A quarter of the congestion window may be unsent, within these bounds.
-const LEAST_UNSENT: u64 = 2 << 10;
-const MOST_UNSENT: u64 = 64 << 10;
 /// A little more than a packet's headers take.
 const HEADER_BYTES: u64 = 48;
 
@@ -83,7 +80,7 @@ impl SendBuffer {
         let data = bytes.saturating_sub(HEADER_BYTES * bytes.div_ceil(mtu.into()));
         let mut level = self.level();
         level.sent = level.written.min(level.sent + data);
-        level.low_water = (window / 4).clamp(LEAST_UNSENT, MOST_UNSENT);
+        level.low_water = hamlet_congestion::queue::low_water(window);
         level.wake();
     }
 

@@ -27,11 +27,11 @@ use super::{
 use crate::transport::{
     Lane, TransportError, TransportEvent, TransportKind,
     cap::Bucket,
-    congestion::SAMPLE_EVERY,
     counters::add,
     link::{FramingError, Gates, Inbox, Outbox, Writer},
 };
 use futures::StreamExt;
+use hamlet_congestion::SAMPLE_EVERY;
 use hamlet_overlay::{base::identity::PeerId, message::Version};
 use libp2p::{
     Multiaddr, Stream, Swarm,
@@ -305,7 +305,7 @@ impl Task {
                     Some(Command::Release(peer)) => self.release(peer),
                     Some(Command::Punish(peer)) => self.punish(peer).await,
                     Some(Command::Pace(floor)) => self.endpoints.set_floor(floor),
-                    Some(Command::Publishing(is_source)) => self.pacing.is_source = is_source,
+                    Some(Command::Publishing(is_source)) => self.pacing.uplink.is_source = is_source,
                     Some(Command::Close(done)) => {
                         match self.port_mappings.take() {
                             Some(mappings) => _ = tokio::join!(self.close(), mappings.close()),

@@ -36,5 +36,5 @@ fn a_show_from_home_plays_on_wifi_overseas_and_mobile_lines() {
     show.run(&(middle..scored.end));
     let screen = show.screen(&mut tab, &scored);
     show.assert_all_play(&nodes, &scored);
-    assert!(screen.live >= 0.95, "{screen}");
+    assert!(screen.live >= 0.95, "missed deadline: {screen}");
 }

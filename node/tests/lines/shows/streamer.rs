@@ -112,3 +112,26 @@ fn an_uplink_below_the_stream_gives_everybody_a_part_and_recovers() {
     show.assert_all_play(&nodes, &window(10.0, 15.0));
     assert!(during.iter().all(|it| *it >= 0.3), "{during:.2?}");
 }
+
+/// Stream and uplinks have a quarter of their usual rates, so that two cores suffice.
+#[test]
+#[ignore = "takes two minutes"]
+fn twenty_viewers_of_which_six_are_silent_play_through_a_forest() {
+    let Some(mut network) = Network::new() else {
+        return;
+    };
+    let scaled = |line: Line| Line {
+        up_mbit: line.up_mbit / 4.0,
+        ..line
+    };
+    let show = Show::begin(network.public(scaled(CABLE)), 1.5);
+    let lines = [CABLE, WIFI, OVERSEAS, MOBILE].map(scaled);
+    let mut join = |number: usize, words| show.node_with(network.home(lines[number % 4]), words);
+    let honest: Vec<Node> = (0..14).map(|it| join(it, &[])).collect();
+    let _silent: Vec<Node> = (0..6).map(|it| join(it, &["--mute"])).collect();
+    // Until then they become members.
+    let scored = window(2.0 * WARM_UP_S, SCORED_S);
+    let streams = show.run(&scored);
+    show.assert_all_play(&honest, &scored);
+    assert!(streams <= 2.6, "{streams}");
+}

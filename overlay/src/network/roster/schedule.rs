@@ -21,6 +21,8 @@ const FIRST: Duration = Duration::from_secs(60);
 const STALLED: Duration = Duration::from_secs(60);
 /// Guests begin a term once they are one in this many peers.
 const GUESTS: usize = 16;
+/// The same while a forest carries the streams: guests relay there as members do.
+const GUESTS_IN_FOREST: usize = 4;
 
 /// The result of a roll call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,6 +40,8 @@ pub struct Tally {
     pub members: usize,
     /// Whether a stream has begun in this term.
     pub has_show_begun: bool,
+    /// Whether there are several clusters, and forests carry all live streams.
+    pub(crate) has_forest: bool,
 }
 
 /// How long the present term may last.
@@ -82,11 +86,16 @@ impl Schedule {
     /// The reason to end a term of this age, if there is one.
     pub fn reason(&self, age: Duration, tally: &Tally) -> Option<Reason> {
         let has_lasted = |least| age >= least || Mutant::UnlimitedTerms.is_on();
+        let one_in = if tally.has_forest {
+            GUESTS_IN_FOREST
+        } else {
+            GUESTS
+        };
         match () {
             () if !has_lasted(SHORTEST) => None,
             () if tally.has_show_begun => Some(Reason::Show),
             () if tally.has_halved() => Some(Reason::Departures),
-            () if tally.guests * GUESTS >= tally.present.max(1) => Some(Reason::Guests),
+            () if tally.guests * one_in >= tally.present.max(1) => Some(Reason::Guests),
             () if tally.walks > 0 => Some(Reason::Guests),
             () if tally.stalled > 0 && has_lasted(STALLED) => Some(Reason::Stall),
             () => (age >= self.longest).then_some(Reason::Expiry),
@@ -106,6 +115,35 @@ impl Schedule {
         Schedule {
             longest: earned,
             earned,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn guests_of_a_forest_wait_longer_but_a_walk_still_ends_the_term() {
+        for (has_forest, guests, walks, ends) in [
+            (false, 7, 0, true),
+            (true, 24, 0, false),
+            (true, 25, 0, true),
+            (true, 0, 1, true),
+        ] {
+            let tally = Tally {
+                present: 100,
+                members: 100,
+                guests,
+                walks,
+                has_forest,
+                ..Tally::default()
+            };
+            assert_eq!(
+                Schedule::default().reason(SHORTEST, &tally).is_some(),
+                ends,
+                "{tally:?}"
+            );
         }
     }
 }

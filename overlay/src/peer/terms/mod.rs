@@ -3,7 +3,7 @@
 //! - **term start**: a roster of a greater term arrives → store it, stop voting in the old cluster, and begin in the new
 //!   one. Connect to the new cluster members and neighbours at once, but relay as before until the segments that the
 //!   roster names. Old links stay for as long as those of any replaced epoch.
-//! - **quiet start**: a term of several clusters is under 30 s old, and the owner is up → nobody asks for a walk, and
+//! - **quiet start**: a term of several clusters is under 30 s old (75 s in a forest), and the owner is up → nobody asks for a walk, and
 //!   members prepare no epoch. Under heavy churn the next term comes first, and that work would be lost.
 //! - **term fencing**: a linked peer is in another term → ignore what it says about clusters.
 //!
@@ -40,6 +40,8 @@ const LEAD: Duration = Duration::from_secs(5);
 const TELL_AHEAD: u64 = 4;
 /// The quiet start of a term.
 const QUIET: Duration = Duration::from_secs(30);
+/// The same while forests carry the streams, and terms are longer.
+const QUIET_IN_FOREST: Duration = Duration::from_secs(75);
 /// A peer's own address record counts as newer than the roster if it came after this long before that.
 const ROLL_AND_SPREAD: Duration = Duration::from_secs(10);
 
@@ -124,9 +126,15 @@ impl Peer {
     /// When the quiet start of the term ends.
     pub(super) fn quiet_until(&self) -> Time {
         let network = &self.context.view.founding;
-        match network.roster().is_some() && network.clusters().len() > 1 {
-            true => self.owner_up_until().min(self.terms.since + QUIET),
-            false => Time::ZERO,
+        let quiet = if self.streams.use_forests(&self.context) {
+            QUIET_IN_FOREST
+        } else {
+            QUIET
+        };
+        match network.roster() {
+            _ if network.clusters().len() == 1 || network.owner().is_none() => Time::ZERO,
+            Some(_) => self.owner_up_until().min(self.terms.since + quiet),
+            None => self.terms.since + ROLL_AND_SPREAD,
         }
     }
 

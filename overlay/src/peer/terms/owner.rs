@@ -121,7 +121,7 @@ impl Owner {
     }
 
     /// The result of a roll call in the term of this network.
-    fn tally(&self, answers: &[Answer], network: &Network) -> Tally {
+    fn tally(&self, answers: &[Answer], network: &Network, has_forest: bool) -> Tally {
         let count = |status| answers.iter().filter(|one| one.status == status).count();
         // A new roster would have no room for further guests either.
         let room = MAX_MEMBERS.saturating_sub(count(Status::Member) + count(Status::Walk));
@@ -136,6 +136,7 @@ impl Owner {
                 .map(|one| one.members().len())
                 .sum(),
             has_show_begun: self.has_show_begun,
+            has_forest: has_forest && network.clusters().len() > 1,
         }
     }
 
@@ -250,7 +251,7 @@ impl Peer {
         let mut answers = std::mem::take(&mut owner.answers);
         answers.push(own);
         owner.note_present(&answers, now);
-        let tally = owner.tally(&answers, network);
+        let tally = owner.tally(&answers, network, self.streams.use_forests(&self.context));
         let may_have_forgotten = owner.is_forgetful && network.roster().is_none();
         let is_cut_off = tally.present == 1 && (tally.members > 1 || may_have_forgotten);
         let is_behind = self

@@ -6,6 +6,7 @@
 //! A silent peer keeps its neighbours and announces segments, but sends no payload. A polluting one sends payloads that do not match
 //! their hash, which the crate drops without consequence for the sender.
 
+use super::Chunks;
 use crate::compare::{
     audience::{Conduct, Peer, Segment},
     protocol::{Context, Protocol},
@@ -38,6 +39,7 @@ pub struct Parameters {
     pub neighbours: usize,
     /// How long a peer waits for an announced payload before it grafts; it waits half as long for each further graft.
     pub graft_timeout: Duration,
+    pub chunks: Chunks,
 }
 
 /// The first are the crate's defaults.
@@ -45,10 +47,11 @@ pub fn sweep() -> Vec<Parameters> {
     let mut sweep = Vec::new();
     for neighbours in [5, 8, 12] {
         for timeout_ms in [80, 250, 500] {
-            sweep.push(Parameters {
+            sweep.extend(Chunks::SWEEP.map(|chunks| Parameters {
+                chunks,
                 neighbours,
                 graft_timeout: Duration::from_millis(timeout_ms),
-            });
+            }));
         }
     }
     sweep
@@ -59,8 +62,8 @@ impl fmt::Display for Parameters {
         let timeout = self.graft_timeout.as_millis();
         write!(
             f,
-            "active view {}, graft timeout {timeout} ms",
-            self.neighbours
+            "active view {}, graft timeout {timeout} ms{}",
+            self.neighbours, self.chunks
         )
     }
 }
@@ -87,6 +90,10 @@ impl Protocol for Plumtree {
     type Timer = Timer;
 
     const CONNECTS: bool = true;
+
+    fn chunks(parameters: &Parameters) -> u32 {
+        parameters.chunks.0
+    }
 
     fn start(parameters: &Parameters, context: &mut Context<Self>) -> Plumtree {
         let mut config = Config::default();
@@ -168,7 +175,7 @@ fn send(context: &mut Context<Plumtree>, to: Peer, message: proto::Message<Peer>
         (MessageKind::Data, Conduct::Silent) => return,
     };
     // The message does not show its segment, so a full uplink drops the payload that has waited longest.
-    let newest = context.segments_at(context.now());
+    let newest = context.segments_at(context.now()).saturating_sub(1);
     context.send_data(
         to,
         newest,

@@ -12,13 +12,17 @@ use crate::compare::{
 use std::{fmt, time::Duration};
 
 pub const MODEL: &str = "After the reference implementation. Every peer knows and reaches every other, and the tracker replaces \
-    the validator set, which really changes once an epoch. Stake follows the uplink, which nobody overstates. Repair asks random \
+    the validator set, which really changes once an epoch. Stake follows the uplinks, which peers are told. Repair asks random \
     peers, without the consensus that triggers it in Alpenglow.";
+
+pub const MEASURING: &str = "As Rotor, but stake follows the uplinks as peers measure them, which is all that Hamlet knows.";
 
 const SHREDS: u64 = 64;
 const NEEDED: u32 = 32;
 /// A signature, a Merkle path of six 20-byte hashes, and the shred's position.
 const HEADER_BYTES: usize = 64 + 6 * 20 + 16;
+/// An uplink without a known limit counts as the largest known one, and as this many streams at least.
+const UNLIMITED_STREAMS: u64 = 8;
 const REQUEST_BYTES: usize = 24;
 /// How often a peer asks for the shreds that it lacks.
 const REPAIR_EVERY: Duration = Duration::from_millis(250);
@@ -29,12 +33,17 @@ const REPAIR_FOR: Duration = Duration::from_secs(20);
 pub struct Parameters {
     /// From which age on a segment is repaired, if at all.
     pub repair_after: Option<Duration>,
+    /// Whether peers have to measure their uplinks.
+    pub measures: bool,
 }
 
-pub fn sweep() -> Vec<Parameters> {
+pub fn sweep(measures: bool) -> Vec<Parameters> {
     let after = [None, Some(500), Some(2500)].map(|ms| ms.map(Duration::from_millis));
     after
-        .map(|repair_after| Parameters { repair_after })
+        .map(|repair_after| Parameters {
+            repair_after,
+            measures,
+        })
         .to_vec()
 }
 
@@ -62,6 +71,7 @@ pub struct Rotor {
     held: Vec<u64>,
     /// The first segment that was cut while this peer was there.
     first: Segment,
+    measures: bool,
 }
 
 impl Protocol for Rotor {
@@ -76,13 +86,14 @@ impl Protocol for Rotor {
         }
         Rotor {
             held: Vec::new(),
+            measures: parameters.measures,
             first: context.segments_at(context.now()),
         }
     }
 
     fn publish(&mut self, context: &mut Context<Self>, segment: Segment) {
         *self.held(segment) = u64::MAX;
-        for (shred, relay) in relays(context).into_iter().enumerate() {
+        for (shred, relay) in relays(context, self.measures).into_iter().enumerate() {
             let message = Message::Relay(segment, 1 << shred);
             context.send_data(relay, segment, message, shred_bytes(context));
         }
@@ -164,11 +175,19 @@ fn give(context: &mut Context<Rotor>, to: Peer, segment: Segment, shreds: u64) {
 
 /// One relay for each shred: the viewers' stakes are laid end to end in random order and probed at equal distances. As with the
 /// reference's partition sampler, the share of Byzantine relays varies less than with independent draws.
-fn relays(context: &mut Context<Rotor>) -> Vec<Peer> {
+fn relays(context: &mut Context<Rotor>, measures: bool) -> Vec<Peer> {
     let viewers = context.sample(usize::MAX, |_| true);
-    let rates = viewers.iter().filter_map(|&peer| context.uplink(peer));
-    let unlimited = rates.max().unwrap_or(1);
-    let stake = |&peer: &Peer| context.uplink(peer).unwrap_or(unlimited);
+    let uplink = |peer| {
+        if measures {
+            context.measured_uplink(peer)
+        } else {
+            context.uplink(peer)
+        }
+    };
+    let rates = viewers.iter().filter_map(|&peer| uplink(peer));
+    let stream = context.segment_bytes() as f64 * 8.0 / context.segment_duration().as_secs_f64();
+    let unlimited = rates.fold(UNLIMITED_STREAMS * stream as u64, u64::max);
+    let stake = |&peer: &Peer| uplink(peer).unwrap_or(unlimited);
     let stakes: Vec<u64> = viewers.iter().map(stake).collect();
     let total = stakes.iter().sum();
     let (mut probe, mut end) = (u128::from(context.below(total)), 0);

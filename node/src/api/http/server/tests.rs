@@ -129,7 +129,7 @@ async fn a_thousand_silent_connections_from_one_address_keep_nobody_out() {
     }
     let began = Instant::now();
     receive(&mut site.get(3, "/").await, "from 127.0.0.3").await;
-    assert!(began.elapsed() < Duration::from_secs(3));
+    assert!(began.elapsed() < Duration::from_secs(3), "missed deadline");
     let open = count_open(&mut silent, TIMEOUT).await;
     assert_eq!(open, usual().new_per_source);
     // Nor others behind the same NAT.
@@ -179,7 +179,10 @@ async fn silent_idle_and_dripping_connections_time_out() {
     let mut dripping = site.send(2, &site.head("GET /")).await;
     let deadline = Instant::now() + DEADLINE;
     while dripping.write_all(b"a").await.is_ok() {
-        assert!(Instant::now() < deadline, "headers may take for ever");
+        assert!(
+            Instant::now() < deadline,
+            "missed deadline: headers may take for ever"
+        );
         sleep(TIMEOUT / 10).await;
     }
     assert_eq!(count_open(&mut sockets, DEADLINE).await, 0);
@@ -227,7 +230,10 @@ async fn a_client_that_stops_reading_is_dropped() {
     reading.read_u8().await.unwrap();
     let deadline = Instant::now() + DEADLINE;
     while Arc::strong_count(&site.streams) > 2 {
-        assert!(Instant::now() < deadline, "the response goes on");
+        assert!(
+            Instant::now() < deadline,
+            "missed deadline: the response goes on"
+        );
         assert!(!closes(&mut reading, TIMEOUT / 5).await);
     }
     assert!(!closes(&mut reading, TIMEOUT).await);

@@ -9,6 +9,7 @@
 
 mod score;
 
+use super::Chunks;
 use crate::compare::{
     audience::{Conduct, Peer, Segment},
     network::FOUNDING,
@@ -52,19 +53,22 @@ pub struct Parameters {
     pub heartbeat: Duration,
     /// Whether mesh peers that deliver too little are penalised (P3). This also hits honest peers that are always downstream.
     pub expects_deliveries: bool,
+    pub chunks: Chunks,
 }
 
+/// The first are the defaults of the specification.
 pub fn sweep() -> Vec<Parameters> {
     let mut sweep = Vec::new();
-    for degree in [[6, 8, 12], [4, 6, 12], [3, 4, 6], [2, 3, 4]] {
+    for degree in [[4, 6, 12], [6, 8, 12], [3, 4, 6], [2, 3, 4]] {
         for (heartbeat_ms, expects_deliveries) in
             [(1000, false), (1000, true), (250, false), (250, true)]
         {
-            sweep.push(Parameters {
+            sweep.extend(Chunks::SWEEP.map(|chunks| Parameters {
+                chunks,
                 degree,
                 heartbeat: Duration::from_millis(heartbeat_ms),
                 expects_deliveries,
-            });
+            }));
         }
     }
     sweep
@@ -80,8 +84,8 @@ impl fmt::Display for Parameters {
         let heartbeat = self.heartbeat.as_secs_f64();
         write!(
             f,
-            "D {}, heartbeat {heartbeat} s, {with} P3",
-            self.degree[1]
+            "D {}, heartbeat {heartbeat} s, {with} P3{}",
+            self.degree[1], self.chunks
         )
     }
 }
@@ -140,6 +144,10 @@ impl Protocol for Gossipsub {
     type Timer = Timer;
 
     const CONNECTS: bool = true;
+
+    fn chunks(parameters: &Parameters) -> u32 {
+        parameters.chunks.0
+    }
 
     fn start(&parameters: &Parameters, context: &mut Context<Self>) -> Gossipsub {
         let mut peer = Gossipsub {

@@ -51,7 +51,10 @@ fn udp(ip: Ipv4Addr, port: u16) -> Addresses {
 async fn until(holds: impl Fn() -> bool) {
     let deadline = Instant::now() + DEADLINE;
     while !holds() {
-        assert!(Instant::now() < deadline, "it does not come about");
+        assert!(
+            Instant::now() < deadline,
+            "missed deadline: it does not come about"
+        );
         sleep(Duration::from_millis(10)).await;
     }
 }
@@ -81,7 +84,8 @@ async fn the_assigned_port_is_renewed_at_half_of_the_granted_lifetime() {
         until(|| gateway.nat().asked.len() == 2).await;
         let asked = gateway.nat().asked.clone();
         let pause = (asked[1].at - asked[0].at).as_secs_f64();
-        assert!((1.9..3.5).contains(&pause), "{protocol:?}: {pause}");
+        assert!(pause >= 1.9, "{protocol:?}: {pause}");
+        assert!(pause < 3.5, "missed deadline: {protocol:?}: {pause}");
         assert_eq!(asked[1].external, PORT + 1, "{protocol:?}");
         assert_eq!(gateway.nat().mappings.len(), 1, "{protocol:?}");
     }))
@@ -203,7 +207,7 @@ async fn a_silent_gateway_does_not_hold_up_the_exit() {
     gateway.nat().silent = true;
     let began = Instant::now();
     host.mappings.close().await;
-    assert!(began.elapsed() < 3 * CLOSE_TIMEOUT);
+    assert!(began.elapsed() < 3 * CLOSE_TIMEOUT, "missed deadline");
 }
 
 /// Runs another test in a process whose proxy never answers.

@@ -1,0 +1,35 @@
+//! Results that do not show what was asked for.
+
+use serde_json::Value;
+
+/// A rate is far from another if it is this many times as high or as low.
+const FAR: f64 = 1.5;
+
+/// The warnings for the [summary](super::summary) of some runs.
+pub fn doubts(summary: &Value) -> Vec<String> {
+    let mut doubts = Vec::new();
+    if let [Some(asked), Some(measured)] =
+        ["churn_per_minute", "measured_churn_per_minute"].map(|it| summary[it].as_f64())
+        && asked > 0.0
+        && !(1.0 / FAR..=FAR).contains(&(measured / asked))
+    {
+        doubts.push(format!(
+            "{measured:.3} of the peers left per minute, where the churn model has {asked:.3}: take more peers, seconds or seeds"
+        ));
+    }
+    let runs = summary["runs"]
+        .as_array()
+        .map_or(std::slice::from_ref(summary), Vec::as_slice);
+    let is_source_alone = |run: &Value| {
+        run["byzantine"]
+            .as_u64()
+            .is_some_and(|it| run["peers"] == it + 1)
+    };
+    if runs
+        .iter()
+        .any(|it| it["absent_ratio"] == 1.0 || is_source_alone(it))
+    {
+        doubts.push("nothing is scored in a run, so it counts as 0 on time: no honest viewer was there from the start or for 10 s".to_owned());
+    }
+    doubts
+}

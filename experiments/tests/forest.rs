@@ -1,0 +1,120 @@
+//! Worlds that are large enough for a forest.
+
+mod lab;
+
+use lab::Lab;
+use serde_json::Value;
+
+const LINES: &str =
+    "network = 'init'\nrate = '2Mbit'\nlinks.source_upload_bits_per_s = 7_000_000\n";
+/// Most peers cannot even pass on one stream.
+const UNEQUAL: &str = "links.upload = { kind = 'classes', classes = [{ share = 0.6, bits_per_s = 1_700_000 }, { share = 0.4, bits_per_s = 30_000_000 }] }\n";
+
+/// Checks the results of two seeds.
+fn assert_holds(world: &str, holds: impl Fn(&dyn Fn(&str) -> f64) -> bool) {
+    let lab = Lab::new();
+    lab.write("world.toml", format!("{LINES}{world}"));
+    for seed in 1..=2 {
+        let (text, _) = lab.run(&format!("simulate world.toml --seed {seed} --json -"));
+        let results: Value = serde_json::from_str(&text).unwrap();
+        let figure = |path: &str| results.pointer(path).and_then(Value::as_f64).unwrap();
+        assert!(holds(&figure), "seed {seed}: {results}");
+    }
+}
+
+#[test]
+fn strong_peers_carry_weak_ones_and_silent_ones_get_next_to_nothing() {
+    let world =
+        format!("{UNEQUAL}peers = 48\nseconds = 20\nbyzantine = 0.3\nbehavior = 'silent+mute'");
+    assert_holds(&world, |figure| {
+        figure("/course/1/on_time_ratio") >= 0.999
+            && figure("/course/1/upload_ratio_mean") <= 1.5
+            && figure("/source_upload_ratio") <= 2.6
+    });
+}
+
+#[test]
+fn peers_that_turn_byzantine_together_cost_no_segment() {
+    for behavior in ["silent", "sparing:3+slander", "flood", "polluter"] {
+        let world = format!(
+            "peers = 32\nseconds = 20\nadversaries = [{{ share = 0.3, behavior = '{behavior}', from_s = 8 }}]"
+        );
+        assert_holds(&world, |figure| figure("/course/1/on_time_ratio") == 1.0);
+    }
+}
+
+#[test]
+fn roots_that_leave_are_replaced() {
+    let world = "peers = 48\nseconds = 20\nchurn.sessions = { kind = 'mass_departure', share = 0.6, at_s = 4 }";
+    assert_holds(world, |figure| figure("/course/1/on_time_ratio") == 1.0);
+}
+
+#[test]
+fn peers_behind_symmetric_nat_get_their_share_of_those_they_reach() {
+    let world = "peers = 32\nseconds = 20\nlinks.upload = '8Mbit'\nlinks.routers = { share = 0.7, own_ports = 0.3 }";
+    assert_holds(world, |figure| figure("/course/1/on_time_ratio") >= 0.999);
+}
+
+#[test]
+fn an_audience_grows_into_a_forest_and_shrinks_out_of_it() {
+    let world = "peers = 20\nseconds = 90\nchurn.announced = true\nchurn.phases = [
+        { sessions = { kind = 'flash_crowd', share = 0.5, at_s = 5, within_s = 10 } },
+        { sessions = { kind = 'mass_departure', share = 0.55, at_s = 45 } },
+    ]";
+    assert_holds(world, |figure| {
+        [1, 2, 3, 5, 6, 7, 8]
+            .iter()
+            .all(|it| figure(&format!("/course/{it}/on_time_ratio")) >= 0.99)
+    });
+}
+
+#[test]
+fn false_offers_cost_no_segment() {
+    for (attack, upload) in [("overstate", 1.0..1.2), ("understate", 1.5..2.0)] {
+        let world = format!(
+            "peers = 32\nseconds = 20\nbyzantine = 0.3\nbehavior = 'honest'\nattack = '{attack}'"
+        );
+        assert_holds(&world, |figure| {
+            figure("/course/1/on_time_ratio") == 1.0
+                && upload.contains(&figure("/course/1/upload_ratio_mean"))
+        });
+    }
+}
+
+#[test]
+fn guests_become_roots_where_all_members_are_byzantine() {
+    let world = "peers = 36\nseconds = 20\nbyzantine = 0.5\nbehavior = 'silent+mute'\nattack = 'eclipse'
+        churn.phases = [{ of = 'honest', sessions = { kind = 'flash_crowd', share = 1, at_s = 6, within_s = 2 } }]";
+    assert_holds(world, |figure| figure("/on_time_ratio") == 1.0);
+}
+
+#[test]
+fn supply_and_demand_count_honest_peers_only() {
+    assert_holds(
+        "peers = 10\nseconds = 1\nbyzantine = 0.3\nlinks.upload = '5Mbit'",
+        |figure| {
+            (
+                figure("/honest_supply_bits_per_s"),
+                figure("/honest_demand_bits_per_s"),
+            ) == (37e6, 12e6)
+        },
+    );
+}
+
+#[test]
+fn each_attack_changes_what_happens() {
+    let lab = Lab::new();
+    let traces = [
+        "--attack none",
+        "--attack overstate",
+        "--attack understate",
+        "--attack eclipse",
+    ]
+    .map(|attack| {
+        lab.run(&format!(
+            "simulate --preset claim --peers 20 --seconds 2 --json run.json {attack}"
+        ));
+        lab.json("run.json")["trace_hash"].to_string()
+    });
+    assert_eq!(std::collections::BTreeSet::from(traces).len(), 4);
+}

@@ -1,0 +1,75 @@
+//! Whole worlds under the link model of packets.
+
+mod lab;
+
+use lab::Lab;
+use serde_json::Value;
+
+fn simulate(lab: &Lab, words: &str) -> Value {
+    serde_json::from_str(&lab.run(&format!("simulate {words} --json -")).0).unwrap()
+}
+
+#[test]
+fn video_plays_over_a_lossy_line_but_not_with_cubic_alone() {
+    let lab = Lab::new();
+    let [hamlet, cubic] = ["hamlet", "cubic"].map(|control| {
+        let line = "viewers = [{ loss = 0.01, upload = '5Mbit', download = '30Mbit' }]";
+        lab.write(
+            "world.toml",
+            format!("[packets]\ncongestion_control = '{control}'\n{line}"),
+        );
+        simulate(
+            &lab,
+            "world.toml --network init --peers 2 --rate 6Mbit --seconds 20 --seeds 1..3",
+        )
+    });
+    assert_eq!(hamlet["course"][1]["on_time_ratio"], 1.0);
+    assert!(cubic["course"][1]["on_time_ratio"].as_f64().unwrap() < 0.2);
+}
+
+#[test]
+fn an_uplink_of_two_thirds_of_the_stream_gives_everybody_nearly_half() {
+    let lab = Lab::new();
+    let dip = "dip = { upload = '4Mbit', during.from_s = 10 }";
+    lab.write("world.toml", format!("links.latency = 30\n[packets]\nkeyframe_ratio = 1\nsource = {{ upload = '20Mbit', {dip} }}"));
+    for seed in 1..=4 {
+        let results = simulate(
+            &lab,
+            &format!("world.toml --network init --peers 4 --rate 6Mbit --seconds 40 --seed {seed}"),
+        );
+        let on_time = results["course"][3]["on_time_ratio"].as_f64();
+        assert!(on_time >= Some(0.4), "seed {seed}: {on_time:?}");
+    }
+}
+
+#[test]
+fn packets_give_one_trace_on_any_number_of_threads() {
+    let lab = Lab::new();
+    for network in ["--network init", ""] {
+        let world = "--link-model packets --peers 16 --seconds 12 --uplink 8Mbit --loss 0.01 --jitter 5 --routers 0.5 --churn-per-minute 2";
+        let [one, three] = [1, 3].map(|it| {
+            simulate(
+                &lab,
+                &format!("{world} {network} --byzantine 0.2 --threads {it}"),
+            )
+        });
+        for figure in ["trace_hash", "upload_ratio_mean"] {
+            assert_eq!(one[figure], three[figure], "{network}");
+        }
+        assert!(one["on_time_ratio"].as_f64() > Some(0.9), "{one}");
+        assert!(one["control_bytes_by_kind"]["transport"].is_u64());
+    }
+}
+
+#[test]
+fn wrong_settings_of_packets_are_refused_by_name() {
+    let lab = Lab::new();
+    lab.write("loss.toml", "[[packets.viewers]]\nloss = 5");
+    lab.write("backup.toml", "packets.source.cross_traffic = {}");
+    lab.write("burst.toml", "rate = '6Mbit'\npeers = 4\npackets.keyframe_ratio = 10\nparameters.segment_ms = 1000\npackets.keyframe_interval_s = 60");
+    lab.refuses(
+        "simulate loss.toml => line 2 | packets.viewers[0].loss
+        simulate backup.toml => cross_traffic | upload
+        simulate burst.toml => keyframe_ratio | bytes",
+    );
+}

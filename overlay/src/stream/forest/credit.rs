@@ -1,0 +1,98 @@
+//! Credit: a child gets shards for as long as it shows that it gives some too.
+//!
+//! * **probe**: a child is new, has failed as a parent, or has got [`CREDIT`] shards since it last sent one → it is asked to return a
+//!   shard. A new child gets only [`LOAN`] shards before it answers.
+//! * **refusal**: a new child leaves one probe unanswered, or another one two → it gets only one shard every [`RETRY`], and a probe.
+
+use super::Shared;
+use crate::{
+    base::{
+        set::ShardSet,
+        time::{Duration, Time},
+    },
+    context::links::LinkId,
+    network::view::SegmentNumber,
+};
+
+const CREDIT: u16 = 48;
+const LOAN: u16 = 2;
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+const RETRY: Duration = Duration::from_secs(4);
+
+#[derive(Default)]
+pub(super) struct Credit {
+    /// When the child last sent a shard, and how many it has got since.
+    repaid: Option<Time>,
+    owed: u16,
+    /// When the open probe was sent.
+    probed: Option<Time>,
+    /// How many before it were in vain, and when a refused child is tried again.
+    unanswered: u8,
+    retry_at: Time,
+}
+
+impl Credit {
+    pub fn is_refused(&self, now: Time) -> bool {
+        now < self.retry_at
+    }
+
+    /// Whether it may get a shard now.
+    pub fn allows(&self, shared: &Shared, link: LinkId) -> bool {
+        match shared.links[link].has_failed_probes {
+            true => self.probed.is_none() && !self.is_refused(shared.now()),
+            false => self.owed < LOAN || shared.links[link].delivered.is_some(),
+        }
+    }
+
+    /// It gets a shard.
+    pub fn charge(&mut self, shared: &mut Shared, link: LinkId, number: SegmentNumber, shard: u8) {
+        if shared.context.links.only_watches(link) {
+            return;
+        }
+        self.owed = self.owed.saturating_add(1);
+        let is_due = self.owed
+            >= if shared.avoids(link) {
+                CREDIT / 8
+            } else {
+                CREDIT
+            }
+            || self.unanswered > 0
+            || !shared.gives(link);
+        // A child answers only so many probes.
+        let has_rested = self
+            .repaid
+            .is_none_or(|at| at + PROBE_TIMEOUT / 2 <= shared.now());
+        if is_due && has_rested && self.probed.is_none() {
+            self.probed = Some(shared.now());
+            shared.request(link, number, ShardSet::one(shard), false);
+        }
+    }
+
+    /// Notes answers and timeouts. Returns whether shards have waited for an answer that has come.
+    pub fn review(&mut self, shared: &mut Shared, link: LinkId) -> bool {
+        let (now, state) = (shared.now(), &mut shared.links[link]);
+        if state.delivered > self.repaid {
+            let before = std::mem::replace(
+                self,
+                Credit {
+                    repaid: state.delivered,
+                    ..Credit::default()
+                },
+            );
+            return before.repaid.is_none() && before.owed >= LOAN;
+        }
+        if self
+            .probed
+            .take_if(|at| *at + PROBE_TIMEOUT <= now)
+            .is_some()
+        {
+            self.unanswered = self.unanswered.saturating_add(1);
+            state.has_failed_probes |= self.unanswered > u8::from(state.delivered.is_some());
+            match state.has_failed_probes {
+                true => self.retry_at = now + RETRY,
+                false => state.fail(now),
+            }
+        }
+        false
+    }
+}

@@ -1,0 +1,204 @@
+//! The forest: how a stream reaches a large audience whose uplinks differ.
+//!
+//! In the coded push every member relays equally much. Here each slot has a tree of subscriptions instead, in which a peer
+//! has as many children as its uplink carries. The source sends each shard once, to the root of its slot's tree. Every shard
+//! travels with its proof.
+//!
+//! | module | question |
+//! | --- | --- |
+//! | [`switch`] | when does a stream have a forest? |
+//! | [`source`] | who are the roots? |
+//! | [`root`] | what does a root know, and report? |
+//! | [`provider`], [`capacity`], [`credit`] | whom does a peer serve, and how much? |
+//! | [`receiver`], [`parent`] | which slots does a peer take from whom? |
+//! | [`repair`] | where does it request what is late? |
+//!
+//! Subscriptions, offers and requests are the messages of the coded push, so peers that know only that still play.
+
+mod capacity;
+mod credit;
+mod parent;
+mod provider;
+mod receiver;
+mod repair;
+mod root;
+mod shared;
+mod source;
+mod switch;
+
+use super::{Appetite, Reception, Stream};
+use crate::{
+    base::{
+        identity::PeerId,
+        set::SlotSet,
+        time::{Duration, Time},
+    },
+    context::{PeerContext, links::LinkId},
+    io::Refusal,
+    message::RootReport,
+    network::view::SegmentNumber,
+};
+use provider::Provider;
+use receiver::Receiver;
+use root::Root;
+use shared::Shared;
+use source::Roots;
+
+const REVIEW_EVERY: Duration = Duration::from_millis(125);
+const IDLE_REVIEW: Duration = Duration::from_secs(1);
+
+/// A peer's part in the forest of one stream.
+#[derive(Default)]
+pub(super) struct Forest {
+    pub roots: Roots,
+    pub root: Root,
+    pub provider: Provider,
+    pub receiver: Receiver,
+    pub review_at: Time,
+}
+
+impl Forest {
+    fn new(now: Time) -> Forest {
+        Forest {
+            provider: Provider::new(now),
+            ..Forest::default()
+        }
+    }
+
+    /// Carries out what is due, and returns when it has to be called again.
+    pub fn review(&mut self, shared: &mut Shared) -> Time {
+        let now = shared.now();
+        if self.review_at <= now {
+            self.receiver.review(shared, &self.root);
+            self.provider
+                .review(shared, self.root.slots, self.roots.len());
+            self.root
+                .report(shared, |it| self.receiver.is_served_by(it));
+            let is_live = shared.is_live() || self.receiver.offers(now).next().is_some();
+            self.review_at = now + if is_live { REVIEW_EVERY } else { IDLE_REVIEW };
+        }
+        self.review_at
+    }
+
+    /// Moves the next review forward to this time.
+    pub fn review_by(&mut self, shared: &mut Shared, at: Time) {
+        self.review_at = self.review_at.min(at);
+        *shared.wake = self.review_at.min(*shared.wake);
+    }
+
+    /// More of a segment is at hand.
+    pub fn spread(&mut self, shared: &mut Shared, number: SegmentNumber) {
+        self.provider.serve(shared, number);
+        if !self.provider.has_offer(shared.now()) {
+            self.review_by(shared, shared.now());
+        }
+    }
+
+    pub fn remove(&mut self, link: LinkId) {
+        self.provider.remove(link);
+        self.receiver.remove(link);
+    }
+
+    /// The links that subscriptions and offers use.
+    pub fn links(&self) -> impl Iterator<Item = LinkId> {
+        self.provider.links().chain(self.receiver.links())
+    }
+
+    /// The peers that a source or a root has to be connected with.
+    pub fn contacts(&self) -> impl Iterator<Item = PeerId> {
+        self.roots.peers().chain(self.root.contacts())
+    }
+
+    /// The slots whose shards come without a request.
+    pub fn supply(&self) -> SlotSet {
+        self.receiver.granted().union(self.root.slots)
+    }
+
+    pub fn appetite(&self, now: Time, starves: bool) -> Appetite {
+        match self.receiver.offers(now).count() {
+            0 if starves => Appetite::Dark,
+            _ if starves => Appetite::Starving,
+            offers if offers < receiver::PARENTS / 2 || self.receiver.is_short(now) => {
+                Appetite::Short
+            }
+            offers if offers < receiver::PARENTS * 3 / 4 => Appetite::Curious,
+            _ => Appetite::None,
+        }
+    }
+
+    pub fn describe(&self, now: Time, reception: &mut Reception) {
+        reception.cluster_shards = self.root.slots.len();
+        self.receiver.describe(now, reception);
+        self.provider.describe(now, reception);
+    }
+}
+
+impl Stream {
+    /// The forest with what its parts share, if the stream travels through one.
+    pub(super) fn forest<'a>(
+        &'a mut self,
+        context: &'a mut PeerContext,
+    ) -> Option<(&'a mut Forest, Shared<'a>)> {
+        let forest = self.forest.as_deref_mut()?;
+        if self.links.len() < context.links.len() {
+            self.links.resize(context.links.len(), Default::default());
+        }
+        let shared = Shared {
+            stream: self.number,
+            source: self.source,
+            k: self.k,
+            n: self.n,
+            receives: (self.watching || !forest.root.slots.is_empty()) && self.stopped.is_none(),
+            is_downlink_short: self.downlink.is_short(context.now),
+            lacks_keyframe: self.watching && !self.playout.begun(),
+            rate: &self.rate,
+            window: &mut self.window,
+            links: &mut self.links,
+            distrusted: &self.distrusted,
+            wake: &mut self.wake,
+            context,
+        };
+        Some((forest, shared))
+    }
+
+    /// Whether this peer is a root. It decodes then, even without a player.
+    pub(super) fn is_root(&self) -> bool {
+        self.forest
+            .as_ref()
+            .is_some_and(|it| !it.root.slots.is_empty())
+    }
+
+    /// A link names the roots.
+    pub fn on_roots(
+        &mut self,
+        context: &mut PeerContext,
+        from: LinkId,
+        serial: u32,
+        roots: Vec<PeerId>,
+    ) -> Result<(), Refusal> {
+        if context.links.peer(from) != self.source {
+            return Err(Refusal::NotOwed);
+        }
+        if roots.len() > self.n.into() {
+            return Err(Refusal::Malformed);
+        }
+        if roots.contains(&context.me) {
+            self.use_forest(context, true);
+        }
+        let now = context.now;
+        if let Some((forest, mut shared)) = self.forest(context) {
+            forest.root.assign(&shared, serial, roots);
+            forest.review_by(&mut shared, now);
+        }
+        Ok(())
+    }
+
+    /// A link reports on the roots.
+    pub fn on_root_report(&mut self, context: &PeerContext, from: LinkId, report: RootReport) {
+        if let Some(forest) = &mut self.forest {
+            forest
+                .roots
+                .on_report(context.now, context.links.peer(from), report);
+        }
+    }
+}

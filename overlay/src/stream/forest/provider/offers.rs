@@ -1,0 +1,132 @@
+//! Offers: once a second a parent tells its children when it had each shard, plus the time that shards wait in its uplink.
+
+use super::{Provider, STALE, Shared};
+use crate::{
+    base::time::{Duration, Time},
+    context::links::LinkId,
+    message::{Message, ShardOffer, Subscription},
+    network::view::SegmentNumber,
+};
+
+const OFFER_EVERY: Duration = Duration::from_secs(1);
+
+/// When the shards of a segment were at hand.
+pub(super) struct Timing {
+    segment: SegmentNumber,
+    early: Vec<(u8, Time)>,
+    decoded: Option<Time>,
+    told: Time,
+}
+
+impl Provider {
+    pub fn has_offer(&self, now: Time) -> bool {
+        self.timing
+            .as_ref()
+            .is_some_and(|it| now < it.told + OFFER_EVERY * 2)
+    }
+
+    /// Describes a recent segment, if it is time. A peer that decodes nothing offers what it has as soon as it has more.
+    pub(super) fn renew_timing(&mut self, shared: &Shared) -> bool {
+        let now = shared.now();
+        let recent = shared
+            .window
+            .values()
+            .rev()
+            .take_while(|it| now < it.first_seen + STALE + shared.rate.interval());
+        let recent = recent.filter(|it| {
+            it.first_seen >= self.since && (it.restored() || !it.arrivals.early.is_empty())
+        });
+        let best = recent.max_by_key(|it| {
+            (
+                it.restored(),
+                if it.restored() {
+                    0
+                } else {
+                    it.arrivals.early.len()
+                },
+                it.number,
+            )
+        });
+        let Some(segment) = best else { return false };
+        let (early, decoded) = (&segment.arrivals.early, segment.arrivals.decoded);
+        let is_due = self.timing.as_ref().is_none_or(|last| {
+            last.told + OFFER_EVERY <= now
+                || last.decoded.is_none() && (decoded.is_some() || early.len() > last.early.len())
+        });
+        if is_due {
+            self.timing = Some(Timing {
+                segment: segment.number,
+                early: early.clone(),
+                decoded,
+                told: now,
+            });
+        }
+        is_due
+    }
+
+    pub(super) fn send_offers(&self, shared: &mut Shared, mut to: Vec<LinkId>) {
+        if to.is_empty() {
+            return;
+        }
+        to.sort_unstable();
+        to.dedup();
+        let (now, granted, upload) = (shared.now(), self.granted(), &shared.context.upload);
+        let free = self.capacity.shards.saturating_sub(granted);
+        let for_sole = self.most_for_sole().saturating_sub(self.granted_to_sole());
+        let most = self
+            .children
+            .values()
+            .map(|it| it.granted.slots.without(self.own).len())
+            .max()
+            .unwrap_or(0);
+        let line = upload
+            .ceiling()
+            .map_or(usize::MAX, |it| upload.shards_in(it, shared.k));
+        let wait = shared
+            .rate
+            .interval()
+            .mul_f64((granted as f64 + 4.0) / line.max(1) as f64 / 2.0);
+        let ms = |at: Time| u16::try_from(now.since(at + wait).as_millis()).unwrap_or(u16::MAX);
+        for (link, child) in to
+            .into_iter()
+            .filter_map(|it| Some((it, self.children.get(&it)?)))
+        {
+            let Subscription {
+                serial,
+                slots,
+                sole,
+                ..
+            } = child.granted;
+            let free = if sole { free.max(for_sole) } else { free };
+            let mut offer = ShardOffer {
+                stream: shared.stream,
+                serial,
+                granted: slots,
+                ..ShardOffer::default()
+            };
+            if let Some(timing) = self
+                .timing
+                .as_ref()
+                .filter(|_| self.has_offer(now) && !child.credit.is_refused(shared.now()))
+            {
+                // A full root offers only its own slots, for which others have to make room.
+                let is_reserved = free == 0 && most > 0 && !self.own.without(slots).is_empty();
+                let theirs = shared.links[link].subscribed.0;
+                let early = timing.early.iter().filter(|(slot, _)| {
+                    self.own.contains(*slot) || !is_reserved && !theirs.contains(*slot)
+                });
+                offer.segment = timing.segment;
+                offer.early = early.map(|&(slot, at)| (slot, ms(at))).collect();
+                offer.decoded_ms = timing.decoded.filter(|_| !is_reserved).map(ms);
+                offer.spare = free.max(is_reserved.into()).min(
+                    match child.most(shared, link) {
+                        most if most < shared.share() => most.saturating_sub(slots.len()),
+                        _ => u8::MAX,
+                    }
+                    .into(),
+                ) as u8;
+            }
+            shared.tell(link, &Message::ShardOffer(offer));
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! Sending: subscribed shards, requested ones, and those that a parent wants returned.
+
+use super::{Provider, STALE, Shared};
+use crate::{
+    base::{set::ShardSet, time::Duration},
+    context::links::LinkId,
+    io::Class,
+    message::{EXTENSIONS, Message},
+    network::view::SegmentNumber,
+    stream::forest::credit::PROBE_TIMEOUT,
+};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+
+/// A subscribed shard is not sent if it would wait for longer in the uplink. Requested ones wait less, and large requests least.
+const LONGEST_WAIT: Duration = Duration::from_millis(600);
+
+impl Provider {
+    /// Takes up to `count` shards from what a link may request. Returns how many it may get.
+    pub fn allow(&mut self, shared: &Shared, link: LinkId, count: u8) -> u8 {
+        let Some(child) = self
+            .children
+            .get_mut(&link)
+            .filter(|it| !it.credit.is_refused(shared.now()))
+        else {
+            return 0;
+        };
+        (0..count)
+            .take_while(|_| child.requests.take(1, shared.now()))
+            .count() as u8
+    }
+
+    /// A link requests shards of a segment. It asks elsewhere for what exceeds its allowance.
+    pub fn on_want(
+        &mut self,
+        shared: &mut Shared,
+        link: LinkId,
+        number: SegmentNumber,
+        shards: ShardSet,
+        is_probe: bool,
+    ) {
+        let now = shared.now();
+        // A probe is answered before all else, since a subscription depends on it.
+        let state = &mut shared.links[link];
+        if is_probe && shards.len() == 1 && state.probe_after <= now {
+            state.probe_after = now + PROBE_TIMEOUT / 2;
+            self.probes
+                .extend(shards.iter().map(|it| (link, (number, it))));
+        } else if shared
+            .window
+            .get(&number)
+            .is_some_and(|it| !it.is_abandoned)
+        {
+            let allowed = shards.lowest(self.allow(shared, link, shards.len()));
+            let Some(segment) = shared
+                .window
+                .get_mut(&number)
+                .filter(|_| !allowed.is_empty())
+            else {
+                return;
+            };
+            let exchange = segment.exchange(link);
+            exchange.waits_for = exchange.waits_for.union(allowed);
+        }
+        self.serve(shared, number);
+    }
+
+    /// Sends what is at hand of a segment to those that have subscribed to it or requested it.
+    pub fn serve(&mut self, shared: &mut Shared, number: SegmentNumber) {
+        let now = shared.now();
+        let Some(segment) = shared.window.get(&number) else {
+            return;
+        };
+        let Some(length) = segment.signed().map(|it| it.header.length as usize) else {
+            return;
+        };
+        let mut due = BTreeMap::<(Class, u8), Vec<LinkId>>::new();
+        let mut add = |class, shards: ShardSet, link| {
+            for shard in shards.intersection(segment.have).iter() {
+                due.entry((class, shard)).or_default().push(link);
+            }
+        };
+        let is_fresh = now < segment.first_seen + STALE && !segment.backlog;
+        for (&link, child) in self
+            .children
+            .iter()
+            .filter(|(_, it)| is_fresh && !it.granted.slots.is_empty())
+        {
+            if !shared.links[link]
+                .pause
+                .is_some_and(|it| it.covers(shared.window, number))
+            {
+                add(
+                    Class::Live,
+                    segment
+                        .rotation
+                        .shards(child.slots_in(number))
+                        .without(segment.has(link)),
+                    link,
+                );
+            }
+        }
+        for (link, exchange) in segment.exchanges() {
+            add(
+                if is_fresh && exchange.waits_for.len() == 1 {
+                    Class::Pull
+                } else {
+                    Class::Backlog
+                },
+                exchange.waits_for,
+                link,
+            );
+        }
+        let bytes = shared.context.coder.shard_len(length);
+        self.answer_probes(shared, number, segment.have, bytes);
+        for ((class, shard), mut to) in due {
+            let longest = match class {
+                Class::Live => LONGEST_WAIT,
+                Class::Pull => LONGEST_WAIT / 3,
+                _ => LONGEST_WAIT / 6,
+            };
+            to.retain(|&link| {
+                // One whose answer to a probe is on its way gets the shard later.
+                let Some(child) = self
+                    .children
+                    .get_mut(&link)
+                    .filter(|it| it.credit.allows(shared, link))
+                else {
+                    return false;
+                };
+                let fits = self.capacity.wait(now) < longest
+                    && (class != Class::Backlog || self.capacity.take_backlog(shared));
+                if fits {
+                    self.capacity.spend(now, bytes);
+                    child.credit.charge(shared, link, number, shard);
+                }
+                if let Some(segment) = shared.window.get_mut(&number) {
+                    segment.has_mut(link).insert(shard);
+                    if class != Class::Live {
+                        segment.exchange(link).waits_for.remove(shard);
+                    }
+                }
+                fits
+            });
+            if !to.is_empty() {
+                shared.send(number, shard, &to, class);
+            }
+        }
+        self.send_list(shared, number);
+    }
+
+    /// A probe may overtake the shard that it asks for. Only a peer that gives can have sent one.
+    fn answer_probes(
+        &mut self,
+        shared: &mut Shared,
+        number: SegmentNumber,
+        have: ShardSet,
+        bytes: usize,
+    ) {
+        self.probes.retain(|&link, &mut (of, shard)| {
+            let is_due = of == number && have.contains(shard) && shared.gives(link);
+            if is_due {
+                shared.send(number, shard, &[link], Class::Live);
+                self.capacity.spend(shared.now(), bytes);
+            }
+            !is_due && shared.now() < shared.links[link].probe_after + PROBE_TIMEOUT * 2
+        });
+    }
+
+    /// Older peers pass shards on without proofs, so they need the list of leaves.
+    fn send_list(&self, shared: &mut Shared, number: SegmentNumber) -> Option<()> {
+        let (context, segment) = (&mut *shared.context, shared.window.get_mut(&number)?);
+        let (signed, leaves) = (*segment.signed()?, segment.leaves()?.clone());
+        let older = self
+            .children
+            .iter()
+            .filter(|(link, it)| it.granted.list && !context.links.understands(**link, EXTENSIONS));
+        let mut to: Vec<LinkId> = older
+            .map(|(link, _)| *link)
+            .filter(|it| !segment.has(*it).is_empty())
+            .collect();
+        to.retain(|link| std::mem::replace(&mut segment.exchange(*link).lists_sent, 1) == 0);
+        context.send(
+            &to,
+            &Message::Digest { signed, leaves },
+            Bytes::new(),
+            Class::Digest,
+            number,
+        );
+        Some(())
+    }
+}

@@ -1,0 +1,133 @@
+//! Repair: a receiver requests the shards that its subscriptions do not bring in time, and a few more, from the parents that
+//! offer them first.
+
+use super::{Forest, Shared, receiver::UNPROVEN};
+use crate::{
+    base::{
+        set::ShardSet,
+        time::{Duration, Time},
+    },
+    context::links::LinkId,
+    network::view::SegmentNumber,
+    stream::link::Ask,
+};
+use std::collections::BTreeMap;
+
+/// How soon it looks again if it has found nobody to ask.
+const RETRY: Duration = Duration::from_millis(100);
+/// While it lacks subscriptions, requests for an older segment would only take the upload from newer ones.
+const FUTILE: Duration = Duration::from_millis(800);
+
+impl Forest {
+    /// Requests what a segment lacks, if answers take up to `timeout`. Returns when to look at it again.
+    pub fn repair(
+        &self,
+        shared: &mut Shared,
+        number: SegmentNumber,
+        timeout: Duration,
+    ) -> Option<Time> {
+        let now = shared.now();
+        let segment = shared.window.get_mut(&number)?;
+        for (_, ask) in segment.asks.extract_if(.., |_, it| it.overdue <= now) {
+            let unanswered = &mut shared.links[ask.of].unanswered;
+            *unanswered = unanswered.saturating_add(1);
+        }
+        let segment = shared.window.get(&number)?;
+        let (rotation, is_late) = (segment.rotation, segment.late_at <= now || segment.backlog);
+        if self.receiver.is_short(now) && segment.first_seen + FUTILE < now {
+            return Some(now + timeout);
+        }
+        let subscribed = rotation.shards(self.supply());
+        let coming = segment.have.union(segment.asks.keys().copied().collect());
+        let coming = if is_late {
+            coming
+        } else {
+            coming.union(subscribed)
+        };
+        let lacking = shared.k.saturating_sub(coming.len());
+        let is_urgent = lacking > 0 && is_late && !segment.backlog && !shared.is_downlink_short;
+        let mut need = lacking + if is_urgent { 1 + lacking / 4 } else { 0 };
+
+        let mut missing = ShardSet::below(shared.n).without(coming);
+        let mut choices = self.receiver.choices(
+            shared,
+            missing.iter().map(|it| rotation.slot(it)).collect(),
+            2 * UNPROVEN,
+        );
+        let full: Vec<LinkId> = self
+            .receiver
+            .offers(now)
+            .filter(|it| it.1.spare < shared.share())
+            .map(|it| it.0)
+            .collect();
+        let owes = |link| {
+            segment
+                .arrivals
+                .expected
+                .iter()
+                .any(|it| it.0 == link && !it.1.without(coming).is_empty())
+        };
+        choices.sort_by_cached_key(|&(delay, link, slot)| {
+            let doubts = [
+                full.contains(&link),
+                owes(link),
+                subscribed.contains(rotation.shard(slot)),
+            ];
+            delay
+                + UNPROVEN
+                    * (doubts.into_iter().map(i32::from).sum::<i32>()
+                        + i32::from(shared.links[link].unanswered.min(3)))
+        });
+        let mut requests = BTreeMap::<LinkId, ShardSet>::new();
+        for most in [1, shared.share().div_ceil(2), shared.share()]
+            .into_iter()
+            .skip(usize::from(need > shared.share()))
+        {
+            for &(_, link, slot) in &choices {
+                let (shard, asked) = (
+                    rotation.shard(slot),
+                    requests.get(&link).map_or(0, |it| it.len()),
+                );
+                let is_spared = shared.leads_to_source(link) && (!is_late || most < shared.share());
+                if need > 0
+                    && asked < most
+                    && !is_spared
+                    && !segment.asked(link, shard)
+                    && missing.remove(shard)
+                {
+                    requests.entry(link).or_default().insert(shard);
+                    need -= 1;
+                }
+            }
+        }
+
+        let segment = shared.window.get_mut(&number)?;
+        segment.rounds += u8::from(is_late && !requests.is_empty());
+        let overdue = now + timeout;
+        for (&of, shards) in &requests {
+            segment.asks.extend(shards.iter().map(|it| {
+                (
+                    it,
+                    Ask {
+                        of,
+                        at: now,
+                        overdue,
+                    },
+                )
+            }));
+        }
+        let next = segment
+            .asks
+            .values()
+            .map(|it| it.overdue)
+            .fold(if is_late { overdue } else { segment.late_at }, Time::min);
+        for (link, shards) in requests {
+            shared.request(link, number, shards, true);
+        }
+        Some(if need > 0 {
+            next.min(now + RETRY)
+        } else {
+            next
+        })
+    }
+}

@@ -1,0 +1,94 @@
+//! A root's side. It connects with all other roots, so that together they decode whatever else happens, and tells the source
+//! which of them deliver.
+
+use super::Shared;
+use crate::{
+    base::{
+        identity::PeerId,
+        set::SlotSet,
+        time::{Duration, Time},
+    },
+    context::links::LinkId,
+    message::{Extension, RootReport},
+};
+
+const REPORT_EVERY: Duration = Duration::from_millis(500);
+/// A root that gets no shard from the source for this long is none any more.
+const LEASE: Duration = Duration::from_secs(10);
+
+/// Empty unless this peer is a root.
+#[derive(Default)]
+pub(in crate::stream) struct Root {
+    /// The slots whose shards the source sends it.
+    pub slots: SlotSet,
+    /// The root of each slot.
+    pub(super) all: Vec<PeerId>,
+    source: Option<PeerId>,
+    serial: u32,
+    since: Time,
+    report_at: Time,
+}
+
+impl Root {
+    /// The source names the roots.
+    pub fn assign(&mut self, shared: &Shared, serial: u32, all: Vec<PeerId>) {
+        let own = (0..)
+            .zip(&all)
+            .filter(|(_, peer)| **peer == shared.context.me);
+        let (slots, now): (SlotSet, _) = (own.map(|(slot, _)| slot).collect(), shared.now());
+        *self = match slots.is_empty() {
+            true => Root::default(),
+            false => Root {
+                slots,
+                all,
+                source: Some(shared.source),
+                serial,
+                since: now,
+                report_at: now,
+            },
+        };
+    }
+
+    pub(super) fn contacts(&self) -> impl Iterator<Item = PeerId> {
+        self.all.iter().copied().chain(self.source)
+    }
+
+    pub(super) fn report(&mut self, shared: &mut Shared, serves: impl Fn(LinkId) -> bool) {
+        let (now, links) = (shared.now(), &shared.context.links);
+        if self.slots.is_empty() || now < self.report_at {
+            return;
+        }
+        let is_fed = |link: &LinkId| {
+            now < shared.links[*link]
+                .delivered
+                .unwrap_or_default()
+                .max(self.since)
+                + LEASE
+        };
+        let Some(source) = links.find(shared.source).filter(is_fed) else {
+            return *self = Root::default();
+        };
+        self.report_at = now + REPORT_EVERY;
+        let mut report = RootReport {
+            serial: self.serial,
+            ..RootReport::default()
+        };
+        for (slot, link) in (0..)
+            .zip(&self.all)
+            .filter_map(|(slot, it)| Some((slot, links.find(*it)?)))
+        {
+            if serves(link) {
+                report.served.insert(slot);
+            } else if now < shared.links[link].avoid_until {
+                report.failed.insert(slot);
+            }
+        }
+        shared.context.send_extension(
+            [source],
+            &Extension::RootReport {
+                stream: shared.stream,
+                report,
+            },
+        );
+    }
+}

@@ -1,0 +1,129 @@
+//! What the parts of a forest share with each other and with their stream.
+
+use crate::{
+    base::{identity::PeerId, set::ShardSet, time::Time},
+    context::{
+        PeerContext,
+        links::{LinkId, LinkSet},
+    },
+    io::Class,
+    message::{Message, Notice, SUBSCRIPTIONS},
+    network::view::{SegmentNumber, StreamNumber},
+    stream::{link::LinkState, rate::Rate, window::Window},
+};
+use bytes::Bytes;
+
+pub(in crate::stream) struct Shared<'a> {
+    pub context: &'a mut PeerContext,
+    pub stream: StreamNumber,
+    pub source: PeerId,
+    pub k: u8,
+    pub n: u8,
+    /// Whether this peer wants the stream from others.
+    pub receives: bool,
+    pub is_downlink_short: bool,
+    pub lacks_keyframe: bool,
+    pub rate: &'a Rate,
+    pub window: &'a mut Window,
+    pub links: &'a mut [LinkState],
+    pub distrusted: &'a LinkSet,
+    pub wake: &'a mut Time,
+}
+
+impl Shared<'_> {
+    pub fn now(&self) -> Time {
+        self.context.now
+    }
+
+    pub fn is_live(&self) -> bool {
+        self.rate.is_live(self.now())
+    }
+
+    pub fn is_source(&self) -> bool {
+        self.context.me == self.source
+    }
+
+    pub fn leads_to_source(&self, link: LinkId) -> bool {
+        self.context.links.peer(link) == self.source
+    }
+
+    /// Whether a link has sent a shard lately.
+    pub fn gives(&self, link: LinkId) -> bool {
+        self.links[link].gives(self.now())
+    }
+
+    /// Whether a link has failed lately as a parent or as a child.
+    pub fn avoids(&self, link: LinkId) -> bool {
+        let state = &self.links[link];
+        state.has_failed_probes || self.now() < state.avoid_until
+    }
+
+    /// Whether shards may travel over a link.
+    pub fn is_usable(&self, link: LinkId) -> bool {
+        let links = &self.context.links;
+        links.carries_shards(link)
+            && links.understands(link, SUBSCRIPTIONS)
+            && self.context.is_admitted(link)
+            && !self.distrusted.contains(link)
+    }
+
+    /// The most slots that a receiver takes from one parent while it has a choice.
+    pub fn share(&self) -> u8 {
+        self.k.div_ceil(4)
+    }
+
+    pub fn tell(&mut self, link: LinkId, message: &Message) {
+        self.context.send(
+            &[link],
+            message,
+            Bytes::new(),
+            Class::Notice,
+            SegmentNumber::MAX,
+        );
+    }
+
+    /// Sends a shard with its proof, if both are at hand.
+    pub fn send(
+        &mut self,
+        number: SegmentNumber,
+        shard: u8,
+        to: &[LinkId],
+        class: Class,
+    ) -> Option<()> {
+        let (context, segment) = (&mut *self.context, self.window.get_mut(&number)?);
+        let bytes = segment.shard(&*context.ops, &context.coder, shard)?;
+        let (signed, proof) = (*segment.signed()?, segment.proof(&*context.ops, shard, 0)?);
+        for &link in to {
+            segment.has_mut(link).insert(shard);
+        }
+        context.send(
+            to,
+            &Message::ProvenShard {
+                signed,
+                shard,
+                proof,
+            },
+            bytes,
+            class,
+            number,
+        );
+        Some(())
+    }
+
+    /// Requests shards. A request without the `digest` is a probe.
+    pub fn request(&mut self, link: LinkId, number: SegmentNumber, shards: ShardSet, digest: bool) {
+        if let Some(segment) = self.window.get_mut(&number) {
+            let exchange = segment.exchange(link);
+            exchange.asked = exchange.asked.union(shards);
+            self.context.notify(
+                link,
+                Notice::Want {
+                    stream: self.stream,
+                    segment: number,
+                    shards,
+                    digest,
+                },
+            );
+        }
+    }
+}

@@ -1,0 +1,307 @@
+//! The source's side: it draws a root for each slot that it gives out, and replaces those that fail.
+//!
+//! * **draw**: candidates are the members of the source's cluster and of the neighbouring ones, in an order that the cluster's
+//!   beacon fixes. What a peer says of its uplink plays no part. Other peers follow, for lack of members that deliver.
+//! * **number**: there are 1.75 roots for each shard that a segment needs, and fewer if the uplink is short.
+//! * **failure**: a root does not return its first shard or stops reporting; or the other roots say that it fails them, or that it
+//!   serves none of them → the next candidate gets its slot.
+//! * **mass departure**: most roots fall silent at once → only peers that have just been heard are candidates.
+//! * **rotation**: each term replaces the oldest root.
+
+use super::Shared;
+use crate::{
+    base::{
+        hash::Domain,
+        identity::PeerId,
+        set::{ShardSet, SlotSet},
+        time::{Duration, Time},
+    },
+    context::links::LinkId,
+    io::Class,
+    message::{EXTENSIONS, Extension, RootReport},
+    network::view::SegmentNumber,
+};
+use std::collections::BTreeMap;
+
+/// How many candidates it keeps tested.
+const SPARES: usize = 4;
+/// A root has this long to return its first shard, and between two reports.
+const TIMEOUT: Duration = Duration::from_millis(1_500);
+/// Reports count against a root that has had this long to connect with the others.
+const GRACE: Duration = Duration::from_secs(3);
+/// By then it has to serve one of them.
+const TRIAL: Duration = Duration::from_secs(8);
+/// A peer that was replaced is drawn last for this long.
+const BARRED: Duration = Duration::from_secs(120);
+/// Roots are told the same list at most this often.
+const REPEAT: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(in crate::stream) struct Roots {
+    /// By slot.
+    all: Vec<Seat>,
+    /// Counts the changes of these.
+    serial: u32,
+    repeat_at: Time,
+    replaced: BTreeMap<PeerId, Time>,
+    term: Option<u64>,
+    published: Time,
+    /// Until when most peers count as gone, although their connections have not timed out.
+    deserted_until: Time,
+}
+
+struct Seat {
+    peer: PeerId,
+    since: Time,
+    reported: Time,
+    report: Option<RootReport>,
+}
+
+impl Seat {
+    fn is_silent(&self, now: Time) -> bool {
+        self.reported + TIMEOUT < now
+    }
+}
+
+impl Roots {
+    pub fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    pub fn peers(&self) -> impl Iterator<Item = PeerId> {
+        self.all.iter().map(|it| it.peer)
+    }
+
+    pub fn on_report(&mut self, now: Time, from: PeerId, report: RootReport) {
+        for seat in self.all.iter_mut().filter(|it| it.peer == from) {
+            (seat.reported, seat.report) = (now, Some(report));
+        }
+    }
+
+    /// Sends at most `budget` shards of a new segment to their roots, and returns how many.
+    pub fn publish(&mut self, shared: &mut Shared, number: SegmentNumber, budget: usize) -> usize {
+        let (now, k) = (shared.now(), usize::from(shared.k));
+        if std::mem::replace(&mut self.published, now) + TRIAL < now {
+            self.all.clear();
+        }
+        self.review(shared);
+        let Some(rotation) = shared.window.get(&number).map(|it| it.rotation) else {
+            return 0;
+        };
+        // The trees rely on all roots, so only a segment that is far too large goes to fewer.
+        let count = self.all.len().min((budget.saturating_mul(2)).max(k));
+        for (slot, seat) in (0..).zip(&self.all[..count]) {
+            let Some(link) = shared.context.links.find(seat.peer) else {
+                continue;
+            };
+            let shard = rotation.shard(slot);
+            shared.send(number, shard, &[link], Class::Live);
+            if shared.links[link].delivered.is_none() && seat.since == now {
+                shared.links[link].tried = Some(now);
+                shared.request(link, number, ShardSet::one(shard), false);
+            }
+        }
+        self.test_spare(shared, number, rotation.shard(shared.n - 1));
+        count
+    }
+
+    /// Asks one of the next candidates to return a shard, so that a failed root is replaced by one that gives.
+    fn test_spare(&mut self, shared: &mut Shared, number: SegmentNumber, shard: u8) {
+        let mut spares = self.candidates(shared).into_iter().take(SPARES);
+        let is_untested = |link: &LinkId| {
+            shared.links[*link].delivered.is_none() && shared.links[*link].tried.is_none()
+        };
+        if let Some(link) = spares.find(is_untested) {
+            shared.links[link].tried = Some(shared.now());
+            shared.send(number, shard, &[link], Class::Live);
+            shared.request(link, number, ShardSet::one(shard), false);
+        }
+    }
+
+    fn review(&mut self, shared: &mut Shared) {
+        let now = shared.now();
+        let before: Vec<PeerId> = self.peers().collect();
+        let wanted = self.wanted(shared);
+        self.all.truncate(wanted);
+        if self
+            .all
+            .iter()
+            .filter(|it| it.report.is_some() && it.reported + REPEAT < now)
+            .count()
+            * 2
+            > self.all.len()
+        {
+            self.deserted_until = now + TRIAL;
+        }
+        let mut open = self.failed(shared);
+        let term = shared.context.view.newest().own.term();
+        if self.term.replace(term).is_some_and(|it| it != term) {
+            open.extend((0..self.all.len()).min_by_key(|it| self.all[*it].since));
+        }
+        self.replaced.retain(|_, at| now < *at + BARRED);
+        // One that has not answered its probe yet is a candidate again once it does.
+        let tested = open
+            .iter()
+            .map(|it| &self.all[*it])
+            .filter(|it| it.since + GRACE <= now);
+        self.replaced.extend(tested.map(|it| (it.peer, now)));
+        open.extend(self.hoarded(shared));
+        for slot in open.into_iter().chain(self.all.len()..wanted) {
+            let Some(peer) = self
+                .candidates(shared)
+                .first()
+                .map(|it| shared.context.links.peer(*it))
+            else {
+                break;
+            };
+            let seat = Seat {
+                peer,
+                since: now,
+                reported: now,
+                report: None,
+            };
+            match self.all.get_mut(slot) {
+                Some(old) => *old = seat,
+                None => self.all.push(seat),
+            }
+        }
+        if self.peers().ne(before.iter().copied()) {
+            self.serial = self.serial.wrapping_add(1);
+            self.tell(shared, self.peers().chain(before).collect());
+        } else if self.repeat_at <= now {
+            let behind = self
+                .all
+                .iter()
+                .filter(|it| it.report.is_none_or(|it| it.serial != self.serial));
+            self.tell(shared, behind.map(|it| it.peer).collect());
+        }
+    }
+
+    /// How many slots to give out. The measured uplink varies all the time, and is no reason to change that.
+    fn wanted(&self, shared: &Shared) -> usize {
+        let (k, upload) = (usize::from(shared.k), &shared.context.upload);
+        let fit = |eighths| {
+            upload.ceiling().map_or(usize::MAX, |it| {
+                upload.shards_in(it / 8 * eighths, shared.k)
+            })
+        };
+        let count = self.all.len().clamp(fit(5), fit(7));
+        count
+            .clamp(k + k.div_ceil(4), (k * 7).div_ceil(4))
+            .min(shared.n.into())
+    }
+
+    /// A slot of a root that was drawn too often for lack of others, if there is another now.
+    fn hoarded(&self, shared: &Shared) -> Option<usize> {
+        let slot = self
+            .peers()
+            .position(|it| self.held_by(it) > shared.share().into())?;
+        let next = *self.candidates(shared).first()?;
+        let has_room = self.held_by(shared.context.links.peer(next)) < shared.share().into();
+        (has_room && shared.context.is_link_active(next)).then_some(slot)
+    }
+
+    fn held_by(&self, peer: PeerId) -> usize {
+        self.peers().filter(|it| *it == peer).count()
+    }
+
+    /// The slots whose roots have to go.
+    fn failed(&self, shared: &Shared) -> Vec<usize> {
+        let now = shared.now();
+        let link = |seat: &Seat| {
+            shared
+                .context
+                .links
+                .find(seat.peer)
+                .filter(|it| shared.is_usable(*it))
+        };
+        let has_given =
+            |seat: &Seat| link(seat).is_some_and(|it| shared.links[it].delivered.is_some());
+        let voters = self.all.iter().filter(|it| has_given(it));
+        let reports: BTreeMap<PeerId, RootReport> = voters
+            .filter_map(|it| Some((it.peer, it.report?)))
+            .collect();
+        let votes = |slot: usize, set: fn(&RootReport) -> SlotSet| {
+            let others = reports
+                .iter()
+                .filter(|(voter, _)| **voter != self.all[slot].peer);
+            others
+                .filter(|(_, it)| set(it).contains(slot as u8))
+                .count()
+        };
+        let receivers = reports
+            .values()
+            .filter(|it| it.served.len() >= shared.k / 2)
+            .count();
+        let (mut gone, mut accused) = (Vec::new(), Vec::new());
+        for (slot, seat) in self.all.iter().enumerate() {
+            let (age, served, failed) = (
+                now.since(seat.since),
+                votes(slot, |it| it.served),
+                votes(slot, |it| it.failed),
+            );
+            if link(seat).is_none() || seat.is_silent(now) || age >= TIMEOUT && !has_given(seat) {
+                gone.push(slot);
+            } else if age >= GRACE && failed > served.max(reports.len() / 3)
+                || age >= TRIAL && served == 0 && receivers * 2 > reports.len()
+            {
+                accused.push(slot);
+            }
+        }
+        let are_few_new =
+            self.all.iter().filter(|it| now < it.since + GRACE).count() * 3 < self.all.len();
+        gone.extend(accused.into_iter().take(if are_few_new { 2 } else { 0 }));
+        gone
+    }
+
+    /// The candidates in the order of the draw: first those that have not failed and hold the fewest slots.
+    fn candidates(&self, shared: &Shared) -> Vec<LinkId> {
+        let (epoch, links) = (shared.context.view.newest(), &shared.context.links);
+        let is_deserted = shared.now() < self.deserted_until;
+        let is_member = |link: LinkId| !is_deserted && epoch.cluster_of(links.peer(link)).is_some();
+        let is_there = |link: LinkId| {
+            is_member(link)
+                || shared.now() < links.heard_over(link) + REPEAT * 9 / 8
+                    && !links.only_watches(link)
+        };
+        let mut all: Vec<_> = (0..links.len())
+            .filter(|&it| shared.is_usable(it) && links.understands(it, EXTENSIONS) && is_there(it))
+            .collect();
+        let is_first = self.all.iter().all(|it| it.report.is_none());
+        all.sort_by_cached_key(|&link| {
+            let (peer, state) = (links.peer(link), &shared.links[link]);
+            let held = self.held_by(peer);
+            let is_silent =
+                state.delivered.is_none() && (state.tried.is_some() || state.has_failed_probes);
+            // The members of one cluster are connected already.
+            let is_far = is_first && epoch.own.place(peer).is_none();
+            let place = Domain::Slots.hash(&[b"root", &epoch.own.beacon.0, &peer.0]);
+            (
+                is_silent,
+                held / usize::from(shared.share()),
+                self.replaced.get(&peer),
+                !is_member(link),
+                held,
+                is_far,
+                place,
+            )
+        });
+        all
+    }
+
+    fn tell(&mut self, shared: &mut Shared, mut peers: Vec<PeerId>) {
+        self.repeat_at = shared.now() + REPEAT;
+        peers.sort_unstable();
+        peers.dedup();
+        let links: Vec<LinkId> = peers
+            .iter()
+            .filter_map(|it| shared.context.links.find(*it))
+            .collect();
+        let roots = Extension::Roots {
+            stream: shared.stream,
+            serial: self.serial,
+            roots: self.peers().collect(),
+        };
+        shared.context.send_extension(links, &roots);
+    }
+}

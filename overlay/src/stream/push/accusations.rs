@@ -1,0 +1,135 @@
+//! Accusations: members that many fellows refuse get no help beyond what they are owed.
+//!
+//! A relay may starve some fellows and serve the others. Only the starved ones refuse it, and they tell all fellows.
+//! Without this rule the others would still make up for what the relay itself misses.
+//!
+//! * **accusation**: each member has one vote, split equally among the fellows that it refuses. A member with more than
+//!   a third of all votes against it is accused: they grant it no subscription, and its request allowance does
+//!   not grow. Relays still give it what they owe.
+//!
+//! The threshold cannot be lower than the share of liars that a cluster may hold: a member that starves some fellows
+//! looks the same as one that they slander. So a member that starves fewer than a third keeps that help. More than a
+//! third can take it away from a few honest members, but not what fellows and neighbours owe them.
+
+use super::Stream;
+use crate::{
+    base::set::SlotSet,
+    context::{links::LinkId, slot_table::SlotTable},
+};
+
+/// A whole vote.
+const VOTE: u32 = 1024;
+
+/// One member's ballot: the slots that it holds, and those of the members that it refuses.
+struct Ballot {
+    held: SlotSet,
+    refused: SlotSet,
+}
+
+/// The slots of members with too many votes against them.
+fn accused(ballots: &[Ballot]) -> SlotSet {
+    let accusers = || ballots.iter().filter(|ballot| !ballot.refused.is_empty());
+    let named = accusers().fold(SlotSet::EMPTY, |all, ballot| all.union(ballot.refused));
+    let share = |ballot: &Ballot, held| {
+        let against = ballot.refused.intersection(held).len();
+        VOTE * u32::from(against) / u32::from(ballot.refused.len())
+    };
+    let accused = |held: &SlotSet| {
+        let against: u32 = accusers().map(|ballot| share(ballot, *held)).sum();
+        against * 3 > VOTE * ballots.len() as u32
+    };
+    let held = ballots.iter().map(|ballot| ballot.held);
+    let held = held.filter(|held| !held.intersection(named).is_empty());
+    held.filter(accused).fold(SlotSet::EMPTY, SlotSet::union)
+}
+
+impl Stream {
+    /// Counts the votes anew.
+    pub fn count_accusations(&mut self, table: &SlotTable) {
+        // A member that sheds load refuses others without calling them silent.
+        let ballot = |&link: &LinkId| Ballot {
+            held: table.slots_of(link),
+            refused: self.wants_of(link, table).map_or(SlotSet::EMPTY, |wants| {
+                wants.refused.intersection(wants.silent)
+            }),
+        };
+        let ballots = table.fellows.iter().map(ballot);
+        let ballots: Vec<Ballot> = ballots.filter(|ballot| !ballot.held.is_empty()).collect();
+        self.push.accused = accused(&ballots);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        base::{identity::SimulatedAuthority, time::Time},
+        context::{PeerContext, segment_ops::Compute},
+        message::ShardWants,
+        network::{genesis::Parameters, view::View},
+        test_kit::{genesis, id},
+    };
+    use std::sync::Arc;
+
+    /// Members with a slot each; some refuse others.
+    fn ballots(count: u8, refused: impl Fn(u8) -> SlotSet) -> Vec<Ballot> {
+        let ballot = |slot| Ballot {
+            held: SlotSet::one(slot),
+            refused: refused(slot),
+        };
+        (0..count).map(ballot).collect()
+    }
+
+    #[test]
+    fn starving_more_than_a_third_leads_to_accusation() {
+        let starving = |many| {
+            let refused = move |slot| match slot < many {
+                true => SlotSet::one(20),
+                false => SlotSet::EMPTY,
+            };
+            accused(&ballots(30, refused))
+        };
+        assert_eq!(starving(10), SlotSet::EMPTY);
+        assert_eq!(starving(11), SlotSet::one(20));
+    }
+
+    #[test]
+    fn a_vote_ends_with_its_connection_and_with_distrust() {
+        let ends: [fn(&mut Stream, &mut PeerContext, LinkId); 2] = [
+            |stream, context, link| stream.link_changed(context, link, false),
+            Stream::distrust,
+        ];
+        for end in ends {
+            let network = genesis((0..32).map(id), Parameters::for_peers(32));
+            let view = View::founding(&network.found().unwrap(), id(1)).unwrap();
+            let mut stream = Stream::new(0, &view, 0);
+            let authority = SimulatedAuthority::new([1; 32]);
+            let (signer, ops) = (Box::new(authority.signer(id(1))), Arc::new(Compute));
+            let mut context = PeerContext::new(view, signer, Arc::new(authority), ops, Time::ZERO);
+            let table = context.newest_table();
+            let (&culprit, others) = table.fellows.split_first().unwrap();
+            let slots = table.slots_of(culprit);
+            let wants = ShardWants {
+                silent: slots,
+                refused: slots,
+                ..ShardWants::default()
+            };
+            for &link in &others[..=table.fellows.len() / 3] {
+                stream.on_wants(&mut context, link, table.epoch.own.wire_name(), wants);
+            }
+            assert_eq!(stream.push.accused, slots);
+            end(&mut stream, &mut context, others[0]);
+            assert_eq!(stream.push.accused, SlotSet::EMPTY);
+        }
+    }
+
+    #[test]
+    fn accusing_many_says_little_of_each() {
+        let half = SlotSet::below(15);
+        let accusers = |slot| match slot < 15 {
+            true => SlotSet::EMPTY,
+            false => half,
+        };
+        assert_eq!(accused(&ballots(30, accusers)), SlotSet::EMPTY);
+    }
+}

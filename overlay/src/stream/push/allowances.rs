@@ -1,0 +1,132 @@
+//! How many shards each link may request.
+
+use super::Stream;
+use crate::{
+    base::set::SlotSet,
+    context::{PeerContext, links::LinkId, slot_table::SlotTable},
+    message::SUBSCRIPTIONS,
+    network::view::{SegmentNumber, View},
+};
+
+/// A newcomer may request this many segments from all its fellows together.
+const FIRST_SEGMENTS: u16 = 6;
+
+/// A member of a new term may request this many: it lacks only what its new relays withhold.
+const TERM_SEGMENTS: u16 = 3;
+
+/// A neighbour that gives nothing may request a shard of this many segments in a row, and then of one in [`RARELY`].
+const LOAN: u8 = 16;
+
+const RARELY: SegmentNumber = 8;
+
+impl Stream {
+    /// How many shards a link may still request.
+    pub fn allowance(&mut self, link: LinkId) -> &mut u16 {
+        if self.push.allowances.len() <= link {
+            self.push
+                .allowances
+                .resize(link + 1, self.push.first_allowance);
+        }
+        &mut self.push.allowances[link]
+    }
+
+    pub fn refill(&mut self, link: LinkId, more: u16, cap: u16) {
+        let allowance = self.allowance(link);
+        *allowance = cap.min(*allowance + more).max(*allowance);
+    }
+
+    /// Sets the allowances of a new term's links. Those of newcomers would let free riders request many segments in each.
+    pub fn allow_anew(&mut self, context: &PeerContext, table: &SlotTable) {
+        self.push.first_allowance = first_allowance(&context.view);
+        let allowance = self.push.first_allowance * TERM_SEGMENTS / FIRST_SEGMENTS;
+        for &link in table.fellows.iter().chain(&table.outward) {
+            if !self.link(link).gives(context.now) {
+                let is_free_rider = context
+                    .free_riders
+                    .contains(context.links.peer(link), context.now);
+                *self.allowance(link) = if is_free_rider { 0 } else { allowance };
+            }
+        }
+    }
+
+    /// Raises the number of shards that links may request, as the stream goes on. Fellows that deliver get their part
+    /// of a segment; others a shard now and then; those that are short or accused, or refuse this peer and never
+    /// deliver, nothing.
+    /// Neighbours get a shard of every segment even if they did not deliver lately: a cluster that lives on its
+    /// neighbours comes last in every column, and has nothing to give. Those that can subscribe get it as a [`LOAN`].
+    pub fn refill_allowances(&mut self, context: &PeerContext, newest: SegmentNumber) {
+        let table = context.newest_table();
+        let k = u16::from(self.k);
+        // With fewer peers to ask, each is asked for more.
+        let inside = k.div_ceil(table.fellows.len().max(1) as u16);
+        let across = k.div_ceil(table.outward.len().max(1) as u16);
+        let small = self.push.first_allowance;
+        let large = 2 * k.max(small);
+        // Nobody delivers to a source, so it goes by what fellows say of one another.
+        let is_source = self.is_source(context);
+        let silent = match is_source {
+            true => self.silent_to(&table, |callers, fellows| callers * 2 > fellows),
+            false => SlotSet::EMPTY,
+        };
+        for slot in 0..self.n {
+            let Some(link) = table.holder(slot) else {
+                continue;
+            };
+            if self.push.accused.contains(slot) || self.link(link).contribution.is_short() {
+                continue;
+            }
+            let (more, cap) = match self.push.relay_health.proven(slot, context.now) {
+                // It may be shedding load.
+                true if self.push.refusers.contains(slot) => {
+                    (u16::from(newest.is_multiple_of(4)), small)
+                }
+                false if self.push.refusers.contains(slot) => continue,
+                true => (inside, large),
+                false
+                    if is_source
+                        && (!silent.contains(slot) || self.link(link).gives(context.now)) =>
+                {
+                    (1, small)
+                }
+                false => (u16::from(newest.is_multiple_of(16)), small),
+            };
+            self.refill(link, more, cap);
+        }
+        if newest.is_multiple_of(8) {
+            for state in &mut self.links {
+                state.unanswered /= 2;
+            }
+        }
+        let is_rare_turn = |link: LinkId| {
+            newest.is_multiple_of(RARELY) || !context.links.understands(link, SUBSCRIPTIONS)
+        };
+        // Guests have no duties either. Those that can subscribe need few requests.
+        for &link in &table.guests {
+            if is_rare_turn(link) {
+                self.refill(link, 1, small);
+            }
+        }
+        for &link in &table.outward {
+            let has_requested = *self.allowance(link) < small;
+            let state = self.link(link);
+            state.borrowed = state.borrowed.saturating_sub(is_rare_turn(link).into());
+            if state.gave_lately(context.now) {
+                self.refill(link, across, large);
+            } else if has_requested && state.borrowed < LOAN {
+                state.borrowed += 1;
+                self.refill(link, 1, small);
+            }
+        }
+        self.refill_mesh(context, newest);
+        self.shed_load(context);
+    }
+}
+
+/// How many shards a link may request before it has delivered anything.
+pub fn first_allowance(view: &View) -> u16 {
+    let members = view
+        .epochs()
+        .last()
+        .map_or(0, |epoch| epoch.own.members().len());
+    FIRST_SEGMENTS * u16::from(view.parameters.k).div_ceil(members.max(2) as u16 - 1)
+}

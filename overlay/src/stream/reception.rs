@@ -1,0 +1,55 @@
+//! What a peer tells its operator about a stream.
+
+use super::Stream;
+use crate::{base::time::Duration, context::PeerContext};
+
+/// How a peer receives a stream and passes it on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Reception {
+    /// The stream's measured rate; 0 while no segments come.
+    pub bits_per_s: u64,
+    /// How long ago the newest digest came.
+    pub last_digest: Option<Duration>,
+    /// How long ago a segment was last decoded.
+    pub last_decoded: Option<Duration>,
+    /// The shards of each segment that it counts on from its cluster.
+    pub cluster_shards: u8,
+    /// The shards of each segment that it has subscribed to.
+    pub subscribed_shards: u8,
+    /// The peers at which it has subscribed to these.
+    pub providers: usize,
+    /// The peers that offer it shards now. It asks for offers only while its cluster delivers too little.
+    pub offers: usize,
+    /// The peers that it serves by subscription.
+    pub subscribers: usize,
+    /// The shards of each segment that it sends to them together.
+    pub granted_shards: usize,
+    /// At the source: how long ago its upload did not suffice for a viewer that has too few other providers.
+    pub last_denied: Option<Duration>,
+    /// Whether it leaves out parts of the stream because shards queue up on their way here.
+    pub is_downlink_short: bool,
+    /// Whether it is the source, or connected with it.
+    pub source_connected: bool,
+}
+
+impl Stream {
+    pub(super) fn reception(&self, context: &PeerContext) -> Reception {
+        let now = context.now;
+        let source = context.links.find(self.source);
+        let mut reception = Reception {
+            bits_per_s: self.rate.bits_per_s(context.now),
+            last_digest: self.rate.last().map(|at| now.since(at)),
+            last_decoded: self.decoded_at.map(|at| now.since(at)),
+            is_downlink_short: self.downlink.is_short(now),
+            source_connected: self.is_source(context)
+                || source.is_some_and(|link| context.links.connected(link)),
+            ..Reception::default()
+        };
+        match &self.forest {
+            Some(forest) => forest.describe(now, &mut reception),
+            None => self.describe_push(context, &mut reception),
+        }
+        reception
+    }
+}

@@ -1,0 +1,13 @@
+//! What a world may have beyond its [`Settings`](crate::Settings).
+
+use crate::{behaviour::Attack, packets::Packets};
+
+/// The options of a world. By default it has none.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Options {
+    /// The [link model of packets](crate::packets), in place of whole messages.
+    pub packets: Option<Packets>,
+    /// What all Byzantine peers do from the start, whatever their behaviour.
+    pub attack: Option<Attack>,
+}
