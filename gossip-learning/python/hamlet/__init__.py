@@ -8,6 +8,7 @@
 True
 """
 
+from hamlet.backdoor import Backdoor
 from hamlet.comparison import Comparison, compare
 from hamlet.estimator import Learner
 from hamlet.live import Peer, join, new_task
@@ -16,4 +17,17 @@ from hamlet.simulate import learn
 from hamlet.trainer import decay
 from hamlet.training import by_round
 
-__all__ = ["Comparison", "Learner", "Peer", "Run", "by_round", "compare", "decay", "join", "learn", "load", "new_task"]
+__all__ = [
+    "Backdoor",
+    "Comparison",
+    "Learner",
+    "Peer",
+    "Run",
+    "by_round",
+    "compare",
+    "decay",
+    "join",
+    "learn",
+    "load",
+    "new_task",
+]

@@ -7,22 +7,25 @@ from collections.abc import Iterable
 from numbers import Integral, Real
 from typing import Any
 
+from hamlet.attacks import ADAPTIVE
 from hamlet.training import Training
 
 TRAINING = [field.name for field in dataclasses.fields(Training)]
 # What gossip learning alone has.
-GOSSIP = [
-    *("merge", "partner", "weight", "parts", "cache", "sampler", "tokens", "pass_through"),
-    *("message_loss", "delay", "churn", "norm_max"),
+GOSSIP = ["merge", "partner", "weight", "parts", "cache", "sampler", "tokens", "pass_through"]
+# What all algorithms take that send models.
+SENDING = [
+    *("message_loss", "churn", "trace", "round_s", "compression", "norm_max", "train_first"),
     *("byzantine", "attack", "attack_strength", "defence", "defence_models", "defence_share"),
 ]
-# What each baseline takes of the arguments that say who sends to whom.
+DELAYS = ["delay", "pings"]
+# What each baseline takes of these, and of the arguments that say who sends to whom.
 BASELINES = {
     "central": [],
     "local": [],
-    "fedavg": ["participation"],
-    "d-psgd": ["graph", "models_per_round"],
-    "epidemic": ["models_per_round"],
+    "fedavg": ["participation", *SENDING],
+    "d-psgd": ["graph", "models_per_round", *SENDING, *DELAYS],
+    "epidemic": ["models_per_round", *SENDING, *DELAYS],
 }
 LINKS = ["graph", "models_per_round", "participation"]
 
@@ -33,7 +36,7 @@ def unused_by(algorithm: str) -> list[str]:
         return ["participation"]
     if algorithm not in BASELINES:
         raise ValueError(f"algorithm={algorithm!r}: write gossip, {', '.join(BASELINES)}")
-    return [name for name in GOSSIP + LINKS if name not in BASELINES[algorithm]]
+    return [name for name in GOSSIP + SENDING + DELAYS + LINKS if name not in BASELINES[algorithm]]
 
 
 def refuse(given: dict[str, Any], names: Iterable[str], reason: str) -> None:
@@ -46,6 +49,8 @@ def refuse(given: dict[str, Any], names: Iterable[str], reason: str) -> None:
 def check_model(given: dict[str, Any], is_network: bool) -> None:
     """Refuses what belongs to another kind of model."""
     model = given["model"]
+    if isinstance(given.get("loss"), Real):
+        raise ValueError(f"loss={given['loss']}: it takes a loss function: for lost messages, write message_loss=")
     if isinstance(model, str):
         refuse(given, ["lr"], f"{model!r} has its rate in its name, as in 'mlp:hidden=32,rate=0.1'")
         refuse(given, [*TRAINING, "loss", "start", "predict", "norm_max"], f"{model!r} learns in Rust, row by row")
@@ -69,12 +74,28 @@ def check_run(given: dict[str, Any]) -> None:
     """Refuses values that make no sense, and what the other arguments leave without effect."""
     algorithm = given["algorithm"]
     refuse(given, unused_by(algorithm), f"algorithm={algorithm!r} has no use for it")
-    for name, least in {"rounds": 0, "sample": 1, "peers": 1, "models_per_round": 1, "seed": 0}.items():
+    for name, least in {
+        "rounds": 0,
+        "sample": 1,
+        "peers": 1,
+        "models_per_round": 1,
+        "seed": 0,
+        "eval_every": 1,
+    }.items():
         if name in given and not (isinstance(given[name], Integral) and given[name] >= least):
             raise ValueError(f"{name}={given[name]!r}: write a whole number from {least}")
-    for name, most in {"participation": 1, "defence_share": 0.5, "norm_max": float("inf")}.items():
+    for name, most in {"participation": 1, "defence_share": 0.5, "norm_max": float("inf"), "round_s": 1e9}.items():
         if name in given and not (isinstance(given[name], Real) and 0 < given[name] <= most):
             raise ValueError(f"{name}={given[name]!r}: write a number above 0, at most {most}")
+    if algorithm in ("fedavg", "epidemic") and not given.get("train_first", True):
+        refuse(given, ["train_first"], f"algorithm={algorithm!r} always trains first")
+    for file, drawn in (("trace", "churn"), ("pings", "delay")):
+        if file in given:
+            refuse(given, [drawn], f"{file}= replaces it")
+            if "round_s" not in given:
+                raise ValueError(f"{file}: its times have to become rounds: set round_s, the seconds of a round")
+    if "trace" not in given and "pings" not in given:
+        refuse(given, ["round_s"], "only trace= and pings= count in seconds")
     if given.get("task") not in (None, "classes", "regression"):
         raise ValueError(f"task={given['task']!r}: write 'classes' or 'regression'")
     if given.get("task") == "regression":
@@ -87,6 +108,20 @@ def check_run(given: dict[str, Any]) -> None:
         refuse(given, ["models_per_round"], "D-PSGD sends to every neighbour in graph=")
     if given.get("sampler", "").partition(":")[0] in ("uniform", "view", "matching") and not given.get("pass_through"):
         refuse(given, ["graph"], f"sampler={given['sampler']!r} chooses among all peers")
+
+
+def merge_of(given: dict[str, Any]) -> str | None:
+    """How peers merge. All but Hamlet's own models, attacks and defences need rounds that they take together."""
+    if "models_per_round" in given:
+        return f"average:{given['models_per_round']}"
+    attack = ADAPTIVE.get(str(given.get("attack")), given.get("attack"))
+    hooks = [name for name, one in (("attack", attack), ("defence", given.get("defence"))) if callable(one)]
+    if hooks and not given.get("merge", "average").startswith("average"):
+        raise ValueError(f"merge={given['merge']!r}: this {hooks[0]} acts on a whole round: write merge='average'")
+    is_together = hooks or not isinstance(given["model"], str) or given["algorithm"] != "gossip"
+    is_together = is_together or given.get("peers") == 1 or given.get("train_first") or "compression" in given
+    merge: str | None = given.get("merge", "average" if is_together else None)
+    return merge
 
 
 def check_merging(given: dict[str, Any], merge: str | None) -> None:

@@ -19,6 +19,7 @@ FREE = (
     "rounds",
     "progress",
     "sample",
+    "eval_every",
     "metrics",
     "lr",
     "batch_size",

@@ -6,7 +6,7 @@ import math
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import cycle
 from typing import Any
 
@@ -15,8 +15,9 @@ import pandas as pd
 
 from hamlet import arguments
 from hamlet.progress import is_watched
-from hamlet.results import new_axes
+from hamlet.results import Run, new_axes
 from hamlet.simulate import learn
+from hamlet.warn import about, warn
 
 ALGORITHMS = ("gossip", *arguments.BASELINES)
 
@@ -29,6 +30,8 @@ class Comparison:
     """The lines of each `Run.curve`, with the `variant` and the `seed` of its run."""
     finished: bool
     """Whether all runs were done."""
+    conditions: pd.DataFrame = field(default_factory=pd.DataFrame)
+    """The lines of each `Run.conditions`, by `variant` and `seed`."""
 
     def __repr__(self) -> str:
         return f"{self.table() if len(self.curves) else 'no run is done'}"
@@ -38,13 +41,21 @@ class Comparison:
         return self._means(column).groupby("variant", sort=False).tail(1).set_index("variant")
 
     def plot(self, column: str = "error_mean", x: str = "round", ax: Any = None) -> Any:
-        """Draws means with their 95 % intervals, by `round`, `bytes` or another column; returns the axes."""
+        """Draws means with their 95 % intervals, by `round`, `bytes` or another column; returns the axes.
+
+        By traffic, a variant that sends nothing is a horizontal line at its last value.
+        """
         means, along = self._means(column), self._means(x)["mean"]
         ax = ax or new_axes()
         # Equal curves, such as those of FedAvg and central training on full batches, both stay visible.
         for (name, lines), style in zip(means.groupby("variant", sort=False), cycle(["-", "-", ":", "--", "-."])):
-            (drawn,) = ax.plot(along[lines.index], lines["mean"], style, label=name)
-            ax.fill_between(along[lines.index], lines["low"], lines["high"], color=drawn.get_color(), alpha=0.2, lw=0)
+            places = along[lines.index]
+            if along.any() and (places == 0).all():
+                places, lines = [along[along != 0].min(), along.max()], lines.iloc[[-1, -1]]
+            is_point = np.ptp(places) == 0
+            (drawn,) = ax.plot(places, lines["mean"], style, marker="o" if is_point else None, label=name)
+            width = 4 if is_point else 0
+            ax.fill_between(places, lines["low"], lines["high"], color=drawn.get_color(), alpha=0.2, lw=width)
         ax.set(xlabel=x, ylabel=f"{'error' if column == 'error_mean' else column}, mean and 95 % interval")
         if (self.curves[column] >= 0).all():
             ax.set_ylim(0, 1.05 * self.curves[column].max())
@@ -73,6 +84,8 @@ def compare(
 ) -> Comparison:
     """Runs each variant under each seed. Under one seed all have the same test rows, owners and first model.
 
+    Where algorithms differ, all get `train_first=True`, so that each is judged after averaging.
+
     Ctrl-C ends it and returns the runs that are done, with `finished` False.
 
     Args:
@@ -92,24 +105,36 @@ def compare(
     True
     """
     arguments.refuse(options, ["seed", "resume"], "a comparison starts a run for each of seeds=")
+    if not isinstance(seeds, Iterable):
+        raise TypeError(f"seeds={seeds!r}: give a list of seeds, such as range({seeds!r})")
     seeds = list(seeds)
     if not seeds or len(set(seeds)) < len(seeds):
         raise ValueError(f"seeds={seeds}: name one or more, each once")
     each = _arguments(variants, options)
+    said = set[str]()
+
+    def start(name: str, **more: Any) -> Run:
+        with about(f"variant {name!r}", said):
+            return learn(**{"model": model, "X": X, "y": y, **each[name], **more})
+
     # A mistake in the last variant should not wait for the runs of all others.
-    for given in each.values():
-        learn(**{"model": model, "X": X, "y": y, **given, "rounds": 0}, seed=seeds[0], progress=False)
+    _check_merges({name: start(name, rounds=0, seed=seeds[0], progress=False).settings for name in each})
     shows, curves = is_watched() if progress is None else progress, list[pd.DataFrame]()
     runs = [(seed, name) for seed in seeds for name in each]
+    met = {}
     with suppress(KeyboardInterrupt):
         for seed, name in runs:
             if shows:
                 print(f"run {len(curves) + 1} of {len(runs)}: {name}, seed {seed}", file=sys.stderr)
-            run = learn(**{"model": model, "X": X, "y": y, **each[name]}, seed=seed, progress=shows)
+            run = start(name, seed=seed, progress=shows)
             if not run.finished:
                 break
             curves.append(run.curve.assign(variant=name, seed=seed))
-    return Comparison(pd.concat(curves, ignore_index=True) if curves else pd.DataFrame(), len(curves) == len(runs))
+            met[name, seed] = run.conditions
+    if not curves:
+        return Comparison(pd.DataFrame(), False)
+    conditions = pd.concat(met, names=["variant", "seed"]).sort_index()
+    return Comparison(pd.concat(curves, ignore_index=True), len(curves) == len(runs), conditions)
 
 
 def _arguments(variants: Any, options: dict[str, Any]) -> dict[str, dict[str, Any]]:
@@ -120,7 +145,11 @@ def _arguments(variants: Any, options: dict[str, Any]) -> dict[str, dict[str, An
         arguments.refuse(options, ["algorithm"], "variants= names the algorithms")
         variants = {name: {"algorithm": name} for name in variants}
     each, unused = {}, set(arguments.LINKS)
-    for name, own in variants.items():
+    for key, own in variants.items():
+        # pandas takes None for a missing name, and a tuple for one name a line.
+        name = str(key) if key is None or isinstance(key, tuple) else key
+        if not hasattr(own, "keys"):
+            raise ValueError(f"variants[{key!r}]={own!r}: give arguments by name, such as {{'algorithm': 'fedavg'}}")
         arguments.refuse(own, ["seed", "resume"], "a comparison starts a run for each of seeds=")
         algorithm = own.get("algorithm", options.get("algorithm", "gossip"))
         left_out = set(arguments.LINKS) & set(arguments.unused_by(algorithm))
@@ -129,7 +158,36 @@ def _arguments(variants: Any, options: dict[str, Any]) -> dict[str, dict[str, An
         unused &= left_out
         each[name] = {option: value for option, value in options.items() if option not in left_out} | dict(own)
     arguments.refuse(options, sorted(unused), "no variant has a use for it")
+    if len({given.get("algorithm", "gossip") for given in each.values()}) > 1:
+        for name, given in each.items():
+            _judge_after_averaging(name, given)
     return each
+
+
+def _check_merges(each: dict[str, dict[str, Any]]) -> None:
+    """Compression and hooks change how built-in models merge by default, which would pass for their own effect."""
+    defaults = {
+        arguments.merge_of(given): name
+        for name, given in each.items()
+        if given["algorithm"] == "gossip" and not given.keys() & {"merge", "models_per_round"}
+    }
+    if len(defaults) > 1:
+        together, pairwise = defaults["average"], defaults[None]
+        problem = f"variant {together!r} averages five models a round, and {pairwise!r} sends one and merges pairs"
+        warn(f"{problem}: give all the same models_per_round, or each its merge")
+
+
+def _judge_after_averaging(name: str, given: dict[str, Any]) -> None:
+    """A model that has just trained on skewed rows is much worse than one that was just averaged."""
+    if given.get("algorithm", "gossip") not in ("gossip", "d-psgd") or given.get("train_first") is not None:
+        return
+    is_pairwise = any(given.get(option) for option in ("partner", "parts", "tokens", "pass_through"))
+    is_pairwise |= bool(given.get("defence_models")) and given.get("defence") != "jury"
+    if (given.get("merge") or ("mu" if is_pairwise else "average")).startswith("average"):
+        given["train_first"] = True
+    elif given.get("merge") != "um":
+        problem = f"variant {name!r} merges model by model, so it is judged after training and not after averaging"
+        warn(f"{problem}: take merge='average' or 'um', or accept that by train_first=False")
 
 
 def student(freedom: int) -> float:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,7 +15,9 @@ Array = npt.NDArray[Any]
 
 
 def plain(values: Any) -> Array:
-    """An array of what is in an array, a data frame, a series, a list, or a tensor on any device."""
+    """An array of what is in an array, a data frame, a series, a list, a sparse matrix, or a tensor."""
+    if hasattr(values, "tocsr"):
+        values = values.toarray()
     if hasattr(values, "detach"):
         values = values.detach().cpu()
     return np.asarray(values)
@@ -29,6 +32,8 @@ def features(X: Any, name: str = "X", keeps_integers: bool = False) -> Array:
                 raise ValueError(f"{problem}: drop it, or encode it (pandas.get_dummies)")
         is_whole = all(map(pd.api.types.is_integer_dtype, X.dtypes)) and not X.isna().any(axis=None)
         X = X.to_numpy(dtype=np.int64) if is_whole else X.to_numpy(dtype=np.float32, na_value=np.nan)
+    if isinstance(X, Mapping):
+        raise ValueError(f"{name} is a dictionary, and this model takes one input: give an array or a data frame")
     rows = plain(X)
     if rows.ndim < 2:
         raise ValueError(f"{name} has the shape {rows.shape}: give a row for each label, such as X.reshape(-1, 1)")

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
 from numbers import Real
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -11,20 +14,24 @@ import pandas as pd
 
 from hamlet import _native, arguments, interrupts
 from hamlet.attacks import ADAPTIVE
-from hamlet.baselines import Baseline, usual_graph
+from hamlet.backdoor import Backdoor, poisoned, triggered
+from hamlet.baselines import step_alone, usual_graph
 from hamlet.checkpoint import Checkpoint, check_settings, checksum
 from hamlet.data import Array, Labels, Scaling, Table, is_dataset, plain
+from hamlet.effects import doubts
 from hamlet.functions import Functions
 from hamlet.graph import links
 from hamlet.hooks import Attack, Defence
+from hamlet.inputs import Inputs
+from hamlet.measured import Placement
 from hamlet.metrics import Metrics
 from hamlet.native import Native
 from hamlet.progress import Progress
 from hamlet.results import Answers, Run, is_network
 from hamlet.rows import Rows
 from hamlet.task import Task, unpacked
-from hamlet.trainer import bound
 from hamlet.training import Training
+from hamlet.warn import warn
 
 if TYPE_CHECKING:
     from hamlet.network import Network
@@ -32,8 +39,10 @@ if TYPE_CHECKING:
 # Arguments that Rust takes as they are.
 PLAIN = [
     *("partner", "weight", "parts", "cache", "sampler", "tokens", "pass_through", "message_loss"),
-    *("defence_models", "defence_share"),
+    *("defence_models", "defence_share", "algorithm", "participation", "train_first", "compression"),
 ]
+# The bound on a model's norm unless one is given: it only keeps sums of squares finite in 32-bit floats.
+NORM_MAX = 1e15
 
 
 class Experiment:
@@ -45,10 +54,12 @@ class Experiment:
         self.settings = {name: one for name, one in given.items() if name not in ("X", "y", "test", "start", "resume")}
         self.name: str | None = given["model"] if isinstance(given["model"], str) else None
         attack = given.get("attack")
-        self.forge = ADAPTIVE.get(attack) if isinstance(attack, str) else attack
-        merge = self._merge()
+        self.forge = attack if callable(attack) else ADAPTIVE.get(str(attack))
+        merge = arguments.merge_of(given)
         arguments.check_merging(given, merge)
         self.network: Network | None = None
+        self.inputs: Inputs | None = None
+        self.owners: list[Any] | None = None
         self.world = self._read()
         self.scaling: Scaling | None = None
         self.trainer, self.answers = self._model()
@@ -60,36 +71,32 @@ class Experiment:
             if share and honest.all():
                 raise ValueError(f"byzantine={share}: that share of {len(honest)} peers is nobody: write a larger one")
         self.hands = self.simulation.rows()
-        rows = Rows(*self.hands) if self.trainer is not None or self.algorithm != "gossip" else None
-        if self.trainer is not None and rows is not None:
-            self.trainer.settle(
-                self.world.train, self.test, rows.pooled() if self.algorithm == "central" else rows, self.seed
-            )
         self.metrics = Metrics(given.get("metrics"), self.answers, self.trainer, self.world.labels, self.test)
-        self.attack, self.defence, self.baseline = None, None, None
+        self.train = self._poison(attack) if isinstance(attack, Backdoor) else self.world.train
+        self.counts = self.hands[1]
+        if self.trainer is not None or self.algorithm == "central":
+            rows = Rows(*self.hands).pooled() if self.algorithm == "central" else Rows(*self.hands)
+            self.counts = rows.counts
+            if self.trainer is not None:
+                self.trainer.settle(self.train, self.test, rows, self.seed)
+        self.attack, self.defence = None, None
         if self.forge is not None:
-            self.attack = Attack(self.forge, self.simulation.honest(), given.get("attack_strength"), self.seed)
+            self.attack = Attack(self.forge, given.get("attack_strength"), self.seed)
         if callable(given.get("defence")):
             self.defence = Defence(given["defence"], self.trainer, self.seed)
-        if self.algorithm != "gossip" and rows is not None:
-            sending = {name: given.get(name) for name in ("models_per_round", "participation")}
-            self.baseline = Baseline(self.algorithm, self.simulation, self.trainer, rows, **sending, seed=self.seed)
+            if self.algorithm == "fedavg" and "loss" in self.defence.wanted:
+                raise ValueError("defence: its function wants `loss`, and the server of FedAvg has no rows: do without")
+        placement = Placement(len(self.hands[1]), self.owners, given.get("round_s", 1), self.seed)
+        self.sessions = placement.sessions(Path(given["trace"]), given["rounds"]) if "trace" in given else None
+        self.delays = placement.delays(Path(given["pings"])) if "pings" in given else None
         self.hooks = [hook for hook in (self.attack, self.defence) if hook is not None]
         self.curve: list[dict[str, float]] = []
         if "resume" in given:
             self._resume(given.pop("resume"))
-
-    def _merge(self) -> str | None:
-        """How peers merge. All but Hamlet's own models, attacks and defences need rounds that they take together."""
-        given = self.given
-        if "models_per_round" in given:
-            return f"average:{given['models_per_round']}"
-        hooks = [name for name, one in (("attack", self.forge), ("defence", given.get("defence"))) if callable(one)]
-        if hooks and not given.get("merge", "average").startswith("average"):
-            raise ValueError(f"merge={given['merge']!r}: this {hooks[0]} acts on a whole round: write merge='average'")
-        is_together = hooks or self.name is None or self.algorithm != "gossip" or given.get("peers") == 1
-        merge: str | None = given.get("merge", "average" if is_together else None)
-        return merge
+        self.simulation.connect(self.sessions, self.delays)
+        ends = [peer for peer, _ in self.simulation.arcs()] if "models_per_round" in given else []
+        for doubt in doubts(given, self.world, self.hands[1], np.bincount(ends) if ends else None):
+            warn(doubt)
 
     def _read(self) -> Task:
         given, test = self.given, self.given.get("test")
@@ -99,13 +106,30 @@ class Experiment:
         if is_dataset(test):
             test = unpacked(test, None, "test", self.seed, {})[:2]
         if is_network(given["model"]):
+            from hamlet.nets.unpacking import Unpacking
             from hamlet.network import Network
 
+            net = given["model"]
+            if isinstance(X, Mapping):
+                self.inputs = Inputs.of(X)
+                net, X = Unpacking(net, self.inputs), self.inputs.packed(X)
+                if isinstance(test, tuple) and test:
+                    test = (self.inputs.packed(test[0], "X_test"), *test[1:])
             training = Training(**batching | {name: given[name] for name in arguments.TRAINING if name in given})
-            self.network = Network(given["model"], given.get("loss"), training)
+            self.network = Network(net, given.get("loss"), training)
         elif batching:
             raise ValueError("X: only networks learn in the batches of a DataLoader: give its dataset")
         return Task.of(X, y, test, given.get("communities"), self._label, self.network is not None, self.seed)
+
+    def _poison(self, attack: Backdoor) -> Table:
+        """Plants a backdoor in the rows to learn from, and has its success measured."""
+        arguments.refuse(self.given, ["attack_strength"], "the strength of a backdoor is its share=")
+        if self.inputs is not None:
+            attack = replace(attack, trigger=partial(self.inputs.changed, attack.trigger))
+        self.metrics.triggered = triggered(attack, self.test, self.world.labels)
+        train = poisoned(attack, self.world.train, self.world.labels, self.hands, self.simulation.honest(), self.seed)
+        self.simulation.replace_rows(self._table(train))
+        return train
 
     def _label(self, X: Array, y: Array) -> Labels:
         kinds = self.given.get("task"), self.given.get("classes")
@@ -130,13 +154,19 @@ class Experiment:
                 f"{self.name} learns classes, and y has decimal points: set task='classes', or take 'linear'"
             )
         self.scaling = Scaling.of(X, given.get("scale", True), intercept=family != "kmeans")
-        return None, Native(self.name, labels, self.scaling)
+        level, unit = 0.0, 1.0
+        if isinstance(before := getattr(given.get("resume"), "_answers", None), Native):
+            level, unit = before.level, before.unit
+        elif family == "mlp" and labels.count is None and given.get("scale", True):
+            level, unit = float(self.world.train.y.mean()), float(self.world.train.y.std()) or 1.0
+        return None, Native(self.name, labels, self.scaling, level, unit)
 
     def _simulation(self, merge: str | None) -> _native.Simulation:
         given, world = self.given, self.world
         deal, count = given.get("deal"), world.labels.count
         is_dealt = deal is None or isinstance(deal, str)
-        owners, hands = (None, None) if is_dealt else world.hands(deal)
+        owners, hands, homes = (None, None, []) if is_dealt else world.hands(deal)
+        self.owners = owners
         has_many_labels = world.train.y.ndim > 1
         if has_many_labels and self.network is not None:
             self._refuse_for_many_labels()
@@ -146,20 +176,20 @@ class Experiment:
             peers = given.get("peers", len(world.train) if owners is None else len(owners))
             graph = usual_graph(peers, given.get("models_per_round"))
         rows = {"labels": count, "has_many_labels": has_many_labels, "communities": world.communities, "graph": graph}
-        rows |= {"train": self._table(world.train), "test": self._table(self.test), "hands": hands}
+        rows |= {"train": self._table(world.train), "test": self._table(self.test), "hands": hands, "homes": homes}
         rows |= {"peers": given.get("peers"), "deal": deal if is_dealt else None}
         options = {name: given.get(name) for name in PLAIN} | {"model": self.name, "merge": merge} | self._adversary()
         options |= {name: str(given[name]) if name in given else None for name in ("delay", "churn")}
         options["defence"] = None if callable(given.get("defence")) else given.get("defence")
         own = None
         if self.trainer is not None:
-            is_attacked = options["byzantine"] or options["byzantine_peers"]
-            own = self.trainer.start, given.get("norm_max", bound(self.trainer.start) if is_attacked else float("inf"))
+            own = self.trainer.start, given.get("norm_max", NORM_MAX)
         try:
             return _native.Simulation(rows, options, own, _free_bytes(), self.seed)
         except ValueError as problem:
             if str(problem).startswith("attack="):
-                raise ValueError(f"{problem}, {', '.join(f'`{name}`' for name in ADAPTIVE)}; or a function") from None
+                adaptive = ", ".join(f"`{name}`" for name in ADAPTIVE)
+                raise ValueError(f"{problem}, {adaptive}; or a function, or a hamlet.Backdoor") from None
             raise
 
     def _refuse_for_many_labels(self) -> None:
@@ -186,17 +216,23 @@ class Experiment:
         if self.forge is not None:
             # The function replaces the messages, and this attack changes nothing else.
             attack, strength = "sign-flip", None
+        if isinstance(attack, Backdoor):
+            # Flipped twice, a model is sent as it is.
+            attack, strength = "sign-flip", -1.0
         strength = None if attack == "none" else strength
         return {"byzantine": byzantine, "byzantine_peers": chosen, "attack": attack, "attack_strength": strength}
 
     def _table(self, rows: Table) -> tuple[Any, Any, Any]:
         """Rows as Rust takes them: without what it has nothing to do with."""
         y = rows.y if rows.y.ndim == 1 else np.zeros(len(rows), np.float32)
+        if isinstance(self.answers, Native):
+            y = (y - np.float32(self.answers.level)) / np.float32(self.answers.unit)
         return None if self.scaling is None else self.scaling(rows.X), y, rows.communities
 
     def _checksum(self) -> Array:
         arcs = np.array(self.simulation.arcs(), np.uint32).ravel()
-        return checksum(self.world.train.X, self.world.train.y, *self.hands, self.simulation.honest(), arcs)
+        measured = [np.array(one) for one in (self.sessions, self.delays) if one is not None]
+        return checksum(self.train.X, self.train.y, *self.hands, self.simulation.honest(), arcs, *measured)
 
     def _resume(self, run: Any) -> None:
         if not isinstance(run, Run):
@@ -210,12 +246,13 @@ class Experiment:
         state = run._checkpoint.arrays()
         if not np.array_equal(state["checksum"], self._checksum()):
             raise ValueError(
-                "resume: that run had other rows or peers: give the same X, y, test, deal, graph and byzantine"
+                "resume: that run had other rows or peers: give the same X, y, test, deal, graph, files and adversaries"
             )
         self.simulation.restore(state["simulation"])
         if self.simulation.round() > self.given["rounds"]:
             raise ValueError(f"rounds={self.given['rounds']}: that run has done {self.simulation.round()}: write more")
         if self.network is not None:
+            self.network.asked.check_frozen(state.get("frozen"))
             self.network.restore(state["optimisers"])
         for hook, memories in zip(self.hooks, run._checkpoint.copy_of_memories(), strict=False):
             hook.memories = memories
@@ -223,19 +260,28 @@ class Experiment:
 
     def _state(self) -> dict[str, Array]:
         state = {"simulation": self.simulation.state(), "checksum": self._checksum()}
-        return state if self.network is None else state | {"optimisers": self.network.state()}
+        if self.network is not None:
+            state |= {"optimisers": self.network.state(), "frozen": self.network.asked.frozen}
+        return state
 
     def _round(self) -> dict[str, float] | None:
         """Takes a round, and returns its line of the curve if it is judged."""
         simulation, given = self.simulation, self.given
         for hook in self.hooks:
             hook.begin(simulation.round() + 1)
-        if self.baseline is None:
-            simulation.step(self.trainer, self.attack, self.defence)
+        if self.algorithm in ("central", "local"):
+            step_alone(simulation, self.trainer, self.counts)
         else:
-            self.baseline.step()
-        point = simulation.measure(given["rounds"], given["sample"], self.trainer)
+            simulation.step(self.trainer, self.attack, self.defence)
+        due = given["rounds"]
+        if "eval_every" in given and simulation.round() < due:
+            if simulation.round() % given["eval_every"]:
+                return None
+            due = simulation.round()
+        point = simulation.measure(due, given["sample"], self.trainer)
         if point is not None:
+            if isinstance(self.answers, Native):
+                point |= {name: value * self.answers.unit for name, value in point.items() if "error" in name}
             self.metrics.add(point, simulation, given["sample"], self.seed)
             self.curve.append(point)
         return point
@@ -253,6 +299,8 @@ class Experiment:
                     shown.step(self._round())
         except KeyboardInterrupt:
             checkpoint = None
+        for warning in simulation.warnings():
+            warn(warning)
         parameters = simulation.parameters(False)
         return Run(
             curve=pd.DataFrame(self.curve),
@@ -268,6 +316,7 @@ class Experiment:
             columns=self.world.columns,
             _hands=(self.world.places[self.hands[0]], self.hands[1]),
             _checkpoint=checkpoint,
+            _conditions=simulation.conditions(),
         )
 
 

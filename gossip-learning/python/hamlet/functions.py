@@ -65,11 +65,11 @@ class Functions:
             found[owning] = shaped(self.loss(models[owning], *self._own(peers[owning])), (int(owning.sum()),), "loss")
         return found
 
-    def test_losses(self, models: Floats) -> Floats:
-        """The loss of each model on the test rows."""
+    def test_losses(self, models: Floats, test: Table) -> Floats:
+        """The loss of each model on these test rows."""
         assert self.loss is not None
-        y = self.test.y if self.labels.classes is None else self.test.y.astype(np.int64)
-        rows, mask = (self.test.X[None], y[None]), np.ones((1, len(y)), np.float32)
+        y = test.y if self.labels.classes is None else test.y.astype(np.int64)
+        rows, mask = (test.X[None], y[None]), np.ones((1, len(y)), np.float32)
         return np.concatenate([shaped(self.loss(model[None], rows, mask), (1,), "loss") for model in models])
 
     def predict(self, models: Floats) -> Floats:

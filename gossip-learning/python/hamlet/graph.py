@@ -8,9 +8,13 @@ import warnings
 from pathlib import Path
 from typing import Any
 
+from hamlet import _native
+from hamlet.names import peers_of
+from hamlet.warn import warn
+
 
 def links(graph: Any, owners: list[Any] | None) -> Any:
-    """A graph as Rust takes it: a description, a file's name and content, or the number of peers and their links."""
+    """A graph as Rust takes it: a description, or the number of peers and their links."""
     if graph is None:
         return None
     if hasattr(graph, "edges") and hasattr(graph, "nodes"):
@@ -21,8 +25,17 @@ def links(graph: Any, owners: list[Any] | None) -> Any:
         if isinstance(graph, os.PathLike) or not {".", "/", "\\"}.isdisjoint(graph.partition(":")[0]):
             raise FileNotFoundError(f"graph: there is no file {path}")
         return str(graph)
-    content = path.read_bytes()
-    return str(path), gzip.decompress(content) if content.startswith(b"\x1f\x8b") else content
+    nodes, edges, notes = _native.read_graph(str(path), content(path))
+    for note in notes:
+        warn(f"graph: {path}: {note}")
+    peers = peers_of(nodes, owners)
+    return len(peers), [(peers[a], peers[b]) for a, b in edges]
+
+
+def content(path: Path) -> bytes:
+    """The bytes of a file, unpacked if gzip has packed them."""
+    found = path.read_bytes()
+    return gzip.decompress(found) if found.startswith(b"\x1f\x8b") else found
 
 
 def _of_networkx(graph: Any, owners: list[Any] | None) -> tuple[int, list[tuple[int, int]]]:
@@ -32,9 +45,5 @@ def _of_networkx(graph: Any, owners: list[Any] | None) -> tuple[int, list[tuple[
     if len({weight for *_, weight in graph.edges(data="weight")}) > 1:
         warnings.warn("graph: the weights of its edges are not used: all links count the same", stacklevel=4)
     nodes = list(graph.nodes)
-    for order in (owners or [], list(range(len(nodes)))):
-        if set(order) == set(nodes):
-            nodes = order
-            break
-    numbers = {node: number for number, node in enumerate(nodes)}
+    numbers = dict(zip(nodes, peers_of(nodes, owners), strict=True))
     return len(numbers), [(numbers[a], numbers[b]) for a, b in graph.edges()]

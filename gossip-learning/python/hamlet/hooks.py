@@ -7,7 +7,6 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 import numpy as np
-import numpy.typing as npt
 
 from hamlet.data import plain
 from hamlet.functions import shaped
@@ -43,11 +42,9 @@ class Attack(Hook):
 
     KNOWN = ("honest", "own", "targets", "senders", "receivers", "strength", "round", "rng", "memory")
 
-    def __init__(
-        self, function: Callable[..., Any], honest: npt.NDArray[np.bool_], strength: float | None, seed: int
-    ) -> None:
+    def __init__(self, function: Callable[..., Any], strength: float | None, seed: int) -> None:
         super().__init__(seed, 1)
-        self.function, self.honest, self.strength = function, honest, strength
+        self.function, self.strength = function, strength
         self.wanted = named(function, self.KNOWN, "attack")
         if "strength" not in self.wanted:
             if strength is not None:
@@ -56,8 +53,8 @@ class Attack(Hook):
             default = inspect.signature(function).parameters["strength"].default
             self.strength = 1.0 if default is inspect.Parameter.empty else default
 
-    def __call__(self, models: Floats, senders: Whole, receivers: Whole) -> Floats:
-        rows = {"honest": self.honest, "own": senders, "targets": receivers}
+    def __call__(self, models: Floats, honest: Whole, senders: Whole, receivers: Whole) -> Floats:
+        rows = {"honest": honest, "own": senders, "targets": receivers}
         others: dict[str, Any] = {
             "senders": senders,
             "receivers": receivers,

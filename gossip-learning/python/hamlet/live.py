@@ -5,6 +5,7 @@ from __future__ import annotations
 import http.client
 import json
 import os
+import re
 import threading
 import time
 from collections.abc import Callable
@@ -24,6 +25,7 @@ from hamlet.rows import Rows
 from hamlet.task import unpacked
 from hamlet.trainer import Floats, Trainer, Turn, bound
 from hamlet.training import Training, by_round
+from hamlet.warn import warn
 
 if TYPE_CHECKING:
     from torch import nn
@@ -201,8 +203,17 @@ def join(
     if len(trainer.start) != about["parameters"]:
         raise ValueError(f"step has {len(trainer.start)} parameters, and the task's model {about['parameters']}")
     can_compare, counted = loss is not None or is_network(step), max(STEP_ROWS, min_rows)
+    stated = re.search(r"^norm_max = (\S+)", text, re.MULTILINE)
     return Peer(
-        node, about["task"], trainer, labels, rows, can_compare=can_compare, counted=counted, columns=column_names(X)
+        node,
+        about["task"],
+        trainer,
+        labels,
+        rows,
+        can_compare=can_compare,
+        counted=counted,
+        columns=column_names(X),
+        norm_max=float(stated[1]) if stated else np.inf,
     )
 
 
@@ -284,6 +295,7 @@ class Peer:
         can_compare: bool,
         counted: int = STEP_ROWS,
         columns: list[str] | None = None,
+        norm_max: float = np.inf,
     ) -> None:
         self.task = task
         """The name of the task."""
@@ -294,6 +306,7 @@ class Peer:
         self._node, self._trainer, self._labels = node, trainer, labels
         self._rows, self._can_compare = rows, can_compare
         self._counted, self._columns = min(rows, counted), columns
+        self._norm_max = norm_max
         self._models: Floats | None = None
         self._problem: BaseException | None = None
         self._is_over = threading.Event()
@@ -386,6 +399,9 @@ class Peer:
         learned = np.concatenate([self._learn(models, request["ages"], place) for place in range(len(models))])
         if not np.isfinite(learned).all():
             raise ValueError("step made a parameter that is no finite number: take a smaller learning rate")
+        if np.linalg.norm(learned, axis=1).max() > self._norm_max:
+            problem = f"the model's norm exceeds the task's norm_max, {self._norm_max:.3g}, so other peers refuse it"
+            warn(f"{problem}: scale features and labels, or make a task with a larger norm_max")
         self._models = learned
         self.rounds += 1
         return {"number": request["number"], "models": learned.tolist(), "rows": self._rows}

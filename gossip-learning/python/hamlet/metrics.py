@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import numpy as np
@@ -18,7 +18,7 @@ SCORES = {"y_score", "y_prob", "y_proba", "pred_decision"}
 
 
 class Metrics:
-    """Means over some honest peers, the same in each round."""
+    """Means over some honest peers, the same in each round. Each is judged on the test rows of its community."""
 
     def __init__(self, given: Any, asked: Any, trainer: Any, labels: Labels, test: Table) -> None:
         """`asked` answers with the models, and `trainer` knows their losses."""
@@ -45,34 +45,51 @@ class Metrics:
                 raise ValueError(f"metrics: {name} needs rows to judge by: set test=, and predict= for a step function")
             self.functions[name] = function
         self.asked, self.trainer, self.labels, self.test = asked, trainer, labels, test
+        self.triggered: Table | None = None
+        """Rows with the trigger and the target of a backdoor."""
 
     def add(self, point: dict[str, float], simulation: _native.Simulation, sample: int, seed: int) -> None:
         """Adds its columns to a line of the curve."""
-        if not self.functions:
+        if not self.functions and self.triggered is None:
             return
         for name in self.functions.keys() & point.keys():
             raise ValueError(f"metrics: the curve has a column {name!r} already: take another name")
         honest = np.flatnonzero(simulation.honest())
         peers = np.sort(np.random.default_rng(seed).permutation(honest)[:sample]).astype(np.uint32)
         models = simulation.models(peers.tolist())
-        found: dict[bool, Array] = {}
+        if self.triggered is not None:
+            hits = (self.asked.answer(model[None], self.triggered.X) == self.triggered.y for model in models)
+            point["backdoor_success"] = float(np.mean([one.mean() for one in hits]))
+        homes = simulation.communities()[peers]
+        values: dict[str, list[float]] = {name: [] for name in self.functions}
+        for home in np.intersect1d(homes, self.test.communities):
+            own = self.test.communities == home
+            test = self.test if own.all() else self.test[own]
+            for model in models[homes == home]:
+                for name, value in self._tested(model[None], test):
+                    values[name].append(value)
         for name, function in self.functions.items():
             if function == "train_loss":
                 # In central training one learner has all rows, and every peer its model.
                 owners = peers[:1] * 0 if len(self.trainer.rows.counts) == 1 else peers
-                values = self.trainer.losses(owners, models[: len(owners)])[self.trainer.rows.counts[owners] > 0]
-            elif function == "test_loss":
-                values = self.trainer.test_losses(models)
-            else:
-                raw = _wants_outputs(function)
-                found[raw] = found[raw] if raw in found else self._answers(models, raw)
-                values = [_number(function(self.labels.decode(self.test.y), one), name) for one in found[raw]]
-            point[name] = float(np.mean(values))
+                values[name] = self.trainer.losses(owners, models[: len(owners)])[self.trainer.rows.counts[owners] > 0]
+            point[name] = float(np.mean(values[name])) if len(values[name]) else np.nan
 
-    def _answers(self, models: Floats, raw: bool) -> Array:
+    def _tested(self, model: Floats, test: Table) -> Iterator[tuple[str, float]]:
+        """The metrics of one model on these rows. The outputs of many would not fit into memory."""
+        found: dict[bool, Array] = {}
+        for name, function in self.functions.items():
+            if function == "test_loss":
+                yield name, self.trainer.test_losses(model, test)[0]
+            elif function != "train_loss":
+                raw = _wants_outputs(function)
+                found[raw] = found[raw] if raw in found else self._answers(model, test.X, raw)[0]
+                yield name, _number(function(self.labels.decode(test.y), found[raw]), name)
+
+    def _answers(self, models: Floats, X: Array, raw: bool) -> Array:
         if raw:
-            return np.asarray(self.asked.outputs(models, self.test.X))
-        return self.labels.decode(self.asked.answer(models, self.test.X))
+            return np.asarray(self.asked.outputs(models, X))
+        return self.labels.decode(self.asked.answer(models, X))
 
 
 def _wants_outputs(function: Callable[..., Any] | str) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
+import numpy as np
 import numpy.typing as npt
 
 from hamlet import _native
@@ -19,7 +20,11 @@ class Native:
     name: str
     labels: Labels
     scaling: Scaling
+    level: float = 0.0
+    unit: float = 1.0
+    """The model learns (label - level) / unit."""
 
     def answer(self, models: Floats, X: npt.NDArray[Any]) -> Floats:
         """The labels that each model gives to these rows."""
-        return _native.predict(self.name, self.labels.count, models, self.scaling(X))
+        found = _native.predict(self.name, self.labels.count, models, self.scaling(X))
+        return found * np.float32(self.unit) + np.float32(self.level)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import copy
 import io
 import math
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from dataclasses import asdict
+from itertools import product
 from typing import Any
 
 import numpy as np
@@ -17,20 +17,23 @@ import torch
 from torch import Tensor, nn
 
 from hamlet.data import Array, Labels, Table
+from hamlet.inputs import EXACT, Inputs
 from hamlet.nets import probe
 from hamlet.nets.draws import Private, forked
 from hamlet.nets.engines import JUDGING, Batch, Copies, Looped, Vectorised
+from hamlet.nets.hooked import cloned, copy_gradient_hooks
 from hamlet.nets.layout import Layout, changing_buffers, own_copy, running_statistics
 from hamlet.nets.objective import Loss, Objective, Readout, scores
 from hamlet.nets.optimisers import Recipe, Stacked
+from hamlet.nets.unpacking import Unpacking
 from hamlet.rows import Rows, groups
 from hamlet.trainer import Floats, Places, Turn, Whole
 from hamlet.training import Training, Usual, by_round
 
 # The most numbers that rows, or gradients, of one call take: more would only fill memory.
 ROOM = 1 << 26
-# From here on a 32-bit float does not hold every whole number.
-EXACT = 1 << 24
+# The most numbers in one tensor while models are judged, unless a single row needs more.
+JUDGED = 1 << 20
 # Layers that train differently in eval mode.
 BY_MODE = (nn.modules.dropout._DropoutNd, nn.modules.batchnorm._BatchNorm)
 
@@ -42,6 +45,9 @@ class Asked:
         self.copies, self.readout, self.takes_integers = copies, readout, takes_integers
         self.start, self.device = copies.layout.start, copies.layout.device
         self.is_vectorised = False
+        self.inputs = copies.net.inputs if isinstance(copies.net, Unpacking) else None
+        self.widths: dict[torch.Size, int] = {}
+        self.frozen = copies.layout.fingerprint_of_rest(copies.net)
 
     @classmethod
     def loaded(cls, net: nn.Module, labels: Labels, about: dict[str, Any] | None) -> Asked:
@@ -49,6 +55,8 @@ class Asked:
         net = own_copy(net)
         if about is None:
             return Older(Copies(net, Layout(net, [])), labels)
+        if about.get("inputs"):
+            net = Unpacking(net, Inputs(**about["inputs"]))
         for name in set(about["buffers"]) - set(dict(net.named_buffers())):
             raise ValueError(f"model: it has no buffer {name!r}: name the network that the models were learned with")
         return cls(Copies(net, Layout(net, about["buffers"])), Readout(**about["readout"]), about["takes_integers"])
@@ -56,7 +64,17 @@ class Asked:
     def about(self) -> dict[str, Any]:
         """What training has found out about the network, for JSON."""
         buffers = self.copies.layout.buffers
-        return {"buffers": buffers, "readout": asdict(self.readout), "takes_integers": self.takes_integers}
+        found = {"buffers": buffers, "readout": asdict(self.readout), "takes_integers": self.takes_integers}
+        return found | {"frozen": self.frozen.tolist(), "inputs": self.inputs and asdict(self.inputs)}
+
+    def check_frozen(self, then: Any) -> None:
+        """Refuses a network whose `frozen` differs from that of a saved run, if that has kept it."""
+        if then is None:
+            return
+        then = np.reshape(then, (-1, 2))
+        if then.shape != self.frozen.shape or (abs(then - self.frozen) > 1e-5 * then[:, :1]).any():
+            problem = "its frozen parameters or constant buffers differ from those of that run, which keeps no copy"
+            raise ValueError(f"model: {problem}: give the network that it began with, by the same seed or state_dict")
 
     def tensor(self, X: Array) -> Tensor:
         """Rows as the network takes them."""
@@ -72,7 +90,14 @@ class Asked:
 
     def module(self, model: Floats) -> nn.Module:
         """The network with these parameters, ready to predict."""
-        return self.copies.module(torch.from_numpy(model))
+        filled = self.copies.module(torch.from_numpy(model))
+        return filled.net if isinstance(filled, Unpacking) else filled
+
+    def most_rows(self, X: Tensor) -> int:
+        """How many of these rows are judged in one call."""
+        if X.shape[1:] not in self.widths:
+            self.widths[X.shape[1:]] = probe.row_width(self.copies.judge, X)
+        return max(1, JUDGED // self.widths[X.shape[1:]])
 
     def _over(self, models: Floats, X: Tensor, make: Callable[[Tensor, slice], Tensor]) -> Array:
         """What `make` makes of the outputs of all models on all rows, in pieces that fit into memory."""
@@ -80,13 +105,17 @@ class Asked:
             return np.empty((len(models), 0), np.float32)
         if len(models) > 1 and (models[0] == models[-1]).all() and (models == models[0]).all():
             return self._over(models[:1], X, make).repeat(len(models), axis=0)
-        most = _most_rows(X)
-        pieces = [slice(row, row + most) for row in range(0, len(X), most)]
-        found = [
-            torch.cat([make(self.copies.outputs(some, X[rows], self.is_vectorised), rows) for rows in pieces], 1).cpu()
-            for some in torch.split(torch.from_numpy(models).to(self.device), max(1, most // len(X)))
-        ]
-        return torch.cat(found).numpy()
+        most, found = self.most_rows(X), np.empty(0)
+        together = max(1, most // len(X))
+        for first, row in product(range(0, len(models), together), range(0, len(X), most)):
+            some, rows = slice(first, first + together), slice(row, row + most)
+            weights = torch.from_numpy(models[some]).to(self.device)
+            piece = make(self.copies.outputs(weights, X[rows], self.is_vectorised), rows).cpu().numpy()
+            # Pieces that were kept apart would lie between the freed outputs, and keep their memory from being reused.
+            if not found.size:
+                found = np.empty((len(models), len(X), *piece.shape[2:]), piece.dtype)
+            found[some, rows] = piece
+        return found
 
 
 class Older(Asked):
@@ -116,7 +145,11 @@ class Network:
         if not net.training and any(isinstance(layer, BY_MODE) for layer in net.modules()):
             problem = "the network is in eval mode, so it trains without dropout and with frozen statistics"
             warnings.warn(f"{problem}: call .train() first, unless you want that", stacklevel=5)
+        if any(type(one).__module__.startswith("opacus") for one in (*net.modules(), training.optimizer)):
+            remedy = "give the plain network and optimiser, or clip and add noise in a step function"
+            raise ValueError(f"model: Opacus ties one optimiser to one network, and each peer trains a copy: {remedy}")
         self.net, self.loss, self.training, self.is_live = own_copy(net), loss, training, is_live
+        copy_gradient_hooks(net, self.net)
         self.device = Layout(self.net, []).device
         self.recipe = None
         if training.optimizer is not None:
@@ -125,7 +158,7 @@ class Network:
     def label(self, X: Array, y: Array, task: str | None, classes: Any) -> Labels:
         """Finds out what the network makes of these rows, and so what their labels are."""
         with self._draws(0):
-            takes_integers, out = _first_output(copy.deepcopy(self.net).eval(), X, self.device)
+            takes_integers, out = _first_output(cloned(self.net).eval(), X, self.device)
             self.objective = Objective.of(out, y, self.loss, task, classes)
             buffers = changing_buffers(self.net, _tensor(_example(X), takes_integers, self.device))
         self.asked = Asked(Copies(self.net, Layout(self.net, buffers)), self.objective.readout, takes_integers)
@@ -178,6 +211,8 @@ class Network:
         rates = self._rates(peers, ages, round)
         # Each model has an optimiser of its own; local ones come after all global ones.
         owners = peers.astype(np.int64) + is_local * len(self.rows.counts)
+        if self.training.reset_optimizer:
+            self.engine.reset(owners)
         with self._draws(seed), torch.enable_grad():
             for active, index, sizes in self.training.batches(self.rows, peers, self.least, round, seed):
                 for some in self._groups(sizes, self.engine.kinds(owners[active])):
@@ -223,7 +258,9 @@ class Network:
         owning = np.flatnonzero(self.rows.counts[peers])
         sizes = self.rows.counts[peers[owning]].astype(np.int64)
         with self._draws(self.seed):
-            for some in self._groups(sizes, np.zeros_like(sizes)) if len(owning) else ():
+            for some in (
+                groups(sizes, np.zeros_like(sizes), self.pads, self.asked.most_rows(self.X)) if len(owning) else ()
+            ):
                 places = _as_slice(owning[some])
                 batch = self._batch(self.rows.index[peers[places]], sizes[some])
                 found[places] = (
@@ -231,14 +268,15 @@ class Network:
                 )
         return found
 
-    def test_losses(self, models: Floats) -> Floats:
-        """The loss of each model on the test rows."""
-        copies, most, found = self.asked.copies, _most_rows(self.X_test), np.zeros(len(models), np.float32)
+    def test_losses(self, models: Floats, test: Table) -> Floats:
+        """The loss of each model on these test rows."""
+        rows, labels = self.asked.tensor(test.X), torch.from_numpy(test.y).to(self.device)
+        copies, most, found = self.asked.copies, self.asked.most_rows(rows), np.zeros(len(models), np.float32)
         with self._draws(self.seed), JUDGING, torch.no_grad():
             for place, model in enumerate(torch.from_numpy(models)):
                 copies.layout.fill(copies.judge, model)
-                for X, y in zip(torch.split(self.X_test, most), torch.split(self.y_test, most), strict=True):
-                    found[place] += float(self.objective(copies.judge(X.clone()), y)) * len(y) / len(self.y_test)
+                for X, y in zip(torch.split(rows, most), torch.split(labels, most), strict=True):
+                    found[place] += float(self.objective(copies.judge(X.clone()), y)) * len(y) / len(test)
         return found
 
     def predict(self, models: Floats) -> Floats:
@@ -321,11 +359,6 @@ def _first_output(judge: nn.Module, X: Array, device: torch.device) -> tuple[boo
         return as_integers, out
     reasons = "; as integers: ".join(map(str, problems if forms[0] is False else problems[::-1]))
     raise ValueError(f"model: it takes no rows of the shape {X.shape[1:]}, as those of X: {reasons}") from problems[-1]
-
-
-def _most_rows(X: Tensor) -> int:
-    """The rows that are judged in one call. Hidden layers are about as wide as rows, or wider."""
-    return max(1, ROOM // (8 * max(math.prod(X.shape[1:]), 64)))
 
 
 def _as_slice(places: Places) -> Any:

@@ -6,7 +6,7 @@ import json
 import os
 import sys
 import zipfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol
@@ -70,6 +70,7 @@ class Run:
     """The columns of the data frame that was learned from; `predict` finds them by name."""
     _hands: tuple[Array, Array] | None = None
     _checkpoint: Checkpoint | None = None
+    _conditions: Sequence[tuple[str, float | None, float]] = ()
 
     def __repr__(self) -> str:
         rounds = int(self.curve["round"].iloc[-1]) if len(self.curve) else 0
@@ -80,6 +81,15 @@ class Run:
     def error(self) -> float:
         """The mean error of honest peers when they were judged last."""
         return float(self.curve["error_mean"].iloc[-1]) if len(self.curve) else float("nan")
+
+    @property
+    def conditions(self) -> pd.DataFrame:
+        """What was `asked` for beside what `happened`: shares of Byzantine peers, offline peers and lost messages.
+
+        Below them are counts of adversaries, departures, refused messages, and honest ones refused by bounds or jury.
+        """
+        table = pd.DataFrame(list(self._conditions), columns=["condition", "asked", "happened"])
+        return table.set_index("condition").astype(float)
 
     @property
     def partition(self) -> list[Array]:
@@ -103,6 +113,8 @@ class Run:
         """The labels that a peer's model gives to these rows; the first honest peer's if none is named."""
         if self._answers is None:
             raise ValueError("this run was loaded without its model: write hamlet.load(path, model)")
+        if inputs := getattr(self._answers, "inputs", None):
+            X = inputs.packed(X)
         rows = features(in_order(X, self.columns), keeps_integers=hasattr(self._answers, "module"))
         numbers = self._answers.answer(self._newest(peer, kind)[None], rows)[0]
         if self.classes is not None and not np.isin(numbers, np.arange(len(self.classes))).all():
@@ -118,8 +130,10 @@ class Run:
             return module(newest)
         return Model(newest, lambda X: self.predict(X, peer, kind))
 
-    def plot(self, ax: Any = None) -> Any:
-        """Draws errors by rounds, and returns the axes of Matplotlib."""
+    def plot(self, ax: Any = None, *, x: str = "round") -> Any:
+        """Draws errors by `round`, `bytes` or another column, and returns the axes of Matplotlib."""
+        if x not in self.curve:
+            raise ValueError(f"there is no column {x!r}: the curve has {', '.join(self.curve.columns)}")
         ax = ax or new_axes()
         curves = {"error_mean": "own community"}
         if len(np.unique(self.communities)) > 1:
@@ -128,8 +142,10 @@ class Run:
             curves = {name: f"local models, {label}" for name, label in curves.items()}
             curves["global_error_mean"] = "global models, all rows"
         for name, label in curves.items():
-            ax.plot(self.curve["round"], self.curve[name], label=label)
-        ax.set(xlabel="round", ylabel="error", ylim=(0, None))
+            ax.plot(self.curve[x], self.curve[name], marker="o" if len(self.curve) == 1 else None, label=label)
+        # An earlier run on these axes has fixed their limits.
+        ax.autoscale(axis="y")
+        ax.set(xlabel=x, ylabel="error", ylim=(0, None))
         if len(curves) > 1:
             ax.legend()
         return ax
@@ -142,6 +158,7 @@ class Run:
             "columns": np.array(self.curve.columns, dtype=str),
             "settings": np.array(json.dumps({"finished": self.finished, **self.settings}, default=_for_json)),
             "parameters": self.parameters,
+            "conditions": np.array(json.dumps(self._conditions)),
             "ages": self.ages,
             "honest": self.honest,
             "communities": self.communities,
@@ -153,6 +170,7 @@ class Run:
         if isinstance(self._answers, Native):
             scaling = self._answers.scaling
             arrays |= {"mean": scaling.mean, "deviation": scaling.deviation, "intercept": np.array(scaling.intercept)}
+            arrays["label_scaling"] = np.array([self._answers.level, self._answers.unit])
         if about := getattr(self._answers, "about", None):
             arrays["network"] = np.array(json.dumps(about()))
         if self.columns is not None:
@@ -194,7 +212,7 @@ def load(path: str | os.PathLike[str], model: Any = None) -> Run:
     answers: Answers | None = None
     if "mean" in kept:
         scaling = Scaling(kept["mean"], kept["deviation"], bool(kept["intercept"]))
-        answers = Native(settings["model"], labels, scaling)
+        answers = Native(settings["model"], labels, scaling, *map(float, kept.get("label_scaling", ())))
     elif model is not None:
         answers = _ask(model, labels, kept["parameters"][0], json.loads(str(kept.get("network", "null"))))
     curve = pd.DataFrame(kept["curve"], columns=list(kept["columns"]))
@@ -214,6 +232,7 @@ def load(path: str | os.PathLike[str], model: Any = None) -> Run:
         columns=kept["features"].tolist() if "features" in kept else None,
         _hands=(kept["partition_rows"], kept["partition_counts"]) if "partition_rows" in kept else None,
         _checkpoint=Checkpoint(lambda: state, []) if state else None,
+        _conditions=json.loads(str(kept.get("conditions", "[]"))),
     )
 
 
@@ -236,6 +255,7 @@ def _ask(model: Any, labels: Labels, newest: Floats, about: dict[str, Any] | Non
         if len(network.start) != len(newest):
             problem = f"it has {len(network.start)} parameters, and the models that were saved {len(newest)}"
             raise ValueError(f"model: {problem}: name the network that they were learned with")
+        network.check_frozen((about or {}).get("frozen"))
         return network
     from hamlet.functions import Functions
 

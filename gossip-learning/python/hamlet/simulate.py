@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from hamlet import arguments
+from hamlet.backdoor import Backdoor
 from hamlet.experiment import Experiment
 from hamlet.results import Run, is_network
 from hamlet.trainer import decay
@@ -27,6 +29,7 @@ def learn(
     loss: Callable[..., Any] | None = None,
     lr: float | Callable[[Any], Any] | by_round | None = None,
     optimizer: Any = None,
+    reset_optimizer: bool | None = None,
     batch_size: int | None = None,
     local_steps: int | None = None,
     local_epochs: int | None = None,
@@ -40,6 +43,8 @@ def learn(
     rounds: int = 400,
     algorithm: str = "gossip",
     participation: float | None = None,
+    train_first: bool | None = None,
+    compression: str | None = None,
     models_per_round: int | None = None,
     merge: str | None = None,
     partner: str | None = None,
@@ -53,8 +58,11 @@ def learn(
     message_loss: float | None = None,
     delay: float | str | None = None,
     churn: float | str | None = None,
+    trace: str | os.PathLike[str] | None = None,
+    pings: str | os.PathLike[str] | None = None,
+    round_s: float | None = None,
     byzantine: float | Sequence[int] | None = None,
-    attack: str | Callable[..., Any] | None = None,
+    attack: str | Backdoor | Callable[..., Any] | None = None,
     attack_strength: float | None = None,
     defence: str | Callable[..., Any] | None = None,
     defence_models: int | None = None,
@@ -62,20 +70,22 @@ def learn(
     norm_max: float | None = None,
     metrics: Mapping[str, Any] | Sequence[Any] | None = None,
     sample: int = 100,
+    eval_every: int | None = None,
     resume: Run | None = None,
     seed: int = 1,
     progress: bool | None = None,
 ) -> Run:
     """Simulates peers that learn one task together and keep their rows.
 
-    Every argument has an effect, or is refused by its name. Ctrl-C ends the run after its round and returns what there
-    is so far, with `finished` False; a second Ctrl-C ends it at once, and then it cannot be resumed.
+    An argument without effect is refused by its name, or gets a warning. Ctrl-C ends the run after its round and
+    returns what there is so far, with `finished` False; a second Ctrl-C ends it at once, and then it cannot be resumed.
 
     Args:
         model: A PyTorch network; a function `step(parameters, rows, mask)` that returns the parameters of B peers after
             one step, [B, P]; or a model of Hamlet's own by its name: `pegasos`, `logistic`, `adaline`, `linear`,
             `mlp:hidden=32`, `kmeans:centres=5`.
         X: Rows: an array, a data frame or a tensor; or, without y, a `Dataset` or `DataLoader` of (row, label).
+            A network also takes a dictionary of arrays, such as a tokenizer's output, and gets them by keyword.
         y: A label for each row. Numbers with a decimal point are a regression, all others classes, unless the
             network's loss or `task` says otherwise. Networks also take many labels for a row, as numbers.
         test: Rows to judge by: `(X_test, y_test)`, with their communities as a third part if there are any; a
@@ -91,6 +101,7 @@ def learn(
             rounds, on clipped gradients.
         optimizer: For a network, in place of plain gradient steps: `torch.optim.Adam(net.parameters())`, or a class or
             function that makes an optimiser of parameters. Each peer begins with a new one, and keeps its state.
+        reset_optimizer: Whether each peer begins every round with a new optimiser, as stateless clients of FedAvg do.
         batch_size: The rows of one step; all of a peer's if not given.
         local_steps: Steps of a network in each round.
         local_epochs: In place of that, passes over a peer's rows in each round; one if neither is given.
@@ -100,13 +111,17 @@ def learn(
         predict: For a step function: `predict(parameters, X)`, the label of each row by each model, [B, N], or scores
             of classes, [B, N, C]. Without it there are no errors in the curve.
         scale: Whether Hamlet's own models see features with mean 0 and variance 1, as they do unless this is False.
-            Other models get X as it is.
+            `mlp` then also standardises the labels of a regression. Other models get X as it is.
         peers: The number of peers; one for each row if not given.
         deal: Who owns which rows: `one` each, `even`, by `community`, or with skewed labels, `dirichlet:0.3`; an
             owner for each row, any label; or, for each peer, a list of places in X.
         rounds: The number of rounds. In each, every peer that is online sends its model and learns.
         algorithm: `gossip`, or a baseline: `central`, `local`, `fedavg`, `d-psgd`, `epidemic`.
-        participation: The share of the peers that FedAvg chooses in each round; all if not given.
+        participation: The share of the online peers that FedAvg chooses in each round; all if not given.
+        train_first: Whether gossip and D-PSGD train before they send, so that models are judged after averaging, as
+            those of FedAvg and epidemic learning are. Otherwise a round ends with training.
+        compression: What peers send of a model: a random share of its parameters, `subsample:0.1`; those that changed
+            most, `top-k:0.1`; or so many bits of each, `quantise:8`. The server of FedAvg sends its model whole.
         models_per_round: All peers take each round together, send to so many others, and average what came: the same
             as `merge="average:5"`, and the only way for models that are not Hamlet's own.
         merge: When a model arrives: `mu` merge, then learn; `um` learn, then merge; `rw` only learn; or `average:5`.
@@ -123,22 +138,31 @@ def learn(
         message_loss: The share of the messages that are lost.
         delay: Rounds that a message takes: 1, or `1..10`.
         churn: The share of the peers that are offline: 0.1, or `0.1:mu=0,sigma=1`.
+        trace: In place of `churn`, a file with a line `peer,from_s,to_s` for each session. Its peers are owners' names
+            or peers' numbers; other names are assigned at random.
+        pings: In place of `delay`, a file with a matrix of round-trip times in milliseconds. Peers get the hosts of
+            their names, or else random ones.
+        round_s: The seconds of a round, for `trace` and `pings`.
         byzantine: The share of the peers that are Byzantine, or a list of their numbers.
         attack: What they do, such as `little-is-enough`; a wrong name lists all. Or a function that returns what they
             send in a round, one model for all M messages, [P], or for each, [M, P]. It gets the arguments that it
             names: `honest`, the honest models, [H, P]; `own` and `targets`, those of each message's sender and
             receiver, [M, P]; their numbers `senders` and `receivers`; `strength`; `round`; `rng`; and a dict `memory`.
+            Or a `hamlet.Backdoor`.
         attack_strength: The strength of the attack, such as the z of `little-is-enough`.
         defence: How honest peers merge, such as `jury`; a wrong name lists all. Or a function that returns one peer's
             merged model, [P]. It gets the arguments that it names: `own`, [P]; `received`, [K, P]; `senders`; `peer`;
-            `loss(models)`, on the peer's rows; `round`; `rng`; and a dict `memory` of this peer.
+            `loss(models)`, on the peer's rows; `round`; `rng`; and a dict `memory` of this peer. Under FedAvg the
+            server merges, as the peer after the last, and has no `loss`.
         defence_models: The number of received models that a defence looks at.
         defence_share: The share of Byzantine peers that a classic defence assumes; the true one if not given.
         norm_max: The largest Euclidean norm of an honest model that is not Hamlet's own: longer ones are refused.
-            Without Byzantine peers there is no bound.
+            If not given, 1e15, which only prevents overflow.
         metrics: Further columns of the curve, as a list or by name: `train_loss`, `test_loss`, `function(y, predicted)`
             such as scikit-learn's `f1_score`, or `function(y, outputs)` for the model's raw outputs.
         sample: The number of honest peers that are judged each time.
+        eval_every: Models are judged every so many rounds, and after the last. If not given, in each of the first 100
+            rounds, every tenth up to 1,000, and so on.
         resume: A run to go on from, until `rounds` are done in all. Give the same other arguments as then.
         seed: The seed of everything random, except for the parameters that a network comes with.
         progress: Whether to show progress; if not given, at terminals and in notebooks.

@@ -11,7 +11,9 @@ import numpy as np
 import pandas as pd
 
 from hamlet.data import Array, Labels, Table, column_names, features, in_order, is_dataset, one_each, plain
+from hamlet.names import ordered
 from hamlet.trainer import Places, Whole
+from hamlet.warn import warn
 
 
 @dataclass(frozen=True)
@@ -59,9 +61,14 @@ class Task:
     """Their names, in the order of their numbers."""
     places: Places
     """The place in X of each row to learn from."""
-    rows: int
-    """The number of rows in X."""
+    homes: Whole
+    """The community of each row in X."""
     columns: list[str] | None
+
+    @property
+    def rows(self) -> int:
+        """The number of rows in X."""
+        return len(self.homes)
 
     @classmethod
     def of(
@@ -76,7 +83,7 @@ class Task:
     ) -> Task:
         """Reads what the arguments of `hamlet.learn` hold; `label` says what the labels of some rows are."""
         given, columns = Given.of(X, y, communities, for_network), column_names(X)
-        count = len(given.X)
+        count, homes = len(given.X), given.communities
         order = np.random.default_rng(seed).permutation(count)
         if not isinstance(test, tuple):
             if not (isinstance(test, Real) and 0 <= float(test) < 1):
@@ -85,7 +92,7 @@ class Task:
             table, kept = given.table(labels, "y"), count - int(np.ceil(count * float(test)))
             if not kept:
                 raise ValueError(f"test={test}: none of the {count} rows is left to learn from: write a smaller share")
-            return cls(labels, table[order[:kept]], table[order[kept:]], given.names, order[:kept], count, columns)
+            return cls(labels, table[order[:kept]], table[order[kept:]], given.names, order[:kept], homes, columns)
         wanted = {"X_test": X, "y_test": y, "communities_test": communities}
         names = [part for part, known in wanted.items() if known is not None]
         if len(test) != len(names):
@@ -96,11 +103,12 @@ class Task:
         judged = Given.of(X_test, parts.get("y_test"), parts.get("communities_test"), for_network, given)
         labels = label(given.X, np.concatenate([given.y, judged.y]))
         return cls(
-            labels, given.table(labels, "y")[order], judged.table(labels, "y_test"), given.names, order, count, columns
+            labels, given.table(labels, "y")[order], judged.table(labels, "y_test"), given.names, order, homes, columns
         )
 
-    def hands(self, deal: Any) -> tuple[list[Any], tuple[Whole, Whole]]:
-        """The names of the peers; their rows to learn from, one peer after another, and the number of each one's.
+    def hands(self, deal: Any) -> tuple[list[Any], tuple[Whole, Whole], list[int]]:
+        """The names of the peers; their rows to learn from, one peer after another, and the number of each one's;
+        and their communities, each that of its first row to learn from, or else of one to judge by.
 
         `deal` names an owner for each row of X, or holds the places in X of each peer's rows.
         """
@@ -108,12 +116,15 @@ class Task:
         place[self.places] = np.arange(len(self.places))
         if not isinstance(deal, Mapping) and not _holds_lists(deal):
             owners = _for_each_row(deal, self.rows, "deal")
-            names, numbers = np.unique(owners, return_inverse=True)
-            numbers = numbers[self.places]
+            names, first, numbers = np.unique(owners, return_index=True, return_inverse=True)
+            order = ordered(names.tolist())
+            names, first, numbers = names[order], first[order], np.argsort(order)[numbers[self.places]]
             rows, counts = np.argsort(numbers, kind="stable"), np.bincount(numbers, minlength=len(names))
-            return names.tolist(), (rows.astype(np.uint32), counts.astype(np.uint32))
-        lists = dict(sorted(deal.items())) if isinstance(deal, Mapping) else dict(enumerate(deal))
-        hands = []
+            first[counts > 0] = self.places[np.unique(numbers, return_index=True)[1]]
+            return names.tolist(), (rows.astype(np.uint32), counts.astype(np.uint32)), self.homes[first].tolist()
+        items = list(deal.items() if isinstance(deal, Mapping) else enumerate(deal))
+        lists = dict(items[peer] for peer in ordered([name for name, _ in items]))
+        hands, homes = [], []
         for peer, given in lists.items():
             index = plain(given if hasattr(given, "__array__") else list(given))
             if index.size and not (index.ndim == 1 and index.dtype.kind in "iu"):
@@ -122,9 +133,11 @@ class Task:
                 raise ValueError(f"deal[{peer!r}] holds {wrong}, and X has the rows 0 to {self.rows - 1}")
             hand = place[index.astype(np.int64)]
             hands.append(hand[hand >= 0])
+            homes.append(int(self.homes[index[np.argmax(hand >= 0)]]) if len(hand) else 0)
         if not any(map(len, hands)):
             raise ValueError("deal: no peer has a row to learn from")
-        return list(lists), (np.concatenate(hands).astype(np.uint32), np.array([len(one) for one in hands], np.uint32))
+        sizes = np.array([len(one) for one in hands], np.uint32)
+        return list(lists), (np.concatenate(hands).astype(np.uint32), sizes), homes
 
 
 def unpacked(X: Any, y: Any, name: str, seed: int, given: dict[str, Any]) -> tuple[Any, Any, dict[str, Any]]:
@@ -157,6 +170,8 @@ def _for_each_row(values: Any, rows: int, name: str) -> Array:
     found = plain(values)
     if found.shape != (rows,):
         raise ValueError(f"{name} has the shape {found.shape}, and there are {rows} rows: give one for each")
+    for row in np.flatnonzero(pd.isna(found))[:1]:
+        warn(f"{name}[{row}] is missing, which counts as a name of its own: fill it in, or leave its row out")
     if found.dtype.kind == "O":
         found = pd.Series(found).infer_objects().to_numpy()
     return found.astype(str) if found.dtype.kind == "O" else found

@@ -59,6 +59,7 @@ class Training:
     local_epochs: int | None = None
     shuffle: bool | None = None
     max_grad_norm: float | None = None
+    reset_optimizer: bool | None = None
 
     def __post_init__(self) -> None:
         for name in ("batch_size", "local_steps", "local_epochs"):
@@ -69,6 +70,8 @@ class Training:
             raise ValueError("local_steps and local_epochs exclude each other: leave one out")
         if self.shuffle is not None and self.batch_size is None:
             raise ValueError("shuffle: without batch_size a step takes all rows of a peer: set batch_size too")
+        if self.reset_optimizer and self.optimizer is None:
+            raise ValueError("reset_optimizer: plain gradient steps keep no state: set optimizer too")
         lr: Any = self.lr
         is_number = isinstance(lr, Real) and 0 <= float(lr) < math.inf
         if not (lr is None or is_number or callable(lr) or isinstance(lr, by_round)):

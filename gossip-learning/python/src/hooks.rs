@@ -4,7 +4,7 @@ use hamlet_gossip_learning::arena::{Forgery, Kind, Meeting};
 use numpy::{PyArray1, PyArrayMethods, PyReadonlyArrayDyn};
 use pyo3::prelude::*;
 
-/// Calls `function(models, senders, receivers)`, which returns a model for each message.
+/// Calls `function(models, honest, senders, receivers)`, which returns a model for each message.
 pub fn attack(function: &Py<PyAny>) -> impl FnMut(Forgery<'_>, &mut [f32]) -> PyResult<()> {
     move |forgery, out| {
         Python::attach(|py| {
@@ -12,6 +12,7 @@ pub fn attack(function: &Py<PyAny>) -> impl FnMut(Forgery<'_>, &mut [f32]) -> Py
             let shape = [forgery.models.len() / width, width];
             let given = (
                 PyArray1::from_slice(py, forgery.models).reshape(shape)?,
+                PyArray1::from_slice(py, forgery.honest),
                 PyArray1::from_slice(py, forgery.senders),
                 PyArray1::from_slice(py, forgery.receivers),
             );

@@ -2,13 +2,14 @@
 //! interpreter's lock. The Python half (`hamlet/`) prepares arrays and calls it.
 
 mod caller;
+mod files;
 mod hooks;
 mod options;
 mod simulation;
 mod world;
 
 use hamlet_gossip_learning::{Row, model::Model, plan::Plan};
-use numpy::{PyArray2, PyArrayMethods, PyReadonlyArray1, PyReadonlyArray2, PyUntypedArrayMethods};
+use numpy::{PyArray2, PyReadonlyArray2, PyUntypedArrayMethods};
 use options::Labels;
 use pyo3::prelude::*;
 
@@ -40,31 +41,11 @@ fn predict<'py>(
     Ok(PyArray2::from_vec2(py, &answers)?)
 }
 
-/// The product of a sparse matrix and `models`: each receiver gets the sum of its senders' models, each times its weight.
-#[pyfunction]
-fn mix<'py>(
-    py: Python<'py>,
-    models: PyReadonlyArray2<'py, f32>,
-    receivers: PyReadonlyArray1<'py, u32>,
-    senders: PyReadonlyArray1<'py, u32>,
-    weights: PyReadonlyArray1<'py, f32>,
-) -> PyResult<Bound<'py, PyArray2<f32>>> {
-    let (peers, width) = (models.shape()[0], models.shape()[1]);
-    let mixed = PyArray2::zeros(py, [peers, width], false);
-    let mut room = mixed.readwrite();
-    let (sums, models) = (room.as_slice_mut()?, models.as_slice()?);
-    let ways = receivers.as_slice()?.iter().zip(senders.as_slice()?);
-    for ((to, from), weight) in ways.zip(weights.as_slice()?) {
-        let sum = &mut sums[*to as usize * width..][..width];
-        let model = &models[*from as usize * width..][..width];
-        (sum.iter_mut().zip(model)).for_each(|(sum, entry)| *sum += weight * entry);
-    }
-    Ok(mixed)
-}
-
 #[pymodule]
 fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<simulation::Simulation>()?;
-    module.add_function(wrap_pyfunction!(mix, module)?)?;
+    module.add_function(wrap_pyfunction!(files::read_graph, module)?)?;
+    module.add_function(wrap_pyfunction!(files::read_pings, module)?)?;
+    module.add_function(wrap_pyfunction!(files::read_trace, module)?)?;
     module.add_function(wrap_pyfunction!(predict, module)?)
 }

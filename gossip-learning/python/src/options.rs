@@ -2,7 +2,7 @@
 
 use hamlet_gossip_learning::{
     Task,
-    arena::Arena,
+    arena::{self, Algorithm, Arena},
     plan::{Plan, PlanError},
 };
 use pyo3::{exceptions::PyValueError, prelude::*};
@@ -32,6 +32,10 @@ pub struct Options {
     pub attack_strength: Option<f32>,
     /// The share of Byzantine peers that a classic defence assumes.
     pub defence_share: Option<f64>,
+    pub algorithm: String,
+    pub participation: Option<f64>,
+    pub train_first: Option<bool>,
+    pub compression: Option<String>,
 }
 
 impl Options {
@@ -51,6 +55,23 @@ impl Options {
             arena.assume_byzantine(share);
         }
         Ok(())
+    }
+
+    /// The algorithm and its compression.
+    pub fn of_arena(&self) -> PyResult<arena::Options> {
+        let mut options = arena::Options::default();
+        options.algorithm = match &self.algorithm[..] {
+            "epidemic" => Algorithm::Epidemic,
+            "d-psgd" => Algorithm::DPsgd,
+            "fedavg" => Algorithm::FedAvg(self.participation.unwrap_or(1.0)),
+            _ => Algorithm::Gossip,
+        };
+        options.trains_first = self.train_first.unwrap_or(false);
+        if let Some(text) = &self.compression {
+            let wrong = |problem| PyValueError::new_err(format!("compression={text:?}: {problem}"));
+            options.compression = Some(text.parse().map_err(wrong)?);
+        }
+        Ok(options)
     }
 
     /// The same for the library.

@@ -4,11 +4,11 @@ use crate::{
     caller::Caller,
     hooks,
     options::{Options, explain},
-    world::{Given, Stage},
+    world::{Given, Stage, Table, table},
 };
 use hamlet_gossip_learning::{
     Partition, Task,
-    arena::{Forge, Hooks, Kind, Merge},
+    arena::{Availability, Forge, Hooks, Kind, Latencies, Merge, Share},
     experiment::{Experiment, Point},
     model::{Foreign, Learner, Model},
     plan::Plan,
@@ -91,6 +91,34 @@ impl Simulation {
         })
     }
 
+    /// Sets the algorithm, the `sessions` of all peers and the `delays` between their hosts, both in rounds. It has to be
+    /// called before the first step, after any `restore`.
+    fn connect(
+        &mut self,
+        sessions: Option<Vec<(usize, f64, f64)>>,
+        delays: Option<PyReadonlyArray2<'_, f64>>,
+    ) -> PyResult<()> {
+        let (mut options, arena) = (self.options.of_arena()?, &mut self.experiment.arena);
+        options.availability = sessions.map(|sessions| {
+            let mut peers = vec![Vec::new(); arena.peers()];
+            for (peer, start, end) in sessions {
+                peers[peer].push(start..end);
+            }
+            Availability::new(peers)
+        });
+        let delays = delays.as_ref().map(|delays| delays.as_array());
+        options.latencies =
+            delays.map(|all| Latencies::new(all.nrows(), |from, to| all[[from, to]]));
+        let set = arena.set_options(options);
+        set.map_err(|problem| PyValueError::new_err(problem.to_string()))
+    }
+
+    /// Replaces the rows to learn from by as many others, with the same owners.
+    fn replace_rows(&mut self, rows: Table<'_>) -> PyResult<()> {
+        self.stage.data.train = table(&rows, self.stage.data.task)?.0;
+        Ok(())
+    }
+
     /// One round. Models of the user's own learn by `trainer`; `attack` and `defence` are as in `hamlet/hooks.py`.
     fn step(
         &mut self,
@@ -123,14 +151,13 @@ impl Simulation {
         })
     }
 
-    /// Counts a round of another algorithm, which ended in these models: one for each peer, or one for all.
+    /// Counts a round without messages, which ended in these models: one for each peer, or one for all.
     fn adopt(
         &mut self,
         models: PyReadonlyArray2<'_, f32>,
         ages: PyReadonlyArray1<'_, u32>,
-        messages: u64,
     ) -> PyResult<()> {
-        (self.experiment.arena).adopt_round(models.as_slice()?, ages.as_slice()?, messages);
+        (self.experiment.arena).adopt_round(models.as_slice()?, ages.as_slice()?, 0);
         Ok(())
     }
 
@@ -165,7 +192,8 @@ impl Simulation {
 
     /// All peers and messages as they are now, for `restore`.
     fn state<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyArray1<u8>>> {
-        let state = bincode::serde::encode_to_vec(&self.experiment, bincode::config::standard());
+        let state = (&self.experiment, self.experiment.arena.supplement());
+        let state = bincode::serde::encode_to_vec(state, bincode::config::standard());
         let state = state.map_err(|problem| PyValueError::new_err(problem.to_string()))?;
         Ok(PyArray1::from_vec(py, state))
     }
@@ -175,7 +203,14 @@ impl Simulation {
         let wrong = |problem: &dyn Display| PyValueError::new_err(format!("resume: {problem}"));
         let read =
             bincode::serde::decode_from_slice(state.as_slice()?, bincode::config::standard());
-        let (mut stored, _): (Experiment, _) = read.map_err(|problem| wrong(&problem))?;
+        let (mut stored, length): (Experiment, _) = read.map_err(|problem| wrong(&problem))?;
+        // The state of an earlier release ends here.
+        if let rest @ [_, ..] = &state.as_slice()?[length..] {
+            let read = bincode::serde::decode_from_slice(rest, bincode::config::standard());
+            stored
+                .arena
+                .restore(read.map_err(|problem| wrong(&problem))?.0);
+        }
         let (now, then) = (&self.experiment.arena, &stored.arena);
         if now.peers() != then.peers() || now.learner().parameters() != then.learner().parameters()
         {
@@ -282,6 +317,26 @@ impl Simulation {
         let rows = PyArray1::from_iter(py, hands().flatten().copied());
         let counts = PyArray1::from_iter(py, hands().map(|hand| hand.len() as u32));
         (rows, counts)
+    }
+
+    /// The name of each condition, what was asked for if anything, and what happened.
+    fn conditions(&self) -> Vec<(&'static str, Option<f64>, f64)> {
+        let found = self.experiment.arena.conditions();
+        let share = |name, share: Share| (name, Some(share.asked), share.happened);
+        vec![
+            share("byzantine", found.byzantine),
+            share("offline", found.offline),
+            share("message_loss", found.message_loss),
+            ("adversaries", None, found.adversaries as f64),
+            ("departures", None, found.departures as f64),
+            ("refused", None, found.refused as f64),
+            ("refused_honest", None, found.refused_honest as f64),
+        ]
+    }
+
+    /// What a reader of the results so far has to know.
+    fn warnings(&self) -> Vec<String> {
+        self.experiment.arena.warnings(self.stage.world())
     }
 
     /// Whether peers keep a local and a global model.

@@ -2,16 +2,16 @@
 
 use crate::options::{Labels, label};
 use hamlet_gossip_learning::{
-    Dataset, Partition, Row, Rows,
+    Dataset, Partition, Row, Rows, Task,
     arena::World,
     data::{Dealing, INTERCEPT},
-    graph::{Graph, Spec, TriangleSupport, format},
+    graph::{Graph, Spec, TriangleSupport},
 };
 use numpy::{PyReadonlyArray1, PyReadonlyArray2, PyUntypedArrayMethods};
 use pyo3::{exceptions::PyValueError, prelude::*};
 
 /// Rows as Python hands them over: features (none for a model of the user's own), labels, communities.
-type Table<'py> = (
+pub type Table<'py> = (
     Option<PyReadonlyArray2<'py, f32>>,
     PyReadonlyArray1<'py, f32>,
     PyReadonlyArray1<'py, u32>,
@@ -31,6 +31,8 @@ pub struct Given<'py> {
     deal: Option<String>,
     /// The rows of each peer, one peer after another, and the number of each one's: in place of a deal.
     hands: Option<(PyReadonlyArray1<'py, u32>, PyReadonlyArray1<'py, u32>)>,
+    /// With `hands`, the community of each peer.
+    homes: Vec<u32>,
     graph: Option<Links>,
 }
 
@@ -40,8 +42,6 @@ enum Links {
     /// A random graph.
     #[pyo3(transparent)]
     Spec(String),
-    /// A file's name and content.
-    File(String, Vec<u8>),
     /// Pairs of peers, and the number of these.
     Pairs(usize, Vec<(u32, u32)>),
 }
@@ -56,8 +56,8 @@ pub struct Stage {
 impl Stage {
     /// Deals the rows, and makes or reads the graph.
     pub fn set(given: &Given<'_>, seed: u64) -> PyResult<Stage> {
-        let (train, train_community) = table(&given.train, given.labels)?;
-        let (test, test_community) = table(&given.test, given.labels)?;
+        let (train, train_community) = table(&given.train, given.labels.task())?;
+        let (test, test_community) = table(&given.test, given.labels.task())?;
         let data = Dataset {
             communities: given.communities.clone(),
             train_community,
@@ -66,7 +66,7 @@ impl Stage {
             ..dataset(given.labels, train)
         };
         let partition = match &given.hands {
-            Some((rows, counts)) => owned(&data, rows.as_slice()?, counts.as_slice()?),
+            Some((rows, counts)) => owned(rows.as_slice()?, counts.as_slice()?, &given.homes),
             None => deal(&data, given, seed)?,
         };
         let graph = given.graph.as_ref();
@@ -113,14 +113,17 @@ fn dataset(labels: Labels, train: Rows) -> Dataset {
     }
 }
 
-fn table((features, labels, communities): &Table<'_>, kind: Labels) -> PyResult<(Rows, Vec<u32>)> {
+pub fn table(
+    (features, labels, communities): &Table<'_>,
+    task: Task,
+) -> PyResult<(Rows, Vec<u32>)> {
     let width = features.as_ref().map_or(0, |features| features.shape()[1]);
     let features = features.as_ref().map(|features| features.as_slice());
     let features = features.transpose()?.unwrap_or(&[]);
     let mut rows = Rows::dense(width);
     for (place, class) in labels.as_slice()?.iter().enumerate() {
         let row = &features[place * width..][..width];
-        rows.push(Row::Dense(row), label(kind.task(), *class));
+        rows.push(Row::Dense(row), label(task, *class));
     }
     Ok((rows, communities.as_slice()?.to_vec()))
 }
@@ -140,14 +143,13 @@ fn deal(data: &Dataset, given: &Given<'_>, seed: u64) -> PyResult<Partition> {
     partition.map_err(|e| wrong("peers".to_owned(), e.problem))
 }
 
-/// Rows that have their owners already. A peer belongs to the community of its first row.
-fn owned(data: &Dataset, rows: &[u32], counts: &[u32]) -> Partition {
+/// Rows that have their owners already.
+fn owned(rows: &[u32], counts: &[u32], homes: &[u32]) -> Partition {
     let mut rows = rows.iter().copied();
-    Partition::new(counts.iter().map(|count| {
-        let hand: Vec<u32> = rows.by_ref().take(*count as usize).collect();
-        let community = hand.first().map(|row| data.train_community[*row as usize]);
-        (hand, community.unwrap_or(0))
-    }))
+    let hands = counts
+        .iter()
+        .map(|count| rows.by_ref().take(*count as usize).collect());
+    Partition::new(hands.zip(homes.iter().copied()))
 }
 
 impl Links {
@@ -160,11 +162,6 @@ impl Links {
                 let spec: Result<Spec, _> = text.parse();
                 let graph = spec.and_then(|spec| spec.generate(&communities, seed));
                 graph.map_err(|problem| wrong(problem.to_string()))?
-            }
-            Links::File(name, bytes) => {
-                let read = format::read(name, bytes);
-                read.map_err(|problem| wrong(format!("{name}, {problem}")))?
-                    .0
             }
             Links::Pairs(count, _) if *count != peers => {
                 return Err(wrong(other_size(*count, peers)));

@@ -14,6 +14,7 @@ import pytest
 
 # These need PyTorch. Without it they are left out, except under CI, where they fail.
 WITH_TORCH = ["test_torch.py", "test_plain_loop.py", "test_targets.py", "test_baselines.py", "test_live_networks.py"]
+WITH_TORCH += ["test_torch_state.py", "test_torch_inputs.py"]
 collect_ignore = [] if find_spec("torch") or os.environ.get("CI") == "true" else WITH_TORCH
 # Small steps gain nothing from threads, which wait for each other on a busy machine.
 os.environ.setdefault("OMP_NUM_THREADS", "1")

@@ -2,6 +2,7 @@
 
 import pickle
 import signal
+import warnings
 from pathlib import Path
 
 import numpy as np
@@ -52,6 +53,8 @@ def test_variants_differ_by_any_argument_and_none_is_dropped(halves: Rows) -> No
         {"delay": "1..3", "churn": 0.2, "byzantine": [1, 5], "attack": "dissensus", "attack_strength": 3},
         {"models_per_round": 3, "defence": "jury", "byzantine": 0.2, "attack": "min-max"},
         {"algorithm": "epidemic"},
+        {"algorithm": "d-psgd", "compression": "top-k:0.3", "delay": "0..3", "churn": 0.2},
+        {"algorithm": "fedavg", "defence": "jury", "byzantine": 0.2, "attack": "stale-replay", "message_loss": 0.2},
     ],
 )
 def test_a_resumed_run_is_one_long_run(halves: Rows, tmp_path: Path, options: dict[str, object]) -> None:
@@ -61,6 +64,7 @@ def test_a_resumed_run_is_one_long_run(halves: Rows, tmp_path: Path, options: di
     for kept in (first, hamlet.load(tmp_path / "run"), pickle.loads(pickle.dumps(first))):
         found = hamlet.learn("logistic", *halves, rounds=12, resume=kept, **same)
         assert (found.parameters == wanted.parameters).all()
+        pd.testing.assert_frame_equal(found.conditions, wanted.conditions)
         pd.testing.assert_frame_equal(found.curve.dropna(axis=1), wanted.curve.dropna(axis=1))
 
 
@@ -95,3 +99,52 @@ def test_ctrl_c_waits_for_the_end_of_the_round_unless_pressed_twice(halves: Rows
     else:
         resumed = hamlet.learn(step, *halves, rounds=6, resume=run, **LOGISTIC)
         assert (resumed.parameters == hamlet.learn(step, *halves, rounds=6, **LOGISTIC).parameters).all()
+
+
+@pytest.mark.parametrize("own", [{"compression": "quantise:8"}, {"defence": lambda own: own}])
+def test_variants_that_merge_differently_by_default_get_a_warning(halves: Rows, own: dict[str, object]) -> None:
+    same = {"variants": {"plain": {}, "other": own}, "peers": 20, "rounds": 2, "seeds": [1]}
+    with pytest.warns(UserWarning, match="'other' averages five models a round, and 'plain' sends one"):
+        hamlet.compare("logistic", *halves, **same)
+    with warnings.catch_warnings():
+        warnings.filterwarnings("error", ".*averages five")
+        hamlet.compare("logistic", *halves, models_per_round=1, **same)
+
+
+def test_a_warning_names_its_variant_and_comes_once(halves: Rows) -> None:
+    variants = {"few": {"models_per_round": 2}, "many": {"models_per_round": 20}}
+    with pytest.warns(UserWarning) as seen:
+        hamlet.compare("logistic", *halves, variants=variants, peers=10, rounds=2)
+        hamlet.learn("logistic", *halves, models_per_round=20, peers=10, rounds=2)
+    starts = [str(one.message).partition(":")[0] for one in seen if "no peer has more" in str(one.message)]
+    assert starts == ["variant 'many'", "models_per_round"] and seen[0].filename == __file__
+
+
+def test_variants_may_be_named_by_the_values_of_a_grid(halves: Rows) -> None:
+    table = hamlet.compare("logistic", *halves, variants={None: {}, ("a", 1): {}, 2: {}}, peers=10, rounds=2).table()
+    assert table["seeds"].to_dict() == {"None": 3, "('a', 1)": 3, 2: 3}
+
+
+def test_malformed_seeds_and_variants_are_refused_by_name(halves: Rows) -> None:
+    with pytest.raises(TypeError, match=r"seeds=5: .* range\(5\)"):
+        hamlet.compare("logistic", *halves, seeds=5)
+    with pytest.raises(ValueError, match="'fedavg': give arguments by name"):
+        hamlet.compare("logistic", *halves, variants={"server": "fedavg"})
+
+
+def test_a_plot_shows_variants_that_send_nothing_or_are_judged_once(halves: Rows) -> None:
+    pytest.importorskip("matplotlib").use("agg")
+    variants = {"gossip": {}, "local": {"algorithm": "local"}, "once": {"eval_every": 5}}
+    found = hamlet.compare("logistic", *halves, variants=variants, peers=10, rounds=5)
+    gossip, local, once = found.plot(x="bytes").lines
+    assert list(local.get_xdata()) == list(gossip.get_xdata()[[0, -1]])
+    assert set(local.get_ydata()) == {found.table()["mean"]["local"]} and once.get_marker() == "o"
+
+
+def test_runs_share_a_plot_by_traffic(halves: Rows) -> None:
+    pytest.importorskip("matplotlib").use("agg")
+    X, y = halves
+    good, bad = (hamlet.learn("logistic", X, one, peers=10, rounds=9, eval_every=9) for one in (y, y[::-1]))
+    axes = bad.plot(good.plot(x="bytes"), x="bytes")
+    assert axes.lines[1].get_xydata().tolist() == [[bad.curve["bytes"][0], bad.error]]
+    assert axes.get_ylim()[1] > bad.error > good.error and axes.lines[1].get_marker() == "o"

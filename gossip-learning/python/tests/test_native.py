@@ -171,3 +171,12 @@ def test_the_estimator_has_the_habits_of_scikit_learn(halves: Rows) -> None:
     assert regression.score(X, X[:, 0]) > 0.8
     selection = pytest.importorskip("sklearn.model_selection")
     assert selection.cross_val_score(learner, X, y, cv=3).min() > 0.8
+
+
+def test_sparse_rows_are_taken_and_float_classes_get_a_warning(halves: Rows) -> None:
+    X, y = halves
+    sparse = pytest.importorskip("scipy.sparse").csr_matrix(X)
+    assert hamlet.learn("logistic", sparse, y, rounds=3).error == hamlet.learn("logistic", X, y, rounds=3).error
+    with pytest.warns(UserWarning, match="2 whole numbers as floats.*task='classes'"):
+        run = hamlet.learn("mlp", X, 61.0 * (y == "above"), peers=10, rounds=10)
+    assert run.error < 25 and np.mean((run.predict(X) > 30) == (y == "above")) > 0.85

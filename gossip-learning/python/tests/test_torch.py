@@ -102,3 +102,14 @@ def test_a_network_in_eval_mode_is_pointed_out(halves: Rows) -> None:
     net = torch.nn.Sequential(torch.nn.Dropout(), torch.nn.Linear(5, 2))
     with pytest.warns(UserWarning, match="eval mode"):
         hamlet.learn(net.eval(), *halves, peers=2, rounds=1)
+
+
+def test_the_jury_lets_peers_of_one_class_each_learn_and_takes_no_attack_for_skew() -> None:
+    draws, y = np.random.default_rng(3), np.arange(1000) % 10
+    X = (draws.normal(size=(10, 5))[y] + 0.3 * draws.normal(size=(1000, 5))) @ draws.normal(size=(5, 16)) / 5**0.5
+    torch.manual_seed(0)
+    net = torch.nn.Sequential(torch.nn.Linear(16, 32), torch.nn.ReLU(), torch.nn.Linear(32, 10))
+    options = {"deal": np.arange(1000) % 50, "test": (X, y), "rounds": 250, "eval_every": 250}
+    assert hamlet.learn(net, X, y, defence="jury", **options).error < hamlet.learn(net, X, y, **options).error + 0.03
+    attacked = options | {"deal": "dirichlet:0.3", "peers": 50, "rounds": 60, "byzantine": 0.3, "attack": "sign-flip"}
+    assert hamlet.learn(net, X, y, defence="jury", **attacked).error < 0.3

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import threading
 from dataclasses import dataclass
 from typing import Any
@@ -12,6 +11,7 @@ import torch
 from torch import Tensor, nn
 from torch.func import functional_call, vmap
 
+from hamlet.nets.hooked import apply_masks, cloned
 from hamlet.nets.layout import Layout
 from hamlet.nets.objective import Objective, scores
 from hamlet.nets.optimisers import Recipe, Stacked
@@ -35,7 +35,7 @@ class Copies:
     """A network twice: training and judging differ by dropout and the like."""
 
     def __init__(self, net: nn.Module, layout: Layout) -> None:
-        self.net, self.judge, self.layout = net, copy.deepcopy(net).eval(), layout
+        self.net, self.judge, self.layout = net, cloned(net).eval(), layout
 
     def outputs(self, models: Tensor, X: Tensor, together: bool) -> Tensor:
         """The scores that each model gives to the same rows, [B, N, ...]."""
@@ -55,8 +55,9 @@ class Copies:
     def module(self, model: Tensor) -> nn.Module:
         """The network with this model's tensors, ready to predict."""
         with JUDGING:
-            filled = copy.deepcopy(self.judge)
+            filled = cloned(self.judge)
         self.layout.fill(filled, model)
+        apply_masks(filled)
         return filled
 
 
@@ -70,6 +71,11 @@ class Looped:
     def kinds(self, places: Places) -> Places:
         """A number for each model; only those with the same can step in one call."""
         return np.zeros_like(places)
+
+    def reset(self, places: Places) -> None:
+        """Gives these models new optimisers."""
+        for place in places.tolist():
+            self.optimisers.pop(place, None)
 
     def step(self, places: Places, models: Tensor, batch: Batch, rates: Tensor | None) -> None:
         """One step of each model, in place. `places` tells their optimisers apart."""
@@ -121,7 +127,8 @@ class Looped:
         for place, kept in state.items():
             assert self.recipe is not None
             self.optimisers[place] = self.recipe.of(self.copies.net)
-            self.optimisers[place].load_state_dict(kept)
+            # Rates and other hyperparameters are those of the optimiser that was given now.
+            self.optimisers[place].load_state_dict(self.optimisers[place].state_dict() | {"state": kept["state"]})
 
 
 class Vectorised:
@@ -133,6 +140,11 @@ class Vectorised:
     def kinds(self, places: Places) -> Places:
         """A number for each model; only those with the same can step in one call."""
         return np.zeros_like(places) if self.stacked is None else self.stacked.steps[places]
+
+    def reset(self, places: Places) -> None:
+        """Gives these models new optimisers."""
+        if self.stacked is not None:
+            self.stacked.steps[places] = 0
 
     def step(self, places: Places, models: Tensor, batch: Batch, rates: Tensor | None) -> None:
         """One step of each model, in place. `places` tells their optimisers apart."""

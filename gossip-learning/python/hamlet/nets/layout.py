@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Iterable
 
+import numpy as np
 import torch
 from torch import Tensor, nn
 
+from hamlet.data import Array
+from hamlet.nets.hooked import cloned
 from hamlet.trainer import Floats
 
 
@@ -30,6 +32,15 @@ class Layout:
         if self.buffers:
             found |= dict(net.named_buffers())
         return {name: found[name] for name in self.parameters + self.buffers}
+
+    def fingerprint_of_rest(self, net: nn.Module) -> Array:
+        """The norm and one projection of each tensor that does not travel. Unlike a hash, these tolerate rounding."""
+        stored, found = net.state_dict(), []
+        for name, one in (*net.named_parameters(), *net.named_buffers()):
+            if name in stored and name not in self.shapes and not name.endswith("num_batches_tracked"):
+                flat = one.detach().cpu().to_dense().flatten().double().nan_to_num(0, 1, -1)
+                found.append([float(flat.norm()), float(flat @ torch.arange(len(flat), dtype=flat.dtype).cos_())])
+        return np.reshape(found, (-1, 2))
 
     def split(self, models: Tensor) -> dict[str, Tensor]:
         """Views of flat models, [B, P], by the names of the network."""
@@ -67,7 +78,7 @@ def own_copy(net: nn.Module) -> nn.Module:
         if nn.parameter.is_lazy(one) or one.is_complex():
             remedy = "store its parts as real numbers" if one.is_complex() else "call the network on some rows first"
             raise ValueError(f"model, parameter {name!r}: it has no real values to send: {remedy}")
-    return copy.deepcopy(net).float()
+    return cloned(net).float()
 
 
 def running_statistics(net: nn.Module) -> list[str]:
@@ -83,7 +94,7 @@ def running_statistics(net: nn.Module) -> list[str]:
 
 def changing_buffers(net: nn.Module, X: Tensor) -> list[str]:
     """The running statistics, and all other buffers of the `state_dict` that training on these rows changes."""
-    names, trained, kept = running_statistics(net), copy.deepcopy(net), net.state_dict()
+    names, trained, kept = running_statistics(net), cloned(net), net.state_dict()
     # What was written to counts, though its values may be the same this time.
     before = {name: (one, one._version) for name, one in trained.named_buffers()}
     with torch.no_grad():

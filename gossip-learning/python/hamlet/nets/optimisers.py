@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import inspect
+from collections import Counter
 from typing import Any
 
 import numpy as np
 import torch
 from torch import Tensor, nn, optim
 
+from hamlet.nets.hooked import has_step_hooks, step_hooks
 from hamlet.trainer import Places
 
 # These treat each number apart, and their step is proportional to the rate: so one of them can step many peers.
@@ -41,7 +43,11 @@ class Recipe:
         self.groups = [{**group, "params": [names[id(one)] for one in group["params"]]} for group in first.param_groups]
         accepted = inspect.signature(self.kind).parameters
         self.defaults = {name: value for name, value in first.defaults.items() if name in accepted}
-        self.is_elementwise = any(self.kind is getattr(optim, name) for name in ELEMENTWISE)
+        if is_made and "step" in vars(first):
+            raise ValueError("optimizer: its step was replaced, and copies would lack that: register a hook instead")
+        self.hooks = step_hooks(first, original)
+        is_known = any(self.kind is getattr(optim, name) for name in ELEMENTWISE)
+        self.is_elementwise = is_known and not has_step_hooks(first)
 
     def of(self, net: nn.Module) -> optim.Optimizer:
         """A new optimiser of this copy of the network."""
@@ -57,7 +63,14 @@ class Recipe:
         ]
         for group in groups:
             group.pop("param_names", None)
-        return self.kind(groups, **self.defaults)
+        made = self.kind(groups, **self.defaults)
+        # A class may register hooks itself, and these come first.
+        own = Counter(register for register, _ in step_hooks(made, nn.Module())) if self.hooks else Counter()
+        for register, hook in self.hooks:
+            own[register] -= 1
+            if own[register] < 0:
+                getattr(made, register)(hook)
+        return made
 
 
 class Stacked:

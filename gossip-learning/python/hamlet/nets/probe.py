@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import warnings
 
 import numpy as np
@@ -11,7 +10,8 @@ from torch import Tensor, nn
 
 from hamlet.nets.calls import Calls
 from hamlet.nets.draws import forked
-from hamlet.nets.engines import Batch, Copies, Looped, Vectorised, row_losses
+from hamlet.nets.engines import JUDGING, Batch, Copies, Looped, Vectorised, row_losses
+from hamlet.nets.hooked import cloned, has_hooks
 from hamlet.nets.layout import running_statistics
 from hamlet.nets.objective import Objective, scores, whole_output
 
@@ -23,7 +23,7 @@ LOSS_ROWS = 512
 def vectorises(copies: Copies, objective: Objective, X: Tensor, y: Tensor) -> bool:
     """Whether `vmap` runs this network and its loss, and two models come out of a step as they do out of a loop."""
     layout = copies.layout
-    if set(layout.buffers) - set(running_statistics(copies.net)):
+    if has_hooks(copies.net) or set(layout.buffers) - set(running_statistics(copies.net)):
         return False
     batch, models = _batch(X, y), _models(copies)
     with Calls() as calls:
@@ -36,7 +36,7 @@ def vectorises(copies: Copies, objective: Objective, X: Tensor, y: Tensor) -> bo
             return False
 
     def stepped(kind: type[Looped | Vectorised], net: nn.Module) -> Tensor:
-        after, engine = models.clone(), kind(Copies(copy.deepcopy(net), layout), objective, None, None)
+        after, engine = models.clone(), kind(Copies(cloned(net), layout), objective, None, None)
         engine.step(np.arange(2), after, _batch(X, y), torch.ones(2, device=after.device))
         return after - models
 
@@ -61,7 +61,7 @@ def pads(copies: Copies, objective: Objective, X: Tensor, y: Tensor) -> bool:
     if copies.layout.buffers or objective.takes is whole_output or batch_norm(copies.net) is not None:
         return False
     net, (first, second) = copies.module(_models(copies)[1]), _batch(X, y).X
-    training = copy.deepcopy(copies.net)
+    training = cloned(copies.net)
     copies.layout.fill(training, _models(copies)[1])
 
     def of_first_row(net: nn.Module, rows: Tensor) -> Tensor:
@@ -82,6 +82,16 @@ def pads(copies: Copies, objective: Objective, X: Tensor, y: Tensor) -> bool:
         return False
 
 
+def row_width(judge: nn.Module, X: Tensor) -> int:
+    """The most numbers that one row adds to a tensor on its way through the network."""
+    sizes: list[list[int]] = []
+    for count in (2, 3):
+        with JUDGING, torch.no_grad(), Calls() as calls:
+            out = scores(judge(X[torch.arange(count) % len(X)]))
+        sizes.append([out.numel(), *calls.sizes])
+    return max(more - fewer for fewer, more in zip(sizes[0], sizes[1], strict=False))
+
+
 def batch_norm(net: nn.Module) -> str | None:
     """The first layer that takes statistics over a batch, for people."""
     for name, layer in net.named_modules():
@@ -96,7 +106,7 @@ def needs_two_rows(net: nn.Module, X: Tensor) -> bool:
         return False
     try:
         with torch.no_grad():
-            copy.deepcopy(net)(X[:1].clone())
+            cloned(net)(X[:1].clone())
     except ValueError:
         return True
     return False
@@ -110,7 +120,7 @@ def is_random(net: nn.Module, X: Tensor) -> bool:
 
     before = state()
     with torch.no_grad():
-        copy.deepcopy(net)(X.clone())
+        cloned(net)(X.clone())
     return not torch.equal(before, state())
 
 
