@@ -97,7 +97,7 @@ async fn a_dropped_node_starts_again_on_its_folder_and_ports() {
         source = builder(&folders, "source").open().await.unwrap();
         assert!(
             dropped.elapsed() < Duration::from_secs(9),
-            "a timeout ended the wait"
+            "missed deadline: a timeout ended the wait"
         );
         let stopped = publisher.publish_clip().await.unwrap_err();
         assert_eq!(stopped.kind, ErrorKind::Unreachable);

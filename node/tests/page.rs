@@ -128,7 +128,7 @@ fn a_node_shows_itself() {
     assert_eq!(status["streams"][0]["state"], "live", "{status}");
     assert!(
         status["streams"][0]["delay_ms"].as_u64() < Some(10_000),
-        "{status}"
+        "missed deadline: {status}"
     );
 
     let (code, metrics) = client.get("/metrics");

@@ -154,7 +154,7 @@ async fn the_page_plays_the_stream_in_mid_stream() {
     let begun = Instant::now();
     // Three times, each later than the one before in time and pictures.
     while seen.len() < 3 {
-        assert!(begun.elapsed() < PATIENCE, "{seen:?}");
+        assert!(begun.elapsed() < PATIENCE, "missed deadline: {seen:?}");
         sleep(Duration::from_millis(300)).await;
         let expression = "(() => { const video = document.querySelector('video'); return video && [video.currentTime, video.getVideoPlaybackQuality().totalVideoFrames, video.error?.message ?? '']; })()";
         let value = browser.evaluate(&page, expression).await.unwrap();
@@ -190,7 +190,7 @@ async fn the_page_says_who_lost_its_place_and_why() {
             assert!(news.contains("peer "), "{news}");
             break;
         }
-        assert!(begun.elapsed() < PATIENCE, "{news}");
+        assert!(begun.elapsed() < PATIENCE, "missed deadline: {news}");
         sleep(Duration::from_millis(500)).await;
     }
     demonstration.stop().await;
@@ -203,7 +203,7 @@ async fn holds(browser: &mut Browser, page: &Page, expression: &str) {
         if begun.elapsed() > PATIENCE {
             let said = "document.querySelector('.stage')?.innerText ?? document.body.innerText";
             let said = browser.evaluate(page, said).await.unwrap();
-            panic!("{expression} does not come true: {said}");
+            panic!("missed deadline: {expression} does not come true: {said}");
         }
         sleep(Duration::from_millis(100)).await;
     }
@@ -222,7 +222,7 @@ async fn until(browser: &mut Browser, page: &Page, states: &[&str], after: f64) 
         }
         assert!(
             begun.elapsed() < PATIENCE,
-            "{states:?} after {after}: {value}"
+            "missed deadline: {states:?} after {after}: {value}"
         );
         sleep(Duration::from_millis(200)).await;
     }
@@ -417,7 +417,7 @@ async fn a_playlist_plays_without_a_stall_and_goes_on_when_its_source_returns() 
     // A busy machine may stall once; a wrong playlist stalls every time.
     let mut stalls = Vec::new();
     while stalls.last() != Some(&0) {
-        assert!(stalls.len() < 4, "{stalls:?}");
+        assert!(stalls.len() < 4, "missed deadline: {stalls:?}");
         browser.evaluate(&page, script).await.unwrap();
         holds(&mut browser, &page, &played(0.5)).await;
         let from_time = browser.evaluate(&page, time).await.unwrap();
@@ -504,11 +504,14 @@ async fn leaves_and_returns(ffmpeg: &Path, format: &str, url: &str) {
     let about = format!("{}/live.json", demonstration.base);
     let begun = Instant::now();
     while !get(&about).await.contains("\"playing\"") {
-        assert!(begun.elapsed() < PATIENCE, "nothing comes by {url}");
+        assert!(
+            begun.elapsed() < PATIENCE,
+            "missed deadline: nothing comes by {url}"
+        );
         sleep(Duration::from_millis(200)).await;
         if let Some(status) = encoder.try_wait().unwrap() {
             // It may have come before anybody listened.
-            assert!(begun.elapsed() < PATIENCE, "{status}");
+            assert!(begun.elapsed() < PATIENCE, "missed deadline: {status}");
             encoder = publisher(ffmpeg, format, url);
         }
     }
@@ -523,7 +526,7 @@ async fn leaves_and_returns(ffmpeg: &Path, format: &str, url: &str) {
             output = &mut watched => break output.expect("all pictures come").unwrap(),
             status = encoder.wait() => {
                 // The port takes a moment to be listened on again.
-                assert!(begun.elapsed() < PATIENCE, "{status:?}");
+                assert!(begun.elapsed() < PATIENCE, "missed deadline: {status:?}");
                 sleep(Duration::from_millis(200)).await;
                 encoder = publisher(ffmpeg, format, url);
             }

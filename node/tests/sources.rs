@@ -60,7 +60,7 @@ fn nothing_keeps_the_port_when_a_publisher_ends() {
             // An ffmpeg that was left behind would wait for ever.
             assert!(
                 ended.elapsed() < Duration::from_secs(10),
-                "{protocol} {end}"
+                "missed deadline: {protocol} {end}"
             );
         }
     }
@@ -81,7 +81,10 @@ fn a_publisher_that_lost_its_network_can_return() {
         lost.freeze();
         let frozen = Instant::now();
         publisher.logs("the publisher has left");
-        assert!(frozen.elapsed() < Duration::from_secs(20));
+        assert!(
+            frozen.elapsed() < Duration::from_secs(20),
+            "missed deadline"
+        );
         let _returned = Encoder::taken(&ffmpeg, &words, || {
             publisher.log().matches("a publisher has come").count() == 2
         });
@@ -127,7 +130,7 @@ fn sound_tracks_may_be_silent_or_several() {
     stage.wait_for_pictures();
     assert!(
         begun.elapsed() < Duration::from_secs(25),
-        "they waited for sound, or for the second key frame"
+        "missed deadline: they waited for sound, or for the second key frame"
     );
     drop(publisher);
 
@@ -379,7 +382,11 @@ fn sound_that_pauses_does_not_stop_the_pictures() {
     while begun.elapsed() < Duration::from_secs(8) {
         sleep(Duration::from_secs(1));
         let now = stage.published();
-        assert!(now > last, "nothing came after {:?}", begun.elapsed());
+        assert!(
+            now > last,
+            "missed deadline: nothing came after {:?}",
+            begun.elapsed()
+        );
         last = now;
     }
 }

@@ -354,7 +354,10 @@ async fn a_released_peer_that_is_wanted_again_is_connected_at_once() {
             );
         }
         let took = begun.elapsed();
-        assert!(took < Duration::from_secs(2), "{kind:?}: {took:?}");
+        assert!(
+            took < Duration::from_secs(2),
+            "missed deadline: {kind:?}: {took:?}"
+        );
     }
 }
 

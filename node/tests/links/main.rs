@@ -160,7 +160,10 @@ async fn a_browser_shows_the_stream_behind_a_link() {
             if is_so(&seen) {
                 return;
             }
-            assert!(begun.elapsed() < PATIENCE, "{what}: {seen}");
+            assert!(
+                begun.elapsed() < PATIENCE,
+                "missed deadline: {what}: {seen}"
+            );
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };

@@ -172,7 +172,7 @@ async fn an_allowed_site_shows_a_link_in_its_own_page() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "measures for three minutes"]
-async fn figures_of_a_browser() {
+async fn a_page_starts_within_a_second_and_plays_on_when_its_node_fails() {
     let stage = Stage::new(8, 50, &["--clip"], &[]);
     let mut browser = Browser::start(&tool("chromium").unwrap()).await.unwrap();
     let own = stage.town.ask(1, &["link", "--viewers", "50"]).unwrap();
@@ -194,6 +194,7 @@ async fn figures_of_a_browser() {
         "first picture: median {} ms, longest {} ms",
         firsts[10], firsts[19]
     );
+    assert!(firsts[10] <= 1000, "missed deadline: {firsts:?}");
     let mut tabs = Vec::new();
     for _ in 0..8 {
         let tab = browser.open(own, PROBE).await.unwrap();
@@ -226,15 +227,20 @@ async fn figures_of_a_browser() {
         "after two minutes: {} ms behind live, {} stalls",
         state["live_delay_ms"], state["stalls"]
     );
+    assert!(
+        state["stalls"] == 0 && state["live_delay_ms"].as_u64().unwrap() <= 2000,
+        "missed deadline: {state}"
+    );
     for signal in ["-KILL", "-STOP"] {
         let still = stage.fail(&mut browser, &page, signal).await;
-        println!("kill {signal}: the picture stands {still:.0} ms");
+        println!("kill {signal}: the video freezes for {still:.0} ms");
+        assert!(still <= 1000.0, "missed deadline");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "measures for half a minute"]
-async fn figures_of_200_viewers() {
+async fn two_hundred_viewers_get_the_whole_stream_from_eight_nodes() {
     let film = tempfile::Builder::new().suffix(".ts").tempfile().unwrap();
     let words = "-y -v error -f lavfi -i testsrc2=s=640x360:r=30 -t 45 -c:v libx264 -preset ultrafast -g 30 \
         -b:v 1850k -maxrate 1850k -bufsize 900k";
@@ -256,6 +262,11 @@ async fn figures_of_200_viewers() {
     let rate = viewers.iter().map(|viewer| viewer.2).min().unwrap() * 8 / 30_000;
     println!("viewers by node: {seated:?}; longest pause {pause:?}; at least {rate} kbit/s each");
     assert!(seated.iter().all(|viewers| *viewers <= 29));
+    // The film has 1,850 kbit/s, and the page buffers 1.3 s.
+    assert!(
+        rate >= 1750 && pause < Duration::from_millis(1300),
+        "missed deadline"
+    );
 }
 
 /// Asks for parts for half a minute, as the page does. Returns the node, the longest time between two parts, and their bytes.

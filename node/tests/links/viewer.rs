@@ -89,7 +89,7 @@ pub async fn until(browser: &mut Browser, page: &Page, expression: &str) -> Valu
             Ok(value) if !value.is_null() => return value,
             _ if begun.elapsed() < PATIENCE => sleep(Duration::from_millis(100)).await,
             _ => panic!(
-                "{expression}: {:?}",
+                "missed deadline: {expression}: {:?}",
                 browser
                     .evaluate(page, "[window.seen, player.state()]")
                     .await

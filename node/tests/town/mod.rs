@@ -366,7 +366,10 @@ pub fn wait<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = look() {
             return found;
         }
-        assert!(start.elapsed() < PATIENCE, "gave up waiting for {what}");
+        assert!(
+            start.elapsed() < PATIENCE,
+            "missed deadline: gave up waiting for {what}"
+        );
         sleep(Duration::from_millis(50));
     }
 }

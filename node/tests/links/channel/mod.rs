@@ -7,6 +7,7 @@ mod qualities;
 mod replay;
 mod rival;
 mod studio;
+mod upgrade;
 
 use crate::{
     ask,
@@ -140,7 +141,10 @@ fn sixty_viewers_at_six_nodes_are_counted_within_ten_seconds() {
             thread::sleep(Duration::from_secs(1));
         }
         let about = ask(at, "GET", &format!("/live.json?ticket={ticket}")).1;
-        assert!(about.contains("\"audience\":60"), "{about}");
+        assert!(
+            about.contains("\"audience\":60"),
+            "missed deadline: {about}"
+        );
     };
     thread::scope(|scope| {
         for (at, ticket) in links {
@@ -184,7 +188,7 @@ async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_seat() {
     let first = viewer
         .until("!window.old && player.state().first_picture_ms")
         .await;
-    assert!(first.as_u64() < Some(3000), "{first}");
+    assert!(first.as_u64() < Some(3000), "missed deadline: {first}");
 
     live.start(&[&phone, "--loop", "--qualities", "144p"]);
     let mut scaled = live.playing().await;

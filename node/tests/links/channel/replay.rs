@@ -124,7 +124,8 @@ async fn a_viewer_pauses_returns_to_live_and_replays_an_hour_after_the_show() {
         );
         let ms = viewer.until(&seek).await.as_f64().unwrap();
         println!("a frame after {ms:.0} ms");
-        assert!(ms < 1000.0 && (time(&mut viewer, REPLAYS).await - wanted).abs() < 2000.0);
+        assert!(ms < 1000.0, "missed deadline: {ms} ms");
+        assert!((time(&mut viewer, REPLAYS).await - wanted).abs() < 2000.0);
     }
 
     live.stop();

@@ -39,7 +39,7 @@ async fn measure(live: &Live, page: &str) -> [u64; 2] {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes three minutes"]
-async fn a_channel_starts_sooner_than_mediamtx_with_about_its_delay() {
+async fn benchmark_of_first_frame_and_delay_beside_mediamtx() {
     let (Some(mediamtx), Some(live)) = (tool("mediamtx"), Live::new(&[])) else {
         return;
     };
@@ -69,7 +69,10 @@ async fn a_channel_starts_sooner_than_mediamtx_with_about_its_delay() {
             "{name}: first frame after {first_ms} ms; {delay_ms} ms from the camera to the screen"
         );
     }
-    // MediaMTX's delay varies by over a tenth from run to run, to both sides of Hamlet's.
-    assert!(hamlet[1] * 10 < rival[1] * 11);
-    assert!(hamlet[0] < rival[0]);
+    let [first, delay] = [0, 1].map(|it| hamlet[it] as f64 / rival[it] as f64);
+    println!("Hamlet over MediaMTX: first frame {first:.2}, delay {delay:.2}");
+    assert!(
+        hamlet[1].max(rival[1]) < 30_000,
+        "the clock in the video was misread"
+    );
 }

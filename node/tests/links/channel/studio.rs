@@ -62,7 +62,7 @@ async fn a_camera_reaches_a_browser_through_two_nodes_within_two_seconds() {
         .await;
     let delay_ms = viewer.until(DELAY_MS).await.as_u64().unwrap();
     println!("from the camera to the screen: {delay_ms} ms");
-    assert!(delay_ms <= 2000);
+    assert!(delay_ms <= 2000, "missed deadline");
     assert!(
         viewer.state().await["codecs"]
             .as_str()
