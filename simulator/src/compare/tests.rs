@@ -230,19 +230,20 @@ fn packets_are_sent_again_and_cost_their_headers() {
 }
 
 #[test]
-fn chunks_arrive_sooner_over_slow_lines_and_count_only_together() {
-    let mut settings = world(40, 0.0, Kind::Silent);
+fn chunks_arrive_sooner_over_many_slow_hops_and_count_only_together() {
+    let mut settings = world(100, 0.0, Kind::Silent);
     settings.links.latency = Latency::Constant { ms: 1.0 };
     settings.links.upload = Rates::Constant {
         bits_per_s: 8_000_000,
     };
-    let [whole, cut] = [0, 1].map(|it| {
-        contenders()[3].variants[it]
-            .run(&settings, &mut |_| true)
-            .unwrap()
+    // In a dense mesh paths are short, and the duplicates of early chunks delay the later ones.
+    let [whole, cut] = [24, 25].map(|it| {
+        let variant = &contenders()[3].variants[it];
+        assert!(variant.name().starts_with("D 3"));
+        variant.run(&settings, &mut |_| true).unwrap()
     });
     assert!(
-        on_time(&cut, 0.1) > on_time(&whole, 0.1),
+        on_time(&cut, 0.15) > on_time(&whole, 0.15) + 0.2,
         "seed {SEED}: {cut:?} {whole:?}"
     );
 
