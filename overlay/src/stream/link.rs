@@ -1,6 +1,6 @@
 //! The state of each link in one stream.
 
-use super::{Stream, push::contribution::Contribution, push::relay_health::MEMORY};
+use super::{Stream, contribution::Contribution};
 use crate::{
     base::{
         set::{ShardSet, SlotSet},
@@ -15,6 +15,8 @@ use crate::{
 const IN_FLIGHT: Duration = Duration::from_secs(1);
 /// A link gives that has sent a shard within this time.
 const GIVES: Duration = Duration::from_secs(30);
+/// A delivery counts in a relay's favour for this long.
+pub const MEMORY: Duration = Duration::from_secs(90);
 
 /// The state of a link in one stream.
 #[derive(Clone, Copy, Default)]

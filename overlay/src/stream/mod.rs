@@ -22,6 +22,7 @@
 //!   sender.
 
 mod budget;
+mod contribution;
 mod delivery;
 mod downlink;
 pub mod duty;

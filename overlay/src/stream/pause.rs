@@ -7,7 +7,10 @@
 //!   is not refused for what it misses. A free rider gets this excuse too, at the same price.
 
 use super::{
-    Stream, WINDOW, link::Pause, push::relay_health::MEMORY, receive::NUMBER_MAX, window::Window,
+    Stream, WINDOW,
+    link::{MEMORY, Pause},
+    receive::NUMBER_MAX,
+    window::Window,
 };
 use crate::{
     base::set::SlotSet,

@@ -3,9 +3,12 @@
 use super::{
     connection::{Connection, Packet, REPAIRS},
     line::{Channel, CrossTraffic},
-    settings::{AccessLine, CongestionControl},
+    settings::{AccessLine, CongestionControl, Packets},
 };
-use crate::{random::Randomness, uplink::Parcel};
+use crate::{
+    random::{Purpose, Randomness},
+    uplink::Parcel,
+};
 use hamlet_congestion::{SAMPLE_EVERY, TokenBucket, Uplink, queue::batch_bytes};
 use hamlet_overlay::{
     base::time::{Duration, Time},
@@ -55,6 +58,18 @@ pub(crate) struct Host<M> {
     due: Time,
     armed: Time,
     outputs: VecDeque<Output<M>>,
+}
+
+impl Packets {
+    /// The transport of a peer on this line, in the world of this seed.
+    pub(crate) fn host<M: Clone>(&self, line: &AccessLine, seed: u64, peer: usize) -> Box<Host<M>> {
+        let seed = Randomness::new(seed, Purpose::Download).at([peer as u64, u64::MAX]);
+        Box::new(Host::new(
+            line,
+            self.congestion_control,
+            Randomness::new(seed, Purpose::Loss),
+        ))
+    }
 }
 
 impl<M: Clone> Host<M> {

@@ -1,9 +1,7 @@
 //! The table `packets` of a scenario.
 
-use super::Host;
 use crate::{
     links::Rates,
-    random::{Purpose, Randomness},
     settings::Settings,
     span::Span,
     units::Rate,
@@ -164,16 +162,6 @@ impl Packets {
             Some(turn) => self.viewers[turn],
             None => AccessLine::default(),
         }
-    }
-
-    /// The transport of a peer on this line, in the world of this seed.
-    pub(crate) fn host<M: Clone>(&self, line: &AccessLine, seed: u64, peer: usize) -> Box<Host<M>> {
-        let seed = Randomness::new(seed, Purpose::Download).at([peer as u64, u64::MAX]);
-        Box::new(Host::new(
-            line,
-            self.congestion_control,
-            Randomness::new(seed, Purpose::Loss),
-        ))
     }
 
     /// The size of a segment among those of this length and mean size, and whether it begins with a keyframe.

@@ -6,7 +6,7 @@
 //! | [`relay`], [`mod@column`] | to whom does a relay owe it, inside its cluster and across? |
 //! | [`judging`], [`relay_health`], [`shard_wants`] | which relays does a receiver rely on? |
 //! | [`pull`], [`subscription`] | where does it get what these do not deliver? |
-//! | [`contribution`], [`accusations`], [`shedding`], [`allowances`] | whom does a relay serve, and how much? |
+//! | [`accusations`], [`shedding`], [`allowances`] | whom does a relay serve, and how much? |
 //!
 //! # Why it is live
 //!
@@ -19,11 +19,10 @@
 mod accusations;
 mod allowances;
 mod column;
-pub mod contribution;
 mod judging;
 mod pull;
 mod relay;
-pub mod relay_health;
+mod relay_health;
 mod routes;
 mod shard_wants;
 mod shedding;

@@ -16,7 +16,7 @@
 //!
 //! The record goes by the slots of the newest table. When slots are dealt anew it follows their holders.
 
-use super::{Stream, shard_wants::reserve_max};
+use super::{Stream, link::MEMORY, shard_wants::reserve_max};
 use crate::{
     base::{
         set::SlotSet,
@@ -31,8 +31,6 @@ use std::sync::Arc;
 const FIRST: u8 = 8;
 /// A miss makes a receiver want a reserve for this many segments.
 const WARY: u8 = 32;
-/// A delivery counts in a relay's favour for this long.
-pub const MEMORY: Duration = Duration::from_secs(90);
 const SHORT_SOURCE: Duration = Duration::from_secs(6);
 /// Shares are counted in 1/1024.
 const WHOLE: u16 = 1024;
