@@ -94,6 +94,7 @@ pub mod learning;
 mod media;
 #[doc(hidden)]
 pub mod node;
+mod os;
 mod storage;
 #[doc(hidden)]
 pub mod text;

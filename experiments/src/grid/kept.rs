@@ -72,7 +72,11 @@ impl Kept {
             kept.builds.insert(scenario.clone(), build);
             kept.worlds.insert(scenario, run);
         }
-        file.set_len(whole as u64)?;
+        // Windows lets no handle shorten a file to which it appends.
+        File::options()
+            .write(true)
+            .open(path)?
+            .set_len(whole as u64)?;
         kept.file = Some((path.to_owned(), file));
         Ok(kept)
     }

@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import re
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -44,12 +45,23 @@ class NodeError(RuntimeError):
     """The node refuses; the message says why."""
 
 
+def default_folder(system: str) -> Path:
+    """The data folder that `hamlet` takes if none is named."""
+    chosen, xdg = Path(os.environ.get("XDG_DATA_HOME", "")), Path.home() / ".local/share/hamlet"
+    if chosen.is_absolute():
+        return chosen / "hamlet"
+    usual = {
+        "win32": Path(os.environ.get("LOCALAPPDATA") or Path.home() / "AppData/Local", "hamlet"),
+        "darwin": Path.home() / "Library/Application Support/hamlet",
+    }
+    return xdg if xdg.is_dir() else usual.get(system, xdg)
+
+
 class Node:
     """The node that runs in a data folder."""
 
     def __init__(self, folder: str | os.PathLike[str] | None) -> None:
-        data = os.environ.get("XDG_DATA_HOME") or Path.home() / ".local/share"
-        self.folder = Path(folder or os.environ.get("HAMLET_FOLDER") or Path(data, "hamlet"))
+        self.folder = Path(folder or os.environ.get("HAMLET_FOLDER") or default_folder(sys.platform))
 
     def ask(self, route: str, body: Any) -> str:
         """Sends a request, and returns the answer's text."""

@@ -6,7 +6,10 @@
 //! `hamlet learn join` writes the folder, and the running node takes part once all fits. So nobody who merely reaches the
 //! node over HTTP can make it read a file.
 
-use crate::error::{Failure, Kind, kind_of};
+use crate::{
+    error::{Failure, Kind, kind_of},
+    os::permissions::copy_owner,
+};
 use hamlet_consensus::wire;
 use hamlet_gossip_learning::peer::Learned;
 use hamlet_live_learning::participant::Floor;
@@ -122,23 +125,11 @@ impl Store {
 
     /// Gives what was written to the owner of the data folder: the command may run as somebody else than the node.
     fn hand_over(&self) {
-        #[cfg(unix)]
-        {
-            use std::os::unix::fs::{MetadataExt, chown};
-            let Some(all) = self.0.parent() else { return };
-            let Some(Ok(owner)) = all.parent().map(fs::metadata) else {
-                return;
-            };
-            let files = [TASK, OFFER].map(|name| self.0.join(name));
-            for path in files
-                .iter()
-                .chain([&self.0])
-                .map(|path| &**path)
-                .chain([all])
-            {
-                // Only the system's administrator may do so, and only then it is needed.
-                let _ = chown(path, Some(owner.uid()), Some(owner.gid()));
-            }
+        let Some(all) = self.0.parent() else { return };
+        let Some(data) = all.parent() else { return };
+        for path in [all, &self.0, &self.0.join(TASK), &self.0.join(OFFER)] {
+            // Not every task has both files.
+            let _ = copy_owner(data, path);
         }
     }
 

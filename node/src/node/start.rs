@@ -22,6 +22,7 @@ use crate::{
     error::{Failure, Kind},
     learning::Learning,
     media::ingest,
+    os::sockets,
     storage::data::{Folder, Reservation},
     tickets::{self, Room, Tickets},
     topics::Topics,
@@ -77,7 +78,7 @@ impl Node {
         let trouble = store.trouble();
         let numbers = Reservation::begin(store, network.id(), fresh)?;
         let listener = match http {
-            Http::Served | Http::ForCommands(_) => Some(listen(settings.http).await?),
+            Http::Served | Http::ForCommands(_) => Some(listen(settings.http)?),
             Http::Off => None,
         };
 
@@ -260,8 +261,8 @@ fn stun_address(settings: &Settings, listener: &TcpListener) -> Option<SocketAdd
     Some(at)
 }
 
-async fn listen(address: SocketAddr) -> Result<TcpListener, Failure> {
-    TcpListener::bind(address).await.map_err(|error| {
+fn listen(address: SocketAddr) -> Result<TcpListener, Failure> {
+    sockets::listen(address).map_err(|error| {
         let kind = match error.kind() {
             // An address may still come up, as that of a VPN does.
             io::ErrorKind::AddrInUse | io::ErrorKind::AddrNotAvailable => Kind::InUse,

@@ -3,8 +3,8 @@
 //! Agreement and expiry write too. So records stop while some room is left: members go on voting, old records expire, and
 //! compaction gives their space back.
 
+use crate::os::disk;
 use std::{
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -27,7 +27,8 @@ pub(super) struct Space {
 }
 
 fn used_bytes(path: &Path) -> u64 {
-    path.metadata().map_or(0, |file| file.blocks() * 512)
+    path.metadata()
+        .map_or(0, |file| disk::allocated_bytes(&file))
 }
 
 impl Space {
@@ -42,11 +43,8 @@ impl Space {
     }
 
     pub fn is_full(&self) -> bool {
-        rustix::fs::statvfs(&self.path).is_ok_and(|disk| {
-            let [free, all] =
-                [disk.f_bavail, disk.f_blocks].map(|blocks| blocks.saturating_mul(disk.f_frsize));
-            free < RESERVE_BYTES.min(all / 4)
-        })
+        disk::space(&self.path)
+            .is_ok_and(|disk| disk.available_space() < RESERVE_BYTES.min(disk.total_space() / 4))
     }
 
     /// Whether it is time to compact the file, in which so many bytes were freed.

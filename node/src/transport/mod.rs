@@ -9,7 +9,6 @@
 //! | --- | --- |
 //! | [`link`] | one link: its queue, and the tasks that write and read its streams |
 //! | [`cap`] | the upload cap over all links, and a link's own rate |
-//! | `tcp` | the options of TCP sockets |
 //! | [`counters`] | what passed, what was dropped, what was refused |
 //! | [`swarm`] | libp2p: QUIC, and TCP with Noise and Yamux |
 
@@ -17,7 +16,6 @@ pub mod cap;
 pub mod counters;
 pub mod link;
 pub mod swarm;
-pub(crate) mod tcp;
 
 #[doc(hidden)]
 pub use {
@@ -271,9 +269,7 @@ const PER_LINK: u64 = 2;
 /// If it does not; the message says what to do.
 pub fn require_files_for(links: usize) -> Result<(), TransportError> {
     let needed = OTHERS + PER_LINK * links as u64;
-    // Some systems refuse to raise it but have a limit that is high enough anyway.
-    let allowed =
-        rlimit::increase_nofile_limit(u64::MAX).or_else(|_| rlimit::Resource::NOFILE.get_soft())?;
+    let allowed = crate::os::usage::raise_file_limit()?;
     if allowed < needed {
         return Err(TransportError::FileLimit {
             allowed,

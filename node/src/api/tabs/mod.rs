@@ -101,7 +101,7 @@ impl Tabs {
 
     /// Where tabs find STUN. The node's own server is started now if it is not running.
     pub async fn stun(&self) -> Option<StunAddress> {
-        let start = async || Stun::start(self.stun_address?).await;
+        let start = async || Stun::start(self.stun_address?);
         let own = self.stun.get_or_init(start).await.as_ref();
         let own = own.map(|it| StunAddress {
             host: None,

@@ -1,5 +1,6 @@
 //! Answers STUN Binding requests (RFC 8489), from which tabs learn their reflexive addresses.
 
+use crate::os::sockets::bind_udp;
 use axum::http::uri::Authority;
 use hamlet_overlay::base::{bucket::Bucket, time::Time};
 use std::{
@@ -61,11 +62,8 @@ pub(super) struct Stun {
 
 impl Stun {
     /// Listens at this address, or on another port if that one is in use.
-    pub async fn start(address: SocketAddr) -> Option<Stun> {
-        let socket = match UdpSocket::bind(address).await {
-            Err(_) => UdpSocket::bind((address.ip(), 0)).await,
-            bound => bound,
-        };
+    pub fn start(address: SocketAddr) -> Option<Stun> {
+        let socket = bind_udp(address).or_else(|_| bind_udp((address.ip(), 0).into()));
         let failed = |error| {
             warn!("tabs behind NAT cannot relay, since STUN cannot be served on {address}: {error}")
         };

@@ -1,10 +1,11 @@
 //! `hamlet bench`
 
-use super::{logs, output, signals};
+use super::{logs, output};
 use crate::{
     app::bench::{churn, playback, topics},
     config::{ConfigFile, LogSettings},
     error::{Failure, Kind},
+    os::signals,
 };
 use clap::Subcommand;
 use serde::Serialize;

@@ -1,6 +1,6 @@
 //! `hamlet cluster`
 
-use super::{folder::NodeArguments, output, signals};
+use super::{folder::NodeArguments, output};
 use crate::{
     api::{
         client::Client,
@@ -11,6 +11,7 @@ use crate::{
     },
     config::LogSettings,
     error::{Failure, Kind},
+    os::signals,
 };
 use clap::{Args, Subcommand};
 use hamlet_overlay::network::genesis::Model;

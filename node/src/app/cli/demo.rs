@@ -1,10 +1,11 @@
 //! `hamlet demo`
 
-use super::{logs, output, signals};
+use super::{logs, output};
 use crate::{
     app::demo::{self, Options, Summary},
     config::{ConfigFile, LogSettings},
     error::{Failure, Kind},
+    os::signals,
 };
 use clap::Args;
 use std::path::Path;

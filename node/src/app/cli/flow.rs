@@ -2,13 +2,14 @@
 
 use super::{
     folder::{FolderArguments, NodeArguments},
-    output, signals,
+    output,
 };
 use crate::{
     api::{client::Patient, http::pipes::Report},
     app::flow::{Options, Pipe, file, pipe},
     config::LogSettings,
     error::{Failure, Kind},
+    os::signals,
     topics::json::Origin,
 };
 use clap::{Args, Subcommand};

@@ -5,15 +5,16 @@ use crate::{
     api::client::{Client, Patient},
     config::{ConfigFile, LogSettings, Overrides, Settings},
     error::Failure,
+    os::folders,
     storage::data::Folder,
 };
 use clap::Args;
 use serde::Serialize;
-use std::{env, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct FolderArguments {
-    /// The peer's data folder: key, genesis, configuration and state [default: ~/.local/share/hamlet]
+    /// The peer's data folder: key, genesis, configuration and state [default: hamlet in ~/.local/share, ~/Library/Application Support or %LOCALAPPDATA%]
     #[arg(long, short, env = "HAMLET_FOLDER", value_name = "FOLDER")]
     folder: Option<PathBuf>,
     /// Configuration file [default: hamlet.toml in the data folder]
@@ -62,7 +63,7 @@ impl FolderArguments {
     }
 
     pub(super) fn folder(&self) -> Folder {
-        Folder::at(self.folder.clone().unwrap_or_else(default_folder))
+        Folder::at(self.folder.clone().unwrap_or_else(folders::data))
     }
 
     /// The configuration in the file that was named, or in the data folder's, if it has one.
@@ -86,12 +87,4 @@ impl FolderArguments {
         settings.http.set_port(0);
         settings
     }
-}
-
-/// `hamlet` in the user's data directory. The XDG Base Directory Specification says to ignore a relative path there.
-fn default_folder() -> PathBuf {
-    let set = env::var_os("XDG_DATA_HOME").map(PathBuf::from);
-    let set = set.filter(|path| path.is_absolute());
-    let data = set.or_else(|| Some(env::home_dir()?.join(".local/share")));
-    data.unwrap_or_default().join("hamlet")
 }

@@ -1,7 +1,10 @@
 //! Log lines on standard error.
 
-use crate::config::{ConfigFile, DEFAULT_LOG, LogFormat, LogSettings, printable};
-use std::io::{self, IsTerminal};
+use crate::{
+    config::{ConfigFile, DEFAULT_LOG, LogFormat, LogSettings, printable},
+    os::terminal::has_colours,
+};
+use std::io;
 use tracing_subscriber::{EnvFilter, field::MakeExt, fmt::format};
 
 /// Begins to log as command line, environment and configuration file say, in this order.
@@ -11,7 +14,7 @@ pub(super) fn begin(settings: &LogSettings, file: &ConfigFile) {
     let filter = EnvFilter::builder().parse_lossy(directives(level.unwrap_or(DEFAULT_LOG)));
     let logs = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_ansi(io::stderr().is_terminal())
+        .with_ansi(has_colours(&io::stderr()))
         .with_writer(io::stderr);
     // Names and reasons may come from other peers.
     let fields = format::debug_fn(|writer, field, value| {

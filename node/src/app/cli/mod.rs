@@ -24,7 +24,6 @@ mod output;
 mod peers;
 mod publish;
 mod shell;
-mod signals;
 mod source;
 mod status;
 mod topic;

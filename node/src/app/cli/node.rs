@@ -1,6 +1,6 @@
 //! `hamlet node`
 
-use super::{diagnoses, folder::FolderArguments, logs, signals};
+use super::{diagnoses, folder::FolderArguments, logs};
 use crate::{
     api::{
         http::status::{Reason, Status, StreamStatus},
@@ -13,6 +13,7 @@ use crate::{
     },
     error::{Failure, Kind},
     node::{join, running::Node, start::Http},
+    os::signals,
     storage::data::Folder,
 };
 use clap::Args;

@@ -3,6 +3,7 @@
 use crate::{
     config::printable,
     error::{Failure, Kind},
+    os::terminal::has_colours,
     storage::data::write_private,
 };
 use qrcode::{EcLevel, QrCode, render::unicode::Dense1x2};
@@ -64,7 +65,7 @@ pub(super) fn private_json(path: &Path, value: &impl Serialize) -> Result<(), Fa
 /// Writes a link's QR code, if standard output is a terminal.
 pub(super) fn qr_code(link: &str) -> Result<(), Failure> {
     let code = || QrCode::with_error_correction_level(link, EcLevel::L);
-    let Some(Ok(code)) = io::stdout().is_terminal().then(code) else {
+    let Some(Ok(code)) = has_colours(&io::stdout()).then(code) else {
         return Ok(());
     };
     // Black on white, whatever colours the terminal has.

@@ -1,14 +1,13 @@
 //! `hamlet publish`
 
-use super::{
-    diagnoses, folder::FolderArguments, link, logs, output, signals, source::SourceArguments,
-};
+use super::{diagnoses, folder::FolderArguments, link, logs, output, source::SourceArguments};
 use crate::{
     api::{client::Client, http::status::Status},
     config::{LogSettings, Overrides, Rate, Settings, parse_time, uri::StreamUri},
     error::{Failure, Kind},
     media::ingest::{Format, Input, Published, SharedInput, certificate, source::lead},
     node::{running::Node, start::Http},
+    os::signals,
     storage::data::{Folder, FolderError, SecretKey},
 };
 use clap::Args;

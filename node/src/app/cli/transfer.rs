@@ -3,6 +3,7 @@
 use super::{folder::FolderArguments, output};
 use crate::{
     error::{Failure, Kind, kind_of},
+    os::permissions::{copy_owner, open_private},
     storage::data::{Folder, SecretKey, sync_folder},
 };
 use clap::{Args, Subcommand};
@@ -109,7 +110,7 @@ fn names(folder: &Folder) -> io::Result<Vec<OsString>> {
 }
 
 fn pack(folder: &Folder, names: &[OsString], to: &Path) -> io::Result<()> {
-    let mut archive = Builder::new(private(
+    let mut archive = Builder::new(open_private(
         OpenOptions::new().write(true).create_new(true),
         to,
     )?);
@@ -184,7 +185,7 @@ fn unpack(archive: File, folder: &Folder) -> io::Result<()> {
             name
         };
         let path = folder.path().join(name);
-        let mut file = private(
+        let mut file = open_private(
             OpenOptions::new().write(true).create(true).truncate(true),
             &path,
         )?;
@@ -199,27 +200,9 @@ fn unpack(archive: File, folder: &Folder) -> io::Result<()> {
     sync_folder(&folder.key())
 }
 
-/// Opens a file that nobody but its owner may read.
-fn private(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(options, 0o600);
-    options.open(path)
-}
-
 /// Gives the files of a folder to its owner.
 fn own(folder: &Folder) -> io::Result<()> {
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::{MetadataExt, chown};
-        let owner = fs::metadata(folder.path())?;
-        for entry in fs::read_dir(folder.path())? {
-            let entry = entry?;
-            if entry.metadata()?.uid() != owner.uid() {
-                chown(entry.path(), Some(owner.uid()), Some(owner.gid()))?;
-            }
-        }
-    }
-    Ok(())
+    fs::read_dir(folder.path())?.try_for_each(|entry| copy_owner(folder.path(), &entry?.path()))
 }
 
 fn at(path: &Path) -> impl Fn(io::Error) -> Failure {

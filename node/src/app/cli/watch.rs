@@ -3,7 +3,7 @@
 mod player;
 mod recording;
 
-use super::{folder::FolderArguments, logs, output, signals};
+use super::{folder::FolderArguments, logs, output};
 use crate::{
     api::{
         client::Client,
@@ -12,6 +12,7 @@ use crate::{
     config::{LogSettings, parse_contact, uri::StreamUri},
     error::{Failure, Kind},
     node::{join, running::Node, start::Http},
+    os::signals,
     storage::data::{Contact, Folder, FolderError},
 };
 use bytes::Bytes;

@@ -14,7 +14,6 @@
 //! | `peers` | the table of peers that the page shows |
 //! | `http` | the HTTP API |
 //! | `delivery`, `latencies` | what each peer received, and when |
-//! | `process` | processor time and memory |
 //! | `summary` | the figures |
 
 mod churn;
@@ -25,7 +24,6 @@ mod http;
 mod latencies;
 mod options;
 mod peers;
-mod process;
 mod run;
 mod runtime;
 mod summary;

@@ -6,7 +6,6 @@ use super::{
     http,
     options::Options,
     peers::Order,
-    process,
     runtime::{Peer, Role, Runtime, STREAM, shuffle},
     summary::{Account, Course, Summary},
 };
@@ -15,6 +14,7 @@ use crate::{
     driver::Stopped,
     error::{Failure, Kind},
     media::ingest::{Format, Input, source},
+    os::usage,
     transport::limits,
 };
 use hamlet_overlay::{io::Segment, network::view::View};
@@ -119,7 +119,7 @@ impl Runtime {
         let mut published = source.handle.subscribe(STREAM).await?;
         let publisher = source.node.as_ref().ok_or(Stopped)?.publisher();
         let mut publishing = Box::pin(publisher.publish_at(input, format, options.rate));
-        let cpu = process::cpu_time();
+        let cpu = usage::cpu_time();
         let begin = Instant::now();
         let end = begin + Duration::from_secs_f64(options.seconds.unwrap_or(86_400.0 * 365.0));
         let mut kills: Vec<(Instant, usize)> = options
@@ -173,7 +173,7 @@ impl Runtime {
         }
         let streamed = begin.elapsed();
         self.wait_for_the_last().await;
-        let cpu = cpu.and_then(|before| Some(process::cpu_time()?.saturating_sub(before)));
+        let cpu = cpu.and_then(|before| Some(usage::cpu_time()?.saturating_sub(before)));
         self.summary(streamed, cpu).await
     }
 

@@ -3,9 +3,8 @@
 use super::{
     delivery::{Delivery, Newcomers},
     latencies::Latency,
-    process,
 };
-use crate::driver::PeerStatus;
+use crate::{driver::PeerStatus, os::usage};
 use hamlet_overlay::{io::Class, network::genesis::Network};
 use serde::Serialize;
 use std::{
@@ -170,7 +169,7 @@ impl Summary {
                 .cpu
                 .filter(|_| stream_mb > 0.0)
                 .map(|cpu| cpu.as_secs_f64() * 1e3 / peers as f64 / stream_mb),
-            peak_rss_bytes: process::peak_rss_bytes(),
+            peak_rss_bytes: usage::peak_rss_bytes(),
             refused,
         }
     }

@@ -1,9 +1,11 @@
 //! One process of a pipe.
 
 use super::{settings::Pipe, shell::has_succeeded};
-use crate::topics::{framing::Framing, json::Record};
+use crate::{
+    os::process::ProcessGroup,
+    topics::{framing::Framing, json::Record},
+};
 use hamlet_topics::keeper::{MAX_WRITE_BYTES, WriteError};
-use rustix::process::{Pid, Signal, kill_process_group};
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -11,7 +13,7 @@ use std::{
 };
 use tokio::{
     io::{AsyncBufRead, AsyncWriteExt, BufReader},
-    process::{Child, ChildStdout, Command},
+    process::{ChildStdout, Command},
 };
 
 /// What programs made of a range.
@@ -25,7 +27,7 @@ pub struct Output {
 
 /// A running process. When it is dropped it is killed, with all that it has started.
 pub struct Program {
-    child: Child,
+    group: ProcessGroup,
     stdout: BufReader<ChildStdout>,
     /// What ends a range, if it stays.
     marker: Option<String>,
@@ -37,21 +39,21 @@ impl Program {
         let drawn = getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?;
         let marker = pipe.options.stay.then(|| format!("#{drawn:020}"));
         fs::write(&changes, "")?;
-        let mut child = Command::new(&pipe.command[0])
+        let mut command = Command::new(&pipe.command[0]);
+        command
             .args(&pipe.command[1..])
             .current_dir(&pipe.folder)
             .envs([("HAMLET_STATE", state), ("HAMLET_CHANGES", &changes)])
             .envs(marker.iter().map(|marker| ("HAMLET_MARKER", marker)))
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .process_group(0)
-            .spawn()?;
+            .stdout(Stdio::piped());
+        let mut group = ProcessGroup::spawn(&mut command)?;
         let stdout = BufReader::with_capacity(
             1 << 16,
-            child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?,
+            group.child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?,
         );
         Ok(Program {
-            child,
+            group,
             stdout,
             marker,
             changes,
@@ -65,10 +67,10 @@ impl Program {
             pipe.options.format.frame(marker, &mut input);
         }
         let writing = async {
-            if let Some(mut stdin) = self.child.stdin.take() {
+            if let Some(mut stdin) = self.group.child.stdin.take() {
                 // If it stops reading, its exit code says whether that is a failure.
                 let _ = stdin.write_all(&input).await;
-                self.child.stdin = marker.map(|_| stdin);
+                self.group.child.stdin = marker.map(|_| stdin);
             }
             Ok(())
         };
@@ -82,7 +84,12 @@ impl Program {
         let ((), is_marked) = tokio::try_join!(writing, reading)
             .map_err(|why| format!("in what the program printed, {why}"))?;
         if !is_marked {
-            let status = self.child.wait().await.map_err(|error| error.to_string())?;
+            let status = self
+                .group
+                .child
+                .wait()
+                .await
+                .map_err(|error| error.to_string())?;
             if !has_succeeded(&pipe.command, status) || marker.is_some() {
                 return Err(format!("the program ended with {status}"));
             }
@@ -139,13 +146,4 @@ async fn collect(
         records.push(record);
     }
     Ok(false)
-}
-
-impl Drop for Program {
-    fn drop(&mut self) {
-        if let Some(group) = self.child.id().and_then(|id| Pid::from_raw(id as i32)) {
-            // It may have ended by itself.
-            let _ = kill_process_group(group, Signal::KILL);
-        }
-    }
 }

@@ -30,6 +30,9 @@ pub fn command(script: &str) -> Result<Vec<OsString>, &'static str> {
             .status();
         tried.is_ok_and(|status| status.success())
     };
+    if cfg!(windows) && !works(&&["sh"][..]) {
+        return Err("a script needs sh on the PATH; Git for Windows has one");
+    }
     let shell = match script.contains('|') {
         true => SHELLS
             .into_iter()

@@ -9,7 +9,7 @@ mod chunk;
 mod tests;
 
 use super::playback::Player;
-use crate::{config::keep::Keep, driver::PeerHandle};
+use crate::{config::keep::Keep, driver::PeerHandle, os::disk};
 use bytes::Bytes;
 use chunk::{Chunk, Reader};
 use hamlet_overlay::base::digest::{Claim, Header, SegmentNumber};
@@ -110,8 +110,7 @@ impl Archive {
             };
             let open = file.take();
             let append = move || {
-                let disk = rustix::fs::statvfs(&archive.folder)?;
-                let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+                let free = disk::space(&archive.folder)?.available_space();
                 archive.append(
                     open,
                     claim,

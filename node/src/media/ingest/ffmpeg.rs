@@ -4,6 +4,7 @@ use super::{
     Input,
     address::{Address, Protocol},
 };
+use crate::os::process::ProcessGroup;
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, stream};
 use std::{
@@ -15,7 +16,7 @@ use std::{
 };
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
-    process::{Child, ChildStderr, ChildStdin, ChildStdout, Command},
+    process::{ChildStderr, ChildStdin, ChildStdout, Command},
     sync::watch,
     task::JoinSet,
 };
@@ -36,7 +37,7 @@ const LINE_MAX: usize = 300;
 pub enum FfmpegError {
     /// It cannot be run.
     #[error(
-        "{what} is taken through ffmpeg, and {program:?} cannot be run: {error}; install it (Debian and Ubuntu: apt install ffmpeg; macOS: brew install ffmpeg), or say where it is with --ffmpeg"
+        "{what} is taken through ffmpeg, and {program:?} cannot be run: {error}; install it (Debian and Ubuntu: apt install ffmpeg; macOS: brew install ffmpeg; Windows: winget install ffmpeg), or say where it is with --ffmpeg"
     )]
     Missing {
         /// The reason why ffmpeg is needed.
@@ -101,11 +102,9 @@ pub(super) async fn is_rotated(program: &Path, file: &Path) -> bool {
 
 /// A running ffmpeg. It ends when this is dropped, and when this process ends in whatever way.
 pub struct Feed {
-    child: Child,
+    group: ProcessGroup,
     output: ChildStdout,
     said: watch::Receiver<Said>,
-    /// While this is open, an ffmpeg that waits for somebody goes on waiting.
-    lifeline: Option<ChildStdin>,
     /// Writes our bytes to its standard input.
     pouring: JoinSet<()>,
 }
@@ -116,12 +115,6 @@ struct Said {
     line: String,
     refusing: bool,
 }
-
-/// Runs a program as long as standard input is open. An ffmpeg that waits for a publisher neither reads nor writes, so
-/// it would not notice that we have ended.
-#[cfg(unix)]
-const WHILE_WE_LIVE: &str =
-    r#""$@" </dev/null & exec >&-; read -r _; kill -9 $! 2>/dev/null; wait $!"#;
 
 impl Feed {
     /// Starts it.
@@ -157,39 +150,25 @@ impl Feed {
     }
 
     fn run(program: &Path, arguments: Vec<OsString>, origin: Origin) -> io::Result<Feed> {
-        let waits = matches!(origin, Origin::Address(_));
-        let mut command = match waits && cfg!(unix) {
-            #[cfg(unix)]
-            true => {
-                let mut shell = Command::new("sh");
-                shell.args(["-c", WHILE_WE_LIVE, "sh"]).arg(program);
-                shell
-            }
-            _ => {
-                let mut command = Command::new(program);
-                command.kill_on_drop(true);
-                command
-            }
+        let mut group = match origin {
+            // It neither reads nor writes while it waits for a publisher.
+            Origin::Address(_) => ProcessGroup::supervise(program, |it| piped(it.args(arguments)))?,
+            Origin::Bytes(_) => ProcessGroup::spawn(
+                piped(Command::new(program).args(arguments)).stdin(Stdio::piped()),
+            )?,
+            Origin::File { .. } => ProcessGroup::spawn(
+                piped(Command::new(program).args(arguments)).stdin(Stdio::null()),
+            )?,
         };
-        let piped = waits || matches!(origin, Origin::Bytes(_));
-        command
-            .args(arguments)
-            .stdin(if piped { Stdio::piped() } else { Stdio::null() })
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        // Ctrl-C is for this process, which ends ffmpeg when it ends.
-        #[cfg(unix)]
-        command.process_group(0);
-        let mut child = command.spawn()?;
+        let child = &mut group.child;
         let (Some(output), Some(errors)) = (child.stdout.take(), child.stderr.take()) else {
             return Err(io::Error::other("ffmpeg's output is not connected"));
         };
-        let mut lifeline = child.stdin.take();
         let mut pouring = JoinSet::new();
         let address = match origin {
             Origin::Address(address) => Some(address),
             Origin::Bytes(input) => {
-                if let Some(stdin) = lifeline.take() {
+                if let Some(stdin) = child.stdin.take() {
                     pouring.spawn(pour(input, stdin));
                 }
                 None
@@ -199,10 +178,9 @@ impl Feed {
         let (log, said) = watch::channel(Said::default());
         tokio::spawn(listen_to(errors, address, log));
         Ok(Feed {
-            child,
+            group,
             output,
             said,
-            lifeline,
             pouring,
         })
     }
@@ -239,13 +217,16 @@ impl Feed {
 
     /// Ends it, and says how it ended.
     pub async fn end(&mut self) -> io::Result<ExitStatus> {
-        drop(self.lifeline.take());
         self.pouring.shutdown().await;
-        let status = self.child.wait().await?;
+        let status = self.group.end().await?;
         // Its last line says why.
         while self.said.changed().await.is_ok() {}
         Ok(status)
     }
+}
+
+fn piped(command: &mut Command) -> &mut Command {
+    command.stdout(Stdio::piped()).stderr(Stdio::piped())
 }
 
 /// Writes the input to its standard input.

@@ -13,7 +13,7 @@
 //! So it is safe to open the file anew and write the same again.
 
 use super::sync_folder;
-use crate::error::is_disk;
+use crate::{error::is_disk, os::disk::write_synced};
 use redb::{Database, DatabaseError, StorageError, WriteTransaction};
 use std::{
     fs, io, panic,
@@ -118,8 +118,7 @@ pub(crate) fn write(
 pub(crate) fn check_room(path: &Path) -> Result<(), Unusable> {
     let trial = beside(path, ".trial");
     // Not zeros, which some file systems store without taking room.
-    let written = fs::write(&trial, vec![0xa5; ROOM]);
-    let synced = written.and_then(|()| fs::File::open(&trial)?.sync_all());
+    let synced = write_synced(&trial, &vec![0xa5; ROOM]);
     let removed = fs::remove_file(&trial);
     Ok(synced.and(removed)?)
 }

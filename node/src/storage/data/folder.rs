@@ -4,8 +4,10 @@ use super::{
     KeyError, PrivateFileError, SecretKey, Store, StoreError,
     genesis::{self, GenesisFileError},
     key::unused,
-    private::{read_private, sync_folder},
+    private::read_private,
+    sync_folder,
 };
+use crate::os::{disk::write_synced, permissions::create_private_folder};
 use hamlet_overlay::{
     base::hash::{Hash, hex},
     network::genesis::Network,
@@ -64,12 +66,8 @@ impl Folder {
 
     /// Makes the folder, for its owner alone.
     pub fn create(&self) -> Result<(), FolderError> {
-        let mut builder = fs::DirBuilder::new();
-        builder.recursive(true);
-        #[cfg(unix)]
-        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-        let made = builder.create(&self.0);
-        made.and_then(|()| sync_folder(&self.0))
+        create_private_folder(&self.0)
+            .and_then(|()| sync_folder(&self.0))
             .map_err(|error| FolderError::Io {
                 path: self.0.clone(),
                 error,
@@ -111,8 +109,7 @@ impl Folder {
             .join(format!("genesis-{}.toml", hex(&old.id().0[..4])));
         let next = self.0.join("genesis.toml.new");
         let written = fs::copy(&path, kept)
-            .and_then(|_| fs::write(&next, genesis::to_text(new)))
-            .and_then(|()| File::open(&next)?.sync_all())
+            .and_then(|_| write_synced(&next, genesis::to_text(new).as_bytes()))
             .and_then(|()| fs::rename(&next, &path))
             .and_then(|()| sync_folder(&path));
         written.map_err(|error| FolderError::Io { path, error })

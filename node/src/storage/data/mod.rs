@@ -26,10 +26,11 @@ mod private;
 mod reservation;
 mod ticket;
 
+pub use crate::os::disk::sync_folder;
 pub use contact::Contact;
 pub use folder::{Folder, FolderError, Lock};
 pub use invitation::Invitation;
 pub use key::{KeyError, SecretKey};
-pub use private::{PrivateFileError, read_private, sync_folder, write_private};
+pub use private::{PrivateFileError, read_private, write_private};
 pub use reservation::{Reservation, Store, StoreError};
 pub use ticket::{Host, NoTicket, Terms, Ticket};

@@ -1,5 +1,6 @@
 //! Files that only their owner may read.
 
+use crate::os::{disk::sync_folder, permissions};
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, Read, Write},
@@ -60,23 +61,9 @@ pub fn write_private(path: &Path, text: &str, replace: bool) -> Result<(), Priva
     sync_folder(path).map_err(failed)
 }
 
-/// Sees to it that a file that was made, moved or removed is so after a loss of power too: syncing the file alone does not.
-pub fn sync_folder(path: &Path) -> io::Result<()> {
-    // Elsewhere folders cannot be opened.
-    #[cfg(unix)]
-    match path.parent() {
-        Some(folder) if folder != Path::new("") => File::open(folder)?.sync_all()?,
-        _ => File::open(".")?.sync_all()?,
-    }
-    Ok(())
-}
-
 fn write_new(path: &Path, text: &str) -> io::Result<()> {
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(path)?;
+    let mut file =
+        permissions::open_private(OpenOptions::new().write(true).create_new(true), path)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()
 }
@@ -91,16 +78,11 @@ pub fn read_private(path: &Path) -> Result<String, PrivateFileError> {
         error,
     };
     let file = File::open(path).map_err(failed)?;
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::PermissionsExt;
-        let mode = file.metadata().map_err(failed)?.permissions().mode() & 0o777;
-        if mode & 0o077 != 0 {
-            return Err(PrivateFileError::Exposed {
-                path: path.to_owned(),
-                mode,
-            });
-        }
+    if let Some(mode) = permissions::exposed_mode(&file.metadata().map_err(failed)?) {
+        return Err(PrivateFileError::Exposed {
+            path: path.to_owned(),
+            mode,
+        });
     }
     let foreign = || PrivateFileError::Foreign {
         path: path.to_owned(),

@@ -15,7 +15,10 @@ use super::{
     staggered::Staggered,
     wire::{CountingTcp, Silence},
 };
-use crate::transport::{TransportError, counters::Counters, tcp::tune_for_live};
+use crate::{
+    os::sockets,
+    transport::{TransportError, counters::Counters},
+};
 use futures::StreamExt;
 use libp2p::{
     Multiaddr, Swarm, Transport as _,
@@ -28,7 +31,7 @@ use libp2p::{
     swarm::{self, NetworkBehaviour, SwarmEvent, behaviour::toggle::Toggle},
     tcp, yamux,
 };
-use socket2::{Domain, SockRef, Socket, Type};
+use socket2::Type;
 use std::{
     error::Error,
     io,
@@ -86,7 +89,7 @@ pub fn build(
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
         .map(move |socket, _| {
             notice_silence(&socket.0);
-            tune_for_live(&socket.0);
+            sockets::tune_for_live(&socket.0);
             CountingTcp {
                 socket,
                 counters: counting.clone(),
@@ -151,9 +154,7 @@ pub fn build(
 /// Ends a connection to which nothing answers any more as soon as QUIC would. Members send something every second, so data is
 /// always on its way.
 fn notice_silence(socket: &TcpStream) {
-    // Elsewhere the system's own time-out holds, which is minutes.
-    #[cfg(target_os = "linux")]
-    if let Err(error) = SockRef::from(socket).set_tcp_user_timeout(Some(IDLE_TIMEOUT)) {
+    if let Err(error) = sockets::set_dead_peer_timeout(socket, IDLE_TIMEOUT) {
         tracing::debug!(%error, "the system takes its time with dead connections");
     }
 }
@@ -325,16 +326,8 @@ fn check_free(address: &Multiaddr) -> io::Result<()> {
         Some(Protocol::Udp(port)) => (port, Type::DGRAM),
         _ => return Ok(()),
     };
-    let socket = Socket::new(Domain::for_address((ip, port).into()), kind, None)?;
-    if ip.is_ipv6() {
-        // As for the listeners: a port of the other family is another port.
-        socket.set_only_v6(true)?;
-    }
-    if cfg!(unix) && kind == Type::STREAM {
-        // Connections of a process that has ended do not hold a port, one that listens does.
-        socket.set_reuse_address(true)?;
-    }
-    socket.bind(&SocketAddr::new(ip, port).into())
+    // As for the listeners: a port of the other family is another port.
+    sockets::bind((ip, port).into(), kind, true).map(drop)
 }
 
 #[cfg(test)]

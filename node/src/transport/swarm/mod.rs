@@ -28,6 +28,7 @@ mod multiaddress;
 mod names;
 mod nat;
 mod neighbour;
+mod plain_udp;
 mod quic;
 mod send_buffer;
 mod session;

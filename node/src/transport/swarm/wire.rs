@@ -1,11 +1,12 @@
 //! Counts what the sockets send and receive, at the last place before the system: UDP payloads under
 //! QUIC, and what is written to and read from TCP sockets under Noise. Here a peer can also be silenced.
 
+use super::plain_udp::PlainUdp;
 use crate::transport::counters::{Counters, add};
 use futures::io::{AsyncRead, AsyncWrite};
 use quinn::{
     AsyncTimer, AsyncUdpSocket, Runtime, TokioRuntime, UdpPoller,
-    udp::{RecvMeta, Transmit},
+    udp::{RecvMeta, Transmit, UdpSocketState},
 };
 use std::{
     future::Future,
@@ -51,8 +52,15 @@ impl Runtime for CountingRuntime {
     }
 
     fn wrap_udp_socket(&self, socket: std::net::UdpSocket) -> io::Result<Arc<dyn AsyncUdpSocket>> {
+        let socket = match UdpSocketState::new((&socket).into()) {
+            Ok(_) => TokioRuntime.wrap_udp_socket(socket)?,
+            Err(error) => {
+                tracing::debug!(%error, "the system refuses QUIC's socket options");
+                Arc::new(PlainUdp::new(socket)?)
+            }
+        };
         Ok(Arc::new(CountingUdp {
-            socket: TokioRuntime.wrap_udp_socket(socket)?,
+            socket,
             counters: self.counters.clone(),
             silence: self.silence.clone(),
         }))

@@ -8,9 +8,7 @@ use super::{
     tls::{self, Stream},
 };
 use crate::{
-    api::http::proxy::TrustedProxies,
-    tickets::Visitor,
-    transport::{swarm::is_local, tcp::tune_for_live},
+    api::http::proxy::TrustedProxies, os::sockets, tickets::Visitor, transport::swarm::is_local,
 };
 use axum::{
     Extension, Router,
@@ -22,7 +20,6 @@ use axum::{
 use http_body_util::BodyExt;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use socket2::{SockRef, TcpKeepalive};
 use std::{io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 use tokio::{net::TcpStream, sync::watch, time::timeout};
 use tokio_rustls::TlsAcceptor;
@@ -70,6 +67,7 @@ impl Connection {
     }
 
     async fn answer(mut self, stream: Box<dyn Stream>) -> io::Result<()> {
+        let stream = sockets::with_write_timeout(stream, self.limits.stall_timeout);
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(ConnectInfo(self.from));
             request.extensions_mut().insert(self.permit.clone());
@@ -125,15 +123,8 @@ pub(super) async fn mark_visitor(
 
 /// Has the system drop a client that acknowledges nothing, whether there is data for it or not.
 fn configure(socket: &TcpStream, stall_timeout: Duration) -> io::Result<()> {
-    tune_for_live(socket);
+    sockets::tune_for_live(socket);
     // Without it, the end of a response may wait for an acknowledgement.
     socket.set_nodelay(true)?;
-    let socket = SockRef::from(socket);
-    // Keepalive counts in whole seconds.
-    let probe = (stall_timeout / 4).max(Duration::from_secs(1));
-    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(probe).with_interval(probe))?;
-    // It covers a receive window that stays closed, too.
-    #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(stall_timeout))?;
-    Ok(())
+    sockets::set_dead_peer_timeout(socket, stall_timeout)
 }

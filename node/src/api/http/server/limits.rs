@@ -1,5 +1,6 @@
 //! How many connections the server holds, and for how long.
 
+use crate::os::usage::raise_file_limit;
 use std::{net::IpAddr, time::Duration};
 
 /// File descriptors that are left to peers, the data folder and the rest of the node; at most half of all.
@@ -28,9 +29,7 @@ pub(super) struct Limits {
 impl Limits {
     /// The limits that suit this process's limit on open files, which is raised as far as the system allows.
     pub(super) fn of_process() -> Limits {
-        let files = rlimit::increase_nofile_limit(u64::MAX)
-            .or_else(|_| rlimit::Resource::NOFILE.get_soft());
-        Limits::for_files(files.unwrap_or(OTHER_FILES))
+        Limits::for_files(raise_file_limit().unwrap_or(OTHER_FILES))
     }
 
     pub(super) fn for_files(files: u64) -> Limits {

@@ -4,7 +4,7 @@ mod addresses;
 mod shows;
 
 use super::{
-    diagnoses, folder::FolderArguments, logs, node::ServingArguments, output, signals,
+    diagnoses, folder::FolderArguments, logs, node::ServingArguments, output,
     source::SourceArguments,
 };
 use crate::{
@@ -20,6 +20,8 @@ use crate::{
     config::{LogSettings, Overrides, Settings},
     error::{Failure, Kind},
     node::{founding::NewNetwork, running::Node, start::Http},
+    os::signals,
+    os::sockets::listen_everywhere,
     storage::data::{Folder, FolderError},
     transport::swarm::explain,
 };
@@ -31,7 +33,7 @@ use shows::Shows;
 use std::{
     convert::Infallible,
     io,
-    net::{Ipv4Addr, Ipv6Addr, UdpSocket},
+    net::{Ipv4Addr, UdpSocket},
     path::PathBuf,
     pin::pin,
     time::Duration,
@@ -125,7 +127,8 @@ impl Arguments {
     async fn start(&self) -> Result<(Node, Settings, TcpListener), Failure> {
         let (folder, host) = (self.folder.folder(), self.host());
         refuse_running(&folder)?;
-        let listener = listen(self.web_port).await?;
+        let listener = listen_everywhere(self.web_port)
+            .map_err(|error| cannot_listen(&error, self.web_port, "--web-port"))?;
         let address = listener
             .local_addr()
             .map_err(|error| Failure::new(Kind::Failed, error))?;
@@ -241,17 +244,6 @@ fn refuse_running(folder: &Folder) -> Result<(), Failure> {
         path.display()
     );
     Err(Failure::new(Kind::InUse, text))
-}
-
-/// Listens on all addresses, with IPv6 where the machine has it.
-async fn listen(port: u16) -> Result<TcpListener, Failure> {
-    let listener = match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
-        Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
-            TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await
-        }
-        bound => bound,
-    };
-    listener.map_err(|error| cannot_listen(&error, port, "--web-port"))
 }
 
 fn cannot_listen(error: &io::Error, port: u16, option: &str) -> Failure {

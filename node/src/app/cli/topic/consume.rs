@@ -3,9 +3,10 @@
 use super::pattern::{HELP, Pattern};
 use crate::{
     api::client::Patient,
-    app::cli::{folder::FolderArguments, output, signals},
+    app::cli::{folder::FolderArguments, output},
     config::{LogSettings, parse_time},
     error::{Failure, Kind},
+    os::signals,
     topics::json::{Change, Topic, new_mark},
 };
 use clap::Args;

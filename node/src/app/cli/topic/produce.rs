@@ -2,9 +2,10 @@
 
 use crate::{
     api::client::Patient,
-    app::cli::{folder::FolderArguments, output, signals},
+    app::cli::{folder::FolderArguments, output},
     config::{LogSettings, parse_time},
     error::{Failure, Kind},
+    os::signals,
     topics::{
         framing::Framing,
         json::{Append, Change, Data, Producer, Record, new_mark},

@@ -1,7 +1,10 @@
 //! Starts a video player that reads the stream from its standard input.
 
-use crate::error::{Failure, Kind};
-use std::{io, process::Stdio};
+use crate::{
+    error::{Failure, Kind},
+    os::folders,
+};
+use std::{io, iter::repeat, process::Stdio};
 use tokio::process::{Child, ChildStdin, Command};
 use tracing::info;
 
@@ -21,8 +24,11 @@ const PLAYERS: [(&str, &[&str]); 2] = [
 
 /// Starts the first player that is installed.
 pub fn start() -> Result<(Child, ChildStdin), Failure> {
-    for (program, arguments) in PLAYERS {
-        let started = Command::new(program)
+    let tried = PLAYERS
+        .into_iter()
+        .flat_map(|it| folders::player(it.0).into_iter().zip(repeat(it)));
+    for (path, (program, arguments)) in tried {
+        let started = Command::new(path)
             .args(arguments)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())

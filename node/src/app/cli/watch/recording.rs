@@ -1,6 +1,9 @@
 //! Records to a file without ever delaying playback.
 
-use crate::error::{Failure, Kind};
+use crate::{
+    error::{Failure, Kind},
+    os::disk::truncate,
+};
 use bytes::Bytes;
 use std::{
     io,
@@ -61,7 +64,7 @@ impl StreamFile {
                     "replacing the contents of {}; --append keeps them",
                     path.display()
                 );
-                file.set_len(0).await?;
+                truncate(&path, 0).await?;
                 return Ok((file, 0));
             }
         }
@@ -155,8 +158,10 @@ async fn keep(file: StreamFile, mut segments: mpsc::Receiver<(bool, Vec<Bytes>)>
                     end += bytes;
                 }
                 Err(error) => {
-                    // Drops the half segment; fails for a device, which has nothing to drop.
-                    let _ = file.set_len(end).await;
+                    // Drops the half segment. A device or a pipe has nothing to drop.
+                    if file.metadata().await.is_ok_and(|it| it.len() > end) {
+                        let _ = truncate(&path, end).await;
+                    }
                     if full_since.replace(Instant::now()).is_none() {
                         warn!(
                             "cannot record to {} now: {error}; playing goes on",

@@ -4,7 +4,10 @@
 //! senders do not mix.
 
 use super::Address;
-use crate::media::{ingest::Input, ts::packet::PACKET_BYTES};
+use crate::{
+    media::{ingest::Input, ts::packet::PACKET_BYTES},
+    os::sockets::bind_udp,
+};
 use bytes::{Bytes, BytesMut};
 use futures::stream;
 use rtp_rs::RtpReader;
@@ -28,7 +31,7 @@ const TAKEOVER: Duration = Duration::from_secs(2);
 pub async fn listen(address: &Address) -> io::Result<Input> {
     let socket = match address.ip() {
         Some(group) if group.is_multicast() => join(group, address)?,
-        Some(ip) => UdpSocket::bind((ip, address.port)).await?,
+        Some(ip) => bind_udp((ip, address.port).into())?,
         None if address.host.is_empty() => {
             UdpSocket::bind((Ipv4Addr::UNSPECIFIED, address.port)).await?
         }

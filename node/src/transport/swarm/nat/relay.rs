@@ -3,10 +3,13 @@
 //! Each of the two gets a port of its own and writes to it; what one writes comes out of the other's port. So two routers open
 //! that let in only whom their hosts have written to, whatever ports they choose. QUIC stays encrypted between the two peers.
 
-use crate::transport::{
-    Lane,
-    cap::Bucket,
-    counters::{Counters, add},
+use crate::{
+    os::sockets::concerns_one_datagram,
+    transport::{
+        Lane,
+        cap::Bucket,
+        counters::{Counters, add},
+    },
 };
 use hamlet_overlay::base::identity::PeerId;
 use std::{
@@ -149,7 +152,10 @@ async fn forward(ports: [UdpSocket; 2], hosts: [IpAddr; 2], gate: Gate) -> io::R
         let Ok((side, came)) = timeout_at(until[0].min(until[1]), next).await else {
             return Ok(());
         };
-        let (bytes, from) = came?;
+        let (bytes, from) = match came {
+            Err(error) if concerns_one_datagram(&error) => continue,
+            came => came?,
+        };
         if from.ip() != hosts[side] || *ends[side].get_or_insert(from) != from {
             continue;
         }

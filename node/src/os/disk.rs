@@ -1,0 +1,44 @@
+//! Disk space and durability.
+
+use std::{
+    fs::{File, Metadata},
+    io::{self, Write},
+    path::Path,
+};
+
+pub(crate) use fs4::statvfs as space;
+
+/// The space that a file takes, without its holes.
+#[cfg(unix)]
+pub(crate) fn allocated_bytes(file: &Metadata) -> u64 {
+    std::os::unix::fs::MetadataExt::blocks(file) * 512
+}
+
+/// The space that a file takes. Files have no holes unless a program asks for them.
+#[cfg(windows)]
+pub(crate) fn allocated_bytes(file: &Metadata) -> u64 {
+    file.len()
+}
+
+/// Writes a file, and syncs it by the same handle: Windows refuses to sync a read-only one.
+pub(crate) fn write_synced(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = File::create(path)?;
+    file.write_all(bytes)?;
+    file.sync_all()
+}
+
+/// Shortens a file by a handle of its own: Windows refuses that to one which appends.
+pub(crate) async fn truncate(path: &Path, length: u64) -> io::Result<()> {
+    let file = tokio::fs::File::options().write(true).open(path).await?;
+    file.set_len(length).await
+}
+
+/// Sees to it that a file that was made, moved or removed is so after a loss of power too: syncing the file alone does not.
+pub fn sync_folder(path: &Path) -> io::Result<()> {
+    match path.parent() {
+        // There a folder cannot be opened as a file.
+        _ if cfg!(windows) => Ok(()),
+        Some(folder) if folder != Path::new("") => File::open(folder)?.sync_all(),
+        _ => File::open(".")?.sync_all(),
+    }
+}
