@@ -126,6 +126,9 @@ struct Table {
     tls_cert: Option<PathBuf>,
     tls_key: Option<PathBuf>,
     log: Option<LogTable>,
+    /// `hamlet live` reads it.
+    #[serde(rename = "live")]
+    _live: Option<serde::de::IgnoredAny>,
 }
 
 /// `true` or `false`; people put quotes around them too.

@@ -7,6 +7,7 @@ use crate::{
     },
     error::{Failure, Kind},
     storage::data::{Folder, SecretKey, genesis},
+    text::{mistake::Mistake, read_text},
 };
 use hamlet_overlay::{
     base::hash::Hash,
@@ -179,8 +180,8 @@ impl Peer {
 
     pub fn write(&self, folder: &Folder, number: usize, genesis: &str) -> Result<(), Failure> {
         folder.create()?;
+        add_settings(&folder.config(), &self.config(number))?;
         self.key.write(&folder.key())?;
-        write(&folder.config(), &self.config(number))?;
         write(&folder.genesis(), genesis)
     }
 
@@ -195,6 +196,29 @@ impl Peer {
             self.http_port
         )
     }
+}
+
+/// Writes these lines before those that a configuration file has already, except for the settings that it has.
+fn add_settings(path: &Path, lines: &str) -> Result<(), Failure> {
+    let old = match path.exists() {
+        true => read_text(path).map_err(|error| wrong(format!("{}: {error}", path.display())))?,
+        false => String::new(),
+    };
+    let set: toml::Table = old
+        .parse()
+        .map_err(|error| Mistake::in_toml(path, &old, &error))?;
+    let is_new = |line: &&str| {
+        line.split_once(" = ")
+            .is_none_or(|(key, _)| !set.contains_key(key))
+    };
+    write(
+        path,
+        &(lines
+            .split_inclusive('\n')
+            .filter(is_new)
+            .collect::<String>()
+            + &old),
+    )
 }
 
 pub(crate) fn write(path: &Path, text: &str) -> Result<(), Failure> {

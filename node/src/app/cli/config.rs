@@ -1,6 +1,6 @@
 //! `hamlet config`
 
-use super::{folder::FolderArguments, output};
+use super::{folder::FolderArguments, live, output};
 use crate::{
     config::{ConfigFile, EXAMPLE},
     error::Failure,
@@ -29,6 +29,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Example => output::print(EXAMPLE),
         Command::Check { path, folder } => {
             let path = path.clone().unwrap_or_else(|| folder.config_path());
+            live::file::check(&path)?;
             let config = ConfigFile::read(&path)?;
             let data = folder.folder();
             if data.genesis().exists() {

@@ -71,7 +71,7 @@ into hamlet.toml in its data folder: see `hamlet config example`.";
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    Live(Box<live::Arguments>),
+    Live(Box<live::file::CommandLine>),
     Channel(channel::Arguments),
     Demo(demo::Arguments),
     #[command(subcommand)]

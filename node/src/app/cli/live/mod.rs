@@ -1,6 +1,7 @@
 //! `hamlet live`
 
 mod addresses;
+pub(super) mod file;
 mod shows;
 
 use super::{
@@ -17,7 +18,7 @@ use crate::{
         },
         service::Service,
     },
-    config::{LogSettings, Overrides, Settings},
+    config::{LogSettings, Overrides, Settings, all_addresses},
     error::{Failure, Kind},
     node::{founding::NewNetwork, running::Node, start::Http},
     os::signals,
@@ -60,7 +61,8 @@ Examples:
 /// publishes the input. It also takes an encoder such as OBS, and a browser with a camera: whoever begins to send takes over until it stops. Between
 /// shows the page says when the last one ended. The same command always gives the same addresses.
 ///
-/// Inputs are those of `hamlet publish`. `hamlet channel` shows the audience, and changes the title.
+/// Inputs are those of `hamlet publish`. `hamlet channel` shows the audience, and changes the title. Options can also stand in
+/// hamlet.toml, below `[live]`: see `hamlet config example`.
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES, mut_arg("repeat", |repeat| repeat.requires("input")))]
 pub(super) struct Arguments {
@@ -101,7 +103,8 @@ pub(super) struct Arguments {
     overrides: Overrides,
 }
 
-pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
+pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<(), Failure> {
+    let arguments = given.resolve()?;
     logs::begin(log, &arguments.folder.config()?);
     let mut interrupted = pin!(signals::interrupted());
     let failed = |error| Failure::new(Kind::Failed, error);
@@ -145,6 +148,12 @@ impl Arguments {
         }
         let port = addresses::peer_port(&folder, self.port)?;
         let mut settings = Settings::resolve(&self.overrides, self.folder.config()?);
+        // The address in the genesis may be that of a NAT.
+        if !matches!(host, Host::Ip(ip) if ip.is_loopback())
+            && self.folder.config_path() != folder.config()
+        {
+            settings.listen.get_or_insert_with(|| all_addresses(port));
+        }
         settings.viewers.get_or_insert(VIEWERS);
         if let Some(limit) = settings
             .upload_limit
