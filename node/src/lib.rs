@@ -100,6 +100,7 @@ mod storage;
 pub mod text;
 #[doc(hidden)]
 pub mod tickets;
+mod tls;
 #[doc(hidden)]
 pub mod topics;
 #[doc(hidden)]

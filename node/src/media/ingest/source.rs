@@ -16,6 +16,7 @@ use crate::{
         packet::{Framer, Item},
         program::Program,
     },
+    tls::Certificate,
 };
 use bytes::{Bytes, BytesMut};
 use futures::{
@@ -141,8 +142,17 @@ impl Opening {
             };
             return Ok((input, Format::Ts));
         };
-        let address = address?;
-        let input = match address.protocol {
+        Ok((self.listen(address?, None).await?, Format::LiveTs))
+    }
+
+    /// Listens for live sources. The certificate is for RTMPS.
+    pub(crate) async fn listen(
+        &self,
+        address: Address,
+        certificate: Option<Certificate>,
+    ) -> Result<Input, SourceError> {
+        let encoding = self.transcode.then_some(self.encoding);
+        Ok(match address.protocol {
             Protocol::Udp => {
                 let input = udp::listen(&address)
                     .await
@@ -157,12 +167,13 @@ impl Opening {
                     false => input,
                 }
             }
-            Protocol::Srt | Protocol::Rtmp => {
-                let encoding = self.transcode.then_some(self.encoding);
+            Protocol::Srt => {
                 live::ffmpeg::listen_and_encode(&self.ffmpeg, &address, encoding).await?
             }
-        };
-        Ok((input, Format::LiveTs))
+            Protocol::Rtmp => {
+                live::ffmpeg::listen_for_rtmp(&self.ffmpeg, &address, encoding, certificate).await?
+            }
+        })
     }
 
     /// The transport stream in an input; `path` names the file that it is, if it can be opened again.

@@ -5,10 +5,13 @@
 use super::{
     admission::{Permit, source_of},
     limits::Limits,
-    tls::{self, Stream},
 };
 use crate::{
-    api::http::proxy::TrustedProxies, os::sockets, tickets::Visitor, transport::swarm::is_local,
+    api::http::proxy::TrustedProxies,
+    os::sockets,
+    tickets::Visitor,
+    tls::{self, Stream},
+    transport::swarm::is_local,
 };
 use axum::{
     Extension, Router,

@@ -5,7 +5,6 @@ mod connection;
 mod limits;
 #[cfg(test)]
 mod tests;
-mod tls;
 
 pub(super) use admission::source_of;
 
@@ -13,13 +12,13 @@ use super::{Token, guard, proxy::TrustedProxies};
 use crate::{
     config::{CertificateFiles, HostName, Origin, uri::StreamUri},
     error::{Failure, Kind},
+    tls::Certificate,
 };
 use admission::Admission;
 use axum::{Router, middleware};
 use connection::Connection;
 use limits::Limits;
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
-use tls::Certificate;
 use tokio::{
     net::TcpListener,
     sync::watch,

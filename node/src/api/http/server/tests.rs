@@ -2,6 +2,7 @@
 #![cfg(target_os = "linux")]
 
 use super::*;
+use crate::tls;
 use axum::{
     body::{Body, Bytes},
     extract::ConnectInfo,

@@ -132,6 +132,30 @@ pub(super) fn own_stream(service: &Service) -> Result<StreamNumber, Failure> {
         .ok_or_else(|| Failure::new(Kind::Configuration, text))
 }
 
+/// What an encoder is told of the address that is listened on, without a stream key.
+fn encoder_server(listening: &Address, host: &Host, has_certificate: bool) -> String {
+    let Address {
+        protocol,
+        port,
+        rest,
+        ..
+    } = listening;
+    let is_everywhere =
+        listening.host.is_empty() || listening.ip().is_some_and(|ip| ip.is_unspecified());
+    let is_public = is_everywhere || listening.ip().is_some_and(|ip| !is_local(ip));
+    let is_rtmp = *protocol == Protocol::Rtmp;
+    let key = listening.secret().filter(|_| is_rtmp);
+    let rest = &rest[..rest.len() - key.map_or(0, |key| key.len() + 1)];
+    match host {
+        // An encoder checks the name in the certificate.
+        Host::Name(_) if is_rtmp && is_public && has_certificate => {
+            format!("rtmps://{host}:{port}{rest}")
+        }
+        _ if is_everywhere => format!("{}://{host}:{port}{rest}", protocol.name()),
+        _ => format!("{}://{}:{port}{rest}", protocol.name(), listening.host),
+    }
+}
+
 /// What `hamlet live` prints.
 #[derive(Serialize)]
 pub(super) struct Addresses {
@@ -176,12 +200,9 @@ impl Addresses {
         let key = encoder
             .filter(|it| it.protocol == Protocol::Rtmp)
             .and_then(Address::secret);
-        let server = |address: &Address| {
-            let url = address.url();
-            url[..url.len() - key.map_or(0, |key| key.len() + 1)].to_owned()
-        };
+        let server = |address| encoder_server(address, &host, settings.tls_cert.is_some());
         let ports = format!("ports {web_port} and {port}, both TCP and UDP");
-        let remedy = match host {
+        let remedy = match host.clone() {
             _ if !arguments.trusted_proxy.is_empty() => format!(
                 "Point your reverse proxy at port {web_port}. Tabs that relay need that port\n          for UDP, and viewers who run a node need --host and port {port}."
             ),
@@ -226,5 +247,55 @@ impl Addresses {
         output::print(&format!(
             "HLS       {playlist}\njoin      hamlet node --join {join}\n{encoder}camera    {studio} (keep it secret)\noutside   {outside}\n"
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_encoder_is_told_an_address_that_it_can_reach() {
+        for (listening, host, has_certificate, told) in [
+            (
+                "rtmp://127.0.0.1/live/KEY",
+                "tv.example",
+                true,
+                "rtmp://127.0.0.1:1935/live",
+            ),
+            (
+                "rtmp://0.0.0.0/live/KEY",
+                "tv.example",
+                true,
+                "rtmps://tv.example:1935/live",
+            ),
+            (
+                "rtmp://0.0.0.0/live/KEY",
+                "tv.example",
+                false,
+                "rtmp://tv.example:1935/live",
+            ),
+            (
+                "rtmp://[::]:99/live/KEY",
+                "2001:db8::1",
+                true,
+                "rtmp://[2001:db8::1]:99/live",
+            ),
+            (
+                "srt://:9000?passphrase=0123456789",
+                "tv.example",
+                true,
+                "srt://tv.example:9000?passphrase=0123456789",
+            ),
+        ] {
+            assert_eq!(
+                encoder_server(
+                    &listening.parse().unwrap(),
+                    &host.parse().unwrap(),
+                    has_certificate
+                ),
+                told
+            );
+        }
     }
 }

@@ -24,6 +24,7 @@ use crate::{
     os::signals,
     os::sockets::listen_everywhere,
     storage::data::{Folder, FolderError},
+    tls::Certificate,
     transport::swarm::explain,
 };
 use addresses::{Addresses, Host};
@@ -34,7 +35,7 @@ use shows::Shows;
 use std::{
     convert::Infallible,
     io,
-    net::{Ipv4Addr, UdpSocket},
+    net::{Ipv4Addr, SocketAddr, UdpSocket},
     path::PathBuf,
     pin::pin,
     time::Duration,
@@ -94,6 +95,9 @@ pub(super) struct Arguments {
     /// Port on 127.0.0.1 to which OBS sends
     #[arg(long, value_name = "PORT", default_value_t = 1935, value_parser = clap::value_parser!(u16).range(1..))]
     rtmp_port: u16,
+    /// Address to which OBS on another machine sends, for example 0.0.0.0:1935. With a certificate it takes RTMPS too
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_rtmp, conflicts_with = "rtmp_port")]
+    rtmp: Option<SocketAddr>,
     /// Write the addresses as JSON to this file; - is standard output
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
@@ -193,7 +197,8 @@ impl Arguments {
         self.serving.apply(service, &folder).await?;
         // The first viewer need not wait for it.
         service.playback().receive(stream).await?;
-        let shows = Shows::open(self, node, channel, recordings).await?;
+        let certificate = settings.certificate()?.map(Certificate::read).transpose()?;
+        let shows = Shows::open(self, node, channel, recordings, certificate).await?;
         let (routes, sites) = (channel::routes(service.clone()), &settings.visitors.origins);
         let proxies = TrustedProxies::new(self.trusted_proxy.clone());
         let server =
@@ -253,6 +258,15 @@ fn refuse_running(folder: &Folder) -> Result<(), Failure> {
         path.display()
     );
     Err(Failure::new(Kind::InUse, text))
+}
+
+fn parse_rtmp(text: &str) -> Result<SocketAddr, &'static str> {
+    let address = text
+        .trim()
+        .parse::<SocketAddr>()
+        .ok()
+        .filter(|it| it.port() > 0);
+    address.ok_or("write an IP address of this machine and a port; 0.0.0.0:1935 listens on all")
 }
 
 fn cannot_listen(error: &io::Error, port: u16, option: &str) -> Failure {

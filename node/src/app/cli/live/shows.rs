@@ -1,17 +1,18 @@
 //! The shows of a channel, one after the other. A source that begins to send takes over from the one before, which
 //! goes on afterwards: a file where it was, and an encoder with what it sends then. A browser is disconnected.
 
-use super::Arguments;
+use super::{Arguments, addresses::Host};
 use crate::{
     api::channel::{Channel, Recording},
-    error::Failure,
+    error::{Failure, Kind},
     media::ingest::{
         Format, SharedInput,
         ffmpeg::{Encoding, FrameRate},
-        live::{Address, recorder},
+        live::{Address, Protocol, recorder},
         senders::senders,
     },
     node::running::Node,
+    tls::Certificate,
 };
 use futures::{
     FutureExt, StreamExt,
@@ -72,6 +73,7 @@ impl<'a> Shows<'a> {
         node: &'a Node,
         channel: &'a Channel,
         mut recordings: mpsc::Receiver<Recording>,
+        certificate: Option<Certificate>,
     ) -> Result<Shows<'a>, Failure> {
         let source = &arguments.source;
         let allowed = node.publisher().allowed_rate(source.rate).await?;
@@ -88,19 +90,29 @@ impl<'a> Shows<'a> {
             });
         }
 
-        let usual = format!(
-            "rtmp://127.0.0.1:{}/live/{}",
-            arguments.rtmp_port,
-            channel.stream_key()
-        );
-        let option = if named.is_some() {
-            ""
-        } else {
-            " (--rtmp-port)"
+        let usual = |host: String, port| Address {
+            protocol: Protocol::Rtmp,
+            host,
+            port,
+            rest: format!("/live/{}", channel.stream_key()),
         };
-        let url = named.map_or(usual, |address| address.url());
-        let (encoder, sent) = match source.opening(allowed, false).open(url.as_ref()).await {
-            Ok((input, _)) => (url.parse().ok(), senders(input).boxed()),
+        let (address, option) = match (named, arguments.rtmp) {
+            (Some(_), Some(_)) => {
+                return Err(Failure::new(
+                    Kind::Input,
+                    "the input and --rtmp both say where the encoder sends; leave one of the two out",
+                ));
+            }
+            (Some(named), None) => (named, ""),
+            (None, Some(at)) => (usual(Host::Ip(at.ip()).to_string(), at.port()), " (--rtmp)"),
+            (None, None) => (
+                usual("127.0.0.1".into(), arguments.rtmp_port),
+                " (--rtmp-port)",
+            ),
+        };
+        let opening = source.opening(allowed, false);
+        let (encoder, sent) = match opening.listen(address.clone(), certificate).await {
+            Ok(input) => (Some(address), senders(input).boxed()),
             Err(error) if first.is_none() => {
                 let failure = Failure::from(error);
                 return Err(Failure::new(

@@ -6,11 +6,15 @@
 pub use crate::media::ingest::ffmpeg::FfmpegError;
 
 use super::{Address, Protocol, rtmp};
-use crate::media::ingest::{
-    Input,
-    ffmpeg::{self, Encoding, Feed, Job, Origin},
-    senders::{self, LEFT, logged, senders},
-    transcoder,
+use crate::{
+    media::ingest::{
+        Input,
+        ffmpeg::{self, Encoding, Feed, Job, Origin},
+        senders::{self, LEFT, logged, senders},
+        transcoder,
+    },
+    os::sockets,
+    tls::Certificate,
 };
 use bytes::Bytes;
 use futures::{StreamExt, stream};
@@ -42,11 +46,7 @@ pub async fn listen_and_encode(
     encoding: Option<Encoding>,
 ) -> Result<Input, FfmpegError> {
     if address.protocol == Protocol::Rtmp {
-        if encoding.is_some() {
-            ffmpeg::check(program, "--transcode").await?;
-        }
-        let listener = once_free(address, || TcpListener::bind(host_and_port(address))).await?;
-        return Ok(rtmp::listen(listener, address, program, encoding));
+        return listen_for_rtmp(program, address, encoding, None).await;
     }
     let protocol = address.protocol.name();
     let known = ffmpeg::check(program, &format!("{protocol}://")).await?;
@@ -81,6 +81,32 @@ pub async fn listen_and_encode(
     let program = program.to_owned();
     let encode = move |input| transcoder::encode(&program, input, encoding, began.elapsed());
     Ok(senders::join(senders(listener.input()).map(encode)))
+}
+
+/// Listens for RTMP, and with a certificate for RTMPS on the same port.
+pub(crate) async fn listen_for_rtmp(
+    program: &Path,
+    address: &Address,
+    encoding: Option<Encoding>,
+    certificate: Option<Certificate>,
+) -> Result<Input, FfmpegError> {
+    if encoding.is_some() {
+        ffmpeg::check(program, "--transcode").await?;
+    }
+    let bind = || async {
+        match address.ip() {
+            Some(ip) => sockets::listen((ip, address.port).into()),
+            None => TcpListener::bind(host_and_port(address)).await,
+        }
+    };
+    let listener = once_free(address, bind).await?;
+    Ok(rtmp::listen(
+        listener,
+        address,
+        program,
+        encoding,
+        certificate,
+    ))
 }
 
 /// Encodes anew what was received by UDP.

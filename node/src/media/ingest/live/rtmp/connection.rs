@@ -1,5 +1,6 @@
 //! The socket of one RTMP client.
 
+use crate::tls::{Stream, begins_handshake};
 use hamlet_media::{
     flv::Tag,
     rtmp::{Error, Received, Session},
@@ -11,6 +12,7 @@ use tokio::{
     sync::{mpsc, watch},
     time::{Instant, timeout},
 };
+use tokio_rustls::TlsAcceptor;
 
 /// How long a client may take to name its key, and how long it may then be silent.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -20,20 +22,37 @@ const READ_BYTES: usize = 16 << 10;
 
 pub(super) struct Connection {
     pub from: IpAddr,
-    socket: TcpStream,
+    socket: Box<dyn Stream>,
     session: Session,
     /// What is still to be answered and passed on.
     received: Received,
 }
 
 impl Connection {
-    pub fn new(socket: TcpStream, from: IpAddr, key: Option<&str>) -> Connection {
-        Connection {
+    /// Performs the TLS handshake, if the client begins one. Returns `None` if that fails.
+    pub async fn accept(
+        socket: TcpStream,
+        from: IpAddr,
+        key: Option<&str>,
+        tls: Option<TlsAcceptor>,
+    ) -> Option<Connection> {
+        let handshake = async {
+            io::Result::<Box<dyn Stream>>::Ok(match tls {
+                Some(tls) if begins_handshake(&socket).await? => {
+                    Box::new(tls.accept(socket).await?)
+                }
+                _ => Box::new(socket),
+            })
+        };
+        let socket = timeout(TIMEOUT, handshake).await.ok()?;
+        Some(Connection {
             from,
-            socket,
+            socket: socket
+                .inspect_err(|error| tracing::debug!(%from, %error, "no RTMPS client"))
+                .ok()?,
             session: Session::new(key),
             received: Received::default(),
-        }
+        })
     }
 
     /// Talks until the client has asked to publish, which is not answered yet. Returns `None` if it goes away.
@@ -53,6 +72,7 @@ impl Connection {
     pub async fn refuse(mut self, why: &str) {
         let farewell = async {
             self.socket.write_all(&self.session.refusal(why)).await?;
+            self.socket.flush().await?;
             tokio::io::copy(&mut self.socket, &mut tokio::io::sink()).await
         };
         // It is closed in any case.
@@ -81,6 +101,7 @@ impl Connection {
 
     async fn exchange(&mut self) -> io::Result<()> {
         self.socket.write_all(&self.received.reply).await?;
+        self.socket.flush().await?;
         let mut bytes = Vec::with_capacity(READ_BYTES);
         if self.socket.read_buf(&mut bytes).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());

@@ -4,11 +4,14 @@ mod connection;
 mod server;
 
 use super::Address;
-use crate::media::ingest::{
-    Input,
-    ffmpeg::{self, Encoding, Feed, Job, Origin},
-    senders::{self, logged},
-    transcoder,
+use crate::{
+    media::ingest::{
+        Input,
+        ffmpeg::{self, Encoding, Feed, Job, Origin},
+        senders::{self, logged},
+        transcoder,
+    },
+    tls::Certificate,
 };
 use bytes::Bytes;
 use futures::{
@@ -38,6 +41,7 @@ pub(super) fn listen(
     address: &Address,
     ffmpeg: &Path,
     encoding: Option<Encoding>,
+    certificate: Option<Certificate>,
 ) -> Input {
     let (address, key) = (address.clone(), address.secret().map(str::to_owned));
     if key.is_none() {
@@ -47,7 +51,7 @@ pub(super) fn listen(
     }
     info!("waiting for a publisher at {address}");
     let (admitted, mut publishers) = mpsc::channel(1);
-    tokio::spawn(server::serve(listener, key, admitted));
+    tokio::spawn(server::serve(listener, key, certificate, admitted));
     let conversion = Conversion {
         ffmpeg: ffmpeg.to_owned(),
         encoding,

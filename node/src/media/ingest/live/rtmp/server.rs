@@ -5,7 +5,7 @@
 //! * **other clients** never hold it up. If they are too many, the address that has most loses its oldest.
 
 use super::connection::Connection;
-use crate::transport::swarm::host;
+use crate::{tls::Certificate, transport::swarm::host};
 use hamlet_media::{flv::Tag, rtmp::Error};
 use std::{io::ErrorKind, net::IpAddr, time::Duration};
 use tokio::{
@@ -41,6 +41,7 @@ struct Server {
 pub(super) async fn serve(
     listener: TcpListener,
     key: Option<String>,
+    mut certificate: Option<Certificate>,
     publishers: mpsc::Sender<mpsc::Receiver<Tag>>,
 ) {
     let mut server = Server::default();
@@ -55,8 +56,11 @@ pub(super) async fn serve(
             },
             accepted = listener.accept() => match accepted {
                 Ok((socket, from)) => {
-                    let mut client = Connection::new(socket, from.ip(), key.as_deref());
-                    server.spawn(from.ip(), async move { client.greet().await.map(|it| (client, it)) });
+                    let (key, tls) = (key.clone(), certificate.as_mut().map(Certificate::acceptor));
+                    server.spawn(from.ip(), async move {
+                        let mut client = Connection::accept(socket, from.ip(), key.as_deref(), tls).await?;
+                        client.greet().await.map(|it| (client, it))
+                    });
                 }
                 Err(_) => sleep(ACCEPT_PAUSE).await,
             },

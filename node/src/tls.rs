@@ -1,6 +1,4 @@
-//! HTTPS at the node's web address.
-//!
-//! Commands on this machine go on with plain HTTP at the same port: the first byte of a connection tells the two apart.
+//! TLS for HTTPS and RTMPS. Each shares its port with the plain protocol: the first byte of a connection tells the two apart.
 
 use crate::{
     config::CertificateFiles,
@@ -26,8 +24,10 @@ use tokio_rustls::{
     },
 };
 
-/// How often to look whether the files have changed: certificates are renewed every few weeks.
-const LOOK: Duration = Duration::from_secs(60);
+/// How often to look whether the files have changed.
+const LOOK: Duration = Duration::from_secs(1);
+/// How much later, if they cannot be used.
+const RETRY: Duration = Duration::from_secs(60);
 /// The first byte of TLS.
 const HANDSHAKE: u8 = 0x16;
 /// The answer to a browser elsewhere that does not encrypt.
@@ -63,12 +63,12 @@ fn changed(files: &CertificateFiles) -> [Option<SystemTime>; 2] {
 }
 
 /// A connection, encrypted or not.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
 /// The certificate in a pair of files, which may be replaced while the node runs.
-pub(super) struct Certificate {
+pub(crate) struct Certificate {
     files: CertificateFiles,
     acceptor: TlsAcceptor,
     changed: [Option<SystemTime>; 2],
@@ -78,7 +78,7 @@ pub(super) struct Certificate {
 impl Certificate {
     /// # Errors
     /// If the files are no certificate with its key.
-    pub(super) fn read(files: CertificateFiles) -> Result<Certificate, Failure> {
+    pub(crate) fn read(files: CertificateFiles) -> Result<Certificate, Failure> {
         Ok(Certificate {
             acceptor: read(&files)?,
             changed: changed(&files),
@@ -88,7 +88,7 @@ impl Certificate {
     }
 
     /// The acceptor for a new connection.
-    pub(super) fn acceptor(&mut self) -> TlsAcceptor {
+    pub(crate) fn acceptor(&mut self) -> TlsAcceptor {
         if self.looked.elapsed() > LOOK {
             self.look();
         }
@@ -108,20 +108,28 @@ impl Certificate {
                 (self.acceptor, self.changed) = (acceptor, changed);
             }
             // One of the two may still be written.
-            Err(error) => tracing::warn!("the certificate before stays in use: {error}"),
+            Err(error) => {
+                tracing::warn!("the certificate before stays in use: {error}");
+                self.looked += RETRY;
+            }
         }
     }
 }
 
-/// Performs the TLS handshake. A client that does not begin one has to be on this machine: others are told so, and get `None`.
-pub(super) async fn handshake(
+/// Waits for a client's first byte, which stays unread.
+pub(crate) async fn begins_handshake(socket: &TcpStream) -> io::Result<bool> {
+    let mut first = [0];
+    socket.peek(&mut first).await?;
+    Ok(first == [HANDSHAKE])
+}
+
+/// Performs the handshake of HTTPS. A client that does not begin one has to be on this machine: others are told so, and get `None`.
+pub(crate) async fn handshake(
     mut socket: TcpStream,
     from: SocketAddr,
     acceptor: TlsAcceptor,
 ) -> io::Result<Option<Box<dyn Stream>>> {
-    let mut first = [0];
-    socket.peek(&mut first).await?;
-    if first == [HANDSHAKE] {
+    if begins_handshake(&socket).await? {
         return Ok(Some(Box::new(acceptor.accept(socket).await?)));
     }
     if from.ip().to_canonical().is_loopback() {
@@ -133,7 +141,7 @@ pub(super) async fn handshake(
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
     use tokio::{io::AsyncReadExt, net::TcpListener};
     use tokio_rustls::{
@@ -211,7 +219,7 @@ pub(super) mod tests {
         let (heard, ()) = tokio::join!(hears(at, first), serve(&mut secured));
         assert_eq!(heard.unwrap(), "hello");
         let second = renew(&files);
-        secured.looked -= 2 * LOOK;
+        secured.looked -= RETRY + 2 * LOOK;
         secured.changed = [None; 2];
         let (heard, ()) = tokio::join!(hears(at, second), serve(&mut secured));
         assert_eq!(heard.unwrap(), "hello");
