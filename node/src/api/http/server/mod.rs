@@ -30,6 +30,8 @@ use tokio::{
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long to wait when the system gives no more connections.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Bounds a second server, so that it cannot use up the file descriptors of the first.
+const PUBLIC_FILES: u64 = 256;
 
 /// Serves requests until it is dropped.
 #[derive(Debug)]
@@ -97,6 +99,18 @@ impl Server {
             limits,
             routes,
             (address, url),
+        ))
+    }
+
+    /// Serves these routes to everybody, by plain HTTP.
+    pub(crate) fn open_public(listener: TcpListener, routes: Router) -> io::Result<Server> {
+        let address = listener.local_addr()?;
+        Ok(Server::spawn(
+            listener,
+            None,
+            Limits::for_files(PUBLIC_FILES),
+            routes,
+            (address, format!("http://{address}")),
         ))
     }
 

@@ -1,5 +1,6 @@
 //! `hamlet live`
 
+mod acme;
 mod addresses;
 pub(super) mod file;
 mod shows;
@@ -27,17 +28,19 @@ use crate::{
     tls::Certificate,
     transport::swarm::explain,
 };
+use acme::Acme;
 use addresses::{Addresses, Host};
+use axum::http::Uri;
 use clap::Args;
 use hamlet_overlay::base::identity::PeerId;
 use ipnet::IpNet;
 use shows::Shows;
 use std::{
     convert::Infallible,
+    future::pending,
     io,
     net::{Ipv4Addr, SocketAddr, UdpSocket},
     path::PathBuf,
-    pin::pin,
     time::Duration,
 };
 use tokio::{net::TcpListener, time::sleep};
@@ -54,7 +57,8 @@ const EXAMPLES: &str = "\
 Examples:
   hamlet live --title 'Friday night'        waits for OBS, or for a browser with a camera
   hamlet live --clip                        a test video
-  hamlet live film.mp4 --qualities 720p,360p --keep 2h";
+  hamlet live film.mp4 --qualities 720p,360p --keep 2h
+  hamlet live --host tv.example.org --acme --rtmp 0.0.0.0:1935     on a server";
 
 /// Go live: run a public channel, and print the link to watch it
 ///
@@ -83,12 +87,18 @@ pub(super) struct Arguments {
     /// IP address or DNS name at which others reach this machine [default: its own IP address]
     #[arg(long, value_name = "HOST")]
     host: Option<Host>,
+    /// Serve HTTPS: get and renew a certificate for --host from Let's Encrypt, whose terms of service you thereby accept. Needs port 80
+    #[arg(long)]
+    acme: bool,
+    /// ACME directory of the certificate authority
+    #[arg(long, env = "HAMLET_ACME_DIRECTORY", value_name = "URL", default_value = acme::LETS_ENCRYPT, value_parser = acme::parse_directory)]
+    acme_directory: Uri,
     /// Reverse proxy whose X-Forwarded-For names the viewer: an IP address, or a network such as 10.0.0.0/8. May be repeated
     #[arg(long, env = "HAMLET_TRUSTED_PROXY", value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_network)]
     trusted_proxy: Vec<IpNet>,
-    /// Port of the channel's page, on all addresses: TCP, and UDP for STUN
-    #[arg(long, value_name = "PORT", default_value_t = 8480)]
-    web_port: u16,
+    /// Port of the channel's page, on all addresses: TCP, and UDP for STUN [default: 8480; 443 with --acme]
+    #[arg(long, value_name = "PORT")]
+    web_port: Option<u16>,
     /// Port for viewers who run a node, both UDP and TCP. It is chosen once, when the network is created [default: 4711]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
@@ -110,18 +120,35 @@ pub(super) struct Arguments {
 pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<(), Failure> {
     let arguments = given.resolve()?;
     logs::begin(log, &arguments.folder.config()?);
-    let mut interrupted = pin!(signals::interrupted());
-    let failed = |error| Failure::new(Kind::Failed, error);
-    let (node, settings, listener) = tokio::select! {
-        started = arguments.start() => started?,
-        interrupted = &mut interrupted => return interrupted.map_err(failed),
+    let interrupted = signals::interrupted();
+    refuse_running(&arguments.folder.folder())?;
+    let acme = arguments.acme()?;
+    let port = arguments.web_port();
+    let failed = |error| cannot_listen(&error, port, "--web-port");
+    let listener = listen_everywhere(port).map_err(failed)?;
+    let address = listener.local_addr().map_err(failed)?;
+    let mut running = None;
+    let channel = async {
+        let (node, settings) = running.insert(arguments.start(address, acme.as_ref()).await?);
+        let renewal = async {
+            match &acme {
+                Some(acme) => acme.renew().await,
+                None => pending().await,
+            }
+        };
+        tokio::select! {
+            ended = arguments.serve(node, settings, listener) => ended,
+            never = renewal => match never {},
+            () = node.service().ended() => Ok(()),
+        }
     };
     let ended = tokio::select! {
-        ended = arguments.serve(&node, &settings, listener) => ended,
-        interrupted = &mut interrupted => interrupted.map_err(failed),
-        () = node.service().ended() => Ok(()),
+        ended = channel => ended,
+        interrupted = interrupted => interrupted.map_err(|error| Failure::new(Kind::Failed, error)),
     };
-    node.shutdown().await;
+    if let Some((node, _)) = running {
+        node.shutdown().await;
+    }
     ended
 }
 
@@ -130,15 +157,38 @@ impl Arguments {
         self.host.clone().unwrap_or_else(Host::this)
     }
 
-    /// Creates the network if the folder has none, and starts its node. Returns the listener for viewers, too.
-    async fn start(&self) -> Result<(Node, Settings, TcpListener), Failure> {
+    fn web_port(&self) -> u16 {
+        self.web_port.unwrap_or(if self.acme { 443 } else { 8480 })
+    }
+
+    fn settings(&self) -> Result<Settings, Failure> {
+        Ok(Settings::resolve(&self.overrides, self.folder.config()?))
+    }
+
+    fn acme(&self) -> Result<Option<Acme>, Failure> {
+        let settings = self.settings()?;
+        let problem = match &self.host {
+            _ if !self.acme => return Ok(None),
+            _ if settings.certificate()?.is_some() => {
+                "--acme gets a certificate of its own; leave it out, or tls_cert and tls_key"
+            }
+            Some(host @ Host::Name(name)) => {
+                let site = settings.site.unwrap_or(host.site(self.web_port(), true)?);
+                return Acme::start(&self.folder.folder(), name, &self.acme_directory, site)
+                    .map(Some);
+            }
+            _ => "--acme needs this machine's DNS name, for example --host tv.example.org",
+        };
+        Err(Failure::new(Kind::Configuration, problem))
+    }
+
+    /// Creates the network if the folder has none, and starts its node. Viewers are served at this address.
+    async fn start(
+        &self,
+        address: SocketAddr,
+        acme: Option<&Acme>,
+    ) -> Result<(Node, Settings), Failure> {
         let (folder, host) = (self.folder.folder(), self.host());
-        refuse_running(&folder)?;
-        let listener = listen_everywhere(self.web_port)
-            .map_err(|error| cannot_listen(&error, self.web_port, "--web-port"))?;
-        let address = listener
-            .local_addr()
-            .map_err(|error| Failure::new(Kind::Failed, error))?;
         if !folder.genesis().exists() {
             let port = self.port.unwrap_or(4711);
             // The network keeps it for good.
@@ -151,7 +201,11 @@ impl Arguments {
                 .create(&folder)?;
         }
         let port = addresses::peer_port(&folder, self.port)?;
-        let mut settings = Settings::resolve(&self.overrides, self.folder.config()?);
+        let mut settings = self.settings()?;
+        if let Some(acme) = acme {
+            let file = acme.certificate().await?;
+            (settings.tls_cert, settings.tls_key) = (Some(file.clone()), Some(file));
+        }
         // The address in the genesis may be that of a NAT.
         if !matches!(host, Host::Ip(ip) if ip.is_loopback())
             && self.folder.config_path() != folder.config()
@@ -174,7 +228,7 @@ impl Arguments {
             settings.addresses = host.multiaddresses(port).into();
         }
         let node = Node::start(&folder, &settings, Http::ForCommands(address)).await?;
-        Ok((node, settings, listener))
+        Ok((node, settings))
     }
 
     /// Runs the channel until a source that was named fails.
