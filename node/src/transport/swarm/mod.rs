@@ -42,6 +42,8 @@ pub use build::{dialled, ip_towards, is_loopback, on_own_network, socket_of};
 pub(crate) use handshakes::host;
 pub(crate) use multiaddress::with_tcp;
 pub use nat::lan::{is_local, outbound_ips};
+#[cfg(feature = "app")]
+pub(crate) use nat::{outside::is_carrier_grade, port_mapping::PortMappings};
 pub use twin::REMEDY;
 
 use super::{

@@ -227,7 +227,7 @@ impl Task {
                 .iter()
                 .filter(|(_, at)| at.is_ipv4() && !at.ip().is_loopback());
             let ports = open.filter_map(|(kind, at)| Some((*kind, at.port().try_into().ok()?)));
-            PortMappings::start(ports.collect(), forwarded_sender)
+            PortMappings::start(ports.collect(), Some(forwarded_sender))
         });
         let (report_sender, reports) = mpsc::channel(REPORTS);
         let (found_sender, found) = mpsc::channel(REPORTS);

@@ -239,24 +239,31 @@ impl Acme {
             .map(ToString::to_string)
             .collect::<Vec<_>>()
             .join(": ");
-        let (kind, remedy) = match error {
-            instant_acme::Error::Api(problem) if problem.status < Some(500) => {
-                match &problem.r#type {
-                    Some(kind) if kind.ends_with(":accountDoesNotExist") => (
-                        Kind::Configuration,
-                        format!("delete account.json in {}", self.folder.display()),
-                    ),
-                    _ => (
-                        Kind::Configuration,
-                        format!(
-                            "all DNS records of {name} have to lead to this machine, with TCP port {CHALLENGE_PORT} open"
-                        ),
-                    ),
-                }
-            }
-            _ => (
+        let problem = match error {
+            instant_acme::Error::Api(problem) => problem.r#type.as_deref(),
+            _ => None,
+        };
+        let (kind, remedy) = match problem.and_then(|it| it.rsplit(':').next()) {
+            None => (
                 Kind::Unreachable,
                 format!("check that this machine reaches and trusts {directory}"),
+            ),
+            Some("serverInternal" | "badNonce") => {
+                (Kind::Unreachable, "try again later".to_owned())
+            }
+            Some("accountDoesNotExist") => (
+                Kind::Configuration,
+                format!("delete account.json in {}", self.folder.display()),
+            ),
+            Some("connection" | "dns" | "incorrectResponse" | "tls" | "unauthorized") => (
+                Kind::Configuration,
+                format!(
+                    "all DNS records of {name} have to lead to this machine, with TCP port {CHALLENGE_PORT} open"
+                ),
+            ),
+            Some(_) => (
+                Kind::Configuration,
+                "remove that cause, or use --tls-cert and --tls-key".to_owned(),
             ),
         };
         Failure::new(

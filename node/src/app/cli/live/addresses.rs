@@ -1,100 +1,18 @@
 //! The addresses of a channel.
 
-use super::Arguments;
+use super::{Arguments, host::Host, router::Router};
 use crate::{
     api::service::Service,
     app::cli::output,
-    config::{Origin, Settings},
+    config::Settings,
     error::{Failure, Kind},
     media::ingest::live::{Address, Protocol},
     storage::data::{Contact, Folder, SecretKey},
-    transport::swarm::{is_local, outbound_ips},
+    transport::swarm::is_local,
 };
 use hamlet_overlay::network::view::StreamNumber;
 use libp2p::{Multiaddr, multiaddr};
 use serde::Serialize;
-use std::{
-    fmt,
-    net::{IpAddr, Ipv4Addr},
-    str::FromStr,
-};
-use tokio::net::lookup_host;
-
-/// Where others reach this machine.
-#[derive(Clone, Debug)]
-pub(super) enum Host {
-    Ip(IpAddr),
-    Name(String),
-}
-
-impl FromStr for Host {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Host, &'static str> {
-        let text = text.trim();
-        let is_name = text
-            .chars()
-            .all(|it| it.is_ascii_alphanumeric() || ".-".contains(it))
-            && text.chars().any(|it| it.is_ascii_alphabetic());
-        match text.trim_matches(['[', ']']).parse::<IpAddr>() {
-            Ok(ip) if !ip.is_unspecified() => Ok(Host::Ip(ip)),
-            Err(_) if is_name => Ok(Host::Name(text.to_ascii_lowercase())),
-            _ => Err(
-                "write this machine's public IP address or DNS name alone, for example tv.example.org",
-            ),
-        }
-    }
-}
-
-impl fmt::Display for Host {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Host::Ip(IpAddr::V6(ip)) => write!(f, "[{ip}]"),
-            Host::Ip(ip) => ip.fmt(f),
-            Host::Name(name) => f.write_str(name),
-        }
-    }
-}
-
-impl Host {
-    /// The address with which this machine writes to others.
-    pub fn this() -> Host {
-        let [v4, v6] = outbound_ips();
-        Host::Ip(v4.or(v6).unwrap_or(Ipv4Addr::LOCALHOST.into()))
-    }
-
-    pub async fn ip(&self) -> Result<IpAddr, Failure> {
-        let name = match self {
-            Host::Ip(ip) => return Ok(*ip),
-            Host::Name(name) => name,
-        };
-        let found = lookup_host((name.as_str(), 0)).await.into_iter().flatten();
-        found.map(|it| it.ip()).min().ok_or_else(|| {
-            let text = format!(
-                "--host {name}: this name has no IP address; check its spelling and its DNS record"
-            );
-            Failure::new(Kind::Input, text)
-        })
-    }
-
-    pub fn site(&self, port: u16, has_certificate: bool) -> Result<Origin, Failure> {
-        let scheme = if has_certificate { "https" } else { "http" };
-        let site = format!("{scheme}://{self}:{port}").parse();
-        site.map_err(|error| Failure::new(Kind::Input, error))
-    }
-
-    /// Those of QUIC and of TCP.
-    pub fn multiaddresses(&self, port: u16) -> [String; 2] {
-        let host = match self {
-            Host::Ip(ip) => Multiaddr::from(*ip).to_string(),
-            Host::Name(name) => format!("/dns4/{name}"),
-        };
-        [
-            format!("{host}/udp/{port}/quic-v1"),
-            format!("{host}/tcp/{port}"),
-        ]
-    }
-}
 
 /// The port for peers that the folder's network was created with. It has to be the one that is `wanted`.
 pub(super) fn peer_port(folder: &Folder, wanted: Option<u16>) -> Result<u16, Failure> {
@@ -167,7 +85,9 @@ pub(super) struct Addresses {
     encoder_key: Option<String>,
     /// The page from which a browser publishes.
     studio: String,
-    #[serde(skip)]
+    /// The page's address on the Internet, if the router forwards one.
+    forwarded: Option<String>,
+    /// What to do so that others reach the channel.
     outside: String,
 }
 
@@ -176,7 +96,7 @@ impl Addresses {
         arguments: &Arguments,
         service: &Service,
         settings: &Settings,
-        web_port: u16,
+        router: &Router,
         encoder: Option<&Address>,
     ) -> Result<Addresses, Failure> {
         let (host, port) = (
@@ -192,7 +112,7 @@ impl Addresses {
         let site = settings.site.as_ref();
         // Browsers give the camera only to pages of HTTPS or of their own machine.
         let studio = site.filter(|it| it.is_secure()).map(ToString::to_string);
-        let studio = studio.unwrap_or_else(|| format!("http://localhost:{web_port}"));
+        let studio = studio.unwrap_or_else(|| format!("http://localhost:{}", router.web_port));
         let ticket = service
             .channel()
             .map(|it| it.studio_ticket())
@@ -200,19 +120,8 @@ impl Addresses {
         let key = encoder
             .filter(|it| it.protocol == Protocol::Rtmp)
             .and_then(Address::secret);
-        let server = |address| encoder_server(address, &host, settings.tls_cert.is_some());
-        let ports = format!("ports {web_port} and {port}, both TCP and UDP");
-        let remedy = match host.clone() {
-            _ if !arguments.trusted_proxy.is_empty() => format!(
-                "Point your reverse proxy at port {web_port}. Tabs that relay need that port\n          for UDP, and viewers who run a node need --host and port {port}."
-            ),
-            Host::Ip(ip) if is_local(ip) => format!(
-                "Only your own network reaches {ip}. For others, forward\n          {ports}, on your router, and add --host with its public address."
-            ),
-            _ => format!(
-                "If the link does not open from elsewhere, open or forward\n          {ports}."
-            ),
-        };
+        let is_secure = settings.tls_cert.is_some();
+        let server = |address| encoder_server(address, &host, is_secure);
         Ok(Addresses {
             watch: site.map(|site| format!("{site}/")).unwrap_or_default(),
             playlist: site
@@ -222,7 +131,8 @@ impl Addresses {
             encoder_server: encoder.map(server),
             encoder_key: key.map(str::to_owned),
             studio: format!("{studio}/studio#{ticket}"),
-            outside: format!("not confirmed. {remedy}"),
+            forwarded: router.link(is_secure),
+            outside: router.advice(port, is_secure),
         })
     }
 
@@ -235,6 +145,7 @@ impl Addresses {
             outside,
             ..
         } = self;
+        let outside = outside.replace('\n', "\n          ");
         let encoder = match (&self.encoder_server, &self.encoder_key) {
             (Some(server), Some(key)) => {
                 format!("OBS       Settings, Stream, Custom: server {server}, stream key {key}\n")
@@ -245,7 +156,7 @@ impl Addresses {
         output::print(&format!("watch     {watch}\n"))?;
         output::qr_code(watch)?;
         output::print(&format!(
-            "HLS       {playlist}\njoin      hamlet node --join {join}\n{encoder}camera    {studio} (keep it secret)\noutside   {outside}\n"
+            "HLS       {playlist}\njoin      hamlet node --join {join}\n{encoder}camera    {studio} (keep it secret)\noutside   not confirmed. {outside}\n"
         ))
     }
 }

@@ -124,8 +124,9 @@ fn merge(given: Option<&ArgMatches>, path: &Path, text: &str) -> Result<Argument
     for (key, value) in &table {
         let wrong =
             |problem: &str| Mistake::at(path, text, key.span().start, format!("{key}: {problem}"));
-        let option =
-            find(&command, key.get_ref()).ok_or_else(|| wrong("[live] has no such setting"))?;
+        let option = find(&command, key.get_ref()).ok_or_else(|| {
+            wrong("[live] has no such setting; those of the node stand before the first table")
+        })?;
         if is_overridden(option) {
             continue;
         }

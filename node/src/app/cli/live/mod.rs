@@ -3,6 +3,8 @@
 mod acme;
 mod addresses;
 pub(super) mod file;
+mod host;
+mod router;
 mod shows;
 
 use super::{
@@ -19,7 +21,7 @@ use crate::{
         },
         service::Service,
     },
-    config::{LogSettings, Overrides, Settings, all_addresses},
+    config::{ConfigFile, LogSettings, Overrides, Settings},
     error::{Failure, Kind},
     node::{founding::NewNetwork, running::Node, start::Http},
     os::signals,
@@ -29,11 +31,13 @@ use crate::{
     transport::swarm::explain,
 };
 use acme::Acme;
-use addresses::{Addresses, Host};
+use addresses::Addresses;
 use axum::http::Uri;
 use clap::Args;
 use hamlet_overlay::base::identity::PeerId;
+use host::Host;
 use ipnet::IpNet;
+use router::Router;
 use shows::Shows;
 use std::{
     convert::Infallible,
@@ -127,6 +131,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     let failed = |error| cannot_listen(&error, port, "--web-port");
     let listener = listen_everywhere(port).map_err(failed)?;
     let address = listener.local_addr().map_err(failed)?;
+    let router = Router::ask(&arguments, address.port(), &arguments.settings()?).await;
     let mut running = None;
     let channel = async {
         let (node, settings) = running.insert(arguments.start(address, acme.as_ref()).await?);
@@ -137,7 +142,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
             }
         };
         tokio::select! {
-            ended = arguments.serve(node, settings, listener) => ended,
+            ended = arguments.serve(node, settings, listener, &router) => ended,
             never = renewal => match never {},
             () = node.service().ended() => Ok(()),
         }
@@ -149,6 +154,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     if let Some((node, _)) = running {
         node.shutdown().await;
     }
+    router.close().await;
     ended
 }
 
@@ -189,6 +195,11 @@ impl Arguments {
         acme: Option<&Acme>,
     ) -> Result<(Node, Settings), Failure> {
         let (folder, host) = (self.folder.folder(), self.host());
+        // First, since it fails on a wrong DNS record, which the genesis would keep.
+        let certificate = match acme {
+            Some(acme) => Some(acme.certificate().await?),
+            None => None,
+        };
         if !folder.genesis().exists() {
             let port = self.port.unwrap_or(4711);
             // The network keeps it for good.
@@ -202,15 +213,14 @@ impl Arguments {
         }
         let port = addresses::peer_port(&folder, self.port)?;
         let mut settings = self.settings()?;
-        if let Some(acme) = acme {
-            let file = acme.certificate().await?;
+        if let Some(file) = certificate {
             (settings.tls_cert, settings.tls_key) = (Some(file.clone()), Some(file));
         }
-        // The address in the genesis may be that of a NAT.
-        if !matches!(host, Host::Ip(ip) if ip.is_loopback())
-            && self.folder.config_path() != folder.config()
-        {
-            settings.listen.get_or_insert_with(|| all_addresses(port));
+        // Creating the network has written its listeners there, whatever --config names.
+        if settings.listen.is_none() && self.folder.config_path() != folder.config() {
+            settings.listen = ConfigFile::read(&folder.config())
+                .ok()
+                .and_then(|it| it.listen);
         }
         settings.viewers.get_or_insert(VIEWERS);
         if let Some(limit) = settings
@@ -237,6 +247,7 @@ impl Arguments {
         node: &Node,
         settings: &Settings,
         listener: TcpListener,
+        router: &Router,
     ) -> Result<(), Failure> {
         let (folder, service) = (self.folder.folder(), node.service());
         let stream = addresses::own_stream(service)?;
@@ -255,23 +266,19 @@ impl Arguments {
         let shows = Shows::open(self, node, channel, recordings, certificate).await?;
         let (routes, sites) = (channel::routes(service.clone()), &settings.visitors.origins);
         let proxies = TrustedProxies::new(self.trusted_proxy.clone());
-        let server =
+        let _server =
             Server::open_for_viewers(listener, settings.certificate()?, sites, proxies, routes)?;
-        let addresses = Addresses::of(
-            self,
-            service,
-            settings,
-            server.address().port(),
-            shows.encoder(),
-        )?;
+        let addresses = Addresses::of(self, service, settings, router, shows.encoder())?;
         match &self.json {
             Some(path) => output::private_json(path, &addresses)?,
             None => addresses.print()?,
         }
+        let port = addresses::peer_port(&folder, None)?;
         let status = async || Status::of(service, "").await.ok();
         tokio::select! {
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => match never {},
+            never = router.log_changes(port, settings.tls_cert.is_some()) => match never {},
             never = log_chosen(service) => match never {},
         }
     }

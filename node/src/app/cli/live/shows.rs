@@ -1,7 +1,7 @@
 //! The shows of a channel, one after the other. A source that begins to send takes over from the one before, which
 //! goes on afterwards: a file where it was, and an encoder with what it sends then. A browser is disconnected.
 
-use super::{Arguments, addresses::Host};
+use super::{Arguments, host::Host};
 use crate::{
     api::channel::{Channel, Recording},
     error::{Failure, Kind},
@@ -100,7 +100,7 @@ impl<'a> Shows<'a> {
             (Some(_), Some(_)) => {
                 return Err(Failure::new(
                     Kind::Input,
-                    "the input and --rtmp both say where the encoder sends; leave one of the two out",
+                    "the input and rtmp (on the command line or in hamlet.toml) both say where the encoder sends; leave one of the two out",
                 ));
             }
             (Some(named), None) => (named, ""),

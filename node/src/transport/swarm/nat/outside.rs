@@ -89,13 +89,14 @@ pub fn is_hidden_from(addresses: &[Multiaddr]) -> bool {
 /// Whether an address is one that every network may use for itself.
 pub fn is_private(ip: IpAddr) -> bool {
     match ip {
-        IpAddr::V4(ip) => {
-            let [first, second, ..] = ip.octets();
-            // The last is for the networks of Internet providers.
-            ip.is_loopback() || ip.is_private() || (first == 100 && second & 0xc0 == 64)
-        }
+        IpAddr::V4(v4) => v4.is_loopback() || v4.is_private() || is_carrier_grade(ip),
         IpAddr::V6(ip) => ip.is_loopback() || ip.is_unique_local(),
     }
+}
+
+/// Whether it is in the shared address space of carrier-grade NAT (RFC 6598).
+pub(crate) fn is_carrier_grade(ip: IpAddr) -> bool {
+    matches!(ip, IpAddr::V4(ip) if matches!(ip.octets(), [100, 64..128, ..]))
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{mpsc, oneshot, watch},
     task::JoinSet,
     time::{Instant, sleep, sleep_until, timeout},
 };
@@ -34,7 +34,7 @@ use tokio::{
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A port on which this peer listens.
-pub(in crate::transport::swarm) type Port = (TransportKind, NonZeroU16);
+pub(crate) type Port = (TransportKind, NonZeroU16);
 
 /// The external addresses of the mapped ports.
 type Addresses = Vec<(TransportKind, SocketAddr)>;
@@ -56,32 +56,35 @@ const TIMING: Timing = Timing {
 };
 
 /// Keeps ports mapped until it is closed. Dropping it stops the renewals and deletes nothing.
-pub(in crate::transport::swarm) struct PortMappings {
+pub(crate) struct PortMappings {
     stop: oneshot::Sender<()>,
     task: JoinSet<()>,
+    first: watch::Receiver<Option<SocketAddr>>,
 }
 
 impl PortMappings {
     /// Maps the ports. `outside` receives all their public addresses whenever these change; an empty list withdraws them.
-    pub(in crate::transport::swarm) fn start(
+    pub(crate) fn start(
         ports: Vec<Port>,
-        outside: mpsc::Sender<Addresses>,
+        outside: Option<mpsc::Sender<Addresses>>,
     ) -> PortMappings {
         PortMappings::start_with(ports, outside, Route::current, TIMING)
     }
 
     fn start_with<F: Future<Output = Option<Route>> + Send>(
         ports: Vec<Port>,
-        outside: mpsc::Sender<Addresses>,
+        outside: Option<mpsc::Sender<Addresses>>,
         find_route: impl Fn() -> F + Send + Sync + 'static,
         timing: Timing,
     ) -> PortMappings {
         let (stop, stopped) = oneshot::channel();
+        let (sender, first) = watch::channel(None);
         let mut task = JoinSet::new();
         if !ports.is_empty() {
             let mut mapper = Mapper {
                 entries: Vec::new(),
                 announced: Vec::new(),
+                first: sender,
                 outside,
                 timing,
             };
@@ -93,11 +96,16 @@ impl PortMappings {
                 join_all(mapper.entries.into_iter().map(Entry::delete)).await;
             });
         }
-        PortMappings { stop, task }
+        PortMappings { stop, task, first }
+    }
+
+    /// The external address of the first port, even if that is private because the gateway is behind another NAT.
+    pub(crate) fn first(&self) -> watch::Receiver<Option<SocketAddr>> {
+        self.first.clone()
     }
 
     /// Deletes the mappings at the gateway, and returns within [`CLOSE_TIMEOUT`] whether it answers or not.
-    pub(in crate::transport::swarm) async fn close(mut self) {
+    pub(crate) async fn close(mut self) {
         // Fails if there are no ports, and so no task.
         let _ = self.stop.send(());
         let _ = timeout(CLOSE_TIMEOUT, self.task.join_next()).await;
@@ -109,7 +117,8 @@ struct Mapper {
     /// One for each port; none without a gateway.
     entries: Vec<Entry>,
     announced: Addresses,
-    outside: mpsc::Sender<Addresses>,
+    first: watch::Sender<Option<SocketAddr>>,
+    outside: Option<mpsc::Sender<Addresses>>,
     timing: Timing,
 }
 
@@ -185,9 +194,12 @@ impl Mapper {
     }
 
     async fn announce(&mut self) {
+        self.first
+            .send_replace(self.entries.first().and_then(Entry::external));
+        let Some(outside) = &self.outside else { return };
         let addresses = self.entries.iter().filter_map(Entry::public_address);
         let addresses: Addresses = addresses.collect();
-        if addresses != self.announced && self.outside.send(addresses.clone()).await.is_ok() {
+        if addresses != self.announced && outside.send(addresses.clone()).await.is_ok() {
             self.announced = addresses;
         }
     }

@@ -54,8 +54,12 @@ impl Entry {
         self.due = self.due.min(at);
     }
 
+    pub(super) fn external(&self) -> Option<SocketAddr> {
+        Some(self.mapping.as_ref()?.external)
+    }
+
     pub(super) fn public_address(&self) -> Option<(TransportKind, SocketAddr)> {
-        let external = self.mapping.as_ref()?.external;
+        let external = self.external()?;
         is_public(external.ip()).then_some((self.port.0, external))
     }
 

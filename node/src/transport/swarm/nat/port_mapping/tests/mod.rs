@@ -32,7 +32,7 @@ impl Host {
         let ports = kinds.iter().map(|&kind| (kind, PORT.try_into().unwrap()));
         let find = move || ready(*current.borrow());
         Host {
-            mappings: PortMappings::start_with(ports.collect(), sender, find, QUICK),
+            mappings: PortMappings::start_with(ports.collect(), Some(sender), find, QUICK),
             outside,
             route,
         }
