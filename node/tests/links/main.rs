@@ -4,6 +4,7 @@ mod channel;
 #[allow(dead_code)] // The tests of `audience` use the rest.
 #[path = "../audience/hosts.rs"]
 mod hosts;
+mod server;
 mod several;
 mod tabs;
 #[path = "../tools/mod.rs"]

@@ -29,7 +29,9 @@ pub struct Live {
     pub addresses: Value,
     pub chromium: PathBuf,
     pub ffmpeg: PathBuf,
-    host: Host,
+    pub host: Host,
+    /// Whether it asks its router, which has to be one of the test.
+    pub maps_ports: bool,
     pub town: Town,
 }
 
@@ -48,6 +50,7 @@ impl Live {
             chromium: tool("chromium")?,
             ffmpeg: tool("ffmpeg")?,
             host,
+            maps_ports: false,
             town: Town::at(free_ports(3), 1),
         })
     }
@@ -69,6 +72,8 @@ impl Live {
             {
                 command.args([option, &port.to_string()]);
             }
+        } else if self.maps_ports {
+            command.env_remove("HAMLET_NO_UPNP");
         }
         self.process = Some(self.town.start("live", self.host.runs(command)));
         self.addresses = wait("its addresses", || {

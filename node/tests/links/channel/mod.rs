@@ -1,6 +1,7 @@
 //! A channel, from `hamlet live` to browsers.
 
 mod guests;
+mod home;
 mod live;
 mod port;
 mod qualities;
@@ -14,14 +15,14 @@ use crate::{
     town::{run, wait},
     viewer::{PLAYS, SMALL, Viewer},
 };
-use live::Live;
+pub use live::Live;
 use std::{
     fs, thread,
     time::{Duration, Instant},
 };
 
 const MARKUP: &str = "<img src=x onerror=alert(1)> & \"Grüße\"";
-const CLIP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/assets/clip.ts");
+pub const CLIP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/assets/clip.ts");
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_command_gives_a_page_that_lasts_from_one_show_to_the_next() {
