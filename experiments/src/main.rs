@@ -29,7 +29,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Experiments with Hamlet in simulated worlds.
 #[derive(Parser)]
-#[command(name = "hamlet-lab", version, arg_required_else_help = true)]
+#[command(name = "hamlet-lab", version = hamlet_version::VERSION, arg_required_else_help = true)]
 struct Lab {
     #[command(subcommand)]
     command: Command,

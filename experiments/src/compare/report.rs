@@ -6,6 +6,7 @@ use super::{
 };
 use hamlet_learning_lab::{graph::picture::escape, report::STYLE};
 use hamlet_simulator::compare::{Contender, DEADLINES_S};
+use hamlet_version::VERSION;
 
 const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn and Byzantine peers. A segment is owed to the honest \
     viewers that are there from 10 s before its cut until the deadline. Upload is the bytes sent over the bytes of the stream. \
@@ -62,7 +63,7 @@ pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> Strin
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<title>Hamlet beside its rivals</title>\n\
          <style>\n{STYLE}{TABLE_STYLE}</style>\n</head>\n<body>\n<header>\n<h1>Hamlet beside its rivals</h1>\n\
-         </header>\n<main>\n{cards}</main>\n</body>\n</html>\n"
+         <p class=\"subtitle\">Hamlet {VERSION}</p>\n</header>\n<main>\n{cards}</main>\n</body>\n</html>\n"
     )
 }
 

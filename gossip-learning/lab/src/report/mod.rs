@@ -46,11 +46,12 @@ impl Report<'_> {
             "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
              <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
              <meta name=\"color-scheme\" content=\"light dark\">\n<title>{title}</title>\n\
-             <style>\n{css}</style>\n</head>\n<body>\n<header>\n<p class=\"mark\">Hamlet · gossip learning</p>\n\
+             <style>\n{css}</style>\n</head>\n<body>\n<header>\n<p class=\"mark\">Hamlet {version} · gossip learning</p>\n\
              <h1>{title}</h1>\n<p class=\"subtitle\">{subtitle}</p>\n</header>\n<main>\n",
             title = escape(&self.title),
             subtitle = escape(&self.subtitle),
             css = STYLE,
+            version = hamlet_version::VERSION,
         );
         html.push_str("<section class=\"tiles\">\n");
         for (name, value) in &self.tiles {

@@ -33,7 +33,7 @@ use std::{collections::BTreeMap, time::Duration};
 /// The status of a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Status {
-    /// The version of the program.
+    /// The version of the program, and after a `+` its commit.
     pub version: String,
     /// The network.
     pub network: NetworkStatus,
@@ -305,7 +305,7 @@ impl Status {
         Ok(Status {
             connectivity,
             tabs: service.tabs().status(),
-            version: env!("CARGO_PKG_VERSION").into(),
+            version: hamlet_version::VERSION.into(),
             network: NetworkStatus {
                 id: network.id().to_string(),
                 name: genesis.name.clone(),

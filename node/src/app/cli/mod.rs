@@ -40,7 +40,7 @@ use clap::{Parser, Subcommand};
 #[derive(Parser, Debug)]
 #[command(
     name = "hamlet",
-    version,
+    version = hamlet_version::VERSION,
     after_help = EXIT_CODES,
     after_long_help = format!("{TRY_IT}\n\n{EXIT_CODES}"),
     disable_help_subcommand = true,

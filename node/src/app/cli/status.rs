@@ -58,6 +58,7 @@ fn text(status: &Status) -> String {
         format!("{}, cluster {}", status.peer, status.cluster),
     );
     let running = Duration::from_secs(status.running_ms / 1000);
+    line("version", status.version.clone());
     line("running", format!("{running:?}"));
     if !status.page.is_empty() {
         line("page", status.page.clone());
