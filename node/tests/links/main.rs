@@ -12,6 +12,7 @@ mod tools;
 #[path = "../town/mod.rs"]
 mod town;
 mod viewer;
+mod wine;
 
 use hamlet_node::app::bench::browser::Browser;
 use serde_json::Value;

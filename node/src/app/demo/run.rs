@@ -46,9 +46,11 @@ pub async fn run(
 ) -> Result<Summary, Failure> {
     let input = open(options).await?;
     let mut random = ChaCha12Rng::seed_from_u64(options.seed);
+    // A minimal container has no /tmp.
+    let temporary = Some(std::env::temp_dir()).filter(|it| it.is_dir());
     let root = tempfile::Builder::new()
         .prefix("hamlet-demo-")
-        .tempdir()
+        .tempdir_in(temporary.unwrap_or_else(|| ".".into()))
         .map_err(failed)?;
     let Founding { network, founders } = founding::found(options, root.path(), &mut random)?;
     let links = network

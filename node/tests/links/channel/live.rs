@@ -24,7 +24,7 @@ pub const DELAY_MS: &str = "(async () => {
 })()";
 
 pub struct Live {
-    process: Option<Process>,
+    pub process: Option<Process>,
     /// What it has printed.
     pub addresses: Value,
     pub chromium: PathBuf,

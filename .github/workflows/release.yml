@@ -1,0 +1,65 @@
+# Builds the downloads for all systems. A tag also gets a draft release with them.
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, parts: linux python }
+          - { runner: ubuntu-24.04, parts: windows }
+          - { runner: macos-15, parts: macos python }
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v5
+      - name: The tag is the version
+        if: github.ref_type == 'tag'
+        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - if: runner.os == 'Linux'
+        uses: mamba-org/setup-micromamba@v2
+      - if: matrix.parts == 'windows'
+        run: sudo apt-get update && sudo apt-get install -y gcc-mingw-w64-x86-64-win32
+      - if: runner.os == 'macOS'
+        run: rustup default 1.96.0
+      - run: node/deploy/release downloads ${{ matrix.parts }}
+      - if: runner.os == 'macOS'
+        run: target/cross/aarch64-apple-darwin/release/hamlet demo --peers 8 --seconds 5
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.parts }}
+          path: downloads/hamlet*
+
+  windows:
+    needs: build
+    runs-on: windows-2025
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: windows
+      - run: pip install --no-index --find-links . hamlet-cli
+      - run: hamlet demo --peers 8 --seconds 5
+
+  draft:
+    if: github.ref_type == 'tag'
+    needs: windows
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          merge-multiple: true
+      - run: |
+          sha256sum hamlet* >SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" --draft --repo "$GITHUB_REPOSITORY" ./*
+        env:
+          GH_TOKEN: ${{ github.token }}
