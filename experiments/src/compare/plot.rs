@@ -75,9 +75,11 @@ pub fn svg(panels: &[Panel], columns: usize, caption: &str) -> String {
     let protocols: BTreeMap<usize, &str> = curves
         .map(|curve| (curve.protocol.1, curve.protocol.0))
         .collect();
-    let left = (width - 104.0 * protocols.len() as f64) / 2.0 + 20.0;
-    for (at, (place, title)) in protocols.into_iter().enumerate() {
-        let (x, y) = (left + 104.0 * at as f64, bottom + 14.0);
+    let room = |title: &str| 36.0 + 6.5 * title.len() as f64;
+    let mut left = (width - protocols.values().copied().map(room).sum::<f64>()) / 2.0 + 15.0;
+    for (place, title) in protocols {
+        let (x, y) = (left, bottom + 14.0);
+        left += room(title);
         let (colour, marker) = STYLES[place % STYLES.len()];
         svg += &format!(
             "<path d=\"M{x} {y}{marker}\" fill=\"{colour}\"/><text x=\"{}\" y=\"{}\" text-anchor=\"start\">{}</text>\n",
