@@ -62,7 +62,7 @@ impl Arena {
                 accepted.extend(counted.iter().map(|(came, _)| came));
             }
             Some(Way::Together { rule, fit, .. }) if !accepted.is_empty() => {
-                // A standard deviation more liars than there are on average.
+                // A standard deviation more Byzantine peers than there are on average.
                 let share = self.assumed_share();
                 let mean = share * accepted.len() as f64;
                 let liars = (mean + (mean * (1.0 - share)).sqrt()).ceil() as usize;

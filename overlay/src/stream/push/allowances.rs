@@ -8,7 +8,7 @@ use crate::{
     network::view::{SegmentNumber, View},
 };
 
-/// A newcomer may request this many segments from all its fellows together.
+/// A newcomer may request this many segments from all its cluster members together.
 const FIRST_SEGMENTS: u16 = 6;
 
 /// A member of a new term may request this many: it lacks only what its new relays withhold.
@@ -49,7 +49,7 @@ impl Stream {
         }
     }
 
-    /// Raises the number of shards that links may request, as the stream goes on. Fellows that deliver get their part
+    /// Raises the number of shards that links may request, as the stream goes on. Cluster members that deliver get their part
     /// of a segment; others a shard now and then; those that are short or accused, or refuse this peer and never
     /// deliver, nothing.
     /// Neighbours get a shard of every segment even if they did not deliver lately: a cluster that lives on its
@@ -62,7 +62,7 @@ impl Stream {
         let across = k.div_ceil(table.outward.len().max(1) as u16);
         let small = self.push.first_allowance;
         let large = 2 * k.max(small);
-        // Nobody delivers to a source, so it goes by what fellows say of one another.
+        // Nobody delivers to a source, so it goes by what cluster members say of one another.
         let is_source = self.is_source(context);
         let silent = match is_source {
             true => self.silent_to(&table, |callers, fellows| callers * 2 > fellows),

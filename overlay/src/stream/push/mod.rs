@@ -12,7 +12,7 @@
 //!
 //! A segment reaches a cluster through `k` of its columns, or through a neighbouring cluster that has it. A column
 //! reaches a slot if honest holders connect it to one that got the shard from the source. A member completes a segment
-//! when `k` of the slots that get their shards are held by fellows that deliver; the others are known after three
+//! when `k` of the slots that get their shards are held by cluster members that deliver; the others are known after three
 //! segments. Where these are too few, or the peer has no cluster, it subscribes at any admitted peers that have the
 //! stream, the source among them. None of this needs a cluster that decides.
 
@@ -42,7 +42,7 @@ use crate::{
 use relay_health::RelayHealth;
 use subscription::{Providers, Requested, Subscribers};
 
-/// The wants that this peer sent to its fellows.
+/// The wants that this peer sent to its cluster members.
 #[derive(Clone, Copy)]
 pub(super) struct Told {
     /// The epoch whose slots these wants name.
@@ -71,7 +71,7 @@ pub(super) struct Push {
     pub refusers: SlotSet,
     /// The slots of members for which its upload does not suffice.
     pub shed: SlotSet,
-    /// The slots that most fellows call silent.
+    /// The slots that most cluster members call silent.
     pub decried: SlotSet,
     /// The slots of accused members.
     pub accused: SlotSet,
@@ -79,7 +79,7 @@ pub(super) struct Push {
     pub served_from: Option<SegmentNumber>,
     /// Whether a link requested something of a segment that was not here yet.
     pub asked_early: bool,
-    /// The wants that fellows were told last.
+    /// The wants that cluster members were told last.
     pub told: Option<Told>,
     /// The wants that they were told in the epoch before.
     pub told_before: Option<(EpochName, ShardWants)>,

@@ -7,7 +7,7 @@ use crate::{
     message::ShardWants,
 };
 
-/// A complaint counts once more than one in this many fellows makes it.
+/// A complaint counts once more than one in this many cluster members makes it.
 const SOME: usize = 8;
 
 impl Stream {
@@ -118,8 +118,8 @@ impl Stream {
         slots.fold(Set64::EMPTY, Set64::union)
     }
 
-    /// The percentage of slots that deliver nothing, as at least some fellows report it. Most fellows may be liars that
-    /// report none, while believing a few liars costs the source only some upload.
+    /// The percentage of slots that deliver nothing, as at least some cluster members report it. Most cluster members may be Byzantine peers that
+    /// report none, while believing a few Byzantine peers costs the source only some upload.
     pub fn missing_share(&self, table: &SlotTable) -> u8 {
         let own = table.mine;
         let told = table
@@ -136,7 +136,7 @@ impl Stream {
         (u32::from(silent) * 100 / u32::from(self.n)) as u8
     }
 
-    /// The slots that enough fellows call silent; `enough` gets the number that do and that of all fellows.
+    /// The slots that enough cluster members call silent; `enough` gets the number that do and that of all cluster members.
     pub fn silent_to(&self, table: &SlotTable, enough: fn(usize, usize) -> bool) -> Set64 {
         let told: Vec<Set64> = table
             .fellows
