@@ -1,15 +1,17 @@
-//! The task that owns the libp2p swarm: what the driver asks for, what is due, and the connections and sessions with
-//! neighbours.
+//! The task that owns the libp2p swarm: what the driver asks for, and what is due.
 
+mod connections;
+mod dialing;
 mod meetings;
+mod sessions;
 mod uplink;
 mod visitors;
 
 use super::{
     Protocols, SwarmConfig,
     address_book::AddressBook,
-    build::{self, Behaviour, BehaviourEvent, kind, listen},
-    identity, introduction, names,
+    build::{self, Behaviour, kind, listen},
+    identity, introduction,
     nat::{
         circuit::{self, Circuits, Places},
         lan::Lan,
@@ -18,9 +20,9 @@ use super::{
         port_mapping::PortMappings,
         relay::Relays,
     },
-    neighbour::{Dial, Dialer, Dials, LinkTasks, Neighbour},
+    neighbour::{Dials, Neighbour},
     quic::Endpoints,
-    session::{self, Opened, Session},
+    session::{self, Opened},
     twin::Twin,
     wire::Silence,
 };
@@ -28,29 +30,19 @@ use crate::transport::{
     Lane, TransportError, TransportEvent, TransportKind,
     cap::Bucket,
     counters::add,
-    link::{FramingError, Gates, Inbox, Outbox, Writer},
+    link::{FramingError, Gates, Inbox, Outbox},
 };
 use futures::StreamExt;
 use hamlet_congestion::SAMPLE_EVERY;
 use hamlet_overlay::{base::identity::PeerId, message::Version};
-use libp2p::{
-    Multiaddr, Stream, Swarm,
-    core::{ConnectedPoint, Endpoint},
-    identify,
-    metrics::{Metrics, Recorder},
-    swarm::{
-        ConnectionId, DialError, ListenError, SwarmEvent,
-        dial_opts::{DialOpts, PeerCondition},
-    },
-};
+use libp2p::{Multiaddr, Stream, Swarm, metrics::Metrics};
 use libp2p_stream::{Control, IncomingStreams};
 use rand_chacha::ChaCha12Rng;
-use rand_core::{Rng, SeedableRng};
+use rand_core::SeedableRng;
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     io,
     net::SocketAddr,
-    num::NonZeroU8,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering::Relaxed},
@@ -412,51 +404,6 @@ impl Task {
         self.take_down(peer).await;
     }
 
-    /// Does what is due.
-    fn attempt(&mut self) {
-        let now = Instant::now();
-        if self.twin.looks(now) {
-            let options = DialOpts::peer_id(*self.swarm.local_peer_id())
-                .addresses(self.addresses.of(self.me))
-                .override_dial_concurrency_factor(NonZeroU8::MIN)
-                .build();
-            if let Err(error) = self.swarm.dial(options) {
-                tracing::debug!(%error, "cannot dial the own addresses");
-            }
-        }
-        self.twin.count(now, &self.inbox.counters);
-        let over = self.visitors.extract_if(.., |_, visit| visit.until <= now);
-        for (_, visit) in over {
-            self.swarm.close_connection(visit.connection);
-        }
-        let due: Vec<PeerId> = self
-            .neighbours
-            .iter()
-            .filter(|(_, neighbour)| neighbour.due().is_some_and(|due| due <= now))
-            .map(|(&peer, _)| peer)
-            .collect();
-        for peer in due {
-            let Some(neighbour) = self.neighbours.get_mut(&peer) else {
-                continue;
-            };
-            if neighbour.seeks_way(now) {
-                match neighbour.is_dialled_by_tcp() {
-                    true => self.try_quic(peer),
-                    false => self.ask_for_relay(peer),
-                }
-            } else if neighbour.next_attempt().is_none_or(|at| at > now) {
-                continue;
-            } else if neighbour.punished {
-                neighbour.punished = false;
-                self.swarm.behaviour_mut().allow(neighbour.name);
-            } else if neighbour.is_connected() {
-                self.lead(peer);
-            } else {
-                self.dial(peer);
-            }
-        }
-    }
-
     /// Lets urgent frames leave, then closes all connections in an orderly way.
     async fn close(&mut self) {
         let until = Instant::now() + DRAIN_TIMEOUT;
@@ -476,434 +423,10 @@ impl Task {
         let _ = timeout(DRAIN_TIMEOUT, self.endpoints.close()).await;
     }
 
-    fn dial(&mut self, peer: PeerId) {
-        let Some(neighbour) = self.neighbours.get_mut(&peer) else {
-            return;
-        };
-        let addresses = neighbour.addresses.clone();
-        if !names::are_there(&addresses) {
-            return self.dial_at(peer, addresses);
-        }
-        neighbour.dials(Dial::Resolving);
-        let (named, others) =
-            (addresses.into_iter()).partition(|one| self.addresses.is_named(peer, one));
-        let found = self.found_sender.clone();
-        tokio::spawn(async move {
-            let (named, others) = tokio::join!(names::look_up(named), names::look_up(others));
-            // The swarm's task may have ended meanwhile.
-            let _ = found.send((peer, [named, others])).await;
-        });
-    }
-
-    /// The names in a peer's addresses are looked up.
-    fn found(&mut self, (peer, [named, others]): Found) {
-        self.lan.trust(&named);
-        let neighbour = self.neighbours.get_mut(&peer);
-        if neighbour.is_some_and(|one| one.dial_ended(Dial::Resolving)) {
-            self.dial_at(peer, [others, named].concat());
-        }
-    }
-
-    fn dial_at(&mut self, peer: PeerId, addresses: Vec<Multiaddr>) {
-        let Some(name) = self.neighbours.get(&peer).map(|one| one.name) else {
-            return;
-        };
-        let (addresses, is_alone) = (self.dialable(addresses), self.is_alone());
-        let has_none = addresses.is_empty();
-        let dial = self.dial_all(name, addresses, PeerCondition::Disconnected);
-        match (self.neighbours.get_mut(&peer), dial) {
-            (Some(neighbour), Some(id)) => neighbour.dials(Dial::UnderWay(id)),
-            (Some(neighbour), None) if has_none => {
-                neighbour.needs_relay(is_alone, &mut self.random)
-            }
-            (Some(neighbour), None) => neighbour.unreached(is_alone, &mut self.random),
-            (None, _) => {}
-        }
-    }
-
-    /// Dials a peer by QUIC beside its connection by TCP.
-    fn try_quic(&mut self, peer: PeerId) {
-        let Some(neighbour) = self
-            .neighbours
-            .get(&peer)
-            .filter(|_| self.prefer == TransportKind::Quic)
-        else {
-            return;
-        };
-        // The address that TCP reached stands for names, which would have to be looked up.
-        let host = neighbour
-            .seen_at()
-            .and_then(build::ip_socket)
-            .map(|at| at.ip());
-        let quic = neighbour
-            .addresses
-            .iter()
-            .filter(|one| kind(one) == TransportKind::Quic);
-        let quic = quic.filter_map(|one| one.replace(0, |_| host.map(Into::into)));
-        let (name, quic) = (neighbour.name, quic.collect::<BTreeSet<_>>());
-        if !quic.is_empty() {
-            self.dial_all(name, quic.into_iter().collect(), PeerCondition::Always);
-        }
-    }
-
-    /// Those of a peer's addresses that may lead to it from here.
-    fn dialable(&mut self, addresses: Vec<Multiaddr>) -> Vec<Multiaddr> {
-        let mut addresses = (self.lan).dialable(addresses, |ip| self.outside.is_seen_at(ip));
-        addresses.retain(|address| !leads_back(address, &self.listens));
-        addresses
-    }
-
-    fn dial_all(
-        &mut self,
-        name: libp2p::PeerId,
-        addresses: Vec<Multiaddr>,
-        condition: PeerCondition,
-    ) -> Option<ConnectionId> {
-        let options = DialOpts::peer_id(name)
-            .condition(condition)
-            .addresses(addresses)
-            // At once, and each in its time: some may be out of date.
-            .override_dial_concurrency_factor(NonZeroU8::MAX);
-        let neighbour = identity::from_libp2p(&name).and_then(|peer| self.neighbours.get(&peer));
-        let options = match neighbour.is_some_and(Neighbour::tries_new_port) {
-            true => options.allocate_new_port().build(),
-            false => options.build(),
-        };
-        let id = options.connection_id();
-        let dialled = self.swarm.dial(options);
-        dialled
-            .inspect_err(|error| tracing::debug!(%name, %error, "cannot dial"))
-            .ok()
-            .map(|()| id)
-    }
-
-    async fn swarm_event(&mut self, event: SwarmEvent<BehaviourEvent>) {
-        if let Some(metrics) = &self.metrics {
-            metrics.record(&event);
-        }
-        match event {
-            SwarmEvent::ConnectionEstablished {
-                peer_id,
-                connection_id,
-                endpoint,
-                ..
-            } => self.established(peer_id, connection_id, &endpoint).await,
-            SwarmEvent::ConnectionClosed {
-                peer_id,
-                connection_id,
-                cause,
-                num_established,
-                ..
-            } => {
-                add(&self.inbox.counters.connections_closed, 1);
-                let Some(peer) = identity::from_libp2p(&peer_id) else {
-                    return;
-                };
-                tracing::debug!(%peer, cause = cause.map(tracing::field::display), "a connection is closed");
-                self.twin.suspect();
-                if num_established == 0 {
-                    self.outside.forget(peer);
-                }
-                self.closed(peer, connection_id).await;
-            }
-            SwarmEvent::OutgoingConnectionError {
-                error: DialError::LocalPeerId { address },
-                ..
-            } => self.twin.meet(true, &address),
-            SwarmEvent::IncomingConnectionError {
-                error: ListenError::LocalPeerId { address },
-                ..
-            } => self.twin.meet(false, &address),
-            SwarmEvent::OutgoingConnectionError {
-                peer_id: Some(name),
-                error,
-                connection_id,
-            } => self.dial_failed(&name, connection_id, &error),
-            SwarmEvent::IncomingConnectionError { error, .. } => {
-                if let ListenError::Denied { cause } = &error {
-                    tracing::debug!(%cause, "refused a connection");
-                    add(&self.inbox.counters.strangers_refused, 1);
-                } else {
-                    tracing::debug!(%error, "an incoming connection failed");
-                }
-            }
-            SwarmEvent::Behaviour(BehaviourEvent::Identify(identify::Event::Received {
-                peer_id,
-                info,
-                connection_id,
-            })) => {
-                self.identified(connection_id, &info.protocols);
-                // Nobody answers at the port of a protocol with which this peer only dials.
-                let seen = kind(&info.observed_addr);
-                let listens = self.listens.iter().any(|(kind, _)| *kind == seen);
-                let seen = identity::from_libp2p(&peer_id)
-                    .filter(|_| listens)
-                    .and_then(|peer| self.outside.hear(peer, info.observed_addr));
-                if let Some(seen) = seen {
-                    self.tell(TransportEvent::Seen(seen)).await;
-                }
-            }
-            SwarmEvent::ListenerClosed {
-                addresses, reason, ..
-            } => tracing::error!(?addresses, ?reason, "a listener has closed"),
-            SwarmEvent::ListenerError { error, .. } => {
-                tracing::warn!(%error, "a listener reports an error");
-            }
-            _ => {}
-        }
-    }
-
-    async fn established(
-        &mut self,
-        name: libp2p::PeerId,
-        id: ConnectionId,
-        endpoint: &ConnectedPoint,
-    ) {
-        let peer = identity::from_libp2p(&name);
-        let known = peer.and_then(|peer| self.neighbours.get(&peer));
-        match (peer, known) {
-            (Some(peer), Some(neighbour)) if !neighbour.punished => {
-                tracing::debug!(%peer, address = %endpoint.get_remote_address(), "connected");
-                let remote = endpoint.get_remote_address().clone();
-                self.take_up(peer, id, has_dialled(endpoint), remote);
-            }
-            (Some(peer), None) if self.open => self.visit(peer, id, endpoint),
-            // It has another kind of key, or was released while the connection was being made.
-            _ => drop(self.swarm.close_connection(id)),
-        }
-    }
-
-    /// Takes note of a connection with a wanted peer.
-    fn take_up(&mut self, peer: PeerId, id: ConnectionId, dialed: bool, remote: Multiaddr) {
-        let Some(neighbour) = self.neighbours.get_mut(&peer) else {
-            return;
-        };
-        add(&self.inbox.counters.connections_made, 1);
-        let dialer = match dialed == neighbour.leads {
-            true => Dialer::Lower,
-            false => Dialer::Higher,
-        };
-        let surplus = neighbour.connected(id, dialer, remote);
-        // Streams open on any connection; where one is being closed, the session begins once it is gone.
-        let ready = neighbour.link.is_none() && surplus.is_empty();
-        for id in surplus {
-            self.swarm.close_connection(id);
-        }
-        if ready {
-            self.lead(peer);
-        }
-    }
-
-    async fn closed(&mut self, peer: PeerId, id: ConnectionId) {
-        self.visitors.retain(|_, visit| visit.connection != id);
-        let Some(neighbour) = self.neighbours.get_mut(&peer) else {
-            return;
-        };
-        let was_known = neighbour.disconnected(id);
-        let left = neighbour.is_connected();
-        if was_known && !left && !neighbour.punished {
-            neighbour.failed(&mut self.random);
-        }
-        // The session's streams may have been on the connection that is gone: the side that leads begins
-        // anew, and the other side hears of it.
-        if !left || neighbour.leads {
-            self.take_down(peer).await;
-        }
-        if left {
-            self.lead(peer);
-        }
-    }
-
-    fn dial_failed(&mut self, name: &libp2p::PeerId, id: ConnectionId, error: &DialError) {
-        let Some(peer) = identity::from_libp2p(name) else {
-            return;
-        };
-        let is_alone = self.is_alone();
-        let Some(neighbour) = self.neighbours.get_mut(&peer) else {
-            return;
-        };
-        let is_own = neighbour.dial_ended(Dial::UnderWay(id));
-        tracing::debug!(%peer, %error, "a dial failed");
-        add(&self.inbox.counters.dials_failed, 1);
-        if is_own && !neighbour.is_connected() {
-            neighbour.unreached(is_alone, &mut self.random);
-            self.ask_for_address();
-        }
-    }
-
-    /// Several peers can neither be reached nor reach this one any more: the router in between may have another address, at
-    /// which connections live on that this side has dialled. Only a new connection tells which one, so some are made anew.
-    fn ask_for_address(&mut self) {
-        let lost = self.neighbours.values().filter(|one| one.is_lost()).count();
-        let is_soon = (self.asked_at).is_some_and(|at| at.elapsed() < ASK_EVERY);
-        if lost < LOST || is_soon || !self.outside.is_behind_router() {
-            return;
-        }
-        self.asked_at = Some(Instant::now());
-        let dialled = self.neighbours.values().filter_map(Neighbour::dialled);
-        let some: Vec<ConnectionId> = dialled.take(ASKED).collect();
-        for connection in some {
-            self.swarm.close_connection(connection);
-        }
-    }
-
-    /// Begins a session with a connected peer under a new number, if we lead.
-    fn lead(&mut self, peer: PeerId) {
-        if self.neighbours.get(&peer).is_some_and(|n| n.leads) {
-            let number = self.random.next_u64();
-            self.start_session(peer, number);
-        }
-    }
-
-    fn start_session(&mut self, peer: PeerId, number: u64) {
-        let Some(neighbour) = self.neighbours.get_mut(&peer) else {
-            return;
-        };
-        self.generation += 1;
-        let generation = self.generation;
-        neighbour.outbox.clear();
-        let writers = Lane::ALL.map(|lane| {
-            let mut seed = [0; 32];
-            self.random.fill_bytes(&mut seed);
-            Writer {
-                outbox: neighbour.outbox.clone(),
-                lane,
-                gates: neighbour.gates.clone(),
-                counters: self.inbox.counters.clone(),
-                seed,
-            }
-        });
-        let (streams, opened) = mpsc::channel(Lane::ALL.len());
-        let session = Session {
-            peer,
-            name: neighbour.name,
-            number,
-            control: self.control.clone(),
-            protocols: self.protocols.clone(),
-            opened,
-            writers,
-            inbox: self.inbox.clone(),
-        };
-        let reports = self.report_sender.clone();
-        let task = tokio::spawn(async move {
-            let up = async |version| {
-                let (go, gone) = oneshot::channel();
-                // The swarm's task ends after its sessions do.
-                let _ = reports
-                    .send(Report::Up(peer, generation, version, go))
-                    .await;
-                let _ = gone.await;
-            };
-            let why = session.run(up).await;
-            let _ = reports.send(Report::Down(peer, generation, why)).await;
-        });
-        neighbour.link = Some(LinkTasks {
-            generation,
-            session: number,
-            streams,
-            up_since: None,
-            abort: task.abort_handle(),
-        });
-    }
-
-    /// Gives a stream to the session that it belongs to, which it may begin.
-    async fn opened(&mut self, opened: Opened) {
-        if let Some(visit) = self.visitors.get_mut(&opened.peer) {
-            if visit.streams.is_empty() {
-                visit.knock_at = Instant::now();
-            }
-            visit.streams.insert(opened.lane, opened);
-            return;
-        }
-        let Opened {
-            peer,
-            lane,
-            session,
-            stream,
-        } = opened;
-        let current = |neighbour: &Neighbour| neighbour.link.as_ref().map(|link| link.session);
-        let Some(neighbour) = self.neighbours.get(&peer).filter(|n| !n.punished) else {
-            return;
-        };
-        if current(neighbour) != Some(session) {
-            // Only the side that leads begins a session, and with this lane.
-            if neighbour.leads || lane != Lane::Live {
-                return;
-            }
-            self.take_down(peer).await;
-            self.start_session(peer, session);
-        }
-        let link = self.neighbours.get(&peer).and_then(|n| n.link.as_ref());
-        if let Some(link) = link {
-            // There is room for one per lane, which is enough.
-            let _ = link.streams.try_send((lane, stream));
-        }
-    }
-
-    async fn session_report(&mut self, report: Report) {
-        let (Report::Up(peer, generation, ..) | Report::Down(peer, generation, _)) = report;
-        let Some(neighbour) = self.neighbours.get_mut(&peer) else {
-            return;
-        };
-        let Some(link) = neighbour
-            .link
-            .as_mut()
-            .filter(|link| link.generation == generation)
-        else {
-            // This session was replaced meanwhile.
-            return;
-        };
-        match report {
-            Report::Up(_, _, version, go) => {
-                link.up_since = Some(Instant::now());
-                let route = neighbour.route();
-                self.connected.fetch_add(1, Relaxed);
-                if let Some(route) = route {
-                    self.tell(TransportEvent::Made(peer, route)).await;
-                }
-                self.tell(TransportEvent::Connected(peer, version)).await;
-                // Afterwards, so that no frame comes before.
-                let _ = go.send(());
-            }
-            Report::Down(_, _, FramingError::Length(length)) => {
-                tracing::debug!(%peer, length, "a stream is not framed as agreed; closing the connection");
-                add(&self.inbox.counters.broken_streams, 1);
-                self.punish(peer).await;
-            }
-            Report::Down(_, _, FramingError::Io(error)) => {
-                tracing::debug!(%peer, %error, "a session ended");
-                neighbour.failed(&mut self.random);
-                self.take_down(peer).await;
-            }
-        }
-    }
-
-    async fn take_down(&mut self, peer: PeerId) {
-        let was_up = self
-            .neighbours
-            .get_mut(&peer)
-            .is_some_and(Neighbour::take_down);
-        if was_up {
-            self.connected.fetch_sub(1, Relaxed);
-            self.tell(TransportEvent::Disconnected(peer)).await;
-        }
-    }
-
     async fn tell(&mut self, event: TransportEvent) {
         // A driver that is gone has dropped the commands too, by which the task ends.
         let _ = self.inbox.events.send(event).await;
     }
-}
-
-/// Whether this side began the handshake. Both ends of a circuit dial it, one in the role of the listener.
-fn has_dialled(endpoint: &ConnectedPoint) -> bool {
-    matches!(
-        endpoint,
-        ConnectedPoint::Dialer {
-            role_override: Endpoint::Dialer,
-            ..
-        }
-    )
 }
 
 /// Serves the streams of a protocol, until the future is dropped. The limit is for each peer, so that none can crowd out others.
@@ -927,13 +450,4 @@ where
             });
         }
     }
-}
-
-/// Whether an address leads to one of these listeners of this host. Hosts on other networks often have the same
-/// private address as this one.
-fn leads_back(address: &Multiaddr, listens: &[(TransportKind, u16)]) -> bool {
-    build::ip_socket(address).is_some_and(|there| {
-        listens.contains(&(kind(address), there.port()))
-            && build::ip_towards(there).is_ok_and(|here| here == there.ip())
-    })
 }

@@ -1,7 +1,7 @@
 //! How the swarm's task takes part in hole punching and relaying: by [circuits](circuit), and with earlier versions by
 //! [meetings](meeting).
 
-use super::{DialOpts, PeerCondition, Task};
+use super::Task;
 use crate::transport::{
     TransportKind,
     swarm::{
@@ -16,7 +16,11 @@ use crate::transport::{
     },
 };
 use hamlet_overlay::base::identity::PeerId;
-use libp2p::{Multiaddr, multiaddr::Protocol};
+use libp2p::{
+    Multiaddr,
+    multiaddr::Protocol,
+    swarm::dial_opts::{DialOpts, PeerCondition},
+};
 use rand_core::Rng;
 use std::net::SocketAddr;
 use tokio::sync::oneshot;

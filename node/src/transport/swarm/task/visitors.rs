@@ -46,7 +46,7 @@ impl Task {
     pub(super) fn visit(&mut self, peer: PeerId, id: ConnectionId, endpoint: &ConnectedPoint) {
         let visit = Visit {
             connection: id,
-            dialed: super::has_dialled(endpoint),
+            dialed: super::connections::has_dialled(endpoint),
             remote: endpoint.get_remote_address().clone(),
             until: Instant::now() + VISIT,
             knock_at: Instant::now() + UNIDENTIFIED,
