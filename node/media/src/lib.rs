@@ -6,8 +6,10 @@
 //! | [`flv`] | remuxes these to MPEG-TS |
 //! | [`ts`] | reads MPEG-TS, which the network carries, and cuts it into segments |
 //! | [`mp4`] | remuxes segments to fragmented MP4, for browsers |
+//! | [`export`] | remuxes them to one seekable MP4 file |
 //! | [`sps`] | reads the size and rate that H.264 video declares |
 
+pub mod export;
 pub mod flv;
 pub mod mp4;
 pub mod rtmp;

@@ -33,6 +33,7 @@ pub struct Remuxer {
     init: Option<Arc<Init>>,
     reference: Option<Reference>,
     number: u64,
+    keeps_last_frames: bool,
     /// Whether parts of the pictures were missing within the last segment, or between it and the one before.
     pub broken: bool,
 }
@@ -82,6 +83,24 @@ impl Remuxer {
             }
         }
         self.refer(segment.cut_unix_ms);
+        self.cut(&mut fragments);
+        fragments
+    }
+
+    /// One for a file: it also keeps the last frame before a break, which a live player would get too late.
+    pub(crate) fn for_file() -> Remuxer {
+        Remuxer {
+            keeps_last_frames: true,
+            ..Remuxer::default()
+        }
+    }
+
+    /// Completes the last frame, which otherwise waits for the next one.
+    pub(crate) fn flush(&mut self) -> Vec<Fragment> {
+        let mut fragments = Vec::new();
+        if let Some(unit) = self.pictures.as_mut().and_then(|it| it.assembler.flush()) {
+            self.picture(&unit, &mut fragments);
+        }
         self.cut(&mut fragments);
         fragments
     }
@@ -140,6 +159,9 @@ impl Remuxer {
         if same && self.unsupported == unsupported {
             return;
         }
+        if self.keeps_last_frames {
+            fragments.extend(self.flush());
+        }
         self.cut(fragments);
         self.unsupported = unsupported;
         self.pictures = played.map(PictureTrack::new);
@@ -148,6 +170,14 @@ impl Remuxer {
     }
 
     fn picture_packet(&mut self, packet: &Packet, fragments: &mut Vec<Fragment>) {
+        if self.keeps_last_frames
+            && self
+                .pictures
+                .as_ref()
+                .is_some_and(|it| it.assembler.breaks_at(packet))
+        {
+            fragments.extend(self.flush());
+        }
         let Some(track) = &mut self.pictures else {
             return;
         };
@@ -157,10 +187,13 @@ impl Remuxer {
             track.wants_sync = true;
             self.broken = true;
         }
-        let Some(unit) = unit else {
-            return;
-        };
-        let Some(picture) = track.take(&unit) else {
+        if let Some(unit) = unit {
+            self.picture(&unit, fragments);
+        }
+    }
+
+    fn picture(&mut self, unit: &Unit, fragments: &mut Vec<Fragment>) {
+        let Some(picture) = self.pictures.as_mut().and_then(|it| it.take(unit)) else {
             return;
         };
         if picture.sync {

@@ -77,6 +77,13 @@ fn contents(header: PesHeader<'_>) -> Option<(Option<Timestamps>, &[u8])> {
     Some((at, contents.payload()))
 }
 
+/// Whether a packet's adaptation field is there to fill it up (ISO/IEC 13818-1, 2.4.3.5).
+fn is_stuffed(packet: &Packet) -> bool {
+    let [_, _, _, control, length, flags, ..] = *packet.bytes();
+    let used = if flags & 0x10 == 0 { 1 } else { 7 };
+    control & 0x20 != 0 && (length == 0 || flags == 0 || length > used)
+}
+
 /// A PES payload, with all that followed it without timestamps of its own.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Unit {
@@ -93,6 +100,8 @@ pub struct Assembler {
     coming: Option<Unit>,
     /// Whether units were given up because something of them is missing.
     pub broken: bool,
+    /// Whether the last packet was stuffed, as that at the end of a unit nearly always is.
+    has_ended: bool,
 }
 
 impl Assembler {
@@ -100,6 +109,7 @@ impl Assembler {
     /// in it.
     pub fn push(&mut self, packet: &Packet) -> Option<Unit> {
         let piece = self.pieces.read(packet)?;
+        self.has_ended = is_stuffed(packet);
         if self.pieces.broken {
             self.broken = true;
             self.coming = None;
@@ -122,6 +132,17 @@ impl Assembler {
                 None
             }
         }
+    }
+
+    /// The unit that is coming in, if it is known to be whole.
+    pub fn flush(&mut self) -> Option<Unit> {
+        self.coming.take_if(|_| self.has_ended)
+    }
+
+    /// Whether this packet of the PID does not follow the last one.
+    pub fn breaks_at(&self, packet: &Packet) -> bool {
+        let last = self.pieces.last.as_ref().filter(|_| packet.counts());
+        last.is_some_and(|last| packet.continuity() != (last.continuity() + 1) & 0x0f)
     }
 
     /// The timestamps of the unit that is coming in.
