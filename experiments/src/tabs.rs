@@ -6,7 +6,7 @@ use hamlet_runner::table;
 use hamlet_simulator::tabs::{Audience, Fault};
 use std::{path::PathBuf, time::Duration};
 
-/// Simulate browser tabs that watch at one node and relay to each other
+/// Simulate browser tabs that watch at nodes and relay to each other
 ///
 /// Tabs stay for 2 to 20 minutes and have uplinks of 2 to 20 Mbit/s; links take 20 to 100 ms. The figures are those of honest tabs,
 /// from a minute after the first one has arrived. A segment is on time if it is played at most 1.5 s after its cut.
@@ -23,7 +23,10 @@ pub struct Arguments {
     /// The stream's rate
     #[arg(long, default_value = "2.5Mbit")]
     rate: units::Rate,
-    /// The node's uplink, of which it plans to use four fifths at most
+    /// How many nodes serve them
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=8))]
+    nodes: u8,
+    /// Each node's uplink, of which it plans to use four fifths at most
     #[arg(long, value_name = "RATE", default_value = "250Mbit")]
     uplink: units::Rate,
     /// The node is told nothing of its uplink
@@ -84,6 +87,7 @@ impl Arguments {
         let mut audience = Audience::default();
         audience.seed = seed;
         audience.tabs = self.tabs.into();
+        audience.nodes = self.nodes.into();
         audience.bits_per_s = self.rate.bits_per_s;
         audience.node_bits_per_s = self.uplink.bits_per_s;
         audience.has_upload_limit = !self.no_upload_limit;

@@ -13,6 +13,8 @@
 //! | [`replay`] | stored segments, which a tab requests from its node |
 //! | [`planner`] | one audience at a node: it pairs relays with receivers, and says which shards the node sends |
 //! | [`hub`] | a node: it measures its uplink, shares it among all its tabs, and drops what is stale |
+//! | [`balance`] | a channel: at which of its nodes a tab begins |
+//! | [`chat`] | the signature on the streamer's chat messages |
 //!
 //! All are state machines without IO. The browser, the node and the simulator drive the same ones.
 //!
@@ -27,6 +29,8 @@
 //! So other tabs can delay a segment by [`tab::REPAIR_AFTER`] and a round trip, and no tab costs the node more than one stream.
 //! If the uplink cannot carry that for all, the tabs that cost most wait until they have relays, and the others play on.
 
+pub mod balance;
+pub mod chat;
 pub mod coded;
 pub mod hub;
 pub mod message;

@@ -1,4 +1,4 @@
-//! One node and the browser tabs that watch at it, in virtual time.
+//! Nodes and the browser tabs that watch at them, in virtual time.
 //!
 //! The node's [hub](hamlet_tabs::hub) and the [tabs](hamlet_tabs::tab) are the real state machines. Messages wait in
 //! their sender's uplink and take 20 to 100 ms; a lost packet adds a round trip. Payloads are tiny, and take the time of real
@@ -38,7 +38,9 @@ pub struct Audience {
     pub tabs: usize,
     /// The stream's rate.
     pub bits_per_s: u64,
-    /// The node's uplink.
+    /// How many nodes serve them. Their traffic with each other is left out.
+    pub nodes: usize,
+    /// Each node's uplink.
     pub node_bits_per_s: u64,
     /// Whether the node has an upload limit, of four fifths of its uplink. Otherwise it is told nothing of its uplink.
     pub has_upload_limit: bool,
@@ -66,6 +68,7 @@ impl Default for Audience {
             seed: 1,
             tabs: 200,
             bits_per_s: 2_500_000,
+            nodes: 1,
             node_bits_per_s: 250_000_000,
             has_upload_limit: true,
             crowd: 0.0,
@@ -94,7 +97,7 @@ pub struct Figures {
     pub latency_p50_ms: u64,
     /// Its 99th percentile.
     pub latency_p99_ms: u64,
-    /// The node's mean upload, in multiples of the stream.
+    /// A node's mean upload, in multiples of the stream.
     pub node_upload_streams: f64,
     /// The same in its busiest second.
     pub node_peak_streams: f64,
@@ -174,6 +177,21 @@ mod tests {
             let figures = audience.run(|| false);
             assert!(figures.on_time_ratio >= 0.9, "{figures:?}");
         }
+    }
+
+    #[test]
+    fn phones_spread_over_nodes_of_which_none_could_serve_all() {
+        let on_time = |nodes| {
+            let audience = Audience {
+                nodes,
+                phones: 1.0,
+                node_bits_per_s: 50_000_000,
+                has_upload_limit: false,
+                ..small(1, vec![Fault::Silent])
+            };
+            audience.run(|| false).on_time_ratio
+        };
+        assert!(on_time(1) < 0.8 && on_time(3) >= 0.999);
     }
 
     #[test]

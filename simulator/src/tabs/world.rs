@@ -1,4 +1,4 @@
-//! Drives the hub and the tabs, and measures them.
+//! Drives the hubs and the tabs, and measures them.
 
 use super::{
     Audience, Fault, Figures, WARM_UP,
@@ -18,6 +18,7 @@ use hamlet_overlay::{
     network::genesis::Parameters,
 };
 use hamlet_tabs::{
+    balance,
     coded::Coded,
     hub::{Hub, Outgoing},
     message::{PairId, Reason, Role, ToNode, VERSION},
@@ -47,10 +48,12 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 const BUFFERS: Duration = Duration::from_secs(1);
 /// How often queues and the node's upload are sampled: out of step with segments.
 const SAMPLE_EVERY: Duration = Duration::from_millis(1010);
+const REPORT_EVERY: Duration = Duration::from_secs(1);
 
 enum Event {
     Segment,
     Plan,
+    Report,
     Sample,
     Arrive {
         is_first: bool,
@@ -58,7 +61,7 @@ enum Event {
     /// A tab asks for admission.
     Connect(TabId),
     Leave(TabId),
-    AtNode(TabId, Bytes),
+    AtNode(usize, TabId, Bytes),
     AtTab(TabId, Input),
 }
 
@@ -66,13 +69,21 @@ struct Viewer {
     tab: Tab,
     fault: Option<Fault>,
     joined: Time,
-    is_admitted: bool,
+    /// The place of its node, once one has admitted it.
+    node: Option<usize>,
     leaves: Time,
     uplink: Uplink,
     /// When the last message to the node and from it arrives: a WebSocket keeps the order.
     ordered: [Time; 2],
     wake_at: Option<Time>,
     played: Option<SegmentNumber>,
+}
+
+struct Node {
+    hub: Hub<()>,
+    uplink: Uplink,
+    /// What it has last reported.
+    spare_bits_per_s: u64,
 }
 
 #[derive(Default)]
@@ -83,7 +94,7 @@ struct Tally {
     shards_from_node: u64,
     latencies: Vec<Duration>,
     queues: Vec<Duration>,
-    /// What the node had sent at each sample.
+    /// What the nodes had sent at each sample.
     sent_bytes: Vec<u64>,
 }
 
@@ -97,13 +108,12 @@ pub(super) struct World<'a> {
     now: Time,
     agenda: Agenda<Event>,
     paths: Paths,
-    hub: Hub<()>,
-    uplink: Uplink,
+    nodes: Vec<Node>,
     published: SegmentNumber,
     viewers: BTreeMap<TabId, Viewer>,
     arrived: u64,
-    /// The relay and the receiver of each pair, once they know of it.
-    pairs: BTreeMap<PairId, [Option<TabId>; 2]>,
+    /// The relay and the receiver of each node's pairs, once they know of it.
+    pairs: BTreeMap<(usize, PairId), [Option<TabId>; 2]>,
     tally: Tally,
 }
 
@@ -125,8 +135,13 @@ impl World<'_> {
             now: Time::ZERO,
             agenda: Agenda::default(),
             paths: Paths::new(audience),
-            hub: Hub::default(),
-            uplink: Uplink::new(audience.node_bits_per_s),
+            nodes: (0..audience.nodes.max(1))
+                .map(|_| Node {
+                    hub: Hub::default(),
+                    uplink: Uplink::new(audience.node_bits_per_s),
+                    spare_bits_per_s: 0,
+                })
+                .collect(),
             published: 0,
             viewers: BTreeMap::new(),
             arrived: 0,
@@ -138,6 +153,7 @@ impl World<'_> {
     pub fn run(mut self, is_interrupted: impl Fn() -> bool) -> Figures {
         self.enter(Time::ZERO + TO_NODE, Event::Segment);
         self.enter(Time::ZERO, Event::Plan);
+        self.enter(Time::ZERO, Event::Report);
         self.enter(Time::ZERO + WARM_UP, Event::Sample);
         let crowd = (self.audience.tabs as f64 * self.audience.crowd) as usize;
         for _ in 0..crowd {
@@ -154,7 +170,7 @@ impl World<'_> {
                 break;
             }
             self.happen(event);
-            self.drain_hub();
+            (0..self.nodes.len()).for_each(|node| self.drain(node));
         }
         self.figures()
     }
@@ -174,26 +190,41 @@ impl World<'_> {
                 self.enter(self.now + self.parameters.segment(), Event::Segment);
             }
             Event::Plan => {
-                self.hub.plan(self.now);
+                self.nodes.iter_mut().for_each(|it| it.hub.plan(self.now));
                 self.enter(self.now + PLAN_EVERY, Event::Plan);
+            }
+            Event::Report => {
+                for node in 0..self.nodes.len() {
+                    let measured = self.nodes[node].hub.summary(self.now).spare_bits_per_s;
+                    self.nodes[node].spare_bits_per_s = self
+                        .within_limit(node)
+                        .into_iter()
+                        .chain(measured)
+                        .fold(self.audience.node_bits_per_s, u64::min);
+                }
+                self.enter(self.now + REPORT_EVERY, Event::Report);
             }
             Event::Sample => {
                 let honest = self.viewers.values().filter(|it| it.fault.is_none());
                 let relays = honest.filter(|it| it.tab.counts().receivers > 0);
                 let queues = relays.map(|it| it.uplink.queue(self.now));
                 self.tally.queues.extend(queues);
-                self.tally.sent_bytes.push(self.uplink.sent_bytes);
+                self.tally
+                    .sent_bytes
+                    .push(self.nodes.iter().map(|it| it.uplink.sent_bytes).sum());
                 self.enter(self.now + SAMPLE_EVERY, Event::Sample);
             }
             Event::Arrive { is_first } => self.arrive(is_first),
             Event::Connect(id) => self.connect(id),
             Event::Leave(id) => {
                 self.viewers.remove(&id);
-                self.hub.leave(self.now, id);
+                self.nodes
+                    .iter_mut()
+                    .for_each(|it| it.hub.leave(self.now, id));
                 self.arrive(false);
             }
-            Event::AtNode(from, bytes) => {
-                let taken = self.hub.receive(self.now, from, &bytes);
+            Event::AtNode(node, from, bytes) => {
+                let taken = self.nodes[node].hub.receive(self.now, from, &bytes);
                 assert_eq!(taken, Ok(()), "seed {}", self.audience.seed);
             }
             Event::AtTab(id, input) => self.input(id, input),
@@ -229,7 +260,7 @@ impl World<'_> {
             ),
             fault: audience.faults.get(fault).copied().filter(|_| is_byzantine),
             joined: self.now,
-            is_admitted: false,
+            node: None,
             leaves: self.now + Duration::from_millis(visit_ms),
             uplink: Uplink::new(dice.within(2_000_000, 20_000_000)),
             ordered: [Time::ZERO; 2],
@@ -243,28 +274,38 @@ impl World<'_> {
         self.connect(id);
     }
 
-    fn admitted(&self) -> impl Iterator<Item = TabId> {
-        let admitted = self.viewers.iter().filter(|(_, it)| it.is_admitted);
-        admitted.map(|(id, _)| *id)
+    /// What a node's tabs leave of its upload limit, if it has one.
+    fn within_limit(&self, node: usize) -> Option<u64> {
+        let own = self.viewers.iter().filter(|(_, it)| it.node == Some(node));
+        let shares = own
+            .filter_map(|(id, _)| self.nodes[node].hub.condition(self.now, *id))
+            .map(|it| it.share_from_node.max(LEAST_SHARE));
+        let limit = UPLOAD_LIMIT * self.audience.node_bits_per_s as f64;
+        self.audience
+            .has_upload_limit
+            .then(|| (limit - shares.sum::<f64>() * self.audience.bits_per_s as f64) as u64)
     }
 
-    /// Admits a tab if the upload limit has room for a whole stream, as a node does.
+    /// A tab asks the node that the channel names, and then the others. A node admits it if its limit has room for a whole stream.
     fn connect(&mut self, id: TabId) {
-        let shares = self
-            .admitted()
-            .filter_map(|id| self.hub.condition(self.now, id))
-            .map(|it| it.share_from_node.max(LEAST_SHARE));
-        let planned = (shares.sum::<f64>() + 1.0) * self.audience.bits_per_s as f64;
+        let spares: Vec<u64> = self.nodes.iter().map(|it| it.spare_bits_per_s).collect();
+        let first = balance::choose(&spares, Dice::new(self.audience.seed, id).below(1 << 60));
+        let has_room = |node: &usize| {
+            self.within_limit(*node)
+                .is_none_or(|it| it >= self.audience.bits_per_s)
+        };
+        let node = (first..spares.len()).chain(0..first).find(has_room);
         let Some(viewer) = self.viewers.get_mut(&id) else {
             return;
         };
-        let limit = UPLOAD_LIMIT * self.audience.node_bits_per_s as f64;
-        if self.audience.has_upload_limit && planned > limit {
+        viewer.node = node;
+        let Some(node) = node else {
             return self.enter(self.now + RETRY_AFTER, Event::Connect(id));
-        }
-        viewer.is_admitted = true;
+        };
         self.input(id, Input::Connected);
-        self.hub.join(self.now, id, (), self.stream, VERSION);
+        self.nodes[node]
+            .hub
+            .join(self.now, id, (), self.stream, VERSION);
     }
 
     fn cut_at(&self, number: SegmentNumber) -> Time {
@@ -308,8 +349,12 @@ impl World<'_> {
             .keys()
             .filter(|id| self.is_measured(**id, number));
         self.tally.owed += owed.count() as u64;
-        for id in self.admitted().collect::<Vec<_>>() {
-            self.hub.offer(self.now, id, &coded, bytes);
+        for (id, node) in self
+            .viewers
+            .iter()
+            .filter_map(|(id, it)| Some((*id, it.node?)))
+        {
+            self.nodes[node].hub.offer(self.now, id, &coded, bytes);
         }
     }
 
@@ -319,7 +364,7 @@ impl World<'_> {
         segment / u64::from(self.parameters.k)
     }
 
-    fn send_to_tab(&mut self, to: TabId, outgoing: Outgoing) {
+    fn send_to_tab(&mut self, node: usize, to: TabId, outgoing: Outgoing) {
         let Outgoing {
             message,
             payload_bytes,
@@ -327,7 +372,12 @@ impl World<'_> {
             offered,
             ..
         } = outgoing;
-        let is_served = || self.hub.condition(self.now, to).is_some_and(|it| !it.waits);
+        let is_served = || {
+            self.nodes[node]
+                .hub
+                .condition(self.now, to)
+                .is_some_and(|it| !it.waits)
+        };
         if segment.is_some_and(|number| self.is_measured(to, number)) && is_served() {
             match offered {
                 Some(_) => self.tally.begun += 1,
@@ -340,13 +390,13 @@ impl World<'_> {
         let bytes = (message.len() + payload_bytes) as u64;
         let at = self
             .paths
-            .carry(self.now, &mut self.uplink, [NODE, to], bytes);
+            .carry(self.now, &mut self.nodes[node].uplink, [NODE, to], bytes);
         let at = viewer.ordered[1].max(at);
         viewer.ordered[1] = at;
         self.enter(at, Event::AtTab(to, Input::FromNode(message)));
     }
 
-    fn send_to_node(&mut self, from: TabId, message: Bytes) {
+    fn send_to_node(&mut self, node: usize, from: TabId, message: Bytes) {
         let Some(viewer) = self.viewers.get_mut(&from) else {
             return;
         };
@@ -356,22 +406,27 @@ impl World<'_> {
             .carry(self.now, &mut viewer.uplink, [NODE, from], bytes);
         let at = viewer.ordered[0].max(at);
         viewer.ordered[0] = at;
-        self.enter(at, Event::AtNode(from, message));
+        self.enter(at, Event::AtNode(node, from, message));
     }
 
     /// Connections take turns, as they do in a real uplink.
-    fn drain_hub(&mut self) {
-        let mut ready: VecDeque<TabId> = std::iter::from_fn(|| self.hub.next_ready()).collect();
+    fn drain(&mut self, node: usize) {
+        let mut ready: VecDeque<TabId> =
+            std::iter::from_fn(|| self.nodes[node].hub.next_ready()).collect();
         while let Some(id) = ready.pop_front() {
-            if let Some(outgoing) = self.hub.poll(self.now, id) {
-                self.send_to_tab(id, outgoing);
+            if let Some(outgoing) = self.nodes[node].hub.poll(self.now, id) {
+                self.send_to_tab(node, id, outgoing);
                 ready.push_back(id);
             }
         }
     }
 
     fn input(&mut self, id: TabId, input: Input) {
-        let Some(viewer) = self.viewers.get_mut(&id) else {
+        let Some((node, viewer)) = self
+            .viewers
+            .get_mut(&id)
+            .and_then(|it| Some((it.node?, it)))
+        else {
             return;
         };
         let complaint = match (viewer.fault, &input) {
@@ -389,25 +444,26 @@ impl World<'_> {
             self.enter(at, Event::AtTab(id, Input::Wake));
         }
         for output in outputs {
-            self.carry_out(id, output);
+            self.carry_out(node, id, output);
         }
         if let Some(complaint) = complaint {
-            self.send_to_node(id, complaint.encode());
+            self.send_to_node(node, id, complaint.encode());
         }
     }
 
-    fn carry_out(&mut self, id: TabId, output: Output) {
+    fn carry_out(&mut self, node: usize, id: TabId, output: Output) {
         let signal = |pair| Event::AtTab(id, Input::Signal(pair, "x".repeat(600)));
         match output {
-            Output::ToNode(message) => self.send_to_node(id, message),
-            Output::ToPeer(pair, message) => self.forward(id, pair, message),
+            Output::ToNode(message) => self.send_to_node(node, id, message),
+            Output::ToPeer(pair, message) => self.forward(node, id, pair, message),
             Output::Open(pair, role) => {
-                self.pairs.entry(pair).or_default()[usize::from(role != Role::Relay)] = Some(id);
+                self.pairs.entry((node, pair)).or_default()[usize::from(role != Role::Relay)] =
+                    Some(id);
                 if role == Role::Relay {
                     self.enter(self.now, signal(pair));
                 }
             }
-            Output::Signal(pair, _) => match self.pairs.get(&pair) {
+            Output::Signal(pair, _) => match self.pairs.get(&(node, pair)) {
                 Some(&[Some(relay), Some(receiver)]) if id == relay => {
                     if self.paths.connects(relay, receiver) {
                         // ICE, DTLS and SCTP take five round trips.
@@ -419,18 +475,21 @@ impl World<'_> {
                 }
                 _ => self.enter(self.now, signal(pair)),
             },
-            Output::Close(pair) => drop(self.pairs.remove(&pair)),
+            Output::Close(pair) => drop(self.pairs.remove(&(node, pair))),
             Output::Play(segment) => self.play(id, &segment),
             other => panic!("seed {}: tab {id} says {other:?}", self.audience.seed),
         }
     }
 
-    fn forward(&mut self, from: TabId, pair: PairId, mut message: Bytes) {
+    fn forward(&mut self, node: usize, from: TabId, pair: PairId, mut message: Bytes) {
         let (bytes, middle) = (
             message.len() as u64 + self.shard_bytes(),
             Time::ZERO + WARM_UP + self.audience.duration / 2,
         );
-        let to = self.pairs.get(&pair).and_then(|[_, receiver]| *receiver);
+        let to = self
+            .pairs
+            .get(&(node, pair))
+            .and_then(|[_, receiver]| *receiver);
         let Some((to, viewer)) = to.zip(self.viewers.get_mut(&from)) else {
             return;
         };
@@ -480,7 +539,9 @@ impl World<'_> {
                 .map_or(0, |it| it.as_millis() as u64)
         };
         let owed = tally.owed.max(1) as f64;
-        let sample_bytes = self.audience.bits_per_s as f64 / 8.0 * SAMPLE_EVERY.as_secs_f64();
+        let sample_bytes = self.audience.bits_per_s as f64 / 8.0
+            * SAMPLE_EVERY.as_secs_f64()
+            * self.nodes.len() as f64;
         let uploads = tally
             .sent_bytes
             .windows(2)

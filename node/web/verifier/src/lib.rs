@@ -13,6 +13,7 @@ use hamlet_overlay::{
     io::Segment,
 };
 use hamlet_tabs::{
+    chat,
     message::Role,
     replay,
     stream::Fingerprint,
@@ -37,6 +38,8 @@ enum Kind {
     Segment,
     /// The audience, and the title.
     About,
+    /// A chat message that the source has signed.
+    Chat,
 }
 
 #[derive(Default)]
@@ -166,6 +169,11 @@ pub extern "C" fn handle(now_ms: f64, kind: u32, pair: u32) {
             11 => return module.replay(&bytes),
             // Another quality: its frames go on in the same timeline.
             12 => Input::Connected,
+            13 => {
+                let message = chat::verify(&bytes, module.fingerprint, &Ed25519Verifier);
+                let output = message.map(|it| (Kind::Chat, 0, it.into()));
+                return module.outputs.extend(output);
+            }
             _ => Input::Wake,
         };
         if let Some(tab) = &mut module.tab {

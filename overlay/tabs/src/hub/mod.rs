@@ -62,6 +62,7 @@ struct Session<K> {
     repaired_share: f64,
     lagged_at: Option<Time>,
     busy_at: Option<Time>,
+    stalled_at: Option<Time>,
 }
 
 /// The tabs of a node, in audiences that the driver names by `K`.
@@ -123,6 +124,7 @@ impl<K: Copy + Ord> Hub<K> {
             repaired_share: 0.0,
             lagged_at: None,
             busy_at: None,
+            stalled_at: None,
         };
         self.sessions.insert(id, session);
         if waits {
@@ -198,6 +200,13 @@ impl<K: Copy + Ord> Hub<K> {
         self.sessions
             .entry(id)
             .and_modify(|it| it.busy_at = Some(now));
+    }
+
+    /// A tab says that its video has stalled.
+    pub fn note_stall(&mut self, now: Time, id: TabId) {
+        self.sessions
+            .entry(id)
+            .and_modify(|it| it.stalled_at = Some(now));
     }
 
     /// A tab that may have new messages to poll.

@@ -1,6 +1,6 @@
 //! What viewers and the streamer are told.
 
-use super::Hub;
+use super::{Hub, Session};
 use crate::planner::TabId;
 use hamlet_overlay::base::time::{Duration, Time};
 use serde::Serialize;
@@ -10,6 +10,8 @@ const REPORTED: Duration = Duration::from_secs(5);
 
 /// For this long after it, replays and better qualities get only what is known to be spare. Then they may try for more.
 const RESTRAINT: Duration = Duration::from_secs(60);
+
+const STALL_COUNTS: Duration = Duration::from_secs(60);
 
 /// Why a tab gets less than the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -50,6 +52,14 @@ pub struct Summary {
     pub relaying: usize,
     /// Those for which nothing of the uplink is left.
     pub waiting: usize,
+    /// Those that neither wait nor lag.
+    pub playing: usize,
+    /// Those whose video has stalled in the last minute.
+    pub rebuffering: usize,
+    /// What the uplink has carried to them, if it has shown a limit.
+    pub capacity_bits_per_s: Option<u64>,
+    /// What may still be planned of that.
+    pub spare_bits_per_s: Option<u64>,
     /// The sum of the shares that they do not get from each other.
     pub streams_from_node: f64,
     /// The bytes of streams that the node has sent.
@@ -105,12 +115,18 @@ impl<K: Copy + Ord> Hub<K> {
 
     /// How all fare.
     pub fn summary(&self, now: Time) -> Summary {
-        let all = || {
-            self.sessions
-                .keys()
-                .filter_map(|id| self.condition(now, *id))
+        let count = |is_so: &dyn Fn(&Session<K>) -> bool| {
+            self.sessions.values().filter(|it| is_so(it)).count()
         };
-        let streams_from_node: f64 = all().map(|it| it.share_from_node).sum();
+        let shares = self.sessions.iter().filter_map(|(id, it)| {
+            Some(
+                self.audiences
+                    .get(&it.audience)?
+                    .planner
+                    .share_from_node(*id),
+            )
+        });
+        let streams_from_node: f64 = shares.sum();
         let budget = self
             .uplink
             .measured_budget()
@@ -126,7 +142,11 @@ impl<K: Copy + Ord> Hub<K> {
         Summary {
             tabs: self.sessions.len(),
             relaying: self.audiences.values().map(|it| it.planner.relays()).sum(),
-            waiting: all().filter(|it| it.waits).count(),
+            waiting: count(&|it| it.waits),
+            playing: count(&|it| !it.waits && !is_recent(now, it.lagged_at)),
+            rebuffering: count(&|it| it.stalled_at.is_some_and(|at| now < at + STALL_COUNTS)),
+            capacity_bits_per_s: self.uplink.measured().map(|it| (8.0 * it) as u64),
+            spare_bits_per_s: self.spare.map(|it| (8.0 * it.in_all) as u64),
             streams_from_node,
             sent_bytes: self.sent_bytes,
             saved_bytes: self.owed_bytes.saturating_sub(self.sent_bytes),

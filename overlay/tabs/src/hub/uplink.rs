@@ -51,7 +51,12 @@ impl Uplink {
 
     /// The same without what probing has added.
     pub fn measured_budget(&self) -> Option<f64> {
-        self.0.as_ref().map(|it| it.proven * PLANNED)
+        self.measured().map(|it| it * PLANNED)
+    }
+
+    /// The most that it has carried since it was last congested.
+    pub fn measured(&self) -> Option<f64> {
+        self.0.as_ref().map(|it| it.proven)
     }
 
     /// Whether the backlog would soon be too long at this rate.

@@ -114,7 +114,11 @@ impl Window {
 
     /// The segments whose deadline has not been looked at yet, the oldest first.
     pub fn awaited(&mut self) -> impl Iterator<Item = (SegmentNumber, &mut Assembly)> {
-        let all = self.segments.iter_mut();
+        // Deadlines pass in order.
+        let last_due = self.segments.iter().rfind(|(_, one)| one.is_due);
+        let all = self
+            .segments
+            .range_mut(last_due.map_or(0, |(number, _)| *number)..);
         all.filter_map(|(number, one)| (!one.is_due).then_some((*number, one)))
     }
 
