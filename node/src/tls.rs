@@ -46,6 +46,12 @@ fn read(files: &CertificateFiles) -> Result<TlsAcceptor, Failure> {
     let chain = CertificateDer::pem_file_iter(&files.certificate)
         .and_then(Iterator::collect::<Result<Vec<_>, _>>)
         .map_err(|error| wrong(&files.certificate, &error))?;
+    if chain.is_empty() {
+        return Err(wrong(
+            &files.certificate,
+            &"it has no certificate, so tls_cert and tls_key may be swapped",
+        ));
+    }
     let key = PrivateKeyDer::from_pem_file(&files.key);
     let key = key.map_err(|error| wrong(&files.key, &error))?;
     let provider = Arc::new(ring::default_provider());

@@ -38,6 +38,7 @@ impl Mistake {
         let at = error.span().map_or(0, |span| span.start);
         let problem = error.message().replace('\n', "; ");
         let problem = typeset(text, at)
+            .or_else(|| windows_path(text, at))
             .or_else(|| spelled(&problem))
             .unwrap_or(problem);
         Mistake::at(path, text, at, problem)
@@ -55,6 +56,14 @@ fn typeset(text: &str, at: usize) -> Option<String> {
         '\u{a0}' => "this line has a no-break space; write an ordinary space".to_owned(),
         sign => format!("{sign} is a typographic quote; write straight ones: \""),
     })
+}
+
+/// A path in double quotes, whose backslashes begin escapes.
+fn windows_path(text: &str, at: usize) -> Option<String> {
+    let (_, value) = text.get(..at)?.rsplit('\n').next()?.rsplit_once('"')?;
+    let is_path = value.contains('\\') && text.parse::<toml::Table>().is_err();
+    is_path
+        .then(|| r"write a path with backslashes in single quotes: 'C:\Videos\film.mp4'".to_owned())
 }
 
 /// A key or value in which only the letter case or a dash is wrong.

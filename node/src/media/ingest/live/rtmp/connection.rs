@@ -29,27 +29,30 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Performs the TLS handshake, if the client begins one. Returns `None` if that fails.
+    /// Performs the TLS handshake, if the client begins one.
     pub async fn accept(
         socket: TcpStream,
         from: IpAddr,
         key: Option<&str>,
         tls: Option<TlsAcceptor>,
-    ) -> Option<Connection> {
+    ) -> io::Result<Connection> {
         let handshake = async {
             io::Result::<Box<dyn Stream>>::Ok(match tls {
                 Some(tls) if begins_handshake(&socket).await? => {
                     Box::new(tls.accept(socket).await?)
                 }
+                None if begins_handshake(&socket).await? => {
+                    return Err(io::Error::new(
+                        io::ErrorKind::InvalidData,
+                        "this node has no certificate",
+                    ));
+                }
                 _ => Box::new(socket),
             })
         };
-        let socket = timeout(TIMEOUT, handshake).await.ok()?;
-        Some(Connection {
+        Ok(Connection {
             from,
-            socket: socket
-                .inspect_err(|error| tracing::debug!(%from, %error, "no RTMPS client"))
-                .ok()?,
+            socket: timeout(TIMEOUT, handshake).await??,
             session: Session::new(key),
             received: Received::default(),
         })

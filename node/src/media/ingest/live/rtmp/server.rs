@@ -26,7 +26,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const WARN_EVERY: Duration = Duration::from_secs(1);
 
 /// A client that has asked to publish, or has to be refused.
-type Greeted = Option<(Connection, Result<(), Error>)>;
+type Greeted = Option<Result<(Connection, Result<(), Error>), TlsError>>;
+type TlsError = (IpAddr, std::io::Error);
 
 #[derive(Default)]
 struct Server {
@@ -49,17 +50,20 @@ pub(super) async fn serve(
         tokio::select! {
             () = publishers.closed() => return,
             Some(greeted) = server.tasks.join_next() => match greeted {
-                Ok(Some((client, Ok(())))) => server.admit(client, &publishers),
-                Ok(Some((client, Err(Error::Protocol(error))))) => debug!(from = %client.from, error, "no RTMP client"),
-                Ok(Some((client, Err(error)))) => server.refuse(client, format!("{error} (OBS: Settings, Stream, Stream key)")),
+                Ok(Some(Ok((client, Ok(()))))) => server.admit(client, &publishers),
+                Ok(Some(Ok((client, Err(Error::Protocol(error)))))) => debug!(from = %client.from, error, "no RTMP client"),
+                Ok(Some(Ok((client, Err(error))))) => server.refuse(client, format!("{error} (OBS: Settings, Stream, Stream key)")),
+                Ok(Some(Err((from, error)))) => server.warn(from, &format!("RTMPS failed: {error}; use the server that `hamlet live` prints")),
                 Ok(None) | Err(_) => {}
             },
             accepted = listener.accept() => match accepted {
                 Ok((socket, from)) => {
                     let (key, tls) = (key.clone(), certificate.as_mut().map(Certificate::acceptor));
                     server.spawn(from.ip(), async move {
-                        let mut client = Connection::accept(socket, from.ip(), key.as_deref(), tls).await?;
-                        client.greet().await.map(|it| (client, it))
+                        match Connection::accept(socket, from.ip(), key.as_deref(), tls).await {
+                            Ok(mut client) => client.greet().await.map(|it| Ok((client, it))),
+                            Err(error) => matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof).then_some(Err((from.ip(), error))),
+                        }
                     });
                 }
                 Err(_) => sleep(ACCEPT_PAUSE).await,
@@ -111,11 +115,15 @@ impl Server {
         }
     }
 
-    fn refuse(&mut self, client: Connection, why: String) {
+    fn warn(&mut self, from: IpAddr, why: &str) {
         if self.warned.is_none_or(|at| at.elapsed() > WARN_EVERY) {
             self.warned = Some(Instant::now());
-            warn!(from = %client.from, "a publisher was refused: {why}");
+            warn!(%from, "a publisher was refused: {why}");
         }
+    }
+
+    fn refuse(&mut self, client: Connection, why: String) {
+        self.warn(client.from, &why);
         self.spawn(client.from, async move {
             client.refuse(&why).await;
             None
