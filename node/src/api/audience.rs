@@ -26,6 +26,8 @@ async fn count_once(service: &Service) -> Option<()> {
         }
     }
     tickets.report(reports);
+    let tabs = service.tabs().summary();
+    tickets.note_load(tabs.playing, tabs.spare_bits_per_s);
 
     let channel = service.channel()?;
     // In a single cluster it is connected with all members but those that have left.

@@ -5,13 +5,14 @@
 //! | [`service`], [`peer_numbers`] | the running peer as all servers see it |
 //! | [`http`] | the HTTP server: page, players, commands and Durable Streams |
 //! | `tabs` | the browser tabs that verify and relay: their planners, and STUN |
-//! | `channel`, `audience` | the channel of `hamlet live`, and the count of its viewers |
+//! | `channel`, `audience`, `edges` | the channel of `hamlet live`, the count of its viewers, and the other nodes that serve them |
 //! | [`kafka`] | the Kafka gateway |
 //! | [`client`] | the HTTP client with which commands reach a running node |
 
 pub(crate) mod audience;
 pub(crate) mod channel;
 pub mod client;
+pub(crate) mod edges;
 pub mod http;
 pub mod kafka;
 pub mod peer_numbers;

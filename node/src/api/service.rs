@@ -2,15 +2,13 @@
 
 use crate::{
     api::{channel::Channel, peer_numbers::PeerNumbers, tabs::Tabs},
-    config::{
-        keep::Keep,
-        uri::{self, StreamUri, WrongStream},
-    },
+    chat::Chats,
+    config::uri::{self, StreamUri, WrongStream},
     driver::{PeerHandle, tally::Tally},
-    error::{Failure, Kind, kind_of},
+    error::{Failure, Kind},
     learning::Learning,
     media::{
-        archive::Archive,
+        archive::{Archive, Retention},
         ingest::Publisher,
         playback::{Playback, UNWATCHED},
     },
@@ -43,6 +41,7 @@ pub struct Service {
     learning: Option<Arc<Learning>>,
     tickets: Option<Arc<Tickets>>,
     tabs: Arc<Tabs>,
+    chats: Chats,
     channel: OnceLock<Arc<Channel>>,
     archives: OnceLock<BTreeMap<StreamNumber, Arc<Archive>>>,
     topics: Topics,
@@ -69,6 +68,7 @@ impl Service {
             learning: None,
             tickets: None,
             tabs: Arc::new(Tabs::new(None)),
+            chats: Chats::default(),
             channel: OnceLock::new(),
             archives: OnceLock::new(),
             topics: Topics::without("a demonstration has no topics"),
@@ -112,6 +112,10 @@ impl Service {
         &self.tabs
     }
 
+    pub(crate) fn chats(&self) -> &Chats {
+        &self.chats
+    }
+
     /// Makes the peer's stream a channel, unless it is one.
     pub(crate) fn open_channel(&self, channel: Channel) -> &Arc<Channel> {
         self.channel.get_or_init(|| Arc::new(channel))
@@ -130,16 +134,16 @@ impl Service {
     }
 
     /// Stores each of the network's present streams within these limits, if there are any.
-    pub(crate) async fn keep(&self, folder: &Folder, limits: &[Keep]) -> Result<(), Failure> {
+    pub(crate) async fn keep(&self, folder: &Folder, retention: &Retention) -> Result<(), Failure> {
         let (network, mut archives) = (self.handle.network(), BTreeMap::new());
-        for stream in uri::certified(&network).filter(|_| !limits.is_empty()) {
-            let path = folder.video(network.id(), stream);
-            let archive = Arc::new(Archive::open(path.clone(), limits).map_err(|error| {
-                let text = format!("{}: {error} (--keep)", path.display());
-                Failure::new(kind_of(&error, Kind::Configuration), text)
-            })?);
+        for stream in uri::certified(&network).filter(|_| retention.is_set()) {
+            let archive = Arc::new(Archive::open(folder.video(network.id(), stream))?);
             let player = self.playback.record(stream).await?;
-            tokio::spawn(archive.clone().record(player, self.handle.clone()));
+            tokio::spawn(
+                archive
+                    .clone()
+                    .record(retention.clone(), player, self.handle.clone()),
+            );
             archives.insert(stream, archive);
         }
         self.archives.get_or_init(|| archives);

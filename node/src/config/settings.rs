@@ -99,7 +99,7 @@ pub struct Overrides {
     /// Highest rate that is relayed between peers that NAT keeps apart, for example 5Mbit, or off [default: 2Mbit]
     #[arg(long, env = "HAMLET_RELAY", value_name = "RATE")]
     pub relay: Option<Allowance>,
-    /// Viewer limit for links, within the upload limit. Sources that are connected with this node name it in their links
+    /// Viewer limit for links, within the upload limit. Sources that are connected with this node name it in their links [default for `live`: what the uplink carries]
     #[arg(long, env = "HAMLET_VIEWERS", value_name = "NUMBER")]
     pub viewers: Option<u16>,
     /// Web address at which browsers reach this node, for example https://tv.example.org or https://example.org/tv [default: the first of --allow-host, or --http]
@@ -244,10 +244,16 @@ impl Settings {
 #[command(next_help_heading = "Logs")]
 pub struct LogSettings {
     /// How much to log on standard error: error, warn, info, debug or trace, also for single modules [default: info]
-    #[arg(long, env = "HAMLET_LOG", value_name = "LEVEL", global = true, value_parser = parse_level)]
+    #[arg(long, env = "HAMLET_LOG", value_name = "LEVEL", global = true, hide_short_help = true, value_parser = parse_level)]
     pub log: Option<String>,
     /// Format of log lines [default: text]
-    #[arg(long, env = "HAMLET_LOG_FORMAT", value_name = "FORMAT", global = true)]
+    #[arg(
+        long,
+        env = "HAMLET_LOG_FORMAT",
+        value_name = "FORMAT",
+        global = true,
+        hide_short_help = true
+    )]
     pub log_format: Option<LogFormat>,
 }
 

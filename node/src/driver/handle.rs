@@ -11,7 +11,7 @@ use hamlet_overlay::{
     base::{digest::Claim, identity::PeerId, time::Time},
     cluster::order::{Order, Saying},
     io::{self, Cut, Event, Segment},
-    message::Channel,
+    message::{CHANNELS, Channel, Version},
     network::{
         genesis::Network,
         roster::amendment::{AmendError, Amendment},
@@ -68,7 +68,7 @@ pub(super) enum Request {
     Way(oneshot::Sender<Vec<Way>>),
     Listen(Channel, mpsc::Sender<(PeerId, Bytes)>),
     Send(Channel, Vec<PeerId>, Bytes),
-    Listeners(oneshot::Sender<Vec<PeerId>>),
+    Understanding(Version, oneshot::Sender<Vec<PeerId>>),
     Amend(
         Amendment,
         oneshot::Sender<Result<Option<Terms>, AmendError>>,
@@ -212,7 +212,13 @@ impl PeerHandle {
 
     /// The linked peers that have channels.
     pub async fn listeners(&self) -> Result<Vec<PeerId>, Stopped> {
-        self.ask(Request::Listeners).await
+        self.understanding(CHANNELS).await
+    }
+
+    /// The linked peers that understand this version of the messages.
+    pub(crate) async fn understanding(&self, version: Version) -> Result<Vec<PeerId>, Stopped> {
+        self.ask(|answer| Request::Understanding(version, answer))
+            .await
     }
 
     /// What the peer knows of its cluster's topics, from now on.

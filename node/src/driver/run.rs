@@ -1,31 +1,31 @@
 //! The task that owns a peer.
 
+mod journal;
+mod outputs;
+mod requests;
+
 use super::{
     Clock, Fault, Made, Opened, Origin,
     addresses::Reach,
     amendments,
-    handle::{PeerHandle, Request, Terms},
+    handle::{PeerHandle, Request},
     outage::Outage,
     shard_trace::ShardTrace,
-    status::{AgreementStatus, KnownEvidence, LinkStatus, PeerStatus},
     uplink::{SAMPLE_EVERY, Uplink},
 };
 use crate::{
     storage::journal::{Done, Job, Worker},
-    transport::{Parcel, Route, Transport, TransportEvent},
+    transport::{Route, Transport, TransportEvent},
 };
 use bytes::Bytes;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
-    cluster::order::{Order, Saying},
-    io::{self, Class, Cut, Event, Input, Output, Refusal, Segment},
-    message::{CHANNELS, Channel, LEARNING},
+    io::{self, Event, Input, Segment},
+    message::Channel,
     network::{
         genesis::Network,
-        roster::amendment::{AmendError, Amendment},
-        view::{self, SegmentNumber, StreamNumber, View},
+        view::{SegmentNumber, StreamNumber},
     },
-    stream::Reception,
     topic::{self, Ledger},
 };
 use std::{
@@ -41,16 +41,12 @@ use tokio::{
 
 /// Requests that may wait for the peer's task.
 const REQUESTS: usize = 64;
-/// Segments that a slow reader may be behind: a minute at the default length of a segment.
-const SEGMENTS: usize = 256;
 /// Events that a slow reader may be behind.
 const EVENTS: usize = 4096;
 /// How often topics are told who is heard, while their ledger stays the same.
 const TELL_TOPICS: Duration = Duration::from_millis(200);
 /// How often the peers around are remembered.
 const LOOK_AROUND: Duration = Duration::from_secs(5);
-/// With more addresses than this, those of peers that are not wanted are forgotten.
-const MAX_ADDRESSED: usize = 2048;
 /// Frames handled before what they caused is sent and requests get their turn.
 const FRAMES_AT_ONCE: usize = 64;
 /// A journal that fails within this time after it came back has hardly recovered.
@@ -251,65 +247,6 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    fn serve(&mut self, request: Request) {
-        // If the asker has gone meanwhile, nobody misses the answer.
-        match request {
-            Request::Publish(cut, answer) => {
-                let _ = answer.send(self.publish(cut));
-            }
-            Request::Subscribe(stream, answer) => {
-                let _ = answer.send(self.subscribe(stream));
-            }
-            Request::Claim(stream, segment, answer) => {
-                let _ = answer.send(self.made.peer.claim(stream, segment));
-            }
-            Request::Status(answer) => {
-                let _ = answer.send(self.status());
-            }
-            Request::Receptions(answer) => drop(answer.send(self.receptions())),
-            Request::Say(saying, answer) => {
-                let _ = answer.send(self.say(saying));
-            }
-            Request::Agreement(answer) => {
-                let _ = answer.send(self.agreement());
-            }
-            Request::Learn(sender) => self.learning = Some(sender),
-            Request::Teach(to, body) => self.input(Input::Learning(to, body)),
-            Request::Listen(channel, sender) => drop(self.channels.insert(channel, sender)),
-            Request::Send(channel, to, body) => self.input(Input::Channel(channel, to, body)),
-            Request::Listeners(answer) => {
-                let _ = answer.send(self.made.peer.understanding(CHANNELS));
-            }
-            Request::Topics(answer) => drop(answer.send(self.topics.subscribe())),
-            Request::Way(answer) => drop(answer.send(self.made.peer.way())),
-            Request::Amend(amendment, answer) => drop(answer.send(self.amend(amendment))),
-            Request::Leave => self.input(Input::Leave),
-            Request::Mute => (self.fault, self.votes) = (Some(Fault::Silent), false),
-            Request::Misbehave(fault) => self.fault = fault,
-            Request::Shutdown(_) | Request::Kill => {}
-        }
-    }
-
-    fn publish(&mut self, cut: Cut) -> Result<SegmentNumber, io::PublishError> {
-        self.published = None;
-        self.input(Input::Publish(cut));
-        self.published
-            .take()
-            .unwrap_or(Err(io::PublishError::NotAPublisher))
-    }
-
-    fn amend(&mut self, amendment: Amendment) -> Result<Option<Terms>, AmendError> {
-        // The peer plans its roll call by the time of its last input.
-        self.input(Input::Wake);
-        let terms = self
-            .made
-            .peer
-            .amend(amendment)?
-            .then(|| self.terms.subscribe());
-        self.drain(self.clock.now());
-        Ok(terms)
-    }
-
     /// Tells the handles the term that the peer is in.
     fn tell_term(&self) {
         let network = self.made.peer.view().founding.clone();
@@ -317,121 +254,6 @@ impl<T: Transport> Driver<T> {
             amendments::keep(&self.origin.config, &self.terms.borrow(), &network);
         }
         self.terms.send_replace(Arc::new(network));
-    }
-
-    /// The peer's cluster and those around in its term, even while the term before still governs the streams.
-    fn around(&self) -> Arc<view::Epoch> {
-        let view = self.made.peer.view();
-        let is_past = view.newest().own.term() != view.founding.term_tag();
-        let coming = is_past.then(|| View::at_start(&view.founding, self.origin.me));
-        coming.flatten().as_ref().unwrap_or(view).newest().clone()
-    }
-
-    fn subscribe(&mut self, stream: StreamNumber) -> broadcast::Receiver<Arc<Segment>> {
-        if let Some(sender) = self.readers.get(&stream) {
-            return sender.subscribe();
-        }
-        let (sender, receiver) = broadcast::channel(SEGMENTS);
-        self.readers.insert(stream, sender);
-        self.input(Input::Subscribe(stream));
-        receiver
-    }
-
-    fn receptions(&self) -> BTreeMap<StreamNumber, Reception> {
-        let streams = (0..=StreamNumber::MAX).take(self.terms.borrow().publishers().len());
-        let reception = |stream| Some((stream, self.made.peer.reception(stream)?));
-        streams.filter_map(reception).collect()
-    }
-
-    fn status(&self) -> PeerStatus {
-        let Made {
-            peer, peer_cache, ..
-        } = &self.made;
-        let mut wanted = self.wanted.clone();
-        wanted.extend(peer.view().links(self.origin.me));
-        let addresses = wanted
-            .iter()
-            .filter_map(|peer| Some((*peer, self.addresses.get(peer)?.clone())));
-        let links = wanted.iter().map(|&peer| LinkStatus {
-            peer,
-            connected: self.connected.contains(&peer),
-        });
-        PeerStatus {
-            peer: self.origin.me.to_string(),
-            links: links.collect(),
-            addresses: addresses.collect(),
-            receptions: self.receptions(),
-            fitting_bits_per_s: self.uplink.fitting_rate(),
-            routes: self.routes.clone(),
-            network: self.terms.borrow().clone(),
-            around: self.around(),
-            places: peer.state().map(|state| state.places()),
-            clusters: peer.state().map(|state| state.clusters()),
-            listening: self.origin.listening.clone(),
-            met: peer_cache.met().clone(),
-            seen_at: self.reach.seen_at.clone(),
-            forwarded: self.reach.forwarded.clone(),
-            inbound_hosts: self.reach.inbound_hosts(),
-            external_addresses: self.origin.config.addresses.clone(),
-            uplink_bits_per_s: self.uplink.measured,
-            learners: peer.understanding(LEARNING),
-            running_ms: self.clock.now().since(self.started).as_millis() as u64,
-            report: peer.report().clone(),
-            transport: self.transport.report(),
-        }
-    }
-
-    /// Submits a statement to the cluster. Returns the order, if the peer is a member.
-    fn say(&mut self, saying: Saying) -> Option<Order> {
-        self.made.peer.state()?;
-        let order = self.made.peer.say(saying)?;
-        self.input(Input::Propose(order.clone()));
-        Some(order)
-    }
-
-    fn agreement(&self) -> AgreementStatus {
-        let peer = &self.made.peer;
-        let entries = peer.state().map(|state| state.entries().cloned().collect());
-        let bars = peer
-            .state()
-            .map(|state| state.bars().map(|(_, bar)| *bar).collect());
-        AgreementStatus {
-            standing: peer.standing(),
-            entries: entries.unwrap_or_default(),
-            evidence: self.evidence(),
-            bars: bars.unwrap_or_default(),
-            failed: self.outage.as_ref().map(|outage| outage.why.clone()),
-            now: self.clock.now(),
-        }
-    }
-
-    fn evidence(&self) -> Vec<KnownEvidence> {
-        let born = self.clock.unix_ms_at_zero();
-        let known = self.made.peer.known_evidence();
-        let known = known.map(|(evidence, culprit, heard_ms)| KnownEvidence {
-            evidence: evidence.clone(),
-            culprit,
-            heard_unix_ms: born.saturating_add_signed(heard_ms),
-        });
-        known.collect()
-    }
-
-    /// Handles a result of the agreement thread.
-    fn carried_out(&mut self, done: Done) {
-        match done {
-            Done::Send { .. } if !self.votes => {}
-            Done::Send { to, frame, class } => {
-                let parcel = Parcel {
-                    frame,
-                    class,
-                    stream: None,
-                    segment: SegmentNumber::MAX,
-                };
-                self.transport.send(&to, parcel);
-            }
-            Done::Checked(name, verdict) => self.input(Input::Checked(name, verdict)),
-            Done::Failed(error) => self.leave_agreement(&error),
-        }
     }
 
     /// Tells others where this peer can be reached, if they cannot know it.
@@ -506,175 +328,10 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Hands a job to the agreement thread, if there is one.
-    fn hand_over(&mut self, job: Job) {
-        let Some(worker) = &mut self.made.worker else {
-            return;
-        };
-        if let Err(stuck) = worker.carry_out(job) {
-            match worker.failure() {
-                Some(error) => self.leave_agreement(&error),
-                None => self.leave_agreement(&stuck),
-            }
-        }
-    }
-
-    /// Takes the peer out of agreement: it may say nothing there that is not on disk first.
-    fn leave_agreement(&mut self, why: &dyn std::error::Error) {
-        tracing::error!(
-            "this peer takes no part in its cluster's agreement until its journal can be written again: {why}"
-        );
-        self.made.peer.leave_agreement();
-        self.made.worker = None;
-        let now = self.clock.now();
-        let soon = self.returned.is_some_and(|at| now.since(at) < SOON);
-        let path = self.origin.config.journal.clone();
-        self.outage = path.map(|path| Outage::begin(why.to_string(), path, soon));
-    }
-
-    /// Begins the peer anew, as in a new process, now that the journal can be used again.
-    fn begin_anew(&mut self, opened: Opened) {
-        self.outage = None;
-        self.returned = Some(self.clock.now());
-        self.made = match self.origin.make_anew(opened, self.publish_from) {
-            Ok(made) => made,
-            Err(error) => return self.leave_agreement(&error),
-        };
-        tracing::info!("this peer takes part in its cluster's agreement again");
-        self.tell_term();
-        self.connected.clear();
-        self.reach.forget_told();
-        self.made.peer.measure_uplink(self.uplink.measured);
-        for peer in std::mem::take(&mut self.wanted) {
-            self.transport.release(peer);
-        }
-        let readers: Vec<StreamNumber> = self.readers.keys().copied().collect();
-        for stream in readers {
-            self.input(Input::Subscribe(stream));
-        }
-        self.drain(self.clock.now());
-    }
-
     fn input(&mut self, input: Input) {
         let now = self.clock.now();
         self.made.peer.handle(now, input);
         self.drain(now);
-    }
-
-    /// Does what the peer asks for.
-    fn drain(&mut self, now: Time) {
-        let mut unread = None;
-        while let Some(output) = self.made.peer.poll() {
-            match output {
-                Output::Card(card) => self.learn(card.peer, card.addresses.clone()),
-                Output::Addresses(peer, addresses) => self.learn(peer, addresses),
-                Output::Connect(peer) => {
-                    self.wanted.insert(peer);
-                    match self.is_expected_by(peer) {
-                        true => self.transport.connect(peer),
-                        false => self.transport.visit(peer),
-                    }
-                }
-                Output::Release(peer) => {
-                    self.wanted.remove(&peer);
-                    self.connected.remove(&peer);
-                    self.routes.remove(&peer);
-                    self.transport.release(peer);
-                }
-                Output::Send {
-                    to,
-                    frame,
-                    class,
-                    stream,
-                    segment,
-                } => {
-                    if !self.withholds(class) {
-                        let parcel = Parcel {
-                            frame,
-                            class,
-                            stream,
-                            segment,
-                        };
-                        self.tap.sent(now, &to, &parcel);
-                        self.transport.send(&to, parcel);
-                    }
-                }
-                Output::WakeAt(time) => {
-                    let at = self.clock.instant(time);
-                    self.alarm.as_mut().reset(at.into());
-                    self.armed = true;
-                }
-                Output::Deliver(segment) => unread = self.deliver(segment).or(unread),
-                Output::Agreement(step) => {
-                    self.hand_over(Job::Step(step));
-                }
-                Output::Learning(from, body) => {
-                    if let Some(learning) = &self.learning {
-                        // A model that is lost is followed by the next one.
-                        let _ = learning.try_send((from, body));
-                    }
-                }
-                Output::Channel(channel, from, body) => {
-                    if let Some(listener) = self.channels.get(&channel) {
-                        // Services repeat what is lost.
-                        let _ = listener.try_send((from, body));
-                    }
-                }
-                Output::Event(event) => self.report(now, event),
-            }
-        }
-        if let Some(stream) = unread {
-            self.readers.remove(&stream);
-            self.input(Input::Unsubscribe(stream));
-        }
-    }
-
-    fn learn(&mut self, peer: PeerId, addresses: Vec<String>) {
-        self.transport.learn(peer, &addresses);
-        if self.addresses.len() >= MAX_ADDRESSED {
-            self.addresses.retain(|peer, _| self.wanted.contains(peer));
-        }
-        self.addresses.insert(peer, addresses);
-    }
-
-    /// Whether another peer knows from the clusters' members that it needs a connection with this one.
-    fn is_expected_by(&self, peer: PeerId) -> bool {
-        let (view, me) = (self.made.peer.view(), self.origin.me);
-        view.newest().own.place(me).is_some() && view.links(me).contains(&peer)
-    }
-
-    /// Whether this peer, as an adversary in a demonstration, does not send this.
-    fn withholds(&self, class: Class) -> bool {
-        match self.fault {
-            Some(Fault::Silent) => !matches!(class, Class::Control | Class::Notice),
-            None => false,
-        }
-    }
-
-    /// Hands a segment to the stream's readers. Returns the stream if it has none any more.
-    fn deliver(&mut self, segment: Segment) -> Option<StreamNumber> {
-        let stream = segment.stream;
-        let sender = self.readers.get(&stream)?;
-        sender.send(Arc::new(segment)).is_err().then_some(stream)
-    }
-
-    fn report(&mut self, now: Time, event: Event) {
-        match &event {
-            Event::Published { segment, .. } => {
-                self.published = Some(Ok(*segment));
-                self.publish_from = segment + 1;
-            }
-            Event::NotPublished(why) => self.published = Some(Err(*why)),
-            Event::Term(_) => self.tell_term(),
-            // No honest peer sends what cannot be decoded, and its transport does not change a bit.
-            Event::Refused {
-                from,
-                why: Refusal::Malformed,
-            } => self.transport.punish(*from),
-            _ => {}
-        }
-        // Nobody may be listening.
-        let _ = self.events.send((now, event));
     }
 }
 

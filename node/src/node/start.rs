@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     api::{
-        audience,
+        audience, edges,
         http::{self, Access, Server},
         kafka,
         service::Service,
@@ -149,6 +149,7 @@ impl Node {
         }
         let service = Arc::new(service);
         guard.parts().service = Some(service.clone());
+        tokio::spawn(edges::talk(Arc::downgrade(&service)));
         tokio::spawn(audience::count(Arc::downgrade(&service)));
         for uri in &settings.play {
             match uri.find(&service.handle().network()) {

@@ -42,3 +42,11 @@ pub fn sync_folder(path: &Path) -> io::Result<()> {
         _ => File::open(".")?.sync_all(),
     }
 }
+
+/// Replaces a file, whole or not at all.
+pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let beside = path.with_added_extension("new");
+    write_synced(&beside, bytes)?;
+    std::fs::rename(beside, path)?;
+    sync_folder(path)
+}

@@ -1,5 +1,6 @@
 //! What differs between Linux, macOS and Windows.
 
+pub(crate) mod clock;
 pub(crate) mod disk;
 pub(crate) mod folders;
 pub(crate) mod permissions;

@@ -47,6 +47,19 @@ pub fn printable(text: &str) -> String {
     shown
 }
 
+/// Text for a page as one line, without control characters and without overrides of the writing direction.
+pub(crate) fn one_line(text: &str) -> String {
+    let words = text.split(|it: char| {
+        it.is_whitespace()
+            || it.is_control()
+            || matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    });
+    words
+        .filter(|it| !it.is_empty())
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
 /// The bytes that pairs of hexadecimal digits stand for.
 pub(crate) fn from_hex(digits: &str) -> Option<Vec<u8>> {
     let digits = digits.trim().as_bytes();

@@ -5,11 +5,15 @@
 
 mod audience;
 mod budget;
+mod capacity;
 mod notices;
 mod rates;
 mod seats;
 mod talk;
 
+pub(crate) use capacity::Spare;
+#[cfg(feature = "app")]
+pub(crate) use capacity::most_viewers;
 pub use seats::{Room, Viewer};
 
 use crate::{
@@ -20,6 +24,7 @@ use crate::{
 };
 use audience::Audience;
 use budget::Budget;
+use capacity::Load;
 use hamlet_overlay::{
     base::{
         hash::Hash,
@@ -40,7 +45,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 /// The longest time that a ticket may last.
 pub(crate) const LONGEST: Duration = Duration::from_secs(366 * 86_400);
@@ -89,6 +94,13 @@ struct State {
     offers: BTreeMap<PeerId, Offer>,
     /// The nodes that the streamer has chosen to serve its channel.
     chosen: Vec<PeerId>,
+    /// What they have last reported.
+    spares: BTreeMap<PeerId, Spare>,
+    load: Load,
+    /// The video that all viewers have got.
+    sent_bytes: u64,
+    /// Takes the messages between a channel's nodes.
+    listener: Option<mpsc::Sender<(PeerId, Vec<u8>)>>,
 }
 
 /// The public address from which a request has come to a channel's port.
@@ -318,9 +330,19 @@ impl Tickets {
         } else {
             offers.retain(|node, _| !self.is_stranger(*node));
         }
-        let others = offers
-            .into_iter()
-            .map(|(node, offer)| Host::new(node, offer.seats, offer.site.to_string()));
+        let others = offers.into_iter().map(|(node, offer)| {
+            let relaying = self
+                .state()
+                .spares
+                .get(&node)
+                .map(|it| it.seats)
+                .filter(|_| part < 1.0);
+            Host::new(
+                node,
+                relaying.unwrap_or(offer.seats),
+                offer.site.to_string(),
+            )
+        });
         let mut hosts: Vec<Host> = [own].into_iter().chain(others).collect();
         hosts[1..].sort_by_key(|host| Reverse(host.seats));
         hosts.truncate(Ticket::HOSTS_MAX);
@@ -342,11 +364,21 @@ impl Tickets {
 
     /// What is left for viewers at the streams' present rates.
     fn room(&self) -> Room {
-        let (room, owed) = (self.setup.room, self.state().rates.owed());
+        let (room, state) = (self.setup.room, self.state());
         Room {
-            bits_per_s: room.bits_per_s.map(|limit| limit.saturating_sub(owed)),
-            ..room
+            viewers: room.viewers.map(|most| state.load.limit(most)),
+            bits_per_s: room
+                .bits_per_s
+                .map(|limit| limit.saturating_sub(state.rates.owed())),
         }
+    }
+
+    pub(crate) fn upload_limit(&self) -> Option<u64> {
+        self.setup.room.bits_per_s
+    }
+
+    pub(crate) fn sent_bytes(&self) -> u64 {
+        self.state().sent_bytes
     }
 
     /// Takes a ticket back for good, and tells the other nodes in it.
@@ -482,7 +514,8 @@ impl Tickets {
     ) -> Result<Viewer, Refusal> {
         let viewer = self.seat(ticket, player)?;
         if let Some((Visitor(from), host)) = from.zip(ticket.host(self.me())) {
-            let (most, room) = (seats_of_address(host.seats), self.room());
+            let room = self.room();
+            let most = seats_of_address(host.seats, room);
             self.state().seats.limit_address(viewer, from, most, room)?;
         }
         Ok(viewer)
@@ -531,14 +564,16 @@ impl Tickets {
         let (viewer, room, now) = ((ticket.name(), player), self.room(), Instant::now());
         let state = &mut *self.state();
         let share = Share::of(bits_per_s, source.max_bits_per_s);
+        let most = seats_of_address(host.seats, room);
         let (seats, room) = state.seats.left(viewer, host.seats, room, now);
         state.replays.take_anew(viewer, seats, share, room, now)?;
         if let Some(Visitor(from)) = from {
-            state
-                .replays
-                .limit_address(viewer, from, seats_of_address(host.seats), room)?;
+            state.replays.limit_address(viewer, from, most, room)?;
         }
-        state.replays.charge(viewer, bytes, now)
+        state
+            .replays
+            .charge(viewer, bytes, now)
+            .map(|()| state.sent_bytes += bytes as u64)
     }
 
     /// How many watch here by links.
@@ -563,8 +598,11 @@ impl Tickets {
 
     /// Counts what a viewer is about to be sent, unless it has had too much.
     pub fn charge(&self, viewer: Viewer, bytes: usize) -> Result<(), Refusal> {
-        let (seats, now) = (&mut self.state().seats, Instant::now());
-        seats.charge(viewer, bytes, now)?;
+        let State {
+            seats, sent_bytes, ..
+        } = &mut *self.state();
+        seats.charge(viewer, bytes, Instant::now())?;
+        *sent_bytes += bytes as u64;
         if self.budget.as_ref().is_some_and(|it| it.spend(bytes)) {
             seats.surcharge(viewer, bytes);
         }
@@ -602,8 +640,10 @@ impl fmt::Debug for Tickets {
 }
 
 /// How many of a ticket's seats one address may take.
-fn seats_of_address(seats: u16) -> usize {
-    (seats / 4).max(USUAL_SEATS).into()
+fn seats_of_address(seats: u16, room: Room) -> usize {
+    (seats.min(room.viewers.unwrap_or(seats)) / 4)
+        .max(USUAL_SEATS)
+        .into()
 }
 
 fn unix_s() -> u32 {

@@ -210,7 +210,7 @@ impl Seats {
     }
 
     /// The upload that all of them are expected to take.
-    fn upload(&self) -> u64 {
+    pub fn upload(&self) -> u64 {
         let each = self.0.values().map(|seat| seat.share.planned);
         each.fold(0, u64::saturating_add)
     }

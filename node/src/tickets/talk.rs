@@ -6,15 +6,26 @@ use crate::{
     driver::{PeerHandle, Stopped},
 };
 use hamlet_consensus::wire;
-use hamlet_overlay::{base::identity::PeerId, message::Channel};
+use hamlet_overlay::{
+    base::identity::PeerId,
+    message::{Channel, Version},
+};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::{
+    sync::mpsc,
+    time::{MissedTickBehavior, interval},
+};
 
 /// How often to look for new links, and after how many looks seats and open notices are told again.
 const LOOK: Duration = Duration::from_secs(1);
 const OFFER_EVERY: u64 = 5;
 const NOTICES_EVERY: u64 = 60;
+/// The first version of the peers' messages that has [`Message::Edge`].
+const EDGES: Version = 8;
+/// The most such messages that wait, and the longest from a node that is no source.
+const WAITING: usize = 64;
+const MAX_REPORT_BYTES: usize = 2048;
 
 #[derive(Serialize, Deserialize)]
 enum Message {
@@ -25,9 +36,36 @@ enum Message {
     Notice(Notice),
     /// Only for a source that announces an audience: released nodes do not know it.
     Viewers(u16),
+    /// Between the nodes of a channel, from [`EDGES`] on.
+    Edge(Vec<u8>),
 }
 
 impl Tickets {
+    /// What other nodes [send](Tickets::send) from now on. A reader that falls behind misses some.
+    pub(crate) fn listen(&self) -> mpsc::Receiver<(PeerId, Vec<u8>)> {
+        let (listener, mail) = mpsc::channel(WAITING);
+        self.state().listener = Some(listener);
+        mail
+    }
+
+    /// Sends a message to another node of a channel, if that is connected and knows such messages.
+    pub(crate) async fn send(
+        handle: &PeerHandle,
+        to: PeerId,
+        body: Vec<u8>,
+    ) -> Result<(), Stopped> {
+        if !handle.understanding(EDGES).await?.contains(&to) {
+            return Ok(());
+        }
+        handle
+            .send(
+                Channel::Tickets,
+                vec![to],
+                wire::encode(&Message::Edge(body)).into(),
+            )
+            .await
+    }
+
     /// Talks with linked nodes, and follows the rates of the streams, until the peer stops.
     pub async fn talk(self: Arc<Self>, handle: PeerHandle) -> Result<(), Stopped> {
         let mut mail = handle.listen(Channel::Tickets).await?;
@@ -52,6 +90,7 @@ impl Tickets {
                     looked += 1;
                     muted.clear();
                     self.state().offers.retain(|node, _| linked.contains(node));
+                    self.state().spares.retain(|node, _| linked.contains(node));
                     self.state().audience.connected(&linked);
                     let own = self.state().audience.own.clone();
                     for (source, viewers) in own.into_iter().filter(|(source, _)| linked.contains(source)) {
@@ -112,6 +151,17 @@ impl Tickets {
                     false => viewers,
                 };
                 self.state().audience.report(from, viewers);
+                Ok(None)
+            }
+            Message::Edge(body) => {
+                let is_source = self.publishers().iter().any(|it| it.stream == from);
+                let state = self.state();
+                let is_heard =
+                    is_source || state.chosen.contains(&from) && body.len() <= MAX_REPORT_BYTES;
+                if let Some(listener) = state.listener.as_ref().filter(|_| is_heard) {
+                    // The next report makes up for it.
+                    let _ = listener.try_send((from, body));
+                }
                 Ok(None)
             }
             Message::Notice(told) => {

@@ -291,6 +291,10 @@ impl<'a> Peer<'a> {
 }
 
 impl Process {
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Kills it, as a crash of the machine would.
     pub fn kill(mut self) {
         self.child.kill().unwrap();

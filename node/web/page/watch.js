@@ -1,13 +1,15 @@
 // The page of a link or a channel: one stream, and nothing else of the node. A link's ticket stands behind the # of the address, which
 // browsers do not send, and a channel gives one to everybody. The page shows it with each request.
 
+import { Channel, enter } from '../channel/channel.js';
+import { byId, write } from '../channel/dom.js';
+import { mountChat } from '../chat/panel.js';
 import { mountPlayer } from '../player.js';
 import { Sharing } from '../tab/sharing.js';
-import { Show, betweenShows, channelFragment } from '../tab/show.js';
+import { Show, betweenShows } from '../tab/show.js';
 import { Timeline, timeOfDay } from '../tab/timeline.js';
 import { way } from './way.js';
 
-const byId = id => document.getElementById(id);
 const [video, stage, says] = ['video', 'stage', 'says'].map(byId);
 const VOLUME = 'hamlet-volume';
 const SEAT = 'hamlet-player';
@@ -24,12 +26,16 @@ const SENTENCES = {
 /** States for which the node may know the reason. */
 const STARVED = new Set(['waiting', 'stalled', 'silent']);
 
-// People paste a link with the end of the sentence in which it stood.
-const fragment = location.pathname.endsWith('/w') ? location.hash.slice(1) : await channelFragment(says);
-const [ticket, suffix] = fragment.replace(/([.,!)]|%3E)+$/, '').split('.');
-const sharing = new Sharing(suffix, byId('sharing'), byId('mode'));
-const about = new Show(sharing.feed, { header: byId('show'), title: byId('title'), audience: byId('audience'), quality: byId('quality') });
+const isEmbedded = location.pathname.endsWith('/embed');
+document.body.classList.toggle('embedded', isEmbedded);
 let timeline;
+const channel = location.pathname.endsWith('/w') ? null : new Channel(replay);
+const { fragment, other_nodes: others, first_node: first } = channel ? await enter(says) : { fragment: location.hash.slice(1) };
+// People paste a link with the end of the sentence in which it stood.
+const [ticket, suffix] = fragment.replace(/([.,!)]|%3E)+$/, '').split('.');
+const sharing = new Sharing(suffix, byId('mark'), byId('sharing'), byId('mode'));
+const about = new Show(sharing.feed, { header: byId('show'), title: byId('title'), audience: byId('audience'), quality: byId('quality') });
+const url = new URL('../live.mp4', import.meta.url);
 // A corrected address in the same tab is another link.
 addEventListener('hashchange', () => location.reload());
 
@@ -93,7 +99,7 @@ function toggleSmall() {
 }
 
 async function share() {
-  const link = { title: document.title, url: location.href };
+  const link = { title: document.title, url: isEmbedded ? new URL('.', location.href).href : location.href };
   try {
     if (navigator.share) return await navigator.share(link);
     await navigator.clipboard.writeText(link.url);
@@ -113,11 +119,28 @@ function notice(text) {
 let hadSound = false;
 function showSound() {
   if (sharing.feed) sharing.feed.qualities.isMuted = video.muted;
-  byId('mute').textContent = video.muted ? 'Unmute' : 'Mute';
+  write(byId('mute'), video.muted ? 'Unmute' : 'Mute');
   byId('volume').value = video.muted ? 0 : video.volume;
   hadSound ||= !video.muted;
   byId('unmute').hidden = hadSound;
   byId('mute').hidden = !hadSound;
+}
+
+/** Plays a recording from its beginning; by default the newest. */
+function replay(show) {
+  if (timeline?.state().verified) timeline.seek(0, show);
+  else notice('This browser cannot play recordings.');
+  stage.scrollIntoView();
+}
+
+let hasChat = false;
+function showChat({ about }) {
+  const isOpen = !isEmbedded && Boolean(about.chat || channel?.about?.chat);
+  byId('chat').hidden = !isOpen;
+  if (hasChat || !isOpen || !about.state) return;
+  hasChat = true;
+  const servingUrl = () => (timeline.state().about.chat ? timeline.state().url : null);
+  mountChat({ ownUrl: url.href, servingUrl, fingerprint: sharing.feed?.fingerprint, isChannel: Boolean(channel) });
 }
 
 /** One plain sentence while there is no picture. */
@@ -125,20 +148,22 @@ function show(state) {
   const plays = state.state === 'playing' || state.state === 'paused';
   const between = betweenShows(state);
   stage.classList.toggle('empty', Boolean(between) || !(video.src || state.replay));
-  byId('replay').hidden = !timeline?.kept || !(between || state.state === 'ended');
+  stage.classList.toggle('between', Boolean(between));
+  byId('replay').hidden = !(timeline?.kept || channel?.lastShow) || !(between || state.state === 'ended');
   if (Date.now() > noticeUntil) {
     const text = plays ? (video.readyState > 1 && !video.videoWidth ? 'Audio only' : '') : between || (STARVED.has(state.state) && state.note) || SENTENCES[state.state] || state.message || state.note || 'Waiting for the stream.';
     const sentence = text && text[0].toUpperCase() + text.slice(1) + (/[.…]$/.test(text) ? '' : '.');
-    if (says.textContent !== sentence) says.textContent = sentence;
+    write(says, between && channel?.nextShow ? `${channel.nextShow} It starts here by itself.` : sentence);
   }
   const delay = plays && Number.isFinite(state.live_delay_ms) ? Math.max(0, state.live_delay_ms) / 1000 : null;
   const behind = delay === null ? '' : `${delay.toFixed(1)} s behind live`;
-  byId('delay').textContent = state.replay || video.paused ? '' : behind;
-  byId('time').textContent = state.replay ? `Replay of ${timeOfDay(state.source_unix_ms)}${state.about.state === 'playing' ? ' · the show is live now' : ''}` : '';
-  byId('play').textContent = video.paused ? 'Play' : 'Pause';
+  write(byId('delay'), state.replay || video.paused ? '' : behind);
+  write(byId('time'), state.replay ? `Replay of ${timeOfDay(state.source_unix_ms)}${state.about.state === 'playing' ? ' · the show is live now' : ''}` : '');
+  write(byId('play'), video.paused ? 'Play' : 'Pause');
   showSound();
   sharing.show(state.replay);
-  about.update(state);
+  about.update(state, channel?.about, state.replay && timeline.kept?.title);
+  showChat(state);
   const map = byId('way');
   if (!state.nodes || map.dataset.nodes === state.nodes.join()) return;
   map.dataset.nodes = state.nodes.join();
@@ -168,7 +193,7 @@ const KEYS = {
 addEventListener('keydown', event => {
   const act = KEYS[event.key];
   const isOwn = event.target.closest?.('button, input, select, summary, a');
-  if (!act || event.ctrlKey || event.metaKey || event.altKey || (isOwn && !/^[a-z]$/.test(event.key))) return;
+  if (!act || event.target.closest?.('#chat') || event.ctrlKey || event.metaKey || event.altKey || (isOwn && !/^[a-z]$/.test(event.key))) return;
   event.preventDefault();
   act();
   wake();
@@ -181,24 +206,24 @@ for (const [id, act] of Object.entries({ play: togglePlay, mute: toggleSound, un
 byId('volume').addEventListener('input', event => setVolume(Number(event.target.value)));
 video.addEventListener('volumechange', showSound);
 for (const change of ['play', 'pause']) video.addEventListener(change, wake);
+byId('mark').parentElement.addEventListener('toggle', ({ target }) => target.scrollIntoView({ block: 'nearest' }));
 video.addEventListener('dblclick', toggleFull);
 byId('full').hidden = !(document.fullscreenEnabled || video.webkitEnterFullscreen);
 byId('small').hidden = !document.pictureInPictureEnabled;
 // iOS leaves the volume to the device's buttons.
 byId('volume').parentElement.hidden = /iPhone|iPad|Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1;
 video.volume = remembered() || 1;
-byId('replay').addEventListener('click', () => timeline.seek(0));
+byId('replay').addEventListener('click', () => replay(channel?.lastShow));
 byId('quality').addEventListener('change', () => timeline.state().replay && timeline.step(0));
 
 if (ticket && !sharing.isDamaged) {
-  const url = new URL('../live.mp4', import.meta.url);
   url.searchParams.set('ticket', ticket);
   url.searchParams.set('player', playerNumber());
   const { feed } = sharing;
-  const mountLive = onState => mountPlayer(video, { url: url.href, delayMs: DELAY_MS, onState, feed });
+  const mountLive = onState => mountPlayer(video, { url: url.href, delayMs: DELAY_MS, onState, feed, sites: { others, first } });
   const elements = { row: byId('timeline'), slider: byId('position'), elapsed: byId('elapsed'), live: byId('live') };
   // Scripts can ask it for its figures.
-  window.player = timeline = new Timeline(video, { feed, mountLive, onState: show, elements });
+  window.player = timeline = new Timeline(video, { feed, channel, ownUrl: url.href, mountLive, onState: show, elements });
 } else {
   says.textContent = 'This address is incomplete: open the whole link that you were given.';
   byId('controls').hidden = true;

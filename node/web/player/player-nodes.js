@@ -7,10 +7,15 @@ import { Backoff, retryAfterMs } from "./player-backoff.js";
 const ABOUT_MS = 1500;
 
 export class Nodes {
-  constructor(url) {
+  /** @param {{ others?: string[], first?: string | null }} [sites] Those of the other nodes if they are known, and the one to begin with. */
+  constructor(url, sites) {
+    const { others = [], first } = sites ?? {};
     // The first one is in use, the second one stands by.
     this.addresses = [new URL(url, document.baseURI)];
     this.backoffs = new Map();
+    this.learn(others);
+    const place = first ? this.addresses.findIndex(({ href }) => href.startsWith(`${first}/live.mp4`)) : 0;
+    this.addresses.push(...this.addresses.splice(0, Math.max(place, 0)));
   }
 
   get count() {

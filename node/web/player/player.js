@@ -52,8 +52,10 @@ const TICK_MS = 200;
 const STILL_S = 0.6;
 // A seek ends by itself if this much can be played from there.
 const AHEAD_S = 0.2;
-// How often it asks about the stream.
+// How often it asks about the stream. A large audience asks less often, so that it makes this many requests a second in all.
 const ABOUT_MS = 2000;
+const ABOUTS_PER_S = 100;
+const ABOUT_MAX_S = 30;
 // After this time without an answer the connection is lost.
 const ANSWER_MS = 10_000;
 // The same if there is another node.
@@ -99,8 +101,8 @@ const BOTTLENECKS = new Map([
 /// | `url` | the address of the stream at the node in use |
 /// | `about` | the node's last answer to `live.json` |
 /// | `verified`, `sharing` | with a `feed` (`tab/feed.js`): whether it plays verified bytes, and what the tab has got and given |
-export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onState = () => {}, feed = null }) {
-  const player = new Player(video, url, delayMs / 1000, adaptive, onState, feed);
+export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onState = () => {}, feed = null, sites }) {
+  const player = new Player(video, new Nodes(url, sites), delayMs / 1000, adaptive, onState, feed);
   player.run();
   return {
     state: () => player.report(),
@@ -110,9 +112,8 @@ export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onSta
 }
 
 class Player {
-  constructor(video, url, delay, adaptive, onState, feed) {
-    Object.assign(this, { video, adaptive, onState, feed });
-    this.nodes = new Nodes(url);
+  constructor(video, nodes, delay, adaptive, onState, feed) {
+    Object.assign(this, { video, nodes, adaptive, onState, feed });
     this.backoff = new Backoff();
     this.delay = { usual: delay, base: delay, now: delay, changed: now() };
     this.counts = { stalls: 0, stalled_s: 0, jumps: 0, errors: 0 };
@@ -362,6 +363,8 @@ class Player {
 
   /// Asks for the format and state of the stream.
   async look() {
+    if (now() - this.lookedAt < Math.min(this.about.audience / ABOUTS_PER_S, ABOUT_MAX_S)) return;
+    this.lookedAt = now();
     // If that fails the next part fails too, and its error is shown.
     const about = await this.nodes.about();
     this.about = about ?? this.about;
@@ -462,6 +465,7 @@ class Player {
     if (this.session) this.session.wasSilent = false;
     if (silent) return;
     this.counts.stalls++;
+    this.feed?.noteStall();
     this.counts.stalled_s += lasted;
     // No buffer makes up for video that the node has not sent.
     if (this.adaptive && this.feed?.bottleneck !== "uplink") this.setDelay(Math.min(this.delay.now + DELAY_STEP_S, DELAY_MAX_S));

@@ -16,6 +16,8 @@ const ATTEMPTS = 2;
 const SILENCE_MS = 8000;
 /** What a player needs beyond the length of a segment, for its decoder and for jitter. */
 const MARGIN_MS = 450;
+/** Stalls are reported at most this often. */
+const STALLS_MS = 5000;
 const NO_BYTES = new Uint8Array();
 
 /**
@@ -59,6 +61,7 @@ export class Feed {
   #heard = 0;
   /** Whether the node measures its uplink. Older ones disconnect a tab that says it is busy. */
   #isMeasured = false;
+  #stallDueAt = 0;
   /** @type {Error | null} */
   #ended = null;
   #parts = new PartQueue();
@@ -176,6 +179,13 @@ export class Feed {
     const part = this.#parts.shift();
     if (part) [this.#hasDelivered, this.#failures] = [true, 0];
     return part;
+  }
+
+  /** Tells the node that the video has stalled, for the streamer's page. */
+  noteStall() {
+    if (!this.#isMeasured || performance.now() < this.#stallDueAt) return;
+    this.#stallDueAt = performance.now() + STALLS_MS;
+    this.#sockets?.send(JSON.stringify("stalled"));
   }
 
   close() {

@@ -1,5 +1,6 @@
 // What the page of a link says of verifying and relaying, and the viewer's choice.
 
+import { write } from "../channel/dom.js";
 import { Feed } from "./feed.js";
 
 const CHOICE = "hamlet-sharing";
@@ -57,6 +58,7 @@ export class Sharing {
   feed = null;
   /** Whether the link was cut or changed. */
   isDamaged = false;
+  #mark;
   #says;
   #choice;
   /** @type {{ at: number, counts: NonNullable<Feed["counts"]> }[]} */
@@ -64,10 +66,12 @@ export class Sharing {
 
   /**
    * @param {string | undefined} suffix What follows the ticket in the link.
+   * @param {HTMLElement} mark What is seen without opening anything.
    * @param {HTMLElement} says
    * @param {HTMLSelectElement} choice
    */
-  constructor(suffix, says, choice) {
+  constructor(suffix, mark, says, choice) {
+    this.#mark = mark;
     this.#says = says;
     this.#choice = choice;
     const link = suffix ? parse(suffix) : null;
@@ -94,8 +98,11 @@ export class Sharing {
     const { feed } = this;
     const unverified = feed ? feed.unverified : "link";
     const text = unverified ? UNVERIFIED[unverified] : isReplay ? REPLAY : this.#figures();
-    if (this.#says.textContent !== text) this.#says.textContent = text;
-    this.#says.classList.toggle("warn", Boolean(unverified));
+    write(this.#says, text);
+    const checked = isReplay || feed?.counts?.from_node_bytes ? "✓ Verified" : "How it works";
+    const exposed = isReplay || feed?.mode === "server" ? "" : " · Viewers see your IP address";
+    write(this.#mark, unverified ? "Not verified" : checked + exposed);
+    this.#mark.classList.toggle("warn", Boolean(unverified));
     this.#choice.hidden = Boolean(unverified) || this.#choice.disabled;
   }
 

@@ -1,30 +1,12 @@
 // What a page says of the show: its title and audience, its qualities, and when it ended.
 
-import { Backoff, retryAfterMs } from "../player-backoff.js";
+import { write } from "../channel/dom.js";
 import { AUDIO } from "./qualities.js";
 
 /**
  * @typedef {import("./timeline.js").State} State
  * @typedef {import("./feed.js").Feed} Feed
  */
-
-/**
- * The fragment of a link to the channel whose page this is. It asks until the node answers.
- * @param {HTMLElement} says
- * @returns {Promise<string>}
- */
-export async function channelFragment(says) {
-  const backoff = new Backoff();
-  for (;;) {
-    const answer = await fetch("channel.json", { cache: "no-store" }).catch(() => null);
-    const { fragment, error } = (await answer?.json().catch(() => null)) ?? {};
-    if (fragment) return String(fragment);
-    says.textContent = error ?? "Connecting to the node.";
-    const leastMs = answer && retryAfterMs(answer);
-    if (leastMs !== null) backoff.fail(leastMs);
-    await (backoff.isDue ? new Promise((resolve) => setTimeout(resolve, 2000)) : backoff.wait());
-  }
-}
 
 /** @param {number} unixMs */
 function ago(unixMs) {
@@ -48,14 +30,6 @@ export function betweenShows({ state, replay, about }) {
   return about.state === "waiting_for_stream" ? `Nobody is live yet. The video ${next}` : "";
 }
 
-/**
- * @param {HTMLElement} element
- * @param {string} text
- */
-function write(element, text) {
-  if (element.textContent !== text) element.textContent = text;
-}
-
 /** @param {number} quality */
 const name = (quality) => (quality === AUDIO ? "Audio only" : `${quality}p`);
 
@@ -77,19 +51,23 @@ export class Show {
     });
   }
 
-  /** @param {State} state */
-  update({ about, replay, state, url, verified }) {
+  /**
+   * @param {State} state
+   * @param {import("../channel/channel.js").About | null} [channel]
+   * @param {string} [replayed] The title of the recording that plays.
+   */
+  update({ about, replay, state, url, verified }, channel, replayed) {
     const { header, title, audience } = this.#elements;
     const isLive = about.state === "playing";
     // During a show, the source's signed word counts, not the node's.
     const signed = isLive && verified && !replay && state === "playing" ? this.#feed?.about : null;
     // Nor does that of another origin, unless its video is taken unverified anyway.
     const isTrusted = !verified || new URL(url).origin === location.origin;
-    const show = signed ?? (isTrusted ? about : { title: this.#title, audience: 0 });
+    const show = signed ?? (isTrusted ? about : { title: channel?.title ?? this.#title, audience: 0 });
     this.#title = show.title;
     header.hidden = typeof show.title !== "string";
-    write(title, show.title || "Live");
-    const tab = `${show.title || "Live"} · Hamlet`;
+    write(title, replayed || show.title || channel?.profile.name || "Live");
+    const tab = `${replayed || show.title || "Live"} · ${channel?.profile.name || "Hamlet"}`;
     if (document.title !== tab) document.title = tab;
     const count = Number(show.audience);
     const viewers = count < 10 ? String(count) : `About ${count.toLocaleString("en")}`;

@@ -1,5 +1,6 @@
 // Moves between the live stream and stored video: the slider, the signed time, and the button "Live".
 
+import { duration, write } from "../channel/dom.js";
 import { Ladder } from "./ladder.js";
 import { Replay } from "./replay.js";
 
@@ -14,7 +15,8 @@ const STEP_MS = 10_000;
  * @property {number | null} [audience]
  * @property {number | null} [ended_unix_ms]
  * @property {import("./qualities.js").Offered[]} [qualities]
- * @property {{ from_unix_ms: number, to_unix_ms: number } | null} [kept]
+ * @property {{ number?: number, title?: string, from_unix_ms: number, to_unix_ms: number } | null} [kept]
+ * @property {number | null} [newest_unix_ms]
  *
  * @typedef {object} State What both players report.
  * @property {string} state
@@ -30,6 +32,8 @@ const STEP_MS = 10_000;
  * @typedef {object} Options
  * @property {import("./feed.js").Feed | null} feed
  * @property {(onState: (state: State) => void) => Player} mountLive
+ * @property {import("../channel/channel.js").Channel | null} channel
+ * @property {string} ownUrl The `live.mp4` of the page's own node.
  * @property {(state: State) => void} onState
  * @property {{ row: HTMLElement, slider: HTMLInputElement, elapsed: HTMLElement, live: HTMLElement }} elements
  */
@@ -46,14 +50,6 @@ export function timeOfDay(unixMs) {
  */
 const isOnAir = (about) => about.state === "playing" && !about.ended_unix_ms;
 
-/** @param {number} ms */
-function duration(ms) {
-  const seconds = Math.floor(ms / 1000);
-  const [hours, minutes] = [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60];
-  const [first, ...rest] = hours ? [hours, minutes, seconds % 60] : [minutes, seconds % 60];
-  return [first, ...rest.map((number) => String(number).padStart(2, "0"))].join(":");
-}
-
 /**
  * Where the slider stands, and the text beside it. Between shows that is the beginning of the last one.
  * @param {Pick<State, "state" | "replay" | "source_unix_ms" | "about">} state
@@ -61,7 +57,7 @@ function duration(ms) {
  */
 export function position({ state, replay, source_unix_ms, about }, { from_unix_ms: from, to_unix_ms: to }) {
   const isBehind = replay || state === "paused";
-  const length = duration(Math.max(to - from, 0));
+  const length = duration(to - from);
   if (!isBehind && isOnAir(about)) return { at: to, isLive: true, text: length };
   const at = Math.max(Math.min((isBehind && source_unix_ms) || from, to), from);
   return { at, isLive: false, text: `${duration(at - from)} / ${length}` };
@@ -72,6 +68,8 @@ export class Timeline {
   #options;
   /** @type {Player | null} */
   #player = null;
+  /** The show that is replayed. @type {About["kept"]} */
+  #replayed = null;
   #isDragged = false;
   #ladder = new Ladder();
 
@@ -101,12 +99,13 @@ export class Timeline {
   }
 
   state() {
-    return this.#player?.state();
+    const state = this.#player?.state();
+    return state && (this.#options.channel?.complete(state) ?? state);
   }
 
   close() {
     const player = this.#player;
-    this.#player = null;
+    [this.#player, this.#replayed] = [null, null];
     player?.close();
   }
 
@@ -117,22 +116,30 @@ export class Timeline {
       return;
     }
     this.close();
-    this.#player = this.#options.mountLive((state) => this.#show(state));
+    this.#player = this.#options.mountLive(() => this.#show());
   }
 
   /** What can be replayed. */
   get kept() {
     const state = this.state();
-    return (state?.verified && state.about.kept) || null;
+    const isEarlier = this.#replayed && this.#replayed.number !== state?.about.kept?.number;
+    return (state?.verified && (isEarlier ? this.#replayed : state.about.kept)) || null;
   }
 
-  /** @param {number} unixMs */
-  seek(unixMs) {
-    const [{ feed }, { kept }, state] = [this.#options, this, this.state()];
+  /**
+   * @param {number} unixMs
+   * @param {About["kept"]} kept
+   */
+  seek(unixMs, kept = this.kept) {
+    const [{ feed, channel, ownUrl }, state] = [this.#options, this.state()];
     if (!kept || !feed || !state) return;
-    const [about, url] = [state.about, new URL(state.url)];
-    if (unixMs > kept.to_unix_ms - NEAR_LIVE_MS && about.state === "playing") return this.goLive();
+    // If the streamer's node records, it alone says what is public.
+    const [about, url] = [state.about, new URL(channel?.about?.shows ? ownUrl : state.url)];
+    if (kept.number) url.searchParams.set("show", String(kept.number));
+    const isRunning = about.state === "playing" && kept.number === about.kept?.number;
+    if (isRunning && unixMs > kept.to_unix_ms - NEAR_LIVE_MS) return this.goLive();
     this.close();
+    this.#replayed = kept;
     this.#player = new Replay(this.#video, {
       url,
       about,
@@ -141,7 +148,7 @@ export class Timeline {
       quality: feed.qualities.chosen,
       ladder: this.#ladder,
       load: feed.load,
-      onState: (state) => this.#show(state),
+      onState: () => this.#show(),
     });
   }
 
@@ -157,16 +164,17 @@ export class Timeline {
     else this.#video.play().catch(() => {});
   }
 
-  /** @param {State} state */
-  #show(state) {
-    if (!this.#player) return;
+  #show() {
+    const state = this.state();
+    if (!state) return;
     const [{ row, slider, elapsed, live }, { kept }] = [this.#options.elements, this];
     row.hidden = !kept;
-    live.hidden = !isOnAir(state.about);
+    live.hidden = !isOnAir(state.about) && !state.replay;
+    write(live, isOnAir(state.about) ? "Live" : "Close");
     live.classList.toggle("current", !state.replay && state.state === "playing");
     if (kept && !this.#isDragged) {
       const { at, isLive, text } = position(state, kept);
-      elapsed.textContent = text;
+      write(elapsed, text);
       Object.assign(slider, { min: kept.from_unix_ms, max: kept.to_unix_ms, value: at });
       slider.ariaValueText = isLive ? "Live" : timeOfDay(at);
     }

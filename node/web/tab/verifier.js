@@ -19,6 +19,7 @@ export const Input = {
   wake: 10,
   replay: 11,
   quality: 12,
+  chat: 13,
 };
 
 const OUTPUTS = /** @type {const} */ ([
@@ -34,6 +35,7 @@ const OUTPUTS = /** @type {const} */ ([
   "unsupported",
   "segment",
   "about",
+  "chat",
 ]);
 
 /**

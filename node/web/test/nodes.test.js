@@ -88,3 +88,9 @@ test("a node that refuses to describe its stream is left alone", async (context)
     advance(2000);
   }
 });
+
+test("a tab begins at the node that its channel names, if it can use that", () => {
+  const others = ["https://a.example", "https://b.example", "http://c.example"];
+  const firsts = [...others, null].map((first) => new Nodes("live.mp4", { others, first }).sites[0]);
+  assert.deepEqual(firsts, ["https://a.example", "https://b.example", "https://tv.example", "https://tv.example"]);
+});

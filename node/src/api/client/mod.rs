@@ -175,6 +175,14 @@ impl Client {
         }
     }
 
+    #[cfg(feature = "app")]
+    pub(crate) async fn change_show(
+        &self,
+        change: &super::http::replay::Change,
+    ) -> Result<(), Failure> {
+        self.post("/api/v1/shows", json(change)).await
+    }
+
     /// Takes a link back.
     ///
     /// # Errors

@@ -1,6 +1,8 @@
 //! Keeps the page's files and replays within what live video leaves of the upload limit, and sends no file twice.
 
-use super::{api::with_status, page, proxy::FORWARDED_FOR, server::source_of};
+use super::{
+    api::with_status, guard::CHANNEL_DOWNLOADS, page, proxy::FORWARDED_FOR, server::source_of,
+};
 use crate::{api::service::Service, error::Kind, transport::swarm::is_local};
 use axum::{
     body::{Body, to_bytes},
@@ -35,7 +37,7 @@ pub(super) async fn pace(
 ) -> Response {
     let places = match request.uri().path() {
         "/replay" => REPLAY_PLACES,
-        path if page::is_file(path) || matches!(path, "/studio" | "/channel.json") => 1,
+        path if page::is_file(path) || CHANNEL_DOWNLOADS.contains(&path) => 1,
         _ => return next.run(request).await,
     };
     let may_be_remote = paced == Clients::All || request.headers().contains_key(FORWARDED_FOR);
@@ -75,7 +77,7 @@ pub(super) async fn pace(
 
 /// The whole answer, which is in memory anyway. That for a file has an entity tag, and no body if the client has the file.
 async fn answer(request: Request, next: Next) -> (Parts, Bytes) {
-    let is_file = page::is_file(request.uri().path());
+    let is_file = page::is_file(request.uri().path()) || request.uri().path() == "/about.json";
     let cached = request.headers().get(header::IF_NONE_MATCH).cloned();
     let (mut head, body) = next.run(request).await.into_parts();
     let mut bytes = to_bytes(body, usize::MAX).await.unwrap_or_default();

@@ -36,6 +36,16 @@ use tokio::time::timeout;
 
 /// On a channel's port this route needs no ticket.
 pub(super) const PLAYLIST: &str = "/hls/live.m3u8";
+/// What else everybody may download there, beside the files of pages.
+pub(super) const CHANNEL_DOWNLOADS: [&str; 7] = [
+    "/about.json",
+    "/admin",
+    "/channel.json",
+    "/chat",
+    "/embed",
+    "/picture",
+    "/studio",
+];
 /// The longest body of most requests, in bytes.
 const BODY_BYTES_MAX: usize = 16 << 10;
 /// The longest body with models of the user's own: two of 65,536 parameters, each as twenty characters, and some room.
@@ -92,8 +102,17 @@ pub(super) async fn for_viewers(
     next: Next,
 ) -> Response {
     let path = request.uri().path();
-    let is_page = matches!(path, "/" | "/w");
-    let is_open = page::is_file(path) || matches!(path, "/channel.json" | "/studio" | "/studio.ws");
+    let embedding = match path {
+        // It has nothing to click that another site could abuse.
+        "/embed" if sites.is_empty() => Some(" *".to_owned()),
+        "/" | "/w" | "/embed" | "/chat" if request.method() != Method::POST => {
+            Some(ancestors(&sites))
+        }
+        _ => None,
+    };
+    let is_open = page::is_file(path)
+        || CHANNEL_DOWNLOADS.contains(&path)
+        || matches!(path, "/admin.json" | "/studio.ws");
     let is_stream =
         (has_ticket(request.uri()) || path == PLAYLIST) && takes_tickets(request.method(), path);
     if !is_open && !is_stream {
@@ -103,9 +122,17 @@ pub(super) async fn for_viewers(
         );
         return failure.into_response();
     }
-    let site = origin(&request).filter(|_| is_stream);
-    let mut response = next.run(request).await;
-    open_to_sites(response.headers_mut(), is_page.then_some(&sites), site);
+    let site = origin(&request).filter(|_| is_stream || path == "/chat");
+    // The only other body is the streamer's picture, which is read after its key is checked.
+    let request = match *request.method() {
+        Method::POST => bounded(request).await,
+        _ => Ok(request),
+    };
+    let mut response = match request {
+        Ok(request) => next.run(request).await,
+        Err(refusal) => refusal,
+    };
+    open_to_sites(response.headers_mut(), embedding, site);
     response
 }
 
@@ -120,9 +147,14 @@ fn origin(request: &Request) -> Option<Origin> {
         .ok()
 }
 
+/// These sites as sources of `frame-ancestors`.
+fn ancestors(sites: &[Origin]) -> String {
+    sites.iter().map(|site| format!(" {site}")).collect()
+}
+
 /// Lets these sites embed a page for viewers, or else this site read the response.
-fn open_to_sites(headers: &mut HeaderMap, embedding: Option<&[Origin]>, site: Option<Origin>) {
-    if let Some(policy) = embedding.and_then(|sites| page::watch_policy(sites).parse().ok()) {
+fn open_to_sites(headers: &mut HeaderMap, embedding: Option<String>, site: Option<Origin>) {
+    if let Some(policy) = embedding.and_then(|sites| page::watch_policy(&sites).parse().ok()) {
         headers.insert(header::CONTENT_SECURITY_POLICY, policy);
     } else if let Some(site) = site {
         share_with(site, headers);
@@ -136,7 +168,7 @@ impl Guard {
         let mut response = self.admit(visitors, request, next).await;
         open_to_sites(
             response.headers_mut(),
-            is_page.then_some(&visitors.origins),
+            is_page.then(|| ancestors(&visitors.origins)),
             site,
         );
         response
@@ -249,8 +281,10 @@ async fn bounded(request: Request) -> Result<Request, Response> {
 /// Whether a ticket may be shown there.
 pub(super) fn takes_tickets(method: &Method, path: &str) -> bool {
     matches!(*method, Method::GET | Method::HEAD)
-        && (matches!(path, "/live.mp4" | "/live.json" | "/live.ws" | "/replay")
-            || path.starts_with("/hls/"))
+        && (matches!(
+            path,
+            "/live.mp4" | "/live.json" | "/live.ws" | "/chat.ws" | "/replay"
+        ) || path.starts_with("/hls/"))
 }
 
 /// Whether there is a ticket in an address.

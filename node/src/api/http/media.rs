@@ -2,6 +2,7 @@
 
 use super::{
     api::{NO_STORE, PLACE, Refused, bad_request, refused, with_status},
+    chat,
     guard::{PLAYLIST, TokenInAddress, takes_tickets},
     replay, segments,
     status::{Reason, diagnosis::diagnose},
@@ -56,6 +57,7 @@ pub fn router(service: Arc<Service>) -> Router {
         .route("/live.mp4", get(mp4))
         .route("/live.json", get(about))
         .route("/live.ws", get(tabs::connect))
+        .route("/chat.ws", get(chat::connect))
         .route("/hls/live.m3u8", get(playlist))
         .route("/hls/{media}", get(media))
         .route("/replay", get(replay::read))
@@ -265,8 +267,10 @@ struct Description {
     ended_unix_ms: Option<u64>,
     /// The lowest first; empty if the stream has only one.
     qualities: Vec<Offered>,
-    /// What this node stores of the last show.
+    /// What this node stores of the last public show.
     kept: Option<Kept>,
+    /// Whether its chat can be read here.
+    chat: bool,
 }
 
 async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Response, Refused> {
@@ -309,6 +313,7 @@ async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Re
         ended_unix_ms,
         qualities,
         kept: service.archive(chosen.stream).and_then(|it| it.kept()),
+        chat: service.chats().of(chosen.stream).borrow().is_open(),
         about,
         newest_unix_ms: browser.newest_unix_ms(),
         other_nodes: others.map(|host| host.site).collect(),

@@ -7,6 +7,7 @@ pub(super) mod access;
 pub mod amendments;
 mod api;
 pub(crate) mod channel;
+mod chat;
 pub mod cluster;
 mod downloads;
 mod durable;
@@ -24,11 +25,10 @@ pub mod peers;
 pub mod pipes;
 pub(crate) mod proxy;
 mod publish;
-mod replay;
+pub(crate) mod replay;
 pub mod segments;
 mod server;
 pub mod status;
-mod studio;
 mod tabs;
 mod topics;
 pub mod trace;
@@ -64,6 +64,7 @@ pub fn routes(service: Arc<Service>, base: String, token: Option<Token>) -> Rout
         .route("/api/v1/amendments", post(amendments::amend))
         .route("/api/v1/leave", post(cluster::leave))
         .route("/api/v1/channel", get(channel::show).post(channel::change))
+        .route("/api/v1/shows", post(replay::change))
         .route("/api/v1/cluster", get(cluster::show))
         .route("/api/v1/cluster/log", get(cluster::log))
         .route("/api/v1/cluster/members", post(cluster::want))

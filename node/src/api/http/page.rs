@@ -1,6 +1,5 @@
 //! The pages, that of the node and that of a link: HTML, style and scripts, which the program contains.
 
-use crate::config::Origin;
 use axum::{
     Router,
     http::{HeaderMap, header},
@@ -10,64 +9,63 @@ use axum::{
 use flate2::{Compression, write::GzEncoder};
 use std::{io::Write, sync::LazyLock};
 
-/// A file of the page.
-struct Asset {
-    path: &'static str,
-    kind: &'static str,
-    text: &'static str,
-}
-
-macro_rules! asset {
-    ($path:literal, $kind:expr, $file:literal) => {
-        Asset {
-            path: $path,
-            kind: $kind,
-            text: include_str!(concat!("../../../web/page/", $file)),
-        }
+/// Files under `web`, each as its path and its text.
+macro_rules! assets {
+    ($($path:literal,)*) => {
+        &[$(($path, include_str!(concat!("../../../web", $path))),)*]
     };
 }
 
+const CSS: &str = "text/css; charset=utf-8";
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 
-const ASSETS: [Asset; 33] = [
-    asset!("/page/page.css", "text/css; charset=utf-8", "page.css"),
-    asset!("/page/chart.js", JAVASCRIPT, "chart.js"),
-    asset!("/page/demo.js", JAVASCRIPT, "demo.js"),
-    asset!("/page/feed.js", JAVASCRIPT, "feed.js"),
-    asset!("/page/geometry.js", JAVASCRIPT, "geometry.js"),
-    asset!("/page/learning.js", JAVASCRIPT, "learning.js"),
-    asset!("/page/map.js", JAVASCRIPT, "map.js"),
-    asset!("/page/page.js", JAVASCRIPT, "page.js"),
-    asset!("/page/peer.js", JAVASCRIPT, "peer.js"),
-    asset!("/page/picture.js", JAVASCRIPT, "picture.js"),
-    asset!("/page/news.js", JAVASCRIPT, "news.js"),
-    asset!("/page/replay.js", JAVASCRIPT, "replay.js"),
-    asset!("/page/svg.js", JAVASCRIPT, "svg.js"),
-    asset!("/page/text.js", JAVASCRIPT, "text.js"),
-    asset!("/page/topics.js", JAVASCRIPT, "topics.js"),
-    asset!("/page/watch.css", "text/css; charset=utf-8", "watch.css"),
-    asset!("/page/watch.js", JAVASCRIPT, "watch.js"),
-    asset!("/page/way.js", JAVASCRIPT, "way.js"),
-    asset!("/studio/recorder.js", JAVASCRIPT, "../studio/recorder.js"),
-    asset!(
-        "/studio/studio.css",
-        "text/css; charset=utf-8",
-        "../studio/studio.css"
-    ),
-    asset!("/studio/studio.js", JAVASCRIPT, "../studio/studio.js"),
-    asset!("/tab/ladder.js", JAVASCRIPT, "../tab/ladder.js"),
-    asset!("/tab/qualities.js", JAVASCRIPT, "../tab/qualities.js"),
-    asset!("/tab/queue.js", JAVASCRIPT, "../tab/queue.js"),
-    asset!("/tab/replay.js", JAVASCRIPT, "../tab/replay.js"),
-    asset!("/tab/show.js", JAVASCRIPT, "../tab/show.js"),
-    asset!("/tab/timeline.js", JAVASCRIPT, "../tab/timeline.js"),
-    asset!("/tab/channels.js", JAVASCRIPT, "../tab/channels.js"),
-    asset!("/tab/feed.js", JAVASCRIPT, "../tab/feed.js"),
-    asset!("/tab/load.js", JAVASCRIPT, "../tab/load.js"),
-    asset!("/tab/sharing.js", JAVASCRIPT, "../tab/sharing.js"),
-    asset!("/tab/sockets.js", JAVASCRIPT, "../tab/sockets.js"),
-    asset!("/tab/verifier.js", JAVASCRIPT, "../tab/verifier.js"),
+const ASSETS: &[(&str, &str)] = assets![
+    "/admin/admin.css",
+    "/admin/admin.js",
+    "/admin/health.js",
+    "/admin/lists.js",
+    "/admin/profile.js",
+    "/channel/channel.js",
+    "/channel/dom.js",
+    "/chat/chat.css",
+    "/chat/connection.js",
+    "/chat/messages.js",
+    "/chat/overlay.js",
+    "/chat/panel.js",
+    "/page/chart.js",
+    "/page/demo.js",
+    "/page/feed.js",
+    "/page/geometry.js",
+    "/page/learning.js",
+    "/page/map.js",
+    "/page/news.js",
+    "/page/page.css",
+    "/page/page.js",
+    "/page/peer.js",
+    "/page/picture.js",
+    "/page/replay.js",
+    "/page/svg.js",
+    "/page/text.js",
+    "/page/topics.js",
+    "/page/watch.css",
+    "/page/watch.js",
+    "/page/way.js",
+    "/studio/recorder.js",
+    "/studio/studio.css",
+    "/studio/studio.js",
+    "/tab/channels.js",
+    "/tab/feed.js",
+    "/tab/ladder.js",
+    "/tab/load.js",
+    "/tab/qualities.js",
+    "/tab/queue.js",
+    "/tab/replay.js",
+    "/tab/sharing.js",
+    "/tab/show.js",
+    "/tab/sockets.js",
+    "/tab/timeline.js",
+    "/tab/verifier.js",
 ];
 
 /// The module with which tabs verify and remux; `web/verifier/build` makes it.
@@ -86,10 +84,9 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'u
      media-src 'self' blob:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// The same for the page of a link, which goes on at other nodes, and may stand in pages of these sites.
-pub(super) fn watch_policy(sites: &[Origin]) -> String {
-    let sites: String = sites.iter().map(|site| format!(" {site}")).collect();
+pub(super) fn watch_policy(sites: &str) -> String {
     format!(
-        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src data:; media-src http: https: blob:; \
+        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' data:; media-src http: https: blob:; \
          connect-src http: https: ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'self'{sites}"
     )
 }
@@ -107,10 +104,23 @@ pub(super) async fn watch() -> impl IntoResponse {
     reply(HTML, WATCH)
 }
 
-/// The same on a public channel at this site. It names the playlist for clients that run no scripts, such as yt-dlp.
-pub(super) fn channel(site: &Origin) -> Response {
-    let video = format!(r#"<meta property="og:video" content="{site}/hls/live.m3u8"></head>"#);
-    reply(HTML, WATCH.replacen("</head>", &video, 1)).into_response()
+/// The same on a channel, with these tags in place of its title.
+pub(super) fn channel(tags: &str) -> Response {
+    reply(
+        HTML,
+        WATCH.replacen("<title>Live · Hamlet</title>", tags, 1),
+    )
+    .into_response()
+}
+
+/// The chat alone, for OBS's browser source.
+pub(super) async fn chat() -> impl IntoResponse {
+    reply(HTML, include_str!("../../../web/chat/overlay.html"))
+}
+
+/// The streamer's page.
+pub(super) async fn admin() -> impl IntoResponse {
+    reply(HTML, include_str!("../../../web/admin/admin.html"))
 }
 
 /// The page from which a browser publishes.
@@ -123,8 +133,13 @@ pub(super) fn files<S: Clone + Send + Sync + 'static>() -> Router<S> {
     let pages = Router::new()
         .route("/w", get(watch))
         .route(VERIFIER_PATH, get(verifier));
-    ASSETS.iter().fold(pages, |routes, asset| {
-        routes.route(asset.path, get(|| async { reply(asset.kind, asset.text) }))
+    ASSETS.iter().fold(pages, |routes, &(path, text)| {
+        let kind = if path.ends_with(".css") {
+            CSS
+        } else {
+            JAVASCRIPT
+        };
+        routes.route(path, get(move || async move { reply(kind, text) }))
     })
 }
 
@@ -139,7 +154,7 @@ pub fn is_file(path: &str) -> bool {
             | "/player-buffer.js"
             | "/player-nodes.js"
             | "/player-element.js"
-    ) || ASSETS.iter().any(|asset| asset.path == path)
+    ) || ASSETS.iter().any(|(its, _)| *its == path)
 }
 
 async fn verifier(headers: HeaderMap) -> Response {

@@ -1,30 +1,31 @@
-//! Stored segments for tabs, as [`hamlet_tabs::replay`] encodes them.
+//! Stored segments for tabs, as [`hamlet_tabs::replay`] encodes them, and changes to stored shows.
 
-use super::api::{NO_STORE, PLACE, Refused, bad_request, refused};
+use super::api::{
+    self, ApiState, Body, NO_STORE, PLACE, Refused, bad_request, refused, require_token,
+};
 use crate::{
     api::service::Service,
     error::{Failure, Kind},
     media::{
-        archive::Position,
+        archive::{Action, Position},
         quality::{self, Quality, Rendition},
     },
     tickets::{Refusal, Visitor},
 };
 use axum::{
-    Extension,
+    Extension, Json,
     extract::{Query, State, rejection::QueryRejection},
-    http::StatusCode,
+    http::{HeaderMap, StatusCode},
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use hamlet_overlay::base::digest::Claim;
+use hamlet_overlay::{base::digest::Claim, network::view::StreamNumber};
 use hamlet_tabs::{
     replay::{Signed, encode},
     stream::Stream,
 };
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-use tokio::task::spawn_blocking;
 
 #[derive(Deserialize)]
 pub(super) struct Request {
@@ -34,6 +35,8 @@ pub(super) struct Request {
     at_unix_ms: Option<u64>,
     after: Option<u64>,
     quality: Option<Quality>,
+    /// Without its number, the public show that is nearest to the time is read.
+    show: Option<u64>,
 }
 
 pub(super) async fn read(
@@ -52,13 +55,13 @@ pub(super) async fn read(
     let number = ticket.terms.stream;
     let (archive, stream) = (service.archive(number).cloned())
         .zip(service.stream_for_tabs(number))
-        .ok_or_else(|| {
-            Failure::new(
-                Kind::Refused,
-                "this node stores no video; run it with --keep",
-            )
-        })?;
-    let bits_per_s = archive.kept().map_or(0, |kept| kept.bits_per_s);
+        .ok_or_else(stores_nothing)?;
+    let show = archive
+        .show_at(position)
+        .filter(|it| request.show.is_none_or(|wanted| wanted == it.number));
+    let Some(bits_per_s) = show.map(|it| it.bits_per_s) else {
+        return Ok((StatusCode::NO_CONTENT, [NO_STORE]).into_response());
+    };
     if service
         .tabs()
         .spare_bits_per_s()
@@ -79,8 +82,7 @@ pub(super) async fn read(
             .map_err(refused)
     };
     admit(0)?;
-    let stored = spawn_blocking(move || archive.read(position)).await;
-    let stored = stored.map_err(|error| Failure::new(Kind::Failed, error))?;
+    let stored = api::blocking(move || Ok(archive.read(position))).await?;
     let Some(place) = stored.last().map(|(claim, _)| claim.signed.header.segment) else {
         return Ok((StatusCode::NO_CONTENT, [NO_STORE]).into_response());
     };
@@ -108,4 +110,43 @@ fn in_quality(stream: Stream, (claim, payload): (Claim, Bytes), wanted: Option<Q
         ),
         None => (stream, claim, payload),
     }
+}
+
+pub(crate) fn stores_nothing() -> Failure {
+    Failure::new(
+        Kind::Refused,
+        "this node stores no video; run it with --keep or --keep-shows",
+    )
+}
+
+/// A change to a stored show.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Change {
+    #[serde(default)]
+    pub stream: StreamNumber,
+    pub number: u64,
+    pub action: Action,
+}
+
+impl Change {
+    /// It blocks.
+    pub(super) fn apply(self, service: &Service) -> Result<(), Failure> {
+        service
+            .archive(self.stream)
+            .ok_or_else(stores_nothing)?
+            .change(self.number, self.action)
+    }
+}
+
+pub(super) async fn change(
+    State(state): State<ApiState>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<()>, Refused> {
+    require_token(&state, &headers, "changing a show")?;
+    let change: Change = api::read(body)?;
+    Ok(Json(
+        api::blocking(move || change.apply(&state.service)).await?,
+    ))
 }

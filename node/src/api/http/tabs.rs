@@ -91,6 +91,8 @@ enum Wish {
     Probe(usize),
     /// That its delays be put down to its processor.
     Busy,
+    /// That it be counted as rebuffering.
+    Stalled,
 }
 
 #[derive(Deserialize)]
@@ -321,6 +323,7 @@ impl Session<'_> {
         let wish = serde_json::from_str(wish).ok();
         match wish.filter(|_| self.wish_at <= now + WISH_EVERY * WISHES_AT_ONCE) {
             Some(Wish::Busy) => member.note_busy(),
+            Some(Wish::Stalled) => member.note_stall(),
             Some(Wish::Quality(quality)) => self.wanted = Some(quality),
             Some(Wish::Probe(bytes @ ..=MAX_PROBE_BYTES)) if has_room => {
                 self.seat.tickets.charge(self.seat.viewer, bytes)?;
@@ -355,6 +358,9 @@ impl Session<'_> {
         } = &self.seat;
         let condition = feed.member.condition();
         tickets.check_again(&self.ticket)?;
+        if condition.waits && tickets.is_overfull() {
+            return Err(Refusal::Full.into());
+        }
         tickets.seat_for_share(&self.ticket, viewer.1, condition.share_from_node)?;
         let lags =
             std::mem::replace(&mut self.lagged_at, condition.lagged_at).zip(condition.lagged_at);

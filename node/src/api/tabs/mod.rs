@@ -8,11 +8,11 @@ mod stun;
 pub(crate) use sockets::{Closed, Sockets};
 pub(crate) use stun::StunAddress;
 
-use crate::driver::Clock;
+use crate::{api::channel::health::Delivery, driver::Clock};
 use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
 use hamlet_tabs::{
     coded::Coded,
-    hub::{Condition, Hub, Outgoing},
+    hub::{Condition, Hub, Outgoing, Summary},
     planner::{TabId, Violation},
     stream::{Quality, Stream},
 };
@@ -130,8 +130,22 @@ impl Tabs {
         self.with(|it, now| it.hub.spare_bits_per_s(now))
     }
 
+    pub fn summary(&self) -> Summary {
+        self.with(|it, now| it.hub.summary(now))
+    }
+
+    pub fn delivery(&self) -> Delivery {
+        let summary = self.summary();
+        Delivery {
+            tabs: summary.tabs as u64,
+            rebuffering: summary.rebuffering as u64,
+            sent_bytes: summary.sent_bytes,
+            saved_bytes: summary.saved_bytes,
+        }
+    }
+
     pub fn status(&self) -> TabsStatus {
-        let summary = self.with(|it, now| it.hub.summary(now));
+        let summary = self.summary();
         let stun = self.stun.get().and_then(Option::as_ref);
         let unreached = stun.filter(|it| !it.was_reached() && self.announced_stun.get().is_none());
         TabsStatus {
@@ -190,6 +204,10 @@ impl Member {
 
     pub fn note_busy(&self) {
         self.tabs.with(|it, now| it.hub.note_busy(now, self.id));
+    }
+
+    pub fn note_stall(&self) {
+        self.tabs.with(|it, now| it.hub.note_stall(now, self.id));
     }
 
     pub fn has_video(&self) -> bool {

@@ -29,7 +29,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Example => output::print(EXAMPLE),
         Command::Check { path, folder } => {
             let path = path.clone().unwrap_or_else(|| folder.config_path());
-            live::file::check(&path)?;
+            let warnings = live::file::check(&path)?;
             let config = ConfigFile::read(&path)?;
             let data = folder.folder();
             if data.genesis().exists() {
@@ -38,7 +38,11 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                     uri.check(&network)?;
                 }
             }
-            output::print(&format!("{}: no mistakes\n", path.display()))
+            let warnings: String = warnings
+                .iter()
+                .map(|it| format!("warning: {it}\n"))
+                .collect();
+            output::print(&format!("{}: no mistakes\n{warnings}", path.display()))
         }
     }
 }

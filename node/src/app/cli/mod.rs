@@ -24,6 +24,7 @@ mod output;
 mod peers;
 mod publish;
 mod shell;
+mod shows;
 mod source;
 mod status;
 mod topic;
@@ -44,7 +45,8 @@ use clap::{Parser, Subcommand};
     after_help = EXIT_CODES,
     after_long_help = format!("{TRY_IT}\n\n{EXIT_CODES}"),
     disable_help_subcommand = true,
-    max_term_width = 100
+    help_template = hamlet_help::template::<Command>(EXAMPLES, &GROUPS),
+    max_term_width = hamlet_help::WIDTH
 )]
 pub struct Cli {
     #[command(flatten)]
@@ -53,14 +55,27 @@ pub struct Cli {
     command: Command,
 }
 
+const EXAMPLES: &str = "  \
+  hamlet live --clip    prints the link to watch; without --clip it waits for OBS
+  hamlet demo           runs a small network in one process, with a video";
+
+const GROUPS: [(&str, &str); 6] = [
+    ("Stream video", "live channel shows publish watch link"),
+    (
+        "Run a node",
+        "node status doctor peers leave config folder keygen",
+    ),
+    (
+        "Operate a network",
+        "network invite member cluster evidence",
+    ),
+    ("Learn, and keep logs", "learn topic flow"),
+    ("Try and measure", "demo bench"),
+    ("Set up your shell", "completions man"),
+];
+
 const TRY_IT: &str = "\
-Go live:
-  hamlet live --clip                     prints the link to watch; without --clip it waits for OBS
-
-Try it on this machine:
-  hamlet demo                            run a small network in one process, with a video
-
-The same with a process for each peer:
+A network on this machine, with a process for each peer:
   hamlet network new town --peers 8      create a network, with a data folder for each peer
   for peer in town/peer-*; do hamlet node --folder $peer & done
   hamlet publish --folder town/peer-0 --clip
@@ -73,6 +88,7 @@ into hamlet.toml in its data folder: see `hamlet config example`.";
 enum Command {
     Live(Box<live::file::CommandLine>),
     Channel(channel::Arguments),
+    Shows(shows::Arguments),
     Demo(demo::Arguments),
     #[command(subcommand)]
     Network(network::Command),
@@ -124,6 +140,7 @@ impl Command {
         match self {
             Command::Live(arguments) => live::run(log, arguments).await,
             Command::Channel(arguments) => channel::run(log, arguments).await,
+            Command::Shows(arguments) => shows::run(log, arguments).await,
             Command::Demo(arguments) => demo::run(log, arguments).await,
             Command::Network(arguments) => network::run(log, arguments).await,
             Command::Node(arguments) => node::run(log, arguments).await,
@@ -178,5 +195,6 @@ mod tests {
             command.get_subcommands().for_each(check);
         }
         check(&command);
+        assert_eq!(hamlet_help::flaws(&mut command), [""; 0]);
     }
 }

@@ -12,6 +12,7 @@ use crate::{
         keep::{Keep, parse_keep},
     },
     error::{Failure, Kind},
+    media::archive::Retention,
     node::{join, running::Node, start::Http},
     os::signals,
     storage::data::Folder,
@@ -45,6 +46,9 @@ pub(super) struct ServingArguments {
     /// Store this much of each stream, so that viewers can rewind and replay it: for example 2h, 10GB or 2h,10GB
     #[arg(long, env = "HAMLET_KEEP", value_name = "TIME|SIZE", value_delimiter = ',', value_parser = parse_keep)]
     keep: Vec<Keep>,
+    /// Store this many whole shows; a sound check of under a minute does not count. See `hamlet shows`
+    #[arg(long, env = "HAMLET_KEEP_SHOWS", value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
+    keep_shows: Option<u16>,
     /// STUN server for tabs that relay, if the page's host forwards no UDP: this node at its own address, or any other [default: the page's host, at this node's web port]
     #[arg(long, env = "HAMLET_STUN", value_name = "HOST:PORT")]
     stun: Option<StunAddress>,
@@ -55,7 +59,11 @@ impl ServingArguments {
         if let Some(stun) = &self.stun {
             service.tabs().announce_stun(stun);
         }
-        service.keep(folder, &self.keep).await
+        let retention = Retention {
+            limits: self.keep.clone(),
+            shows: self.keep_shows,
+        };
+        service.keep(folder, &retention).await
     }
 }
 

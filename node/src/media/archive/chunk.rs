@@ -3,6 +3,7 @@
 //! Each segment is the length of its signed header in two bytes, that header, and its payload. What a crash or a full disk has
 //! cut off is not read.
 
+use crate::os::clock;
 use bytes::Bytes;
 use hamlet_consensus::wire;
 use hamlet_overlay::base::{
@@ -10,7 +11,7 @@ use hamlet_overlay::base::{
     hash::Domain,
 };
 use std::{
-    fs::File,
+    fs::{DirEntry, File},
     io::{self, Read, Seek, SeekFrom},
     path::{Path, PathBuf},
 };
@@ -25,13 +26,14 @@ pub(super) struct Chunk {
 }
 
 impl Chunk {
-    pub fn named(name: &str, bytes: u64, stored_unix_ms: u64) -> Option<Chunk> {
-        let (first, cut) = name.strip_suffix(".segments")?.split_once('-')?;
+    pub fn of(entry: &DirEntry) -> Option<Chunk> {
+        let (name, file) = (entry.file_name(), entry.metadata().ok()?);
+        let (first, cut) = name.to_str()?.strip_suffix(".segments")?.split_once('-')?;
         Some(Chunk {
             first: first.parse().ok()?,
             cut_unix_ms: cut.parse().ok()?,
-            stored_unix_ms,
-            bytes,
+            stored_unix_ms: clock::unix_ms(file.modified().ok()?),
+            bytes: file.len(),
         })
     }
 
@@ -69,6 +71,13 @@ impl Reader {
         };
         let segments = std::iter::from_fn(next).collect();
         Ok(Reader { file, segments })
+    }
+
+    /// The last segment that is not damaged.
+    pub fn last(mut self) -> Option<(Claim, Bytes)> {
+        (0..self.segments.len())
+            .rev()
+            .find_map(|place| self.read(place))
     }
 
     /// The segment at this place; `None` if it is damaged.

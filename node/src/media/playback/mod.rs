@@ -266,7 +266,7 @@ async fn fill(
                 Ok(segment) => {
                     stream.show().note(&segment);
                     stream.heard().note(&segment);
-                    stream.meter().note(segment.cut_unix_ms, &segment.payload);
+                    stream.meter().note(segment.cut_unix_ms, segment.random_access, &segment.payload);
                     stream.segments.send_modify(|window| window.push(segment, Instant::now()));
                 }
                 // The next segment's number shows players what is missing.

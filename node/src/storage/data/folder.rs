@@ -151,6 +151,11 @@ impl Folder {
         self.0.join("channel.json")
     }
 
+    /// The bans and the slow mode of its chat.
+    pub(crate) fn chat(&self) -> PathBuf {
+        self.0.join("chat.json")
+    }
+
     /// The stored segments of a network's stream.
     pub(crate) fn video(&self, network: Hash, stream: u16) -> PathBuf {
         self.0

@@ -21,6 +21,7 @@ pub(crate) mod database;
 mod folder;
 pub mod genesis;
 mod invitation;
+pub(crate) mod json;
 mod key;
 mod private;
 mod reservation;

@@ -1,5 +1,7 @@
 //! A channel, from `hamlet live` to browsers.
 
+mod chat;
+mod crowd;
 mod guests;
 mod home;
 mod live;
@@ -7,6 +9,7 @@ mod port;
 mod qualities;
 mod replay;
 mod rival;
+mod shows;
 mod studio;
 mod upgrade;
 

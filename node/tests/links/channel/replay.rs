@@ -37,6 +37,7 @@ fn take_chunks(live: &Live) -> Vec<Vec<(Claim, Vec<u8>)>> {
     let mut chunks: Vec<_> = fs::read_dir(archive(live))
         .unwrap()
         .flatten()
+        .filter(|it| it.file_name() != "shows.json")
         .map(read)
         .collect();
     chunks.sort_by_key(|chunk| chunk[0].0.signed.header.segment);
@@ -93,7 +94,7 @@ async fn a_viewer_pauses_returns_to_live_and_replays_an_hour_after_the_show() {
 
     // Four seconds of that show become an hour.
     wait("two chunks", || {
-        (fs::read_dir(archive(&live)).ok()?.count() > 1).then_some(())
+        (fs::read_dir(archive(&live)).ok()?.count() > 2).then_some(())
     });
     live.stop();
     let chunk = take_chunks(&live).swap_remove(0);

@@ -1,6 +1,10 @@
 //! A channel's folder as a release wrote it; `tests/upgrade/record-channel` says how.
 
-use super::{CLIP, live::Live};
+use super::{
+    CLIP,
+    live::Live,
+    shows::{export, widths},
+};
 use crate::{
     hosts::Host,
     town::{Town, wait},
@@ -28,6 +32,9 @@ async fn a_released_channel_keeps_its_addresses_title_roster_and_video() {
     fs::rename(folder.join("channel"), live.town.peer(0)).unwrap();
     let [addresses, amended]: [Value; 2] = ["addresses.json", "amended.json"]
         .map(|it| serde_json::from_slice(&fs::read(folder.join(it)).unwrap()).unwrap());
+
+    let [mp4, ts] = ["old.mp4", "old.ts"].map(|it| widths(&export(&live, "1", it)));
+    assert!(mp4.len() > 40 && mp4 == ts, "{mp4:?} {ts:?}");
 
     live.start(&["--keep", "1GB"]);
     for (name, address) in addresses.as_object().unwrap() {

@@ -246,7 +246,9 @@ impl Acme {
         let (kind, remedy) = match problem.and_then(|it| it.rsplit(':').next()) {
             None => (
                 Kind::Unreachable,
-                format!("check that this machine reaches and trusts {directory}"),
+                format!(
+                    "check that this machine reaches and trusts {directory}; SSL_CERT_FILE names other root certificates"
+                ),
             ),
             Some("serverInternal" | "badNonce") => {
                 (Kind::Unreachable, "try again later".to_owned())

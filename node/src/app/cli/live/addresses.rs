@@ -85,6 +85,8 @@ pub(super) struct Addresses {
     encoder_key: Option<String>,
     /// The page from which a browser publishes.
     studio: String,
+    /// The streamer's page.
+    admin: String,
     /// The page's address on the Internet, if the router forwards one.
     forwarded: Option<String>,
     /// What to do so that others reach the channel.
@@ -110,13 +112,10 @@ impl Addresses {
             address,
         };
         let site = settings.site.as_ref();
-        // Browsers give the camera only to pages of HTTPS or of their own machine.
+        // Browsers give the camera only to pages of HTTPS or of their own machine, and keys are safe only there.
         let studio = site.filter(|it| it.is_secure()).map(ToString::to_string);
         let studio = studio.unwrap_or_else(|| format!("http://localhost:{}", router.web_port));
-        let ticket = service
-            .channel()
-            .map(|it| it.studio_ticket())
-            .unwrap_or_default();
+        let channel = service.own_channel()?;
         let key = encoder
             .filter(|it| it.protocol == Protocol::Rtmp)
             .and_then(Address::secret);
@@ -130,7 +129,8 @@ impl Addresses {
             join: join.to_string(),
             encoder_server: encoder.map(server),
             encoder_key: key.map(str::to_owned),
-            studio: format!("{studio}/studio#{ticket}"),
+            studio: format!("{studio}/studio#{}", channel.studio_ticket()),
+            admin: format!("{studio}/admin#{}", channel.admin_key()),
             forwarded: router.link(is_secure),
             outside: router.advice(port, is_secure),
         })
@@ -142,6 +142,7 @@ impl Addresses {
             playlist,
             join,
             studio,
+            admin,
             outside,
             ..
         } = self;
@@ -156,7 +157,7 @@ impl Addresses {
         output::print(&format!("watch     {watch}\n"))?;
         output::qr_code(watch)?;
         output::print(&format!(
-            "HLS       {playlist}\njoin      hamlet node --join {join}\n{encoder}camera    {studio} (keep it secret)\noutside   not confirmed. {outside}\n"
+            "HLS       {playlist}\njoin      hamlet node --join {join}\n{encoder}camera    {studio} (keep it secret)\nadmin     {admin} (keep it secret)\noutside   not confirmed. {outside}\n"
         ))
     }
 }

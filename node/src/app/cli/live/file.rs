@@ -2,7 +2,7 @@
 
 use super::Arguments;
 use crate::{
-    config::{ConfigError, Overrides},
+    config::{ConfigError, ConfigFile, Overrides, Settings},
     error::{Failure, Kind},
     text::{mistake::Mistake, read_text},
 };
@@ -63,10 +63,25 @@ impl CommandLine {
     }
 }
 
-/// Finds the mistakes in the options of a file that can be read.
-pub(in crate::app::cli) fn check(path: &Path) -> Result<(), ConfigError> {
-    merge(None, path, &read_text(path).unwrap_or_default())?;
-    Ok(())
+/// Finds the mistakes in the options of a file that can be read. Returns why `hamlet live` would not start with these alone.
+pub(in crate::app::cli) fn check(path: &Path) -> Result<Vec<String>, Failure> {
+    let arguments =
+        merge(None, path, &read_text(path).unwrap_or_default()).map_err(ConfigError::from)?;
+    let settings = Settings::resolve(&arguments.overrides, ConfigFile::read(path)?);
+    // The command line may still add what is missing, and relative paths depend on where it runs.
+    let input = arguments
+        .source
+        .input
+        .as_ref()
+        .filter(|it| it.is_absolute() && !it.exists());
+    let input = input.map(|it| format!("there is no input {}", it.display()));
+    Ok(arguments
+        .acme_name(&settings)
+        .err()
+        .map(|it| it.error)
+        .into_iter()
+        .chain(input)
+        .collect())
 }
 
 fn command() -> Command {
@@ -125,7 +140,7 @@ fn merge(given: Option<&ArgMatches>, path: &Path, text: &str) -> Result<Argument
         let wrong =
             |problem: &str| Mistake::at(path, text, key.span().start, format!("{key}: {problem}"));
         let option = find(&command, key.get_ref()).ok_or_else(|| {
-            wrong("[live] has no such setting; those of the node stand before the first table")
+            wrong("[live] has no such setting; see `hamlet config example`. Those of the node stand before the first table")
         })?;
         if is_overridden(option) {
             continue;
@@ -173,6 +188,9 @@ fn values(option: &Arg, value: &Value) -> Result<Vec<Option<OsString>>, &'static
         return Ok(vec![None; is_on.ok_or("write true or false")?.into()]);
     }
     let text = |value: &Value| match value {
+        Value::String(text) if option.get_id() != "title" && text.contains(char::is_control) => {
+            Err("write a path with backslashes in single quotes")
+        }
         Value::String(text) => Ok(text.clone()),
         Value::Integer(number) => Ok(number.to_string()),
         _ => Err("write its value in quotes"),
@@ -271,6 +289,8 @@ mod tests {
             ("\nhost = 'a'", "below a line [live]"),
             ("[live]\ntitel = 'a'", "no such setting"),
             ("[live]\nfolder = 'a'", "no such setting"),
+            ("[live]\ninput = \"C:\\Users\"", "single quotes"),
+            ("[live]\ninput = \"C:\\film\"", "single quotes"),
             ("[live]\nclip = 1", "true or false"),
             ("[live]\ntitle = 1.10", "in quotes"),
             ("[live]\nkeep = 'long'", "whole number"),

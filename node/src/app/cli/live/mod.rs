@@ -21,25 +21,28 @@ use crate::{
         },
         service::Service,
     },
+    chat::Room,
     config::{ConfigFile, LogSettings, Overrides, Settings},
     error::{Failure, Kind},
     node::{founding::NewNetwork, running::Node, start::Http},
     os::signals,
     os::sockets::listen_everywhere,
-    storage::data::{Folder, FolderError},
+    storage::data::{Folder, FolderError, SecretKey},
+    tickets::most_viewers,
     tls::Certificate,
     transport::swarm::explain,
 };
 use acme::Acme;
 use addresses::Addresses;
 use axum::http::Uri;
-use clap::Args;
-use hamlet_overlay::base::identity::PeerId;
+use clap::{Arg, Args};
+use hamlet_overlay::base::identity::{Ed25519Signer, PeerId};
 use host::Host;
 use ipnet::IpNet;
 use router::Router;
 use shows::Shows;
 use std::{
+    collections::BTreeMap,
     convert::Infallible,
     future::pending,
     io,
@@ -50,8 +53,6 @@ use std::{
 use tokio::{net::TcpListener, time::sleep};
 use tracing::{info, warn};
 
-/// The viewer limit, unless one is set.
-const VIEWERS: u16 = 200;
 /// A lower upload limit, in bits per second, has most likely lost its unit.
 const LEAST_UPLOAD: u64 = 100_000;
 /// How often to look at the nodes of `--with`.
@@ -60,9 +61,30 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 const EXAMPLES: &str = "\
 Examples:
   hamlet live --title 'Friday night'        waits for OBS, or for a browser with a camera
+  hamlet live --chat --keep-shows 5         with a chat and recordings
   hamlet live --clip                        a test video
   hamlet live film.mp4 --qualities 720p,360p --keep 2h
   hamlet live --host tv.example.org --acme --rtmp 0.0.0.0:1935     on a server";
+
+/// What `-h` shows.
+const FOR_STREAMERS: [&str; 11] = [
+    "input",
+    "clip",
+    "qualities",
+    "title",
+    "chat",
+    "keep_shows",
+    "host",
+    "acme",
+    "rtmp",
+    "folder",
+    "upload_limit",
+];
+
+fn shorten_help(option: Arg) -> Arg {
+    let is_shown = FOR_STREAMERS.contains(&option.get_id().as_str());
+    option.hide_short_help(!is_shown)
+}
 
 /// Go live: run a public channel, and print the link to watch it
 ///
@@ -70,16 +92,19 @@ Examples:
 /// publishes the input. It also takes an encoder such as OBS, and a browser with a camera: whoever begins to send takes over until it stops. Between
 /// shows the page says when the last one ended. The same command always gives the same addresses.
 ///
-/// Inputs are those of `hamlet publish`. `hamlet channel` shows the audience, and changes the title. Options can also stand in
+/// Inputs are those of `hamlet publish`. The admin page that it prints has the show's health, your profile and moderation. Options can also stand in
 /// hamlet.toml, below `[live]`: see `hamlet config example`.
 #[derive(Args, Debug)]
-#[command(after_help = EXAMPLES, mut_arg("repeat", |repeat| repeat.requires("input")))]
+#[command(after_help = EXAMPLES, mut_arg("repeat", |repeat| repeat.requires("input")), mut_args(shorten_help))]
 pub(super) struct Arguments {
     #[command(flatten)]
     source: SourceArguments,
     /// Title of the show [default: the last one]
     #[arg(long, value_name = "TEXT", value_parser = parse_title, allow_hyphen_values = true)]
     title: Option<String>,
+    /// Let viewers chat; you moderate on the admin page
+    #[arg(long)]
+    chat: bool,
     #[command(flatten)]
     serving: ServingArguments,
     /// Keep the page's tabs from relaying to each other, so that viewers do not learn each other's IP addresses
@@ -126,6 +151,11 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     logs::begin(log, &arguments.folder.config()?);
     let interrupted = signals::interrupted();
     refuse_running(&arguments.folder.folder())?;
+    arguments.refuse_shared_port()?;
+    let misnamed = arguments.folder.config_path().with_added_extension("txt");
+    if misnamed.exists() {
+        warn!("{} is not read; save it without .txt", misnamed.display());
+    }
     let acme = arguments.acme()?;
     let port = arguments.web_port();
     let failed = |error| cannot_listen(&error, port, "--web-port");
@@ -173,16 +203,51 @@ impl Arguments {
 
     fn acme(&self) -> Result<Option<Acme>, Failure> {
         let settings = self.settings()?;
+        let Some(name) = self.acme_name(&settings)? else {
+            return Ok(None);
+        };
+        let site = settings
+            .site
+            .unwrap_or(self.host().site(self.web_port(), true)?);
+        Acme::start(&self.folder.folder(), name, &self.acme_directory, site).map(Some)
+    }
+
+    /// Otherwise the second would blame another program.
+    fn refuse_shared_port(&self) -> Result<(), Failure> {
+        let ports = [
+            ("--web-port", Some(self.web_port())),
+            ("--port", self.port),
+            ("--http", Some(self.settings()?.http.port())),
+            (
+                "RTMP",
+                Some(self.rtmp.map_or(self.rtmp_port, |it| it.port()))
+                    .filter(|_| !self.source.clip && self.source.input.is_none()),
+            ),
+            ("--acme", self.acme.then_some(acme::CHALLENGE_PORT)),
+        ];
+        let mut taken = BTreeMap::new();
+        for (option, port) in ports {
+            if let Some(port @ 1..) = port
+                && let Some(other) = taken.insert(port, option)
+            {
+                return Err(Failure::new(
+                    Kind::InUse,
+                    format!("{other} and {option} both have port {port}; each needs its own"),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// The name for which a certificate is to be ordered.
+    fn acme_name(&self, settings: &Settings) -> Result<Option<&str>, Failure> {
+        let has_certificate = settings.certificate()?.is_some();
         let problem = match &self.host {
             _ if !self.acme => return Ok(None),
-            _ if settings.certificate()?.is_some() => {
-                "--acme gets a certificate of its own; leave it out, or tls_cert and tls_key"
+            _ if has_certificate => {
+                "acme (on the command line or in hamlet.toml) gets a certificate of its own; leave it out, or tls_cert and tls_key"
             }
-            Some(host @ Host::Name(name)) => {
-                let site = settings.site.unwrap_or(host.site(self.web_port(), true)?);
-                return Acme::start(&self.folder.folder(), name, &self.acme_directory, site)
-                    .map(Some);
-            }
+            Some(Host::Name(name)) => return Ok(Some(name)),
             _ => "--acme needs this machine's DNS name, for example --host tv.example.org",
         };
         Err(Failure::new(Kind::Configuration, problem))
@@ -222,7 +287,8 @@ impl Arguments {
                 .ok()
                 .and_then(|it| it.listen);
         }
-        settings.viewers.get_or_insert(VIEWERS);
+        let is_limited = settings.viewers.is_some();
+        settings.viewers.get_or_insert_with(most_viewers);
         if let Some(limit) = settings
             .upload_limit
             .filter(|it| it.bits_per_s < LEAST_UPLOAD)
@@ -238,7 +304,30 @@ impl Arguments {
             settings.addresses = host.multiaddresses(port).into();
         }
         let node = Node::start(&folder, &settings, Http::ForCommands(address)).await?;
+        if let Some(tickets) = node.service().tickets().filter(|_| !is_limited) {
+            tickets.follow_load();
+        }
         Ok((node, settings))
+    }
+
+    fn chat(&self, service: &Service, settings: &Settings) -> Result<Option<Room>, Failure> {
+        let (folder, number) = (self.folder.folder(), addresses::own_stream(service)?);
+        let Some((site, stream)) = settings
+            .site
+            .as_ref()
+            .zip(service.stream_for_tabs(number))
+            .filter(|_| self.chat)
+        else {
+            return Ok(None);
+        };
+        let signer = Ed25519Signer::from_secret(&SecretKey::read(&folder.key())?.secret());
+        Room::open(
+            folder.chat(),
+            site.to_string(),
+            (stream, signer),
+            service.chats().of(number),
+        )
+        .map(Some)
     }
 
     /// Runs the channel until a source that was named fails.
@@ -251,7 +340,12 @@ impl Arguments {
     ) -> Result<(), Failure> {
         let (folder, service) = (self.folder.folder(), node.service());
         let stream = addresses::own_stream(service)?;
-        let (channel, recordings) = Channel::open(folder.channel(), stream, !self.server_only)?;
+        let (channel, recordings) = Channel::open(
+            &folder,
+            stream,
+            !self.server_only,
+            self.chat(service, settings)?,
+        )?;
         let channel = service.open_channel(channel);
         if let Some(tickets) = service.tickets() {
             tickets.choose(self.with.clone());

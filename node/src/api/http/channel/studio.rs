@@ -6,9 +6,12 @@
 //!
 //! Proxies log addresses, so the ticket comes in a header. A script can set only one of a WebSocket: its list of subprotocols.
 
-use super::api::{Refused, bad_request, with_status};
 use crate::{
-    api::{channel::Recording, service::Service},
+    api::{
+        channel::Recording,
+        http::api::{Refused, bad_request, with_status},
+        service::Service,
+    },
     error::Kind,
     media::ingest::senders::pipe,
 };

@@ -1,10 +1,14 @@
 //! The routes of a channel: those that everybody may use, on a port of their own, and those of its publisher.
 
+mod about;
+mod admin;
+mod studio;
+
 use super::{
     api::{ApiState, Body, NO_STORE, Refused, read, require_token},
-    downloads,
+    chat, downloads,
     guard::{PLAYLIST, has_ticket},
-    links, media, page, studio,
+    links, media, page,
 };
 use crate::{
     api::{channel::ChannelStatus, service::Service},
@@ -34,11 +38,17 @@ pub(crate) struct Change {
     pub title: String,
 }
 
-/// The routes for viewers, and for browsers that publish.
+/// The routes for viewers, for browsers that publish, and for the streamer's page.
 pub(crate) fn routes(service: Arc<Service>) -> Router {
     Router::new()
         .route("/", get(front_page))
         .route("/channel.json", get(ticket))
+        .route("/about.json", get(about::about))
+        .route("/picture", get(about::picture).put(admin::set_picture))
+        .route("/embed", get(page::watch))
+        .route("/chat", get(page::chat).post(chat::post))
+        .route("/admin", get(page::admin))
+        .route("/admin.json", get(admin::show).post(admin::change))
         .route("/studio", get(page::studio))
         .route("/studio.ws", get(studio::connect))
         .with_state(service.clone())
@@ -97,13 +107,22 @@ async fn front_page(
     }
     let agent = text(header::USER_AGENT);
     if !agent.is_some_and(|agent| PLAYERS.iter().any(|player| agent.contains(player))) {
-        return Ok(page::channel(links::tickets(&service)?.site()?));
+        return Ok(page::channel(&about::preview(
+            service.own_channel()?,
+            links::tickets(&service)?.site()?,
+        )));
     }
     Ok(Redirect::temporary("hls/live.m3u8").into_response())
 }
 
 async fn ticket(State(service): State<Arc<Service>>) -> Result<Response, Failure> {
-    let answer = json!({ "fragment": issue(&service)?.1 });
+    let ((ticket, fragment), tickets) = (issue(&service)?, links::tickets(&service)?);
+    let first = tickets.balance(ticket.terms.stream, &tickets.serving());
+    let answer = json!({
+        "fragment": fragment,
+        "other_nodes": ticket.terms.hosts[1..].iter().map(|it| &it.site).collect::<Vec<_>>(),
+        "first_node": first.and_then(|it| ticket.host(it)).map(|it| &it.site),
+    });
     Ok(([NO_STORE], Json(answer)).into_response())
 }
 

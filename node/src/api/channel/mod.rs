@@ -1,20 +1,28 @@
 //! The channel of `hamlet live`: what it keeps from one show to the next, and the sources that may begin a show.
 
+pub(crate) mod health;
+pub(crate) mod profile;
+
 use crate::{
+    chat::{Moderation, Room},
     error::{Failure, Kind},
     media::{ingest::Input, ts::trailer::MAX_TITLE_BYTES},
-    storage::data::{PrivateFileError, read_private, write_private},
+    os::clock,
+    storage::data::{Folder, PrivateFileError, read_private, write_private},
+    text::one_line,
     transport::swarm::is_local,
 };
 use data_encoding::HEXLOWER;
 use hamlet_overlay::{base::hash::Domain, network::view::StreamNumber};
+use health::Samples;
+use profile::Identity;
 use serde::{Deserialize, Serialize};
 use std::{
     fmt, io,
     net::{IpAddr, UdpSocket},
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard, PoisonError},
-    time::{SystemTime, UNIX_EPOCH},
+    time::Instant,
 };
 use tokio::sync::mpsc;
 use tracing::{info, warn};
@@ -29,6 +37,9 @@ struct Stored {
     /// The stream key of RTMP, and the ticket with which a browser publishes.
     stream_key: String,
     studio_ticket: String,
+    /// The key of the streamer's page. Release 0.1.0 has none.
+    #[serde(default)]
+    admin_key: String,
     ended_unix_ms: Option<u64>,
 }
 
@@ -55,13 +66,18 @@ pub(crate) struct Recording {
 }
 
 pub(crate) struct Channel {
-    /// Locked while the file is written.
+    /// Locked while any of its files is written.
     path: Mutex<PathBuf>,
     stream: StreamNumber,
     /// Whether the tabs of its page relay to each other.
     pub relays: bool,
     recordings: mpsc::Sender<Recording>,
     state: Mutex<State>,
+    identity: Mutex<Identity>,
+    samples: Mutex<Samples>,
+    chat: Option<Mutex<Room>>,
+    /// When it was opened, also in milliseconds since 1970.
+    opened: (Instant, u64),
 }
 
 struct State {
@@ -75,11 +91,7 @@ struct State {
 
 /// A title as it is shown: one line without control characters.
 pub(crate) fn parse_title(text: &str) -> Result<String, String> {
-    let words = text.split(|it: char| it.is_whitespace() || it.is_control());
-    let title = words
-        .filter(|it| !it.is_empty())
-        .collect::<Vec<_>>()
-        .join(" ");
+    let title = one_line(text);
     match title.len() {
         ..=MAX_TITLE_BYTES => Ok(title),
         bytes => Err(format!(
@@ -92,6 +104,15 @@ fn random<const BYTES: usize>() -> Result<[u8; BYTES], Failure> {
     let mut bytes = [0; BYTES];
     getrandom::fill(&mut bytes).map_err(|error| Failure::new(Kind::Failed, error))?;
     Ok(bytes)
+}
+
+/// The time that it takes to compare hashes tells nothing of a key.
+fn is_same_key(one: &str, other: &str) -> bool {
+    Domain::Payload.hash_one(one.as_bytes()) == Domain::Payload.hash_one(other.as_bytes())
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Stored {
@@ -110,6 +131,7 @@ impl Stored {
                     title: String::new(),
                     stream_key: HEXLOWER.encode(&random::<12>()?),
                     studio_ticket: HEXLOWER.encode(&random::<16>()?),
+                    admin_key: String::new(),
                     ended_unix_ms: None,
                 });
             }
@@ -125,7 +147,10 @@ impl Stored {
                     stored.format
                 ));
             }
-            if !is_key(&stored.stream_key) || !is_key(&stored.studio_ticket) {
+            if !is_key(&stored.stream_key)
+                || !is_key(&stored.studio_ticket)
+                || !(stored.admin_key.is_empty() || is_key(&stored.admin_key))
+            {
                 return Err("a key needs at least 16 letters and digits".to_owned());
             }
             Ok(Stored {
@@ -144,13 +169,18 @@ impl Stored {
 }
 
 impl Channel {
-    /// Opens the channel of a stream in this file, which is created if it is missing. Returns what browsers publish to it, too.
+    /// Opens the channel of a stream in a folder, or creates it. Returns what browsers publish to it, too.
     pub fn open(
-        path: PathBuf,
+        folder: &Folder,
         stream: StreamNumber,
         relays: bool,
+        chat: Option<Room>,
     ) -> Result<(Channel, mpsc::Receiver<Recording>), Failure> {
-        let stored = Stored::read(&path)?;
+        let path = folder.channel();
+        let mut stored = Stored::read(&path)?;
+        if stored.admin_key.is_empty() {
+            stored.admin_key = HEXLOWER.encode(&random::<16>()?);
+        }
         let state = State {
             ticket_id: stored.first_ticket_id(),
             stored,
@@ -165,6 +195,10 @@ impl Channel {
             relays,
             recordings,
             state: state.into(),
+            identity: Identity::read(folder.path())?.into(),
+            samples: Mutex::default(),
+            chat: chat.map(Mutex::new),
+            opened: (Instant::now(), clock::now_unix_ms()),
         };
         channel.store(|_| ())?;
         Ok((channel, published))
@@ -193,13 +227,13 @@ impl Channel {
 
     pub fn set_audience(&self, audience: u32) {
         self.state().audience = audience;
+        self.samples().note_audience(self.now_unix_ms(), audience);
     }
 
     /// Notes that a show goes on now, or has just ended. After a crash, it has ended when this was last called.
     pub fn set_live(&self, live: bool) {
         self.state().live = live;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).ok();
-        let noted = self.store(|stored| stored.ended_unix_ms = now.map(|it| it.as_millis() as u64));
+        let noted = self.store(|stored| stored.ended_unix_ms = Some(clock::now_unix_ms()));
         if let (Err(error), false) = (noted, live) {
             warn!("the end of the show is not stored: {error}");
         }
@@ -238,14 +272,62 @@ impl Channel {
 
     /// Where a browser with this ticket sends its recordings, if the ticket is right.
     pub fn studio(&self, ticket: &str) -> Option<mpsc::Sender<Recording>> {
-        // The time that it takes to compare hashes tells nothing of the ticket.
-        let hash = |text: &str| Domain::Payload.hash_one(text.as_bytes());
-        (hash(ticket) == hash(&self.studio_ticket())).then(|| self.recordings.clone())
+        is_same_key(ticket, &self.studio_ticket()).then(|| self.recordings.clone())
+    }
+
+    pub fn admin_key(&self) -> String {
+        self.state().stored.admin_key.clone()
+    }
+
+    pub fn is_admin_key(&self, key: &str) -> bool {
+        is_same_key(key, &self.admin_key())
+    }
+
+    /// The time by a clock that never goes back.
+    pub fn now_unix_ms(&self) -> u64 {
+        self.opened.1 + self.opened.0.elapsed().as_millis() as u64
+    }
+
+    pub fn name(&self) -> String {
+        self.identity().profile.name.clone()
+    }
+
+    /// Nothing else is to be locked while this is held.
+    pub fn identity(&self) -> MutexGuard<'_, Identity> {
+        lock(&self.identity)
+    }
+
+    /// It blocks, but holds no viewer up.
+    pub fn change_identity(
+        &self,
+        change: impl FnOnce(&mut Identity) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let _writing = lock(&self.path);
+        let mut identity = self.identity().clone();
+        change(&mut identity).map(|()| *self.identity() = identity)
+    }
+
+    /// The same.
+    pub fn moderate(&self, moderation: Moderation) -> Result<(), Failure> {
+        let _writing = lock(&self.path);
+        self.chat()?
+            .moderate(self.now_unix_ms(), &self.name(), moderation)?;
+        let save = self.chat()?.saver();
+        save()
+    }
+
+    pub fn samples(&self) -> MutexGuard<'_, Samples> {
+        lock(&self.samples)
+    }
+
+    pub fn chat(&self) -> Result<MutexGuard<'_, Room>, Failure> {
+        let chat = self.chat.as_ref().map(lock);
+        chat.ok_or_else(|| Failure::new(Kind::Refused, "this channel runs without --chat"))
     }
 
     /// Changes what is stored, also if the file cannot be written.
     fn store(&self, change: impl FnOnce(&mut Stored)) -> Result<(), Failure> {
-        let path = self.path.lock().unwrap_or_else(PoisonError::into_inner);
+        let path = lock(&self.path);
         change(&mut self.state().stored);
         let text = serde_json::to_string_pretty(&self.state().stored)
             .map_err(|error| Failure::new(Kind::Failed, error))?;
@@ -253,7 +335,7 @@ impl Channel {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 
@@ -272,9 +354,9 @@ mod tests {
     fn a_restart_keeps_the_ticket_id_and_may_forbid_its_tabs_to_relay() {
         let folder = tempfile::tempdir().unwrap();
         let open = |name, relays| {
-            Channel::open(folder.path().join(name), 0, relays)
-                .unwrap()
-                .0
+            let folder = Folder::at(folder.path().join(name));
+            folder.create().unwrap();
+            Channel::open(&folder, 0, relays, None).unwrap().0
         };
         let (before, after, other) = (open("a", true), open("a", false), open("b", true));
         let id = before.ticket_id();

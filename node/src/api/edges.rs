@@ -1,0 +1,164 @@
+//! What a channel's source and its *edges*, the nodes of `--with`, tell each other.
+//!
+//! * **report**: every second, a node that offers to serve viewers tells each connected source how it fares, and what it has of the chat.
+//! * **chat**: the source sends an edge what it lacks, after each report and each change. So a lost update costs a second.
+//!   An edge that gets no answers closes its chat, and its readers go to the source.
+
+use super::{channel::health::Delivery, service::Service};
+use crate::{
+    chat::{Cursor, History, Update},
+    tickets::{Spare, Tickets},
+};
+use hamlet_consensus::wire;
+use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, sync::Weak, time::Duration};
+use tokio::{
+    sync::watch,
+    time::{Instant, MissedTickBehavior, interval},
+};
+
+const REPORT_EVERY: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Serialize, Deserialize)]
+enum Message {
+    Report(Report),
+    Chat(Update),
+}
+
+#[derive(Serialize, Deserialize)]
+struct Report {
+    spare: Spare,
+    delivery: Delivery,
+    chat: Cursor,
+}
+
+enum Event {
+    Tick,
+    Chat,
+    Mail(PeerId, Vec<u8>),
+}
+
+#[derive(Default)]
+struct Edges {
+    /// At a source, the last one of each edge.
+    reports: BTreeMap<PeerId, Report>,
+    /// At an edge, when the source of each chat was last heard.
+    heard: BTreeMap<StreamNumber, Instant>,
+}
+
+/// Talks until the node is gone.
+pub(crate) async fn talk(node: Weak<Service>) -> Option<()> {
+    let mut mail = node.upgrade()?.tickets()?.listen();
+    let (mut ticks, mut edges) = (interval(REPORT_EVERY), Edges::default());
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut chat: Option<watch::Receiver<History>> = None;
+    loop {
+        let event = tokio::select! {
+            _ = ticks.tick() => Event::Tick,
+            Some(()) = async { chat.as_mut()?.changed().await.ok() } => Event::Chat,
+            mail = mail.recv() => mail.map(|(from, body)| Event::Mail(from, body))?,
+        };
+        let service = node.upgrade()?;
+        chat = chat.or_else(|| Some(service.chats().of(service.channel()?.stream()).subscribe()));
+        for (to, message) in edges.handle(&service, service.tickets()?, event) {
+            Tickets::send(service.handle(), to, wire::encode(&message))
+                .await
+                .ok()?;
+        }
+    }
+}
+
+fn sources(service: &Service) -> Vec<(StreamNumber, PeerId)> {
+    (0..)
+        .zip(
+            service
+                .handle()
+                .network()
+                .publishers()
+                .iter()
+                .map(|it| it.stream),
+        )
+        .collect()
+}
+
+impl Edges {
+    fn handle(
+        &mut self,
+        service: &Service,
+        tickets: &Tickets,
+        event: Event,
+    ) -> Vec<(PeerId, Message)> {
+        match event {
+            Event::Tick => {
+                let serving = tickets.serving();
+                self.reports.retain(|node, _| serving.contains(node));
+                if let Some(channel) = service.channel() {
+                    channel.samples().elsewhere = self
+                        .reports
+                        .values()
+                        .fold(Delivery::default(), |sum, it| sum + it.delivery);
+                }
+                for (stream, _) in self.heard.extract_if(.., |_, at| at.elapsed() > TIMEOUT) {
+                    service.chats().of(stream).send_replace(History::default());
+                }
+                let others = sources(service)
+                    .into_iter()
+                    .filter(|(_, it)| *it != service.handle().id());
+                let reports = others.filter_map(|(stream, source)| {
+                    let report = Report {
+                        spare: tickets.spare(stream)?,
+                        delivery: service.tabs().delivery(),
+                        chat: service.chats().of(stream).borrow().cursor(),
+                    };
+                    Some((source, Message::Report(report)))
+                });
+                reports.collect()
+            }
+            Event::Chat => self
+                .reports
+                .iter_mut()
+                .filter_map(|(node, it)| Some((*node, it.answer(service)?)))
+                .collect(),
+            Event::Mail(from, body) => Vec::from_iter(
+                self.hear(service, tickets, from, &body)
+                    .map(|it| (from, it)),
+            ),
+        }
+    }
+
+    /// Takes a message, and returns the answer.
+    fn hear(
+        &mut self,
+        service: &Service,
+        tickets: &Tickets,
+        from: PeerId,
+        body: &[u8],
+    ) -> Option<Message> {
+        match wire::decode(body).ok()? {
+            Message::Report(report) if tickets.serving().contains(&from) => {
+                tickets.note_spare(from, report.spare);
+                self.reports.insert(from, report);
+                self.reports.get_mut(&from)?.answer(service)
+            }
+            Message::Report(_) => None,
+            Message::Chat(update) => {
+                let (stream, _) = sources(service).into_iter().find(|(_, it)| *it == from)?;
+                self.heard.insert(stream, Instant::now());
+                service
+                    .chats()
+                    .of(stream)
+                    .send_if_modified(|it| it.apply(update));
+                None
+            }
+        }
+    }
+}
+
+impl Report {
+    fn answer(&mut self, service: &Service) -> Option<Message> {
+        let history = service.chats().of(service.channel()?.stream());
+        Some(Message::Chat(history.borrow().update(&mut self.chat)))
+    }
+}

@@ -1,0 +1,93 @@
+//! What everybody may know of a channel: its profile, its picture, its public shows, and the preview of its link.
+
+use crate::{
+    api::{channel::Channel, service::Service},
+    config::Origin,
+    error::{Failure, Kind},
+};
+use axum::{
+    Json,
+    extract::State,
+    http::header,
+    response::{IntoResponse, Response},
+};
+use quick_xml::escape::escape;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// The part of `/about.json` that the streamer's page has too.
+pub(super) fn describe(channel: &Channel) -> Value {
+    let (status, has_chat) = (channel.status(), channel.chat().is_ok());
+    let identity = channel.identity();
+    json!({
+        "title": status.title,
+        "live": status.live,
+        "ended_unix_ms": status.ended_unix_ms,
+        "profile": identity.profile,
+        "picture": identity.picture.as_ref().map(|it| &it.address),
+        "chat": has_chat,
+    })
+}
+
+pub(super) async fn about(State(service): State<Arc<Service>>) -> Result<Response, Failure> {
+    let channel = service.own_channel()?;
+    let shows = service.archive(channel.stream()).map(|it| it.shows());
+    let mut about = describe(channel);
+    about["shows"] =
+        json!(shows.map(|all| all.into_iter().filter(|it| it.public).collect::<Vec<_>>()));
+    Ok(([(header::CACHE_CONTROL, "no-cache")], Json(about)).into_response())
+}
+
+pub(super) async fn picture(State(service): State<Arc<Service>>) -> Result<Response, Failure> {
+    let picture = service.own_channel()?.identity().picture.clone();
+    let picture =
+        picture.ok_or_else(|| Failure::new(Kind::Refused, "this channel has no picture"))?;
+    let headers = [
+        (header::CONTENT_TYPE, picture.media_type),
+        (header::CACHE_CONTROL, "max-age=86400"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    Ok((headers, picture.bytes).into_response())
+}
+
+/// The page's title and Open Graph tags, for clients that run no scripts: messengers, and players such as yt-dlp.
+pub(super) fn preview(channel: &Channel, site: &Origin) -> String {
+    let show = channel.status().title;
+    let identity = channel.identity();
+    let or = |text: &str, default: &str| if text.is_empty() { default } else { text }.to_owned();
+    let title = format!(
+        "{} · {}",
+        or(&show, "Live"),
+        or(&identity.profile.name, "Hamlet")
+    );
+    let image = identity
+        .picture
+        .as_ref()
+        .map(|it| format!("{site}/{}", it.address));
+    let card = if image.is_some() {
+        "summary_large_image"
+    } else {
+        "summary"
+    };
+    let tags = [
+        ("type", "video.other"),
+        ("title", &title),
+        ("description", &identity.profile.description),
+        ("url", &format!("{site}/")),
+        ("image", &image.unwrap_or_default()),
+        ("video", &format!("{site}/hls/live.m3u8")),
+    ];
+    let tags = tags.iter().filter(|(_, content)| !content.is_empty());
+    let tags: String = tags
+        .map(|(name, content)| {
+            format!(
+                r#"<meta property="og:{name}" content="{}">"#,
+                escape(*content)
+            )
+        })
+        .collect();
+    format!(
+        r#"<title>{}</title>{tags}<meta name="twitter:card" content="{card}">"#,
+        escape(&title)
+    )
+}

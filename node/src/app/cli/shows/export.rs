@@ -1,0 +1,116 @@
+//! `hamlet shows export`
+
+use crate::{
+    app::cli::output,
+    error::{Failure, Kind, kind_of},
+    media::archive::Archive,
+    os::signals,
+};
+use hamlet_media::export::{Error, Mp4File};
+use hamlet_overlay::io::Segment;
+use std::{
+    fs::{self, File},
+    io::{self, Seek, Write},
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+use tokio::task::spawn_blocking;
+use tracing::{info, warn};
+
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// Leaves no file behind unless it is complete.
+pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<(), Failure> {
+    let refuse = |why| {
+        Err(Failure::new(
+            Kind::Input,
+            format!("{}: {why}", path.display()),
+        ))
+    };
+    let mp4 = match path
+        .extension()
+        .unwrap_or_default()
+        .to_ascii_lowercase()
+        .to_str()
+    {
+        Some("mp4" | "m4v" | "m4a") => Some(Mp4File::default()),
+        Some("ts") => None,
+        _ => return refuse("the name has to end with .mp4 or .ts"),
+    };
+    if path.exists() {
+        return refuse("this file exists; remove it, or choose another name");
+    }
+    let (interrupted, partial) = (signals::interrupted(), path.with_added_extension("part"));
+    let file = File::create(&partial).map_err(|error| cannot_write(&path, &error))?;
+    let name = path.clone();
+    let written = tokio::select! {
+        written = spawn_blocking(move || write(&archive, number, mp4, file, &name)) => written.map_err(|error| Failure::new(Kind::Failed, error)).flatten(),
+        _ = interrupted => Err(Failure::new(Kind::Failed, "interrupted; no file was written")),
+    };
+    let renamed = written
+        .and_then(|()| fs::rename(&partial, &path).map_err(|error| cannot_write(&path, &error)));
+    renamed.inspect_err(|_| drop(fs::remove_file(&partial)))?;
+    output::print(&format!("show {number} is in {}\n", path.display()))
+}
+
+fn write(
+    archive: &Archive,
+    number: u64,
+    mut mp4: Option<Mp4File>,
+    mut file: File,
+    name: &Path,
+) -> Result<(), Failure> {
+    let failed = |error| cannot_write(name, &error);
+    let unfit = |error: Error| {
+        Failure::new(
+            Kind::Input,
+            format!("show {number}: {error}; export it to a .ts file"),
+        )
+    };
+    let total = archive
+        .shows()
+        .iter()
+        .find(|it| it.number == number)
+        .map_or(1, |it| it.bytes);
+    let (mut last, mut bytes, mut told) = (None, 0, Instant::now());
+    let damaged = archive.read_show(number, |header, payload| {
+        bytes += payload.len() as u64;
+        if told.elapsed() > PROGRESS_EVERY {
+            info!("{} % exported", 100 * bytes / total.max(bytes));
+            told = Instant::now();
+        }
+        let Some(mp4) = &mut mp4 else {
+            return file.write_all(&payload).map_err(failed);
+        };
+        let segment = Segment {
+            stream: header.stream,
+            number: header.segment,
+            payload: vec![payload],
+            random_access: header.random_access,
+            discontinuity: last
+                .replace(header.segment)
+                .is_some_and(|last| last + 1 != header.segment),
+            cut_unix_ms: header.cut_unix_ms,
+        };
+        file.write_all(&mp4.push(&segment).map_err(unfit)?)
+            .map_err(failed)
+    })?;
+    if damaged > 0 {
+        warn!("{damaged} segments are damaged on the disk, and were left out");
+    }
+    if let Some(mp4) = mp4 {
+        let (head, tail) = mp4.finish().map_err(unfit)?;
+        file.write_all(&tail)
+            .and_then(|()| file.rewind())
+            .and_then(|()| file.write_all(&head))
+            .map_err(failed)?;
+    }
+    file.sync_all().map_err(failed)
+}
+
+fn cannot_write(path: &Path, error: &io::Error) -> Failure {
+    Failure::new(
+        kind_of(error, Kind::Failed),
+        format!("cannot write to {}: {error}", path.display()),
+    )
+}

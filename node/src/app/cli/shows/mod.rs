@@ -1,0 +1,154 @@
+//! `hamlet shows`
+
+mod export;
+
+use super::{folder::NodeArguments, logs, output};
+use crate::{
+    api::{
+        client::Client,
+        http::replay::{Change, stores_nothing},
+    },
+    config::LogSettings,
+    error::{Failure, Kind},
+    media::archive::{Action, Archive, Kept},
+    storage::data::{Folder, FolderError},
+};
+use clap::{Args, Subcommand};
+use hamlet_overlay::network::view::StreamNumber;
+use std::path::PathBuf;
+
+const NONE: &str = "no show is stored; `hamlet live --keep-shows 5` records them";
+
+/// List the recorded shows, or export, pin, hide or remove one
+///
+/// `hamlet live` and `hamlet node` record with --keep-shows or --keep. The node need not run for this command.
+#[derive(Args, Debug)]
+#[command(
+    after_help = "Examples:\n  hamlet shows\n  hamlet shows export 3 -o friday.mp4",
+    mut_arg("folder", |it| it.global(true)),
+    mut_arg("config", |it| it.global(true))
+)]
+pub(super) struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// Which of the network's streams, counted from 0 in the order of `hamlet status`
+    #[arg(long, global = true, value_name = "NUMBER", default_value_t = 0)]
+    stream: StreamNumber,
+    #[command(flatten)]
+    node: NodeArguments,
+}
+
+#[derive(Args, Debug)]
+struct Show {
+    /// The show's number in `hamlet shows`
+    number: u64,
+}
+
+#[derive(Subcommand, Debug)]
+enum Command {
+    /// Write a show to a seekable file, without re-encoding
+    Export {
+        #[command(flatten)]
+        show: Show,
+        /// A new file: NAME.mp4, or NAME.ts for the stream as it was published
+        #[arg(long, short, value_name = "FILE")]
+        output: PathBuf,
+    },
+    /// Keep a show whatever the limits are
+    Pin(Show),
+    /// Let the limits apply to it again
+    Unpin(Show),
+    /// Neither list nor serve a show to viewers
+    Hide(Show),
+    /// Make it public
+    Unhide(Show),
+    /// Delete a show for good
+    Remove(Show),
+}
+
+pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
+    let (node, stream) = (&arguments.node, arguments.stream);
+    logs::begin(log, &node.folder.config()?);
+    let folder = node.folder.folder();
+    let path = folder.video(folder.network()?.id(), stream);
+    let (&Show { number }, action, done) = match &arguments.command {
+        None => {
+            let shows = if path.exists() {
+                Archive::open(path)?.shows()
+            } else {
+                Vec::new()
+            };
+            return node.write(&shows, || table(&shows));
+        }
+        Some(_) if !path.exists() => return Err(Failure::new(Kind::Input, NONE)),
+        Some(Command::Export { show, output }) => {
+            return export::run(Archive::open(path)?, show.number, output.clone()).await;
+        }
+        Some(Command::Pin(show)) => (show, Action::Pin, "pinned"),
+        Some(Command::Unpin(show)) => (show, Action::Unpin, "not pinned"),
+        Some(Command::Hide(show)) => (show, Action::Hide, "hidden"),
+        Some(Command::Unhide(show)) => (show, Action::Unhide, "public"),
+        Some(Command::Remove(show)) => (show, Action::Remove, "removed"),
+    };
+    apply(
+        &folder,
+        path,
+        Change {
+            stream,
+            number,
+            action,
+        },
+    )
+    .await?;
+    output::print(&format!("show {number} is {done}\n"))
+}
+
+/// Leaves a change to the folder's node, if that runs and records.
+async fn apply(folder: &Folder, archive: PathBuf, change: Change) -> Result<(), Failure> {
+    let _lock = match folder.lock() {
+        Err(FolderError::InUse(_)) => match Client::of_starting(folder)
+            .await?
+            .change_show(&change)
+            .await
+        {
+            Err(failure) if failure.error == stores_nothing().error => None,
+            Err(failure) if failure.kind == Kind::Refused => {
+                return Err(Failure::new(
+                    Kind::InUse,
+                    "the node of this folder is of an earlier release; stop or restart it first",
+                ));
+            }
+            changed => return changed,
+        },
+        lock => Some(lock?),
+    };
+    Archive::open(archive)?.change(change.number, change.action)
+}
+
+fn table(shows: &[Kept]) -> String {
+    if shows.is_empty() {
+        return format!("{NONE}\n");
+    }
+    let row = |[number, began, length, size, state, title]: [&str; 6]| {
+        format!("{number:>4}  {began:<20}  {length:>8}  {size:>10}  {state:<14}  {title}")
+            .trim_end()
+            .to_owned()
+            + "\n"
+    };
+    let rows = shows.iter().map(|show| {
+        let s = show.to_unix_ms.saturating_sub(show.from_unix_ms) / 1000;
+        let state = [
+            if show.public { "public" } else { "hidden" },
+            if show.pinned { ", pinned" } else { "" },
+        ];
+        row([
+            &show.number.to_string(),
+            &output::utc(show.from_unix_ms),
+            &format!("{}:{:02}:{:02}", s / 3600, s / 60 % 60, s % 60),
+            &format!("{:.1} MB", show.bytes as f64 / 1e6),
+            &state.concat(),
+            &show.title,
+        ])
+    });
+    row(["show", "began", "length", "size", "state", "title"]) + &rows.collect::<String>()
+}

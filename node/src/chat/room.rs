@@ -1,0 +1,340 @@
+//! Who may write in a chat, and how often. There are no accounts: an *author* is a random token that a browser keeps, and its
+//! public address. Limits, mutes and bans apply to each of the two.
+
+use super::history::{History, LENGTH, Message, Rules};
+use crate::{
+    error::{Failure, Kind},
+    storage::data::json,
+    text::{one_line, printable},
+};
+use data_encoding::BASE64;
+use hamlet_overlay::base::{bucket::Bucket, hash::Domain, identity::Ed25519Signer, time::Time};
+use hamlet_tabs::{chat::sign, stream::Stream};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::{collections::BTreeMap, net::IpAddr, path::PathBuf};
+use tokio::sync::watch;
+
+/// In characters.
+const MAX_NAME: usize = 24;
+const MAX_TEXT: usize = 300;
+/// The least time between two messages of a token. An address has the same rate, and may send a few at once.
+const INTERVAL_MS: u64 = 1_000;
+const ADDRESS_BURST: u64 = 4;
+/// What all viewers may write together. Each reader costs as much.
+const BYTES_PER_S: u64 = 1_500;
+const BYTES_AT_ONCE: u64 = 4_500;
+const MUTE_MS: u64 = 600_000;
+const MAX_SLOW_S: u16 = 600;
+const MAX_BANS: usize = 1_000;
+/// The authors of this many messages are remembered, so that the streamer can ban during a flood.
+const AUTHORS: usize = 10 * LENGTH;
+
+/// What a viewer sends.
+#[derive(Deserialize)]
+pub(crate) struct Post {
+    pub token: String,
+    pub name: String,
+    pub text: String,
+}
+
+/// What the streamer does. All but the first two name a message.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Moderation {
+    Say(String),
+    SlowS(u16),
+    Delete(u64),
+    /// For ten minutes.
+    Mute(u64),
+    /// It also deletes the author's messages.
+    Ban(u64),
+    /// Ends the mute or the ban.
+    Unban(u64),
+}
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error("A name has 1 to {MAX_NAME} characters.")]
+    Name,
+    #[error("This name is the streamer's; choose another.")]
+    Reserved,
+    #[error("A message has 1 to {MAX_TEXT} characters.")]
+    Text,
+    #[error("You are banned from this chat.")]
+    Banned,
+    #[error("You are muted for {0} more min.")]
+    Muted(u64),
+    #[error("You can write again in {0} s.")]
+    TooSoon(u64),
+    #[error("The chat is too busy; try again in a moment.")]
+    Busy,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Key {
+    Token(u64),
+    Address(IpAddr),
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Author {
+    name: String,
+    keys: Vec<Key>,
+}
+
+impl Author {
+    fn is(&self, other: &Author) -> bool {
+        self.keys.iter().any(|it| other.keys.contains(it))
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Ban {
+    author: Author,
+    /// That of a mute.
+    until_unix_ms: Option<u64>,
+}
+
+impl Ban {
+    fn holds(&self, now_unix_ms: u64) -> bool {
+        self.until_unix_ms.is_none_or(|it| now_unix_ms < it)
+    }
+}
+
+/// The content of `chat.json`. Messages are not stored.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Stored {
+    slow_s: u16,
+    /// By the message that led to each.
+    bans: BTreeMap<u64, Ban>,
+}
+
+/// Its methods take the time in milliseconds since 1970, by a clock that never goes back.
+pub(crate) struct Room {
+    path: PathBuf,
+    stored: Stored,
+    source: (Stream, Ed25519Signer),
+    history: watch::Sender<History>,
+    last_id: u64,
+    authors: BTreeMap<u64, Author>,
+    /// When each has caught up with its rate. Only messages that are taken add to it, which bounds it.
+    busy_until: BTreeMap<Key, u64>,
+    bytes: Bucket,
+}
+
+/// A line of this many characters at most, of which one at least is visible.
+fn line(text: &str, most: usize) -> Option<String> {
+    let is_visible = |it: String| it != " " && printable(&it) == it;
+    Some(one_line(text))
+        .filter(|it| it.chars().count() <= most && it.chars().map(String::from).any(is_visible))
+}
+
+/// What remains of a name without case, spaces and signs.
+fn skeleton(name: &str) -> String {
+    name.to_lowercase()
+        .replace(|it: char| !it.is_alphanumeric(), "")
+}
+
+impl Room {
+    /// Opens the chat of the channel at this site.
+    pub fn open(
+        path: PathBuf,
+        site: String,
+        source: (Stream, Ed25519Signer),
+        history: watch::Sender<History>,
+    ) -> Result<Room, Failure> {
+        let stored: Stored = json::read(&path, "lift all bans")?;
+        history.send_modify(|it| {
+            it.rules = Some(Rules {
+                site,
+                slow_s: stored.slow_s,
+            })
+        });
+        Ok(Room {
+            path,
+            stored,
+            source,
+            history,
+            last_id: 0,
+            authors: BTreeMap::new(),
+            busy_until: BTreeMap::new(),
+            bytes: Bucket::new(BYTES_PER_S, BYTES_AT_ONCE),
+        })
+    }
+
+    /// Takes a viewer's message in the channel of the streamer with this name.
+    pub fn post(
+        &mut self,
+        now: u64,
+        streamer: &str,
+        post: &Post,
+        from: Option<IpAddr>,
+    ) -> Result<(), Refusal> {
+        let name = line(&post.name, MAX_NAME).ok_or(Refusal::Name)?;
+        let text = line(&post.text, MAX_TEXT).ok_or(Refusal::Text)?;
+        if [streamer, "streamer"]
+            .map(skeleton)
+            .iter()
+            .any(|it| !it.is_empty() && *it == skeleton(&name))
+        {
+            return Err(Refusal::Reserved);
+        }
+        let hash = Domain::Payload.hash_one(post.token.as_bytes());
+        let token = u64::from_be_bytes(std::array::from_fn(|at| hash.0[at]));
+        let keys = [Key::Token(token)]
+            .into_iter()
+            .chain(from.map(Key::Address))
+            .collect();
+        let author = Author {
+            name: name.clone(),
+            keys,
+        };
+        let message = Message {
+            id: self.next_id(now),
+            name,
+            tag: token as u16,
+            text,
+            signed: None,
+        };
+        self.admit(now, &author, message.bytes())?;
+        self.authors.insert(message.id, author);
+        if self.authors.len() > AUTHORS {
+            self.authors.pop_first();
+        }
+        self.publish(message);
+        Ok(())
+    }
+
+    fn admit(&mut self, now: u64, author: &Author, bytes: usize) -> Result<(), Refusal> {
+        if let Some(ban) = self
+            .stored
+            .bans
+            .values()
+            .find(|it| it.holds(now) && it.author.is(author))
+        {
+            return Err(ban.until_unix_ms.map_or(Refusal::Banned, |it| {
+                Refusal::Muted((it - now).div_ceil(60_000))
+            }));
+        }
+        let interval = INTERVAL_MS.max(1000 * u64::from(self.stored.slow_s));
+        let wait_ms = |key: &Key| {
+            let ahead = if let Key::Address(_) = key {
+                (ADDRESS_BURST - 1) * interval
+            } else {
+                0
+            };
+            self.busy_until.get(key)?.checked_sub(now + ahead)
+        };
+        if let Some(ms @ 1..) = author.keys.iter().filter_map(wait_ms).max() {
+            return Err(Refusal::TooSoon(ms.div_ceil(1000)));
+        }
+        if !self.bytes.take(bytes as u64, Time::from_micros(now * 1000)) {
+            return Err(Refusal::Busy);
+        }
+        self.busy_until.retain(|_, until| now < *until);
+        for key in &author.keys {
+            *self.busy_until.entry(*key).or_insert(now) += interval;
+        }
+        Ok(())
+    }
+
+    fn next_id(&self, now: u64) -> u64 {
+        now.max(self.last_id + 1)
+    }
+
+    fn publish(&mut self, message: Message) {
+        self.last_id = message.id;
+        self.history.send_modify(|it| it.push(message.into()));
+    }
+
+    /// Does what the streamer with this name wants.
+    pub fn moderate(
+        &mut self,
+        now: u64,
+        streamer: &str,
+        moderation: Moderation,
+    ) -> Result<(), Failure> {
+        match moderation {
+            Moderation::Say(text) => self.say(now, streamer, &text)?,
+            Moderation::Delete(id) => {
+                self.history.send_modify(|it| drop(it.messages.remove(&id)));
+            }
+            Moderation::SlowS(slow_s @ ..=MAX_SLOW_S) => {
+                self.stored.slow_s = slow_s;
+                self.busy_until.clear();
+                self.history
+                    .send_modify(|it| it.rules.iter_mut().for_each(|rules| rules.slow_s = slow_s));
+            }
+            Moderation::SlowS(_) => {
+                return Err(Failure::new(
+                    Kind::Input,
+                    format!("Slow mode waits {MAX_SLOW_S} s at most."),
+                ));
+            }
+            Moderation::Mute(id) => drop(self.ban(now, id, Some(now + MUTE_MS))?),
+            Moderation::Ban(id) => {
+                let banned = self.ban(now, id, None)?;
+                let stays = |id: &u64| self.authors.get(id).is_none_or(|it| !it.is(&banned));
+                self.history
+                    .send_modify(|it| it.messages.retain(|id, _| stays(id)));
+            }
+            Moderation::Unban(id) => drop(self.stored.bans.remove(&id)),
+        }
+        Ok(())
+    }
+
+    /// What writes its file. Viewers need not wait for that.
+    pub fn saver(&self) -> impl FnOnce() -> Result<(), Failure> + use<> {
+        let (path, stored) = (self.path.clone(), serde_json::json!(self.stored));
+        move || json::write(&path, &stored)
+    }
+
+    fn say(&mut self, now: u64, name: &str, text: &str) -> Result<(), Failure> {
+        let text = line(text, MAX_TEXT).ok_or_else(|| Failure::new(Kind::Input, Refusal::Text))?;
+        let (id, (stream, signer)) = (self.next_id(now), &self.source);
+        let signed = sign(
+            *stream,
+            serde_json::json!([id, name, text]).to_string().as_bytes(),
+            signer,
+        );
+        self.publish(Message {
+            id,
+            name: name.to_owned(),
+            tag: 0,
+            text,
+            signed: Some(BASE64.encode(&signed)),
+        });
+        Ok(())
+    }
+
+    fn ban(&mut self, now: u64, id: u64, until_unix_ms: Option<u64>) -> Result<Author, Failure> {
+        let author = self.authors.get(&id).ok_or_else(|| {
+            Failure::new(Kind::Input, "This message is too old; choose a newer one.")
+        })?;
+        let bans = &mut self.stored.bans;
+        bans.retain(|_, it| it.holds(now) && it.author.keys != author.keys);
+        if bans.len() >= MAX_BANS {
+            return Err(Failure::new(
+                Kind::Input,
+                format!("{MAX_BANS} viewers are banned; lift a ban first."),
+            ));
+        }
+        bans.insert(
+            id,
+            Ban {
+                author: author.clone(),
+                until_unix_ms,
+            },
+        );
+        Ok(author.clone())
+    }
+
+    /// What the streamer sees of those who are muted or banned.
+    pub fn bans(&self, now: u64) -> Value {
+        let bans = self.stored.bans.iter().filter(|(_, it)| it.holds(now));
+        bans.map(|(id, it)| serde_json::json!({ "id": id, "name": it.author.name, "until_unix_ms": it.until_unix_ms })).collect()
+    }
+}

@@ -1,0 +1,131 @@
+use super::{history::LENGTH, room::Post, *};
+use hamlet_overlay::base::{
+    hash::Hash,
+    identity::{Ed25519Signer, Signer},
+};
+use hamlet_tabs::stream::Stream;
+use proptest::prelude::*;
+use tempfile::{TempDir, tempdir};
+
+fn open(folder: &TempDir) -> (Room, watch::Sender<History>) {
+    let (signer, history) = (
+        Ed25519Signer::from_secret(&[1; 32]),
+        watch::Sender::default(),
+    );
+    let source = (Stream::new(Hash([2; 32]), signer.id(), 16, 40), signer);
+    (
+        Room::open(
+            folder.path().join("chat.json"),
+            String::new(),
+            source,
+            history.clone(),
+        )
+        .unwrap(),
+        history,
+    )
+}
+
+/// Posts at this time, with this token and from this host.
+fn post(room: &mut Room, ms: u64, token: u64, host: u8) -> Result<(), Refusal> {
+    let post = Post {
+        token: token.to_string(),
+        name: "Ann".into(),
+        text: "x".repeat(27),
+    };
+    room.post(ms, "", &post, Some([192, 0, 2, host].into()))
+}
+
+#[test]
+fn names_and_texts_are_visible_lines_and_none_is_the_streamers() {
+    let folder = tempdir().unwrap();
+    for (name, text, expected) in [
+        (" Ann\n", "<b>a\r\n\u{202e}b 👩‍💻", Ok("Ann: <b>a b 👩‍💻")),
+        ("\u{3164}", "a", Err(Refusal::Name)),
+        (&"ü".repeat(25), "a", Err(Refusal::Name)),
+        ("[night\u{200b}OWL]", "a", Err(Refusal::Reserved)),
+        ("Ann", &"ü".repeat(301), Err(Refusal::Text)),
+    ] {
+        let (mut room, history) = open(&folder);
+        let post = Post {
+            token: String::new(),
+            name: name.into(),
+            text: text.into(),
+        };
+        let shown = room
+            .post(1, "Night Owl", &post, None)
+            .map(|()| history.borrow().messages[&1].clone());
+        assert_eq!(
+            shown.map(|it| format!("{}: {}", it.name, it.text)),
+            expected.map(String::from)
+        );
+    }
+}
+
+#[test]
+fn a_flood_of_a_minute_is_limited_by_token_by_address_and_in_total() {
+    for (slow_s, tokens, hosts, expected) in [
+        (0, 1, 200, 60),
+        (0, 6000, 1, 63),
+        (30, 6000, 1, 5),
+        (0, 6000, 200, 944),
+    ] {
+        let folder = tempdir().unwrap();
+        let (mut room, history) = open(&folder);
+        room.moderate(0, "", Moderation::SlowS(slow_s)).unwrap();
+        let taken = (0..6000)
+            .filter(|it| post(&mut room, 10 * it, it % tokens, (it % hosts) as u8).is_ok());
+        assert_eq!(taken.count(), expected);
+        assert_eq!(history.borrow().messages.len(), expected.min(LENGTH));
+    }
+}
+
+#[test]
+fn a_mute_ends_and_a_ban_outlasts_a_restart_a_new_token_or_a_new_address() {
+    let folder = tempdir().unwrap();
+    let (mut room, history) = open(&folder);
+    for (ms, author) in [(1, 1), (2, 2), (2000, 1)] {
+        post(&mut room, ms, author.into(), author).unwrap();
+    }
+    room.moderate(3000, "", Moderation::Ban(1)).unwrap();
+    room.moderate(3000, "", Moderation::Mute(2)).unwrap();
+    assert_eq!(history.borrow().cursor(), [2].into());
+    room.saver()().unwrap();
+    let (mut room, _) = open(&folder);
+    assert_eq!(post(&mut room, 4000, 2, 2), Err(Refusal::Muted(10)));
+    let later = [(2, 2), (1, 9), (9, 1)].map(|(token, host)| post(&mut room, 603_000, token, host));
+    assert_eq!(later, [Ok(()), Err(Refusal::Banned), Err(Refusal::Banned)]);
+    room.moderate(603_000, "", Moderation::Unban(1)).unwrap();
+    assert_eq!(post(&mut room, 603_000, 1, 1), Ok(()));
+}
+
+#[test]
+fn readers_are_limited_by_viewers_and_by_address() {
+    let readers = Chats::default().readers;
+    let fill = |from| {
+        (0..999)
+            .filter_map(|_| readers.admit(from, 100))
+            .collect::<Vec<_>>()
+    };
+    for _ in 0..2 {
+        let all = [Some([192, 0, 2, 1].into()), None].map(fill);
+        assert_eq!(all.each_ref().map(Vec::len), [50, 154]);
+    }
+}
+
+proptest! {
+    #[test]
+    fn a_copy_catches_up_whatever_updates_are_lost(steps in prop::collection::vec((0..300_u64, any::<bool>()), 0..300)) {
+        let folder = tempdir().unwrap();
+        let ((mut room, history), mut copy, mut cursor) = (open(&folder), History::default(), Cursor::new());
+        for (second, (deleted, arrives)) in (1..).zip(steps) {
+            post(&mut room, 1000 * second, 0, 0).unwrap();
+            room.moderate(0, "", Moderation::Delete(1000 * deleted)).unwrap();
+            let update = history.borrow().update(&mut cursor);
+            if arrives {
+                copy.apply(update);
+            }
+        }
+        copy.apply(history.borrow().update(&mut copy.cursor()));
+        prop_assert_eq!(&copy, &*history.borrow());
+    }
+}

@@ -1,0 +1,13 @@
+//! The system's clock.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Milliseconds since 1970; 0 for any time before.
+pub(crate) fn unix_ms(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH)
+        .map_or(0, |since| since.as_millis() as u64)
+}
+
+pub(crate) fn now_unix_ms() -> u64 {
+    unix_ms(SystemTime::now())
+}

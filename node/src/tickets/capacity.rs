@@ -1,0 +1,121 @@
+//! How many viewers a channel's node takes, and to which node it sends a new one.
+//!
+//! Unless a viewer limit is set, it is [`UNPROVEN`] above the number of tabs that the uplink carries now. So it grows with an
+//! audience that plays, and stops growing when tabs have to wait.
+
+use super::Tickets;
+use crate::os::usage::raise_file_limit;
+use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
+use hamlet_tabs::{balance, planner::LEAST_SHARE};
+use serde::{Deserialize, Serialize};
+use std::time::Instant;
+
+/// The most viewers that wait for the uplink, or that are not measured: those of HLS and replays.
+const UNPROVEN: u16 = 200;
+/// The most viewers whatever the uplink, which bounds memory and processor time.
+const MOST: u16 = 5_000;
+/// A viewer has sockets for video, chat and requests, and the node needs others.
+const FILES_PER_VIEWER: u64 = 5;
+
+/// The room at a node.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Spare {
+    /// How many tabs it takes in all if they relay.
+    pub(super) seats: u16,
+    /// The upload that it has for more; 0 if it is full.
+    pub bits_per_s: u64,
+}
+
+/// What is measured of the node's tabs.
+#[derive(Default)]
+pub(super) struct Load {
+    /// Whether the viewer limit follows it.
+    is_followed: bool,
+    playing: u16,
+    /// `None` while the uplink has shown no limit.
+    spare_bits_per_s: Option<u64>,
+}
+
+impl Load {
+    /// The present viewer limit at a node that takes this many at most.
+    pub fn limit(&self, most: u16) -> u16 {
+        match self.is_followed {
+            true => self.playing.saturating_add(UNPROVEN).min(most),
+            false => most,
+        }
+    }
+}
+
+/// The most viewers that this process can hold.
+pub(crate) fn most_viewers() -> u16 {
+    (raise_file_limit().unwrap_or(0) / FILES_PER_VIEWER).clamp(UNPROVEN.into(), MOST.into()) as u16
+}
+
+impl Tickets {
+    /// Has the viewer limit follow the load.
+    pub(crate) fn follow_load(&self) {
+        self.state().load.is_followed = true;
+    }
+
+    /// This many tabs play, and leave this much of the uplink.
+    pub(crate) fn note_load(&self, playing: usize, spare_bits_per_s: Option<u64>) {
+        let load = &mut self.state().load;
+        (load.playing, load.spare_bits_per_s) =
+            (playing.try_into().unwrap_or(u16::MAX), spare_bits_per_s);
+    }
+
+    /// Whether the limit has fallen below the audience. Then tabs that wait have to leave, since even they cost upload.
+    pub(crate) fn is_overfull(&self) -> bool {
+        self.room()
+            .viewers
+            .is_some_and(|most| self.viewers() > most.into())
+    }
+
+    /// The room for viewers of a stream; `None` if the node offers none.
+    pub(crate) fn spare(&self, stream: StreamNumber) -> Option<Spare> {
+        let (room, source) = (self.room(), self.source(stream)?);
+        let mut state = self.state();
+        let share = state.rates.share(stream, source.max_bits_per_s);
+        let free =
+            u64::from(room.viewers?).saturating_sub(state.seats.count(Instant::now()) as u64);
+        let within_limit = room
+            .bits_per_s
+            .map(|it| it.saturating_sub(state.seats.upload()));
+        // A high viewer limit says nothing of the uplink.
+        let is_known = within_limit.or(state.load.spare_bits_per_s).is_some();
+        let free = if is_known {
+            free
+        } else {
+            free.min(UNPROVEN.into())
+        };
+        let bits_per_s = [within_limit, state.load.spare_bits_per_s]
+            .into_iter()
+            .flatten()
+            .fold(free.saturating_mul(share.whole), u64::min);
+        Some(Spare {
+            seats: room.seats(share.part(LEAST_SHARE).planned),
+            bits_per_s: if bits_per_s < share.whole {
+                0
+            } else {
+                bits_per_s
+            },
+        })
+    }
+
+    /// Takes the report of a chosen node.
+    pub(crate) fn note_spare(&self, node: PeerId, spare: Spare) {
+        self.state().spares.insert(node, spare);
+    }
+
+    /// The node at which a new viewer is to begin: this one or one of these. Those of release 0.1.0 report nothing, and only stand by.
+    pub(crate) fn balance(&self, stream: StreamNumber, others: &[PeerId]) -> Option<PeerId> {
+        others.first()?;
+        let spares = [self.spare(stream)]
+            .into_iter()
+            .chain(others.iter().map(|it| self.state().spares.get(it).copied()));
+        let spares: Vec<u64> = spares.map(|it| it.map_or(0, |it| it.bits_per_s)).collect();
+        others
+            .get(balance::choose(&spares, getrandom::u64().ok()?).checked_sub(1)?)
+            .copied()
+    }
+}

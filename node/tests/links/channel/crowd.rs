@@ -1,0 +1,334 @@
+//! A crowd of headless tabs at one real node. Each runs the real state machine over a real WebSocket, reads the chat, and asks
+//! what a page asks. Their data channels are queues in this process, and they share the checks of signatures.
+
+use super::live::Live;
+use crate::{hosts::Host, town::run};
+use data_encoding::BASE64URL_NOPAD;
+use futures::{SinkExt, StreamExt, future::join_all};
+use hamlet_overlay::base::{
+    identity::{Ed25519Verifier, PeerId, Signature, Statement, Verifier},
+    time::Time,
+};
+use hamlet_tabs::{
+    message::{PairId, Role, VERSION},
+    tab::{Input, Mode, Output, Tab},
+};
+use serde_json::{Value, json};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    sync::{Arc, Mutex},
+    time::{Duration, UNIX_EPOCH},
+};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    sync::mpsc::{UnboundedSender, unbounded_channel},
+    time::{Instant, sleep, sleep_until},
+};
+use tokio_tungstenite::{
+    WebSocketStream, client_async_with_config,
+    tungstenite::{Message, protocol::WebSocketConfig},
+};
+
+const FILM: &str = "-f lavfi -i testsrc2=s=160x90:r=12:d=8 -c:v libx264 -g 12 -bf 0 -pix_fmt yuv420p -b:v 100k -maxrate 100k -bufsize 50k";
+const DEADLINE_MS: u64 = 1500;
+/// About the length of an SDP.
+const SIGNAL_BYTES: usize = 600;
+
+fn now_ms() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap().as_millis() as u64
+}
+
+#[derive(Default)]
+struct Crowd {
+    at: String,
+    until_unix_ms: u64,
+    verified: Mutex<BTreeSet<Vec<u8>>>,
+    receivers: Mutex<BTreeMap<PairId, UnboundedSender<Input>>>,
+    /// When each segment was cut.
+    cuts: Mutex<BTreeSet<u64>>,
+    posted: Mutex<Vec<u64>>,
+}
+
+impl Verifier for Crowd {
+    fn verify(&self, by: PeerId, statement: Statement<'_>, signature: &Signature) -> bool {
+        let mut verified = self.verified.lock().unwrap();
+        verified.contains(statement.text)
+            || Ed25519Verifier.verify(by, statement, signature)
+                && verified.insert(statement.text.to_vec())
+    }
+}
+
+/// What a tab has got in time, of all that was cut or posted since it arrived.
+struct Score {
+    arrived_unix_ms: u64,
+    segments: usize,
+    messages: usize,
+}
+
+impl Crowd {
+    async fn request(&self, line: &str, body: &str) -> String {
+        let (mut socket, mut answer) = (TcpStream::connect(&self.at).await.unwrap(), String::new());
+        let request = format!(
+            "{line} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        socket.write_all(request.as_bytes()).await.unwrap();
+        socket.read_to_string(&mut answer).await.unwrap();
+        answer.split_once("\r\n\r\n").unwrap().1.to_owned()
+    }
+
+    async fn socket(&self, path: &str) -> Option<WebSocketStream<TcpStream>> {
+        let socket = TcpStream::connect(&self.at).await.unwrap();
+        socket.set_nodelay(true).unwrap();
+        let config = WebSocketConfig::default().read_buffer_size(4096);
+        Some(
+            client_async_with_config(format!("ws://{}{path}", self.at), socket, Some(config))
+                .await
+                .ok()?
+                .0,
+        )
+    }
+
+    async fn visit(self: Arc<Self>, mode: Mode, leaves: Instant) -> Score {
+        let arrived_unix_ms = now_ms();
+        let entry: Value =
+            serde_json::from_str(&self.request("GET /channel.json", "").await).unwrap();
+        let (ticket, suffix) = entry["fragment"].as_str().unwrap().split_once('.').unwrap();
+        let fingerprint = BASE64URL_NOPAD.decode(suffix.as_bytes()).unwrap()[1..]
+            .try_into()
+            .unwrap();
+        let (tab, crowd, query) = (
+            Tab::new(fingerprint, self.clone(), mode),
+            self.clone(),
+            format!("?ticket={ticket}"),
+        );
+        let path = format!("/live.ws{query}&version={VERSION}");
+        let page = tokio::spawn(async move {
+            let mut messages = 0;
+            tokio::select! {
+                _ = async { tokio::join!(crowd.read_chat(&query, arrived_unix_ms, &mut messages), crowd.poll(&query)) } => {}
+                () = sleep_until(leaves) => {}
+            }
+            messages
+        });
+        let mut segments = 0;
+        let _ = tokio::time::timeout_at(
+            leaves,
+            self.play(tab, &path, arrived_unix_ms, &mut segments),
+        )
+        .await;
+        Score {
+            arrived_unix_ms,
+            segments,
+            messages: page.await.unwrap(),
+        }
+    }
+
+    async fn poll(&self, query: &str) {
+        loop {
+            self.request(&format!("GET /live.json{query}"), "").await;
+            self.request("GET /about.json", "").await;
+            sleep(Duration::from_secs(20)).await;
+        }
+    }
+
+    async fn read_chat(&self, query: &str, since: u64, on_time: &mut usize) -> Option<()> {
+        let mut socket = self.socket(&format!("/chat.ws{query}")).await?;
+        loop {
+            let update = socket.next().await?.ok()?.into_text().ok()?;
+            let posted = update
+                .split("\"text\":\"")
+                .skip(1)
+                .map(|it| it[..13].parse::<u64>().unwrap());
+            *on_time += posted
+                .filter(|at| (since..self.until_unix_ms).contains(at) && now_ms() <= at + 1000)
+                .count();
+        }
+    }
+
+    /// Posts the time, again and again.
+    async fn write_chat(self: Arc<Self>, writer: u32, pause: Duration) {
+        for number in 0_u64.. {
+            let now = now_ms();
+            let post = json!({ "token": format!("{writer} {number}"), "name": "Ann", "text": now.to_string() });
+            if self
+                .request("POST /chat", &post.to_string())
+                .await
+                .is_empty()
+            {
+                self.posted.lock().unwrap().push(now);
+            }
+            sleep(pause).await;
+        }
+    }
+
+    /// A tab that is refused or disconnected does not return, and misses the rest.
+    async fn play(&self, mut tab: Tab, path: &str, since: u64, on_time: &mut usize) -> Option<()> {
+        let (mut socket, (own, mut inputs)) = (self.socket(path).await?, unbounded_channel());
+        let (begun, mut relayed) = (
+            Instant::now(),
+            BTreeMap::<PairId, Option<UnboundedSender<Input>>>::new(),
+        );
+        let mut batch = vec![Input::Connected];
+        loop {
+            // Like a hidden tab, it has no timer, and looks at its deadlines whenever a message comes.
+            let now = Time::ZERO + begun.elapsed();
+            batch.drain(..).for_each(|input| tab.handle(now, input));
+            while let Some(output) = tab.poll() {
+                let signal = |pair| Input::Signal(pair, "x".repeat(SIGNAL_BYTES));
+                match output {
+                    Output::ToNode(bytes) => socket.send(Message::Binary(bytes)).await.ok()?,
+                    Output::ToPeer(pair, bytes) => drop(
+                        relayed[&pair]
+                            .as_ref()
+                            .map(|it| it.send(Input::FromPeer(pair, bytes))),
+                    ),
+                    Output::Open(pair, Role::Relay) => {
+                        relayed.insert(pair, None);
+                        tab.handle(now, signal(pair));
+                    }
+                    Output::Open(pair, _) => {
+                        drop(self.receivers.lock().unwrap().insert(pair, own.clone()))
+                    }
+                    Output::Signal(pair, _) => {
+                        match relayed.get_mut(&pair) {
+                            Some(receiver) => {
+                                *receiver = self.receivers.lock().unwrap().remove(&pair)
+                            }
+                            None => tab.handle(now, signal(pair)),
+                        }
+                        tab.handle(now, Input::Opened(pair));
+                    }
+                    Output::Close(pair) => drop(relayed.remove(&pair)),
+                    Output::Play(segment) => {
+                        let cut = segment.cut_unix_ms;
+                        self.cuts.lock().unwrap().insert(cut);
+                        *on_time += usize::from(
+                            (since..self.until_unix_ms).contains(&cut)
+                                && now_ms() <= cut + DEADLINE_MS,
+                        );
+                    }
+                    other => panic!("{other:?}"),
+                }
+            }
+            tokio::select! {
+                biased;
+                _ = inputs.recv_many(&mut batch, 64) => {}
+                message = socket.next() => if let Message::Binary(bytes) = message?.ok()? {
+                    batch.push(Input::FromNode(bytes));
+                },
+            }
+        }
+    }
+}
+
+/// The processor time of a process in seconds, and its peak memory in MB.
+fn usage(process: u32) -> (f64, f64) {
+    let read = |file| fs::read_to_string(format!("/proc/{process}/{file}")).unwrap();
+    let ticks: f64 = read("stat")
+        .split(' ')
+        .skip(13)
+        .take(2)
+        .map(|it| it.parse::<f64>().unwrap())
+        .sum();
+    let kib: f64 = read("status")
+        .split_once("VmHWM:")
+        .unwrap()
+        .1
+        .split_whitespace()
+        .next()
+        .unwrap()
+        .parse()
+        .unwrap();
+    (ticks / 100.0, kib * 1.024e-3)
+}
+
+/// Tabs arrive evenly, 40 % of them phones, and stay so long after the last. The writers each post after every pause.
+async fn gather(tabs: u32, [arrival_s, stay_s]: [u64; 2], writers: u32, pause: Duration) {
+    let Some(mut live) = Live::on(Host::this()) else {
+        return;
+    };
+    rlimit::increase_nofile_limit(u64::MAX).unwrap();
+    if let Some(program) = std::env::var_os("HAMLET_PROGRAM") {
+        live.town.program = program.into();
+    }
+    let film = live.town.path("film.ts").display().to_string();
+    assert_eq!(run(live.encoder(&format!("{FILM} {film}"))).0, 0);
+    live.start(&[&film, "--loop", "--chat"]);
+    sleep(Duration::from_secs(2)).await;
+    let (node, begun) = (live.process.as_ref().unwrap().id(), Instant::now());
+    let until_unix_ms = now_ms() + 1000 * (arrival_s + stay_s);
+    let crowd = Arc::new(Crowd {
+        at: live.at().to_owned(),
+        until_unix_ms,
+        ..Crowd::default()
+    });
+    let leaves = begun + Duration::from_secs(arrival_s + stay_s + 2);
+    let writers: Vec<_> = (0..writers)
+        .map(|it| tokio::spawn(crowd.clone().write_chat(it, pause)))
+        .collect();
+    let mut visits = Vec::new();
+    for number in 0..tabs {
+        sleep_until(begun + Duration::from_secs(arrival_s) * number / tabs).await;
+        let mode = if number % 5 < 3 {
+            Mode::Relay
+        } else {
+            Mode::Receive
+        };
+        visits.push(tokio::spawn(crowd.clone().visit(mode, leaves)));
+    }
+    let (before_s, _) = usage(node);
+    sleep(Duration::from_secs(stay_s)).await;
+    let (cpu_s, memory_mb) = usage(node);
+    let scores: Vec<Score> = join_all(visits)
+        .await
+        .into_iter()
+        .map(Result::unwrap)
+        .collect();
+    writers.iter().for_each(|it| it.abort());
+
+    let share = |all: Vec<u64>, got: fn(&Score) -> usize| {
+        assert!(
+            all.len() as u64 >= stay_s / 2,
+            "missed deadline: only {} came",
+            all.len()
+        );
+        let owed = |score: &Score| {
+            all.iter()
+                .filter(|at| (score.arrived_unix_ms..until_unix_ms).contains(at))
+                .count()
+        };
+        scores.iter().map(got).sum::<usize>() as f64 / scores.iter().map(owed).sum::<usize>() as f64
+    };
+    let on_time = share(crowd.cuts.lock().unwrap().iter().copied().collect(), |it| {
+        it.segments
+    });
+    let chat = share(crowd.posted.lock().unwrap().clone(), |it| it.messages);
+    let (cores, sent) = (
+        (cpu_s - before_s) / stay_s as f64,
+        live.ask(&["status"])["tabs"].take(),
+    );
+    let [sent, saved] = ["sent_bytes", "saved_bytes"].map(|it| sent[it].as_f64().unwrap());
+    println!(
+        "on time {on_time:.4}; from peers {:.3}; chat within 1 s {chat:.4}; the node: {cores:.2} cores, {memory_mb:.0} MB",
+        saved / (saved + sent)
+    );
+    assert!(
+        on_time >= 0.999 && chat >= 0.99 && cores < 1.0,
+        "missed deadline"
+    );
+    assert!(memory_mb < 500.0);
+}
+
+#[tokio::test]
+async fn the_viewer_limit_grows_with_the_audience_and_a_flood_of_chat_costs_no_segment() {
+    gather(230, [6, 4], 20, Duration::ZERO).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes two cores for 90 s"]
+async fn two_thousand_tabs_arrive_within_half_a_minute() {
+    gather(2000, [30, 60], 1, Duration::from_secs(1)).await;
+}

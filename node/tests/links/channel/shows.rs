@@ -1,0 +1,149 @@
+//! `hamlet shows`
+
+use super::live::Live;
+use crate::{
+    tools::tool,
+    town::{run, wait},
+};
+use serde_json::Value;
+use std::{process::Command, thread::sleep, time::Duration};
+
+/// Exports a show, and returns the file.
+pub fn export(live: &Live, number: &str, name: &str) -> String {
+    let file = live.town.path(name).display().to_string();
+    let (code, _, error) = run(live.town.on(0, &["shows", "export", number, "-o", &file]));
+    assert_eq!(code, 0, "{error}");
+    file
+}
+
+/// The time and one more entry of each frame that ffprobe decodes from this filter graph, without any complaint.
+fn probe(graph: &str, entry: &str) -> Vec<(f64, f64)> {
+    let mut ffprobe = Command::new(tool("ffprobe").unwrap());
+    ffprobe.args([
+        "-v",
+        "error",
+        "-of",
+        "json",
+        "-f",
+        "lavfi",
+        graph,
+        "-show_entries",
+        "frame=pts_time:frame_tags",
+    ]);
+    let (_, json, error) = run(ffprobe);
+    assert_eq!(error, "");
+    let number = |it: &Value| it.as_str().unwrap().parse().unwrap();
+    let frames = serde_json::from_str::<Value>(&json).unwrap()["frames"].take();
+    frames
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| (number(&it["pts_time"]), number(&it["tags"][entry])))
+        .collect()
+}
+
+/// When a value rises above a level.
+fn onsets(values: &[(f64, f64)], level: f64) -> Vec<f64> {
+    values
+        .windows(2)
+        .filter(|it| it[0].1 < level && level <= it[1].1)
+        .map(|it| it[1].0)
+        .collect()
+}
+
+/// The width of each frame in a file.
+pub fn widths(file: &str) -> Vec<u32> {
+    let mut ffprobe = Command::new(tool("ffprobe").unwrap());
+    ffprobe.args([
+        "-select_streams",
+        "v",
+        "-show_entries",
+        "frame=width",
+        "-of",
+        "default=nw=1:nk=1",
+        file,
+    ]);
+    run(ffprobe)
+        .1
+        .lines()
+        .filter_map(|it| it.parse().ok())
+        .collect()
+}
+
+#[test]
+fn an_export_has_every_frame_in_step_with_its_sound_after_a_crash_and_an_encoders_return() {
+    let Some(mut live) = Live::new(&["--keep-shows", "2", "--title", "Friday"]) else {
+        return;
+    };
+    // It flashes and beeps once a second.
+    let encoder = |live: &Live, size: &str, seconds: u32| {
+        let now = "between(mod(t,1),0.48,0.63)";
+        let video =
+            format!("-re -f lavfi -i color=black:{size}:25,drawbox=c=white:t=fill:enable='{now}'");
+        let audio = format!("-re -f lavfi -i aevalsrc='sin(3000*t)*{now}':s=48000");
+        live.encoder(&format!("{video} {audio} -t {seconds} -c:v libx264 -preset ultrafast -bf 2 -g 25 -pix_fmt yuv420p -c:a aac -f flv {}", live.rtmp()))
+    };
+    let obs = live.town.start("obs", encoder(&live, "160x90", 99));
+    wait("two seconds", || {
+        let show = live.ask(&["shows"]).get(0)?.clone();
+        (show["to_unix_ms"].as_u64()? >= show["from_unix_ms"].as_u64()? + 2000).then_some(())
+    });
+    let (code, _, error) = run(live.town.on(0, &["shows", "remove", "1"]));
+    assert!(code == 5 && error.contains("is being recorded"), "{error}");
+    assert_eq!(run(live.town.on(0, &["shows", "pin", "1"])).0, 0);
+    live.process.take().unwrap().kill();
+    drop(obs);
+    live.start(&["--keep-shows", "2"]);
+    for size in ["320x180", "128x72"] {
+        assert_eq!(run(encoder(&live, size, 2)).0, 0);
+        sleep(Duration::from_secs(1));
+        wait("its end", || {
+            (live.ask(&["channel"])["live"] == false).then_some(())
+        });
+    }
+
+    let [mp4, ts] = ["show.MP4", "show.ts"].map(|it| export(&live, "1", it));
+    let frames = widths(&mp4);
+    assert_eq!(frames, widths(&ts));
+    assert!(
+        frames.ends_with(&[[320; 50], [128; 50]].concat()),
+        "{frames:?}"
+    );
+    let flashes = onsets(
+        &probe(
+            &format!("movie={mp4},scale=16:16,signalstats"),
+            "lavfi.signalstats.YAVG",
+        ),
+        128.0,
+    );
+    let beeps = onsets(
+        &probe(
+            &format!("amovie={mp4},astats=metadata=1:reset=1"),
+            "lavfi.astats.1.Max_level",
+        ),
+        0.3,
+    );
+    assert!(flashes.len() >= 6, "{flashes:?}");
+    for flash in flashes[..2].iter().chain(&flashes[flashes.len() - 4..]) {
+        assert!(
+            beeps.iter().any(|beep| (beep - flash).abs() < 0.05),
+            "{flashes:?} {beeps:?}"
+        );
+    }
+    let (_, frame, error) =
+        run(live.encoder(&format!("-sseof -0.5 -i {mp4} -an -frames 1 -f framecrc -")));
+    assert!(
+        frame.contains("128x72") && error.is_empty(),
+        "{frame} {error}"
+    );
+
+    live.stop();
+    assert!(
+        run(live.town.on(0, &["shows"]))
+            .1
+            .contains("public, pinned  Friday")
+    );
+    let codes = ["remove", "unpin", "remove", "remove"]
+        .map(|it| run(live.town.on(0, &["shows", it, "1"])).0);
+    assert_eq!(codes, [5, 0, 0, 5]);
+}

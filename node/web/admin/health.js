@@ -1,0 +1,54 @@
+// The figures of a show, and the chart of its audience.
+
+import { byId, fill, make, write } from "../channel/dom.js";
+
+/**
+ * @typedef {import("./admin.js").Overview} Overview
+ * @typedef {"bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s"} Measured
+ * @typedef {Record<Measured, number | null> & Record<"tabs" | "rebuffering" | "sent_bytes" | "saved_bytes", number>} Health
+ */
+
+const UNKNOWN = "–";
+/** @param {number | null} bits */
+const rate = (bits) => (bits === null ? UNKNOWN : `${(bits / 1e6).toFixed(1)} Mbit/s`);
+/** @param {number} share */
+const percent = (share) => (Number.isFinite(share) ? `${Math.round(100 * Math.max(share, 0))} %` : UNKNOWN);
+/** @param {number} bytes */
+export const size = (bytes) => (bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`);
+
+/** @param {Health} health */
+function headroom({ upload_bits_per_s: used, uplink_bits_per_s: all }) {
+  if (used === null) return [UNKNOWN, ""];
+  return all
+    ? [percent(1 - used / all), `${rate(used)} of ${rate(all)} in use`]
+    : ["No limit seen", `${rate(used)} in use`];
+}
+
+/** @param {Overview} overview */
+export function showHealth({ health, advice, audience, live }) {
+  const { keyframe_interval_ms: interval, tabs, rebuffering, sent_bytes: sent, saved_bytes: saved } = health;
+  const figures = [
+    ["rate", "Bitrate", rate(health.bits_per_s), "as published"],
+    ["keyframes", "Keyframe interval", interval ? `${(interval / 1000).toFixed(1)} s` : UNKNOWN, ""],
+    ["uplink", "Uplink headroom", ...headroom(health)],
+    ["audience", "Audience", audience.toLocaleString("en"), live ? "watching" : "waiting"],
+    ["rebuffering", "Rebuffering", percent(rebuffering / tabs), `${rebuffering} of ${tabs} tabs in the last minute`],
+    ["saved", "Upload saved", percent(saved / (saved + sent)), `${size(saved)} relayed by viewers`],
+  ];
+  const card = () => make("div", {}, make("dt", {}), make("dd", {}), make("dd", {}), make("dd", { className: "warn" }));
+  for (const [row, [key, ...texts]] of fill(byId("figures"), figures, ([key]) => key, card)) {
+    row.classList.toggle("bad", Boolean(advice[key]));
+    for (const [at, text] of [...texts, advice[key] ?? ""].entries())
+      write(/** @type {HTMLElement} */ (row.children[at]), text);
+  }
+}
+
+/** @param {Overview} overview */
+export function showAudience({ audiences, audience }) {
+  const counts = [...audiences.map(([, viewers]) => viewers), audience];
+  const peak = Math.max(...counts);
+  const points = counts.map((viewers, at) => `${at / (audiences.length || 1)},${1 - viewers / (peak || 1)}`);
+  byId("curve").setAttribute("points", `0,1 ${points.join(" ")} 1,1`);
+  write(byId("peak"), `peak ${peak.toLocaleString("en")}`);
+  write(byId("since"), new Date(audiences[0]?.[0] ?? Date.now()).toLocaleTimeString([], { timeStyle: "short" }));
+}

@@ -1,0 +1,70 @@
+// The forms for title, profile and picture, and the addresses to share.
+
+import { byId, field, make, onSubmit, report } from "../channel/dom.js";
+
+const LONGEST_SIDE = 1280;
+/** Messengers show no preview of a larger picture. */
+const PICTURE_BYTES = 300_000;
+
+/**
+ * A picture as a small JPEG. That also drops what a camera has noted, such as its position.
+ * @param {File} file
+ */
+async function shrink(file) {
+  const image = await createImageBitmap(file).catch(() => null);
+  for (let side = LONGEST_SIDE; image; side *= 0.8) {
+    const scale = Math.min(1, side / Math.max(image.width, image.height));
+    const canvas = make("canvas", { width: Math.ceil(image.width * scale), height: Math.ceil(image.height * scale) });
+    canvas.getContext("2d")?.drawImage(image, 0, 0, canvas.width, canvas.height);
+    /** @type {Blob | null} */
+    const blob = await new Promise((resolve) => canvas.toBlob(resolve, "image/jpeg", 0.8));
+    if (!blob) break;
+    if (blob.size <= PICTURE_BYTES) return blob;
+  }
+  throw new Error("This browser cannot read that file as a picture; choose a JPEG or PNG.");
+}
+
+/** @param {import("./admin.js").Change} change */
+export function mountProfile(change) {
+  const save = (/** @type {object} */ wanted) => change(wanted).then(() => "Saved.");
+  onSubmit("title-form", () => save({ title: field("title").value }));
+  onSubmit("profile-form", () => {
+    const [name, description, links, planned] = ["name", "description", "addresses", "planned"].map(
+      (id) => field(id).value,
+    );
+    const next_show_unix_ms = planned ? Math.max(new Date(planned).getTime(), 0) : null;
+    return save({ profile: { name, description, links: links.split("\n"), next_show_unix_ms } });
+  });
+  byId("file").onchange = async () => {
+    const file = field("file").files?.[0];
+    if (file) await report(byId("picture-says"), () => shrink(file).then(save));
+    field("file").value = "";
+  };
+  byId("no-picture").onclick = () => report(byId("picture-says"), () => change(new Blob()));
+  for (const address of ["link", "embed", "overlay"].map(field)) address.onfocus = () => address.select();
+}
+
+/** @param {number} unixMs */
+const localTime = (unixMs) =>
+  new Date(unixMs - new Date(unixMs).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+
+/** @param {import("./admin.js").Overview} overview */
+export function showProfile({ title, profile: { name, description, links, next_show_unix_ms }, picture, site }) {
+  const values = {
+    title,
+    name,
+    description,
+    addresses: links.join("\n"),
+    planned: next_show_unix_ms ? localTime(next_show_unix_ms) : "",
+    link: `${site}/`,
+    embed: `<iframe src="${site}/embed" width="640" height="400" title="Live video" allow="autoplay; fullscreen" style="border:0;max-width:100%"></iframe>`,
+    overlay: new URL("chat", location.href).href,
+  };
+  for (const [id, value] of Object.entries(values)) {
+    // What is being typed stays, unless the node's value changes.
+    if (field(id).dataset.stored !== value) field(id).value = value;
+    field(id).dataset.stored = value;
+  }
+  for (const id of ["picture", "no-picture"]) byId(id).hidden = !picture;
+  if (picture && byId("picture").getAttribute("src") !== picture) byId("picture").setAttribute("src", picture);
+}

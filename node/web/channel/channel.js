@@ -1,0 +1,136 @@
+// What a channel's page has beyond that of a link: its ticket, its profile and its recordings. All come from the page's own node.
+
+import { Backoff, retryAfterMs } from "../player-backoff.js";
+import { byId, dateAndTime, duration, fill, make, request, write } from "./dom.js";
+
+/** How often it asks, and how much later for each viewer. */
+const ASK_EVERY_MS = 30_000;
+const PER_VIEWER_MS = 100;
+/** The time of the next show is shown until this long after it. */
+const LATE_MS = 3_600_000;
+
+/**
+ * @typedef {import("../tab/timeline.js").State} State
+ * @typedef {object} Recording
+ * @property {number} number
+ * @property {string} title
+ * @property {number} from_unix_ms
+ * @property {number} to_unix_ms
+ * @property {number} bytes
+ * @property {boolean} public
+ * @property {boolean} pinned
+ * @property {boolean} sound_check
+ *
+ * @typedef {object} About The content of `about.json`.
+ * @property {string} title
+ * @property {boolean} live
+ * @property {number | null} ended_unix_ms
+ * @property {{ name: string, description: string, links: string[], next_show_unix_ms: number | null }} profile
+ * @property {string | null} picture
+ * @property {boolean} chat
+ * @property {Recording[] | null} shows Null if the node does not record.
+ */
+
+/**
+ * The fragment of a link to the channel, and its other nodes. It asks until the node answers.
+ * @param {HTMLElement} says
+ * @returns {Promise<{ fragment: string, other_nodes: string[], first_node: string | null }>}
+ */
+export async function enter(says) {
+  const backoff = new Backoff();
+  for (;;) {
+    const answer = await fetch("channel.json", { cache: "no-store" }).catch(() => null);
+    const entry = await answer?.json().catch(() => null);
+    if (entry?.fragment) return entry;
+    says.textContent = entry?.error ?? "Connecting to the node.";
+    const leastMs = answer && retryAfterMs(answer);
+    if (leastMs !== null) backoff.fail(leastMs);
+    await (backoff.isDue ? new Promise((resolve) => setTimeout(resolve, 2000)) : backoff.wait());
+  }
+}
+
+/**
+ * Whether an address is one of the page's own node.
+ * @param {string | URL} url
+ */
+export const isOwn = (url) => new URL(".", url).href === new URL(".", location.href).href;
+
+export class Channel {
+  /** @type {About | null} */
+  about = null;
+  #play;
+  #everyMs = ASK_EVERY_MS;
+  /** @type {string | undefined} */
+  #phase;
+
+  /** @param {(show: Recording) => void} play */
+  constructor(play) {
+    this.#play = play;
+    this.#ask();
+    const again = () => {
+      if (!document.hidden) this.#ask();
+      setTimeout(again, this.#everyMs);
+    };
+    setTimeout(again, this.#everyMs);
+  }
+
+  /** The newest recording that is more than a sound check. */
+  get lastShow() {
+    return this.about?.shows?.find((show) => !show.sound_check);
+  }
+
+  /** When the next show is, in the viewer's time zone; empty if none is planned. */
+  get nextShow() {
+    const at = this.about?.profile.next_show_unix_ms ?? 0;
+    if (Date.now() > at + LATE_MS || (this.about?.ended_unix_ms ?? 0) > at) return "";
+    return `Next show: ${dateAndTime(at)}.`;
+  }
+
+  /**
+   * Adds to a player's state what another node does not know.
+   * @param {State} state
+   * @returns {State}
+   */
+  complete(state) {
+    const [{ about }, own] = [state, this.about];
+    const isLive = about.state === "playing" && !about.ended_unix_ms;
+    const phase = about.state && `${isLive} ${about.kept?.number}`;
+    // A show has begun or ended. A crowd does not ask all at once.
+    if (phase && this.#phase && phase !== this.#phase)
+      setTimeout(() => this.#ask(), 10 * Math.random() * (about.audience ?? 0));
+    this.#everyMs = ASK_EVERY_MS + PER_VIEWER_MS * (about.audience ?? 0);
+    this.#phase = phase ?? this.#phase;
+    if (!own || isOwn(state.url)) return state;
+    const [newest, now] = [own.shows?.[0], about.newest_unix_ms ?? 0];
+    const running = newest && now - newest.to_unix_ms < 2 * this.#everyMs ? { ...newest, to_unix_ms: now } : null;
+    const kept = own.shows ? (isLive ? running : newest) : about.kept;
+    return { ...state, about: { ...about, kept, title: own.title, ended_unix_ms: isLive ? null : own.ended_unix_ms } };
+  }
+
+  async #ask() {
+    this.about = await request("about.json")
+      .then((answer) => answer.json())
+      .catch(() => this.about);
+    if (this.about) this.#show(this.about);
+  }
+
+  /** @param {About} about */
+  #show({ profile: { name, description, links }, picture, shows }) {
+    write(byId("name"), name);
+    write(byId("description"), description);
+    write(byId("next"), this.nextShow);
+    const link = (/** @type {string} */ href) =>
+      make("li", {}, make("a", { href, target: "_blank", rel: "me noopener" }, href.replace(/^https?:\/\/|\/$/g, "")));
+    fill(byId("links"), [...new Set(links)], String, link);
+    byId("profile").hidden = !(name || description || links.length || this.nextShow);
+    byId("stage").style.setProperty("--picture", picture ? `url("${new URL(picture, location.href)}")` : "none");
+
+    byId("recordings").hidden = !shows?.length;
+    const row = () => make("li", {}, make("button", { type: "button" }));
+    for (const [item, show] of fill(byId("shows"), shows ?? [], ({ number }) => number, row)) {
+      const times = `${dateAndTime(show.from_unix_ms)} · ${duration(show.to_unix_ms - show.from_unix_ms)}`;
+      item.children[0].replaceChildren(make("bdi", {}, show.title || `Show ${show.number}`), make("small", {}, times));
+      item.onclick = () => this.#play(show);
+    }
+  }
+}
