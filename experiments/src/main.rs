@@ -5,6 +5,7 @@
 mod bench;
 mod check;
 mod compare;
+mod figures;
 mod free_riding;
 mod grid;
 mod hunt;
@@ -27,9 +28,27 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+const EXAMPLES: &str = "  \
+  hamlet-lab simulate --byzantine 0.3    30 % of the peers relay nothing
+  hamlet-lab learn --help                gossip learning, with examples";
+
+const GROUPS: [(&str, &str); 4] = [
+    (
+        "Simulate churn and adversaries",
+        "simulate grid compare tabs free-riding",
+    ),
+    (
+        "Gossip learning",
+        "learn sweep learn-overlay graph predict report",
+    ),
+    ("Search for faults", "check hunt soak shrink"),
+    ("Measure", "bench figures"),
+];
+
 /// Experiments with Hamlet in simulated worlds.
 #[derive(Parser)]
 #[command(name = "hamlet-lab", version = hamlet_version::VERSION, arg_required_else_help = true)]
+#[command(help_template = hamlet_help::template::<Command>(EXAMPLES, &GROUPS), max_term_width = hamlet_help::WIDTH)]
 struct Lab {
     #[command(subcommand)]
     command: Command,
@@ -41,6 +60,7 @@ enum Command {
     #[command(alias = "torture")]
     Check(Box<check::Arguments>),
     Compare(Box<compare::Arguments>),
+    Figures(Box<figures::Arguments>),
     #[command(alias = "giving")]
     FreeRiding(Box<free_riding::Arguments>),
     Graph(Box<graph::Arguments>),
@@ -65,6 +85,7 @@ fn main() -> ExitCode {
         Command::Bench(arguments) => bench::run(*arguments),
         Command::Check(arguments) => check::run(*arguments),
         Command::Compare(arguments) => compare::run(*arguments),
+        Command::Figures(arguments) => figures::run(*arguments),
         Command::FreeRiding(arguments) => free_riding::run(*arguments),
         Command::Graph(arguments) => graph::run(*arguments),
         Command::Grid(arguments) => grid::run(*arguments),
@@ -83,4 +104,12 @@ fn main() -> ExitCode {
         eprintln!("hamlet-lab: {problem}");
         ExitCode::FAILURE
     })
+}
+
+#[test]
+fn the_help_names_every_command_and_wraps() {
+    assert_eq!(
+        hamlet_help::flaws(&mut <Lab as clap::CommandFactory>::command()),
+        [""; 0]
+    );
 }

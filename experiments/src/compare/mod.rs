@@ -24,9 +24,9 @@ use worlds::Worlds;
 /// with `--features plumtree`. Exit status: 130 after Ctrl-C, which shows what was finished.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
-    hamlet-lab compare --preset claim --peers 100 --seconds 300 --byzantine 0 0.1 0.2 0.3 --seeds 1..3 --report compare.html\n  \
-    hamlet-lab compare --peers 100 --seconds 120 --also no-faults crowd next-show home --keep kept.jsonl\n  \
-    hamlet-lab compare --peers 100 --seconds 60 --behavior silent+mute polluter+mute --protocols hamlet rotor\n  \
+    hamlet-lab compare --preset streamer --seconds 60 --byzantine 0 0.3 --report compare.html\n  \
+    hamlet-lab compare --peers 100 --seconds 120 --also crowd next-show home --keep kept.jsonl\n  \
+    hamlet-lab compare --peers 100 --seconds 60 --behavior polluter+mute --protocols hamlet rotor\n  \
     hamlet-lab compare --published")]
 pub struct Arguments {
     #[command(flatten)]

@@ -31,7 +31,7 @@ use table::Row;
 /// broken, 1 if one was, 130 after Ctrl-C, which shows the table so far.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
-    hamlet-lab grid --preset adversaries --vary behavior=all --vary 'byzantine=0.1 0.2 0.3' --seeds 1..20 --keep it.jsonl\n  \
+    hamlet-lab grid --preset adversaries --vary behavior=all --vary 'byzantine=0.1 0.2 0.3' \\\n      --seeds 1..20 --keep it.jsonl\n  \
     hamlet-lab grid --preset scale --vary 'peers=100 320 1000 3200 10000' --keep scale.jsonl\n  \
     hamlet-lab grid world.toml --vary 'h=2 3' --vary 'loss=0 0.01 0.05' --json -")]
 pub struct Arguments {

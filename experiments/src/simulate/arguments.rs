@@ -18,7 +18,7 @@ use std::path::PathBuf;
     hamlet-lab simulate --preset silent --byzantine 0.1 --json results.json\n  \
     hamlet-lab simulate --byzantine 0.3 --behavior late:300+slander --seeds 1..20\n  \
     hamlet-lab simulate world.toml --peers 32 --loss 0.01 --uplink 4Mbit\n  \
-    hamlet-lab simulate --seconds 120 --learn gossip-learning/data/salaries.csv.gz --label 'log10(Salary)' --by Country")]
+    hamlet-lab simulate --seconds 120 --learn gossip-learning/data/salaries.csv.gz \\\n      --label 'log10(Salary)' --by Country")]
 pub struct Arguments {
     /// The world
     #[command(flatten)]
