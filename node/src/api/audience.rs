@@ -26,6 +26,7 @@ async fn count_once(service: &Service) -> Option<()> {
         }
     }
     tickets.report(reports);
+    service.tabs().set_limit(tickets.room().bits_per_s);
     let tabs = service.tabs().summary();
     tickets.note_load(tabs.playing, tabs.spare_bits_per_s);
 

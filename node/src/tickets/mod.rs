@@ -363,7 +363,7 @@ impl Tickets {
     }
 
     /// What is left for viewers at the streams' present rates.
-    fn room(&self) -> Room {
+    pub(crate) fn room(&self) -> Room {
         let (room, state) = (self.setup.room, self.state());
         Room {
             viewers: room.viewers.map(|most| state.load.limit(most)),

@@ -180,6 +180,17 @@ mod tests {
     }
 
     #[test]
+    fn near_an_upload_limit_a_second_hop_makes_room_for_all() {
+        let audience = Audience {
+            tabs: 50,
+            node_bits_per_s: 30_000_000,
+            ..small(1, vec![Fault::Silent])
+        };
+        let figures = audience.run(|| false);
+        assert!(figures.on_time_ratio >= 0.99, "{figures:?}");
+    }
+
+    #[test]
     fn phones_spread_over_nodes_of_which_none_could_serve_all() {
         let on_time = |nodes| {
             let audience = Audience {

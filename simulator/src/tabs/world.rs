@@ -151,6 +151,8 @@ impl World<'_> {
     }
 
     pub fn run(mut self, is_interrupted: impl Fn() -> bool) -> Figures {
+        let limit = self.within_limit(0);
+        self.nodes.iter_mut().for_each(|it| it.hub.set_limit(limit));
         self.enter(Time::ZERO + TO_NODE, Event::Segment);
         self.enter(Time::ZERO, Event::Plan);
         self.enter(Time::ZERO, Event::Report);

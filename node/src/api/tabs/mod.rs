@@ -130,6 +130,10 @@ impl Tabs {
         self.with(|it, now| it.hub.spare_bits_per_s(now))
     }
 
+    pub fn set_limit(&self, bits_per_s: Option<u64>) {
+        self.with(|it, _| it.hub.set_limit(bits_per_s));
+    }
+
     pub fn summary(&self) -> Summary {
         self.with(|it, now| it.hub.summary(now))
     }

@@ -5,13 +5,17 @@
 //! * **admission**: the cheapest first, and of those the one that came first. One tab is always served.
 //! * **eviction**: only while the uplink is overloaded, and in the opposite order, so that the fewest have to wait.
 //! * **repairs**: a tab that waits gets only those of stripes that it relays, and so do all while the uplink is full.
+//! * **upload limit**: the driver keeps to it by refusing tabs. Near it, pairs are planned as if the uplink were scarce, so that more fit.
 
 use super::{Hub, Session};
 use crate::planner::TabId;
-use hamlet_overlay::base::time::Time;
+use hamlet_overlay::base::time::{Duration, Time};
 
 /// The share of the budget for stripes that tabs relay. Further relays get theirs over a second hop.
 const FOR_ROOTS: f64 = 1.0 / 3.0;
+/// The load is near the upload limit for this long after it was above this share of it.
+const NEAR_FOR: Duration = Duration::from_secs(900);
+const NEAR: f64 = 0.8;
 
 /// What a tab costs, in bytes per second.
 #[derive(Clone, Copy, Default)]
@@ -23,6 +27,7 @@ pub(super) struct Cost {
 /// What is left of the budget, in bytes per second.
 #[derive(Clone, Copy)]
 pub(super) struct Spare {
+    pub budget: f64,
     pub in_all: f64,
     /// Negative if relays get more than their part from the node.
     pub for_roots: f64,
@@ -41,8 +46,8 @@ impl<K: Copy + Ord> Hub<K> {
         }
     }
 
-    /// Decides who waits, and what is left of the budget.
-    pub(super) fn admit(&mut self, now: Time) {
+    /// Decides who waits, and what is left of the budget. Returns what pairs are to be planned within.
+    pub(super) fn admit(&mut self, now: Time) -> Option<Spare> {
         let (mut load, mut first_copies) = (0.0, 0.0);
         let (mut tabs, mut served) = (Vec::new(), 0);
         for (&id, session) in &self.sessions {
@@ -74,9 +79,17 @@ impl<K: Copy + Ord> Hub<K> {
             }
             self.sessions.entry(id).and_modify(|it| it.waits = waits);
         }
-        self.spare = budget.map(|budget| Spare {
+        let within = |budget: f64, spare: f64| Spare {
+            budget,
             in_all: spare.max(0.0),
             for_roots: budget * FOR_ROOTS - first_copies,
-        });
+        };
+        self.spare = budget.map(|budget| within(budget, spare));
+        if self.limit.is_some_and(|limit| load > NEAR * limit) {
+            self.near_limit_until = now + NEAR_FOR;
+        }
+        let limit = self.limit.filter(|_| now < self.near_limit_until);
+        self.spare
+            .or(limit.map(|limit| within(limit, limit - load)))
     }
 }

@@ -72,6 +72,9 @@ pub struct Hub<K> {
     sessions: BTreeMap<TabId, Session<K>>,
     uplink: Uplink,
     spare: Option<Spare>,
+    /// In bytes per second.
+    limit: Option<f64>,
+    near_limit_until: Time,
     /// When a tab last waited.
     waited_at: Option<Time>,
     /// Whether most bytes go over fluent paths.
@@ -90,6 +93,8 @@ impl<K> Default for Hub<K> {
             sessions: BTreeMap::new(),
             uplink: Uplink::default(),
             spare: None,
+            limit: None,
+            near_limit_until: Time::ZERO,
             waited_at: None,
             is_mostly_fluent: false,
             plan_at: Time::ZERO,
@@ -131,6 +136,11 @@ impl<K: Copy + Ord> Hub<K> {
             self.admit(now);
         }
         self.post(now, audience);
+    }
+
+    /// Tells it the upload limit within which the driver admits tabs.
+    pub fn set_limit(&mut self, bits_per_s: Option<u64>) {
+        self.limit = bits_per_s.map(|it| it as f64 / 8.0);
     }
 
     /// A tab has disconnected.
@@ -235,7 +245,7 @@ impl<K: Copy + Ord> Hub<K> {
         }
         self.plan_at = now + PLAN_EVERY;
         self.measure(now);
-        self.admit(now);
+        let spare = self.admit(now);
         for (&id, session) in &self.sessions {
             let standing = Standing {
                 waits: session.waits,
@@ -250,14 +260,11 @@ impl<K: Copy + Ord> Hub<K> {
         for audience in self.audiences.values_mut() {
             let rate = audience.rate.bytes_per_s();
             let copy = rate / f64::from(audience.stream.stripes());
-            let scarcity = self
-                .spare
-                .zip(self.uplink.budget())
-                .map(|(spare, budget)| Scarcity {
-                    spare_copies: (spare.for_roots / copy).floor() as isize,
-                    streams: (budget / rate) as usize,
-                    is_congested,
-                });
+            let scarcity = spare.map(|spare| Scarcity {
+                spare_copies: (spare.for_roots / copy).floor() as isize,
+                streams: (spare.budget / rate) as usize,
+                is_congested,
+            });
             audience.planner.plan_within(now, scarcity);
         }
         for audience in self.audiences.keys().copied().collect::<Vec<_>>() {

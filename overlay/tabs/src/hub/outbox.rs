@@ -60,6 +60,8 @@ pub(super) struct Outbox {
     signalling: VecDeque<Bytes>,
     has_overflowed: bool,
     begun: VecDeque<Begun>,
+    /// So many of the newest of these may have something to send.
+    unfinished: usize,
     offers: VecDeque<Offer>,
     needs_keyframe: bool,
 }
@@ -113,6 +115,7 @@ impl Outbox {
         if self.begun.len() == REPAIRABLE {
             self.begun.pop_front();
         }
+        self.unfinished = REPAIRABLE.min(self.unfinished + 1);
         self.begun.push_back(Begun {
             offer,
             at: now,
@@ -126,13 +129,19 @@ impl Outbox {
         let mut awaited = self.begun.iter_mut().filter(|it| now < it.at + SKIP_AFTER);
         if let Some(begun) = awaited.find(|it| it.offer.coded.number == number) {
             begun.unsent = begun.unsent.union(shards);
+            self.unfinished = self.begun.len();
         }
     }
 
     /// The next message, short of beginning another segment.
     pub fn pop(&mut self) -> Option<Outgoing> {
-        let signalling = self.signalling.pop_front().map(Outgoing::of);
-        signalling.or_else(|| self.begun.iter_mut().find_map(Begun::pop))
+        let mut next = self.signalling.pop_front().map(Outgoing::of);
+        while next.is_none() && self.unfinished > 0 {
+            let oldest = self.begun.len() - self.unfinished;
+            next = self.begun[oldest].pop();
+            self.unfinished -= usize::from(next.is_none());
+        }
+        next
     }
 }
 

@@ -113,10 +113,21 @@ struct Tab {
     /// The pair in which it receives each stripe, and those in which it relays.
     receives: [Option<PairId>; MAX_STRIPES as usize],
     relays: BTreeSet<PairId>,
+    /// What these pairs add up to, since every plan asks it of every tab: the shards for which it has confirmed a relay,
+    /// its receivers of each stripe, and how many of these have confirmed it.
+    from_peers: ShardSet,
+    receivers: [u8; MAX_STRIPES as usize],
+    confirmed: usize,
     /// The shards that it was sent of its last segments.
     sent: BTreeMap<SegmentNumber, ShardSet>,
     messages: Bucket,
     record: Record,
+}
+
+impl Tab {
+    fn relayed_stripes(&self) -> impl Iterator<Item = u8> {
+        (0..MAX_STRIPES).filter(|stripe| self.receivers[usize::from(*stripe)] > 0)
+    }
 }
 
 /// The tabs that watch by one link at a node.
@@ -164,6 +175,9 @@ impl Planner {
             capacity: None,
             receives: Default::default(),
             relays: BTreeSet::new(),
+            from_peers: ShardSet::EMPTY,
+            receivers: Default::default(),
+            confirmed: 0,
             sent: BTreeMap::new(),
             messages: Bucket::new(MESSAGES_PER_S, MESSAGES_AT_ONCE),
             record: Record::new(),
@@ -199,11 +213,11 @@ impl Planner {
 
     /// The shards of each segment that a tab gets from the node.
     fn shards_from_node(&self, id: TabId) -> ShardSet {
-        let pairs = self.tabs.get(&id).into_iter().flat_map(|it| it.receives);
-        let pairs = pairs.filter_map(|pair| self.pairs.get(&pair?));
-        let relayed = pairs.filter(|pair| pair.is_confirmed);
-        let relayed = relayed.map(|pair| self.stream.shards_of(pair.stripe));
-        relayed.fold(self.stream.data_shards(), ShardSet::without)
+        self.stream.data_shards().without(
+            self.tabs
+                .get(&id)
+                .map_or(ShardSet::EMPTY, |it| it.from_peers),
+        )
     }
 
     /// The share of the stream that a tab gets from the node, without repairs.
@@ -221,9 +235,12 @@ impl Planner {
     }
 
     pub(crate) fn relayed_by(&self, id: TabId) -> ShardSet {
-        let pairs = self.tabs.get(&id).into_iter().flat_map(|it| &it.relays);
-        let relayed =
-            pairs.filter_map(|id| Some(self.stream.shards_of(self.pairs.get(id)?.stripe)));
+        let stripes = self
+            .tabs
+            .get(&id)
+            .into_iter()
+            .flat_map(Tab::relayed_stripes);
+        let relayed = stripes.map(|stripe| self.stream.shards_of(stripe));
         relayed.fold(ShardSet::EMPTY, ShardSet::union)
     }
 
@@ -233,10 +250,7 @@ impl Planner {
 
     /// How many tabs relay.
     pub fn relays(&self) -> usize {
-        self.tabs
-            .values()
-            .filter(|it| self.confirmed(it) > 0)
-            .count()
+        self.tabs.values().filter(|it| it.confirmed > 0).count()
     }
 
     /// Takes a message from a tab.
@@ -272,6 +286,10 @@ impl Planner {
                 {
                     self.setup = (self.setup * 15 + now.since(pair.since)) / 16;
                     pair.is_confirmed = true;
+                    tab.from_peers = tab.from_peers.union(self.stream.shards_of(pair.stripe));
+                    self.tabs
+                        .entry(pair.relay)
+                        .and_modify(|it| it.confirmed += 1);
                 }
             }
             ToNode::Close(id, reason) => self.on_close(now, from, id, reason),
@@ -295,8 +313,8 @@ impl Planner {
             None => CONFIRM_TIMEOUT,
         };
         let is_over = |pair: &Pair| {
-            let timeout = timeout * (1 + u32::from(self.is_busy(pair.receiver)));
-            !pair.is_confirmed && pair.since + timeout <= now
+            !pair.is_confirmed
+                && pair.since + timeout * (1 + u32::from(self.is_busy(pair.receiver))) <= now
         };
         let over = self.pairs.iter().filter(|(_, pair)| is_over(pair));
         for id in over.map(|(id, _)| *id).collect::<Vec<_>>() {
@@ -316,12 +334,6 @@ impl Planner {
 
     fn send(&mut self, to: TabId, message: ToTab) {
         self.outputs.push_back(Output::Send(to, message.encode()));
-    }
-
-    /// How many receivers have confirmed a relay.
-    fn confirmed(&self, relay: &Tab) -> usize {
-        let pairs = relay.relays.iter().filter_map(|id| self.pairs.get(id));
-        pairs.filter(|pair| pair.is_confirmed).count()
     }
 
     fn on_signal(&mut self, from: TabId, id: PairId, text: String) {
@@ -382,7 +394,7 @@ impl Planner {
         if is_excused {
             return;
         }
-        let content = self.tabs.get(&relay).map_or(0, |it| self.confirmed(it));
+        let content = self.tabs.get(&relay).map_or(0, |it| it.confirmed);
         let complainer = self.tabs.get_mut(&receiver);
         let counts = complainer.is_some_and(|it| it.record.complain(now));
         let Some(tab) = self.tabs.get_mut(&relay) else {
@@ -412,6 +424,7 @@ impl Planner {
         self.pairs.insert(id, pair);
         if let Some(tab) = self.tabs.get_mut(&relay) {
             tab.relays.insert(id);
+            tab.receivers[usize::from(stripe)] += 1;
         }
         if let Some(tab) = self.tabs.get_mut(&receiver) {
             tab.receives[usize::from(stripe)] = Some(id);
@@ -424,10 +437,13 @@ impl Planner {
         let pair = self.pairs.remove(&id)?;
         if let Some(tab) = self.tabs.get_mut(&pair.relay) {
             tab.relays.remove(&id);
+            tab.receivers[usize::from(pair.stripe)] -= 1;
+            tab.confirmed -= usize::from(pair.is_confirmed);
             self.send(pair.relay, ToTab::Close(id));
         }
         if let Some(tab) = self.tabs.get_mut(&pair.receiver) {
             tab.receives[usize::from(pair.stripe)] = None;
+            tab.from_peers = tab.from_peers.without(self.stream.shards_of(pair.stripe));
             self.send(pair.receiver, ToTab::Close(id));
         }
         Some(pair)

@@ -153,12 +153,11 @@ impl Planner {
     }
 
     fn load(&self, now: Time, id: TabId, tab: &Tab, fan_out: usize) -> Load {
-        let pairs = tab.relays.iter().filter_map(|id| self.pairs.get(id));
-        let confirmed = self.confirmed(tab);
+        let confirmed = tab.confirmed;
         Load {
             tab: id,
             window: self.first_receivers() + confirmed / 4,
-            stripes: pairs.map(|pair| pair.stripe).collect(),
+            stripes: tab.relayed_stripes().collect(),
             confirmed,
             pending: tab.relays.len() - confirmed,
             room: tab
@@ -173,7 +172,7 @@ impl Planner {
         let waits = |tab: &Tab| {
             tab.capacity.is_some()
                 && tab.receives[usize::from(stripe)].is_none()
-                && self.receivers(tab, stripe).next().is_none()
+                && tab.receivers[usize::from(stripe)] == 0
                 && tab.record.may_pair(now)
         };
         let tabs = self.tabs.iter().filter(|(_, tab)| waits(tab));
@@ -238,7 +237,9 @@ impl Planner {
                 None => unserved.push(receiver),
             }
         }
-        self.add_relay(now, stripe, &unserved, loads);
+        if !unserved.is_empty() {
+            self.add_relay(now, stripe, &unserved, loads);
+        }
         unserved.len()
     }
 
@@ -292,15 +293,19 @@ impl Planner {
     /// Closes the pairs of a stripe's smallest relay, if they are at most `most` and the others have room. Returns whether it did.
     fn relieve(&mut self, now: Time, stripe: u8, loads: &[Load], most: usize) -> bool {
         let relays = || loads.iter().filter(|it| it.stripes.contains(stripe));
-        let pairs = |load: &Load| {
+        let root = |load: &Load| {
             let is_root = self.upstream(load.tab, stripe).is_none();
             let tab = self
                 .tabs
                 .get(&load.tab)
                 .filter(|_| is_root && load.pending == 0)?;
-            Some((load.tab, self.receivers(tab, stripe).collect::<Vec<_>>()))
+            Some((load.tab, tab))
         };
-        let smallest = relays().filter_map(pairs).min_by_key(|(_, it)| it.len());
+        let smallest = relays()
+            .filter_map(root)
+            .min_by_key(|(_, it)| it.receivers[usize::from(stripe)]);
+        let smallest =
+            smallest.map(|(id, tab)| (id, self.receivers(tab, stripe).collect::<Vec<_>>()));
         let Some((smallest, pairs)) = smallest.filter(|(_, it)| (1..=most).contains(&it.len()))
         else {
             return false;
