@@ -31,6 +31,10 @@ use tokio_tungstenite::{
     tungstenite::{Message, protocol::WebSocketConfig},
 };
 
+/// The tabs share two cores with the node, and the system's allocator is slow.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const FILM: &str = "-f lavfi -i testsrc2=s=160x90:r=12:d=8 -c:v libx264 -g 12 -bf 0 -pix_fmt yuv420p -b:v 100k -maxrate 100k -bufsize 50k";
 const DEADLINE_MS: u64 = 1500;
 /// About the length of an SDP.
