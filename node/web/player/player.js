@@ -7,51 +7,23 @@
 //     });
 //     player.close();
 //
-// 1. It plays `delayMs` behind the live edge: the newest time of the stream here, which advances with this machine's clock. The fastest of
-//    the last fragments set it.
-// 2. It corrects drift by playing a few per cent faster or slower.
-// 3. After a stall, or a long gap, it jumps to `delayMs` behind the edge. It skips gaps.
-// 4. Each stall lengthens the delay a little, up to `DELAY_MAX_S`; quiet minutes shorten it again.
-// 5. When the stream breaks off, or its format changes, it starts again.
-// 6. It requests one part at a time, for half a second at most: browsers allow six connections to a host for all their tabs.
-// 7. With a ticket that names several nodes, it goes on at the next one when its own fails, is full or falls behind.
-// 8. When no node serves it, it backs off until one returns or a show begins.
+// 1. When the stream breaks off, or its format changes, it starts again.
+// 2. It requests one part at a time, for half a second at most: browsers allow six connections to a host for all their tabs.
+// 3. With a ticket that names several nodes, it goes on at the next one when its own fails, is full or falls behind.
+// 4. When no node serves it, it backs off until one returns or a show begins.
 
 import { Boxes, Session, Source, mediaType, now } from "./player-buffer.js";
-import { Backoff, retryAfterMs } from "./player-backoff.js";
+import { Backoff } from "./player-backoff.js";
 import { Nodes } from "./player-nodes.js";
+import { failure, fetchPart, lost, withIdleTimeout } from "./player-parts.js";
+import { Playout } from "./player-playout.js";
 
-// The longest delay after stalls.
-const DELAY_MAX_S = 6;
-const DELAY_STEP_S = 0.25;
-// After this time without a stall the delay becomes a step shorter.
-const QUIET_S = 60;
-// How much faster or slower it plays when it is a little off, and when it is far off.
-const RATE_GENTLE = 0.05;
-const RATE_BRISK = 0.1;
-const FAR_S = 0.5;
-// How it stretches a low buffer until a lower quality arrives.
-const LOW_BUFFER_S = 0.7;
-const RATE_CONGESTED = 0.75;
-// Smaller errors are not corrected.
-const DEAD_BAND_S = 0.08;
-// Larger errors are corrected by a jump: after a stall, and at any other time.
-const JUMP_AFTER_STALL_S = 1;
-const JUMP_S = 3;
-// What a stall or a slow start has held up arrives within this time.
-const RECOVERY_S = 10;
-// A start that was later than this is made up for by a jump.
-const START_LATE_S = 0.25;
 // After this time without data the source is silent, not the network slow.
 const SILENT_S = 3;
 // How much to keep of what was played, and of the newest while paused.
 const KEEP_PLAYED_S = 10;
 const KEEP_PAUSED_S = 30;
 const TICK_MS = 200;
-// A picture that stands still for longer, even during a seek, is a stall.
-const STILL_S = 0.6;
-// A seek ends by itself if this much can be played from there.
-const AHEAD_S = 0.2;
 // How often it asks about the stream. A large audience asks less often, so that it makes this many requests a second in all.
 const ABOUT_MS = 2000;
 const ABOUTS_PER_S = 100;
@@ -68,8 +40,6 @@ const STALE_S = 2;
 const ADMITTED_S = 3;
 const REMEDY = "Open /live.ts in VLC or mpv, or ask the publisher to use `hamlet publish --transcode`";
 const RETRY_MS = [50, 250, 500, 1000];
-// Safari stutters when the playback rate changes, so it only jumps.
-const KEEPS_RATE = /^Apple/.test(navigator.vendor);
 // What to say of the bottleneck that the node has found.
 const BOTTLENECKS = new Map([
   ["uplink", "The streamer's uplink is short; the video plays as soon as there is room."],
@@ -106,17 +76,17 @@ export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onSta
   player.run();
   return {
     state: () => player.report(),
-    goLive: () => player.goLive(),
+    goLive: () => player.playout.goLive(player.session),
     close: () => player.close(),
   };
 }
 
 class Player {
   constructor(video, nodes, delay, adaptive, onState, feed) {
-    Object.assign(this, { video, nodes, adaptive, onState, feed });
+    Object.assign(this, { video, nodes, onState, feed });
     this.backoff = new Backoff();
-    this.delay = { usual: delay, base: delay, now: delay, changed: now() };
-    this.counts = { stalls: 0, stalled_s: 0, jumps: 0, errors: 0 };
+    this.playout = new Playout(video, delay, adaptive, feed);
+    this.errors = 0;
     this.status = { state: "connecting", message: "", muted: false };
     this.number = Number(this.nodes.address().searchParams.get("player")) || Math.floor(Math.random() * Number.MAX_SAFE_INTEGER);
     this.about = {};
@@ -126,18 +96,16 @@ class Player {
     this.undecodable = false;
     this.mounted = now();
     this.firstPicture = null;
-    this.stalledSince = null;
-    this.soughtAt = 0;
-    this.resumedAt = 0;
-    // The last playing position, and since when it has been there.
-    this.progress = { at: 0, since: now() };
     this.closing = new AbortController();
     const on = (name, handler) =>
       video.addEventListener(name, handler, { signal: this.closing.signal });
-    on("waiting", () => video.seeking || this.onStill(now()));
-    on("playing", () => this.onPlaying());
+    on("waiting", () => video.seeking || this.playout.onStill(this.session, now()));
+    on("playing", () => {
+      this.firstPicture ??= now();
+      this.playout.onPlaying(this.session);
+    });
     on("loadeddata", () => (this.firstPicture ??= now()));
-    on("play", () => this.session?.started && this.goLive());
+    on("play", () => this.playout.goLive(this.session));
     on("pause", () => {
       this.pausedAt = this.session?.wallClock(video.currentTime);
       this.tick();
@@ -305,49 +273,15 @@ class Player {
   }
 
   /// The part that begins at this place; null if it has not come yet. The node may be silent for `patienceMs` at a time.
-  async ask(place, signal, patienceMs) {
-    const request = new AbortController();
-    const end = () => request.abort();
-    let timer;
-    const heard = () => {
-      clearTimeout(timer);
-      timer = setTimeout(end, patienceMs);
-    };
-    signal.addEventListener("abort", end);
-    heard();
-    try {
-      return await this.fetchPart(place, request.signal, heard);
-    } catch (error) {
-      throw error.state ? error : Object.assign(lost(), { late: request.signal.aborted });
-    } finally {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-    }
-  }
-
-  async fetchPart(place, signal, heard) {
+  ask(place, closing, patienceMs) {
     const address = this.nodes.address();
-    address.searchParams.set("delay_ms", Math.round(this.delay.now * 1000));
+    address.searchParams.set("delay_ms", Math.round(this.playout.delay * 1000));
     address.searchParams.set("after", place);
     address.searchParams.set("player", this.number);
-    if (await this.feed?.verifiesAt(address, this.nodes.count)) return this.feed.part(address, place, signal);
-    const response = await fetch(address, { cache: "no-store", signal });
-    if (response.status === 204) return null;
-    if (!response.ok) {
-      const { error } = await response.json().catch(() => ({}));
-      // The node was restarted, or the format has changed.
-      if (response.status === 410) throw Object.assign(lost(), { anew: true });
-      const states = { 415: "unsupported", 429: "waiting", 503: "waiting" };
-      const why = failure(states[response.status] ?? "failed", error ?? `The node answered ${response.status}.`);
-      throw Object.assign(why, { ends: response.status === 415, retryAfterMs: retryAfterMs(response) });
-    }
-    const chunks = [];
-    for (let reader = response.body.getReader(), read; !(read = await reader.read()).done; heard()) chunks.push(read.value);
-    return {
-      codecs: response.headers.get("x-hamlet-codecs"),
-      place: response.headers.get("x-hamlet-place"),
-      chunks,
-    };
+    return withIdleTimeout(closing, patienceMs, async (signal, heard) => {
+      if (await this.feed?.verifiesAt(address, this.nodes.count)) return this.feed.part(address, place, signal);
+      return fetchPart(address, signal, heard);
+    });
   }
 
   async begins(codecs, abort) {
@@ -378,10 +312,8 @@ class Player {
     session.starting = setTimeout(() => {
       if (this.session !== session || this.closed) return;
       session.started = true;
-      this.progress.since = now();
-      this.followFeed();
       this.undecodable = false;
-      this.seek(this.place(session));
+      this.playout.start(session);
       this.begin();
     }, 60);
   }
@@ -398,83 +330,10 @@ class Player {
     }
   }
 
-  /// The position to play now: the delay behind the edge, within the buffer.
-  place(session) {
-    const ranges = session.ranges();
-    const [start, end] = ranges[ranges.length - 1];
-    return Math.max(start, Math.min(session.edge() - this.delay.now, end - 0.05)) + 0.001;
-  }
-
-  seek(time) {
-    this.soughtAt = now();
-    this.video.currentTime = time;
-  }
-
-  /// Whether it is seeking. A seek to the end of the buffer may never end, and does not count.
-  get seeking() {
-    const { session, video } = this;
-    return video.seeking && (now() - this.soughtAt < STILL_S || session.ahead(video.currentTime) > AHEAD_S);
-  }
-
-  goLive() {
-    const { session } = this;
-    if (!session?.started || !session.ranges().length) return;
-    this.jump(this.place(session));
-  }
-
-  jump(time) {
-    if (Math.abs(time - this.video.currentTime) < 0.05) return;
-    this.counts.jumps++;
-    this.seek(time);
-  }
-
-  onStill(since) {
-    if (!this.session?.started || this.video.paused || this.stalledSince !== null) return;
-    this.stalledSince = since;
-  }
-
-  /// Notices stalls for which there is no event: during a seek, or while the sound goes on for a moment.
-  watchProgress() {
-    const { video, progress } = this;
-    const at = video.currentTime;
-    const ready = video.readyState >= HTMLMediaElement.HAVE_FUTURE_DATA && !video.seeking;
-    const runs = at !== progress.at && ready;
-    if (runs && this.stalledSince !== null) this.onPlaying();
-    if (runs || video.paused) {
-      this.progress = { at, since: now() };
-    } else if (now() - progress.since > STILL_S) {
-      this.onStill(progress.since);
-    }
-  }
-
-  onPlaying() {
-    this.firstPicture ??= now();
-    this.resumedAt = now();
-    const { session, video } = this;
-    if (session?.started && !session.settled) {
-      // It plays too late by the time that the start took.
-      session.settled = true;
-      const place = this.place(session);
-      if (place - video.currentTime > START_LATE_S) this.seek(place);
-    }
-    if (this.stalledSince === null) return;
-    const lasted = now() - this.stalledSince;
-    this.stalledSince = null;
-    // A silent source is no reason for a longer delay.
-    const silent = this.session?.wasSilent ?? false;
-    if (this.session) this.session.wasSilent = false;
-    if (silent) return;
-    this.counts.stalls++;
-    this.feed?.noteStall();
-    this.counts.stalled_s += lasted;
-    // No buffer makes up for video that the node has not sent.
-    if (this.adaptive && this.feed?.bottleneck !== "uplink") this.setDelay(Math.min(this.delay.now + DELAY_STEP_S, DELAY_MAX_S));
-  }
-
   onError() {
     // Closing causes an error too.
     if (this.closed || this.native || !this.video.error) return;
-    this.counts.errors++;
+    this.errors++;
     const why = `This browser cannot decode the stream (${this.video.error.message || "unknown reason"}). ${REMEDY}`;
     this.undecodable = true;
     this.say("failed", why);
@@ -482,39 +341,20 @@ class Player {
     this.session = null;
   }
 
-  setDelay(delay) {
-    this.delay.now = delay;
-    this.delay.changed = now();
-  }
-
-  /// Has no longer a delay than its feed needs.
-  followFeed() {
-    const { delay } = this;
-    const base = Math.min(delay.usual, (this.feed?.enoughDelayMs ?? Infinity) / 1000);
-    if (Math.abs(base - delay.base) < DEAD_BAND_S && base !== delay.usual) return;
-    delay.now += base - delay.base;
-    delay.base = base;
-  }
-
   tick() {
     if (this.native) return this.followNatively();
     const { session, video } = this;
     if (session?.started) {
-      this.followFeed();
-      this.watchProgress();
-      this.hop(session);
-      this.keepPace(session);
-      if (now() - this.delay.changed > QUIET_S && this.delay.now > this.delay.base) {
-        this.setDelay(Math.max(this.delay.now - DELAY_STEP_S, this.delay.base));
-      }
+      this.playout.tick(session, this.isLineSlow(session));
+      const { isStalled } = this.playout;
       const silent = session.silence() > SILENT_S;
-      session.wasSilent ||= silent && this.stalledSince !== null;
+      session.wasSilent ||= silent && isStalled;
       if (video.paused) this.say("paused", "Paused.");
-      else if (silent && this.stalledSince !== null && this.trouble) {
+      else if (silent && isStalled && this.trouble) {
         this.say(this.trouble.state ?? "connecting", this.trouble.message);
-      } else if (silent && this.stalledSince !== null && !this.shortage(session)) {
+      } else if (silent && isStalled && !this.shortage(session)) {
         this.say("silent", "The source is sending nothing; the stream goes on when it returns.");
-      } else if (this.stalledSince !== null) this.say("stalled", this.shortage(session) ?? "Waiting for the stream.");
+      } else if (isStalled) this.say("stalled", this.shortage(session) ?? "Waiting for the stream.");
       else this.say("playing");
     } else {
       this.onState(this.report());
@@ -530,39 +370,6 @@ class Player {
   isLineSlow(session) {
     const lag = this.about.newest_unix_ms - session.references.at(-1)?.unixMs;
     return Boolean(this.feed?.qualities.isSlow) || lag > SILENT_S * 1000;
-  }
-
-  /// Jumps over a gap in the buffer.
-  hop(session) {
-    const { video } = this;
-    if (this.seeking) return;
-    const at = video.currentTime;
-    const ranges = session.ranges();
-    const inside = ranges.some(([start, end]) => start <= at && at < end - 0.1);
-    const next = ranges.find(([start]) => start > at);
-    if (!inside && next) this.jump(next[0] + 0.001);
-  }
-
-  keepPace(session) {
-    const { video } = this;
-    if (video.paused || this.seeking) return;
-    const wanted = session.edge() - this.delay.now;
-    const error = wanted - video.currentTime;
-    const stalled = this.stalledSince !== null || now() - this.resumedAt < RECOVERY_S;
-    if (error > (stalled || KEEPS_RATE ? JUMP_AFTER_STALL_S : JUMP_S)) {
-      const place = this.place(session);
-      // On a slow line the buffer ends before the place, and all that has arrived is played.
-      if (place > video.currentTime + 0.5 && !(place < wanted && this.isLineSlow(session))) return this.jump(place);
-    }
-    if (KEEPS_RATE) return;
-    if (this.feed?.qualities.isCongested && session.ahead(video.currentTime) < LOW_BUFFER_S) {
-      video.playbackRate = RATE_CONGESTED;
-      return;
-    }
-    const away = Math.abs(error);
-    const settled = video.playbackRate === 1 ? away < DEAD_BAND_S : away < DEAD_BAND_S / 4;
-    const by = away > FAR_S ? RATE_BRISK : RATE_GENTLE;
-    video.playbackRate = settled ? 1 : error > 0 ? 1 + by : 1 - by;
   }
 
   async prune(session) {
@@ -603,10 +410,9 @@ class Player {
   }
 
   report() {
-    const { video, session, counts } = this;
+    const { video, session, playout } = this;
     const quality = video.getVideoPlaybackQuality?.();
     const ms = (seconds) => (Number.isFinite(seconds) ? Math.round(seconds * 1000) : null);
-    const stalledNow = this.stalledSince === null ? 0 : now() - this.stalledSince;
     return {
       ...this.status,
       // While it plays, the reason why others cannot start does not matter.
@@ -615,15 +421,15 @@ class Player {
       codecs: session?.codecs ?? null,
       live_delay_ms: this.liveDelay === undefined ? null : Math.round(this.liveDelay),
       behind_ms: session?.started ? ms(session.edge() - video.currentTime) : null,
-      target_ms: ms(this.delay.now),
+      target_ms: ms(playout.delay),
       buffer_ms: ms(session?.ahead(video.currentTime)),
       rate: video.playbackRate,
-      stalls: counts.stalls,
-      stalled_ms: ms(counts.stalled_s + stalledNow),
-      jumps: counts.jumps,
+      stalls: playout.stalls,
+      stalled_ms: ms(playout.stalledS),
+      jumps: playout.jumps,
       frames: quality?.totalVideoFrames ?? null,
       dropped_frames: quality?.droppedVideoFrames ?? null,
-      errors: counts.errors,
+      errors: this.errors,
       nodes: this.nodes.sites,
       url: this.nodes.address().href,
       source_unix_ms: (session?.started && (video.paused ? this.pausedAt : session.wallClock(video.currentTime))) || null,
@@ -633,14 +439,6 @@ class Player {
       first_picture_ms: this.firstPicture === null ? null : ms(this.firstPicture - this.mounted),
     };
   }
-}
-
-function failure(state, message) {
-  return Object.assign(new Error(message), { state });
-}
-
-function lost() {
-  return failure("connecting", "Reconnecting to the node.");
 }
 
 function sleep(ms) {

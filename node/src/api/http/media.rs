@@ -45,6 +45,8 @@ const PLAYER: &str = include_str!("../../../web/player/player.js");
 const PLAYER_BACKOFF: &str = include_str!("../../../web/player/player-backoff.js");
 const PLAYER_BUFFER: &str = include_str!("../../../web/player/player-buffer.js");
 const PLAYER_NODES: &str = include_str!("../../../web/player/player-nodes.js");
+const PLAYER_PARTS: &str = include_str!("../../../web/player/player-parts.js");
+const PLAYER_PLAYOUT: &str = include_str!("../../../web/player/player-playout.js");
 /// The script that defines `<hamlet-player>`.
 const PLAYER_ELEMENT: &str = include_str!("../../../web/player/player-element.js");
 /// How long a request waits for a stream that has not begun; then the client has to ask again.
@@ -66,6 +68,8 @@ pub fn router(service: Arc<Service>) -> Router {
         .route("/player-backoff.js", get(|| script(PLAYER_BACKOFF)))
         .route("/player-buffer.js", get(|| script(PLAYER_BUFFER)))
         .route("/player-nodes.js", get(|| script(PLAYER_NODES)))
+        .route("/player-parts.js", get(|| script(PLAYER_PARTS)))
+        .route("/player-playout.js", get(|| script(PLAYER_PLAYOUT)))
         .route("/player-element.js", get(|| script(PLAYER_ELEMENT)))
         .with_state(service)
 }

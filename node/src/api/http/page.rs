@@ -153,6 +153,8 @@ pub fn is_file(path: &str) -> bool {
             | "/player-backoff.js"
             | "/player-buffer.js"
             | "/player-nodes.js"
+            | "/player-parts.js"
+            | "/player-playout.js"
             | "/player-element.js"
     ) || ASSETS.iter().any(|(its, _)| *its == path)
 }
