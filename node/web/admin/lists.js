@@ -14,7 +14,9 @@ import { size } from "./health.js";
  * @param {Change} change
  */
 export function showRecordings({ shows }, change) {
-  const hint = shows?.length ? `To save one: hamlet shows export ${shows[0].number} -o show.mp4` : "None yet.";
+  const hint = shows?.length
+    ? `To save one: hamlet shows export ${shows[0].number} -o show.mp4 (with your --folder, if any)`
+    : "None yet.";
   write(byId("stored-hint"), shows ? hint : "To record your shows, start with --keep-shows 5.");
   const create = () =>
     make(
@@ -31,6 +33,7 @@ export function showRecordings({ shows }, change) {
       size(show.bytes),
       show.public ? "public" : "hidden",
       show.pinned && "pinned",
+      show.sound_check && "sound check",
     ];
     row.children[0].replaceChildren(
       `${number}. `,
@@ -59,7 +62,7 @@ export function showChat({ chat, history, bans }, change, hasActed) {
   /** @type {(label: string, action: string, of: { id: number, name: string }) => HTMLElement} */
   const button = (label, action, { id, name }) => {
     const onclick = () => report(byId("chat-says"), () => change({ chat: { [action]: id } }));
-    return make("button", { onclick, ariaLabel: `${label}: ${name}` }, label);
+    return make("button", { onclick, ariaLabel: `${label}: ${name || "your message"}` }, label);
   };
   for (const part of document.querySelectorAll(".with-chat")) part.toggleAttribute("hidden", !chat);
   if (document.activeElement !== byId("slow")) field("slow").value = String(history.rules?.slow_s);

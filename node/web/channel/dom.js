@@ -38,7 +38,12 @@ export function write(element, text) {
 export function fill(list, items, keyOf, create) {
   const keys = items.map((item) => String(keyOf(item)));
   const rows = new Map(/** @type {HTMLElement[]} */ ([...list.children]).map((row) => [row.dataset.key, row]));
-  for (const [key, row] of rows) if (!keys.includes(key ?? "")) row.remove();
+  for (const [key, row] of rows) {
+    if (keys.includes(key ?? "")) continue;
+    // Not to the next row's button, where a second Enter would ban somebody else.
+    if (row.contains(document.activeElement)) Object.assign(list, { tabIndex: 0 }).focus({ preventScroll: true });
+    row.remove();
+  }
   return items.map((item, at) => {
     const row = rows.get(keys[at]) ?? create(item);
     row.dataset.key = keys[at];

@@ -130,6 +130,8 @@ function showSound() {
 function replay(show) {
   if (timeline?.state().verified) timeline.seek(0, show);
   else notice('This browser cannot play recordings.');
+  // The keys go to the player from now on.
+  stage.focus();
   stage.scrollIntoView();
 }
 

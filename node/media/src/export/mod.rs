@@ -62,6 +62,12 @@ impl Mp4File {
         }
     }
 
+    /// Whether the sample rate or the channels have changed. The file says so, but some players keep the first format.
+    #[must_use]
+    pub fn has_several_audio_formats(&self) -> bool {
+        self.tracks.values().any(Track::has_several_audio_formats)
+    }
+
     /// Returns the bytes that replace the first ones of the file, and the last bytes to append.
     ///
     /// # Errors

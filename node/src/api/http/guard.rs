@@ -25,7 +25,7 @@ use axum::{
         HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header, uri::PathAndQuery,
     },
     middleware::Next,
-    response::{IntoResponse, Response},
+    response::{IntoResponse, Redirect, Response},
 };
 use futures::StreamExt;
 use hamlet_overlay::cluster::order::MAX_NOTE_BYTES;
@@ -102,6 +102,13 @@ pub(super) async fn for_viewers(
     next: Next,
 ) -> Response {
     let path = request.uri().path();
+    if let Some(page) = path
+        .strip_suffix('/')
+        .filter(|it| CHANNEL_DOWNLOADS.contains(it))
+    {
+        // Relative, since a reverse proxy may have stripped its own path.
+        return Redirect::temporary(&format!("..{page}")).into_response();
+    }
     let embedding = match path {
         // It has nothing to click that another site could abuse.
         "/embed" if sites.is_empty() => Some(" *".to_owned()),

@@ -76,14 +76,14 @@ fn an_export_has_every_frame_in_step_with_its_sound_after_a_crash_and_an_encoder
         return;
     };
     // It flashes and beeps once a second.
-    let encoder = |live: &Live, size: &str, seconds: u32| {
+    let encoder = |live: &Live, size: &str, seconds: u32, hz: u32| {
         let now = "between(mod(t,1),0.48,0.63)";
         let video =
             format!("-re -f lavfi -i color=black:{size}:25,drawbox=c=white:t=fill:enable='{now}'");
-        let audio = format!("-re -f lavfi -i aevalsrc='sin(3000*t)*{now}':s=48000");
+        let audio = format!("-re -f lavfi -i aevalsrc='sin(3000*t)*{now}':s={hz}");
         live.encoder(&format!("{video} {audio} -t {seconds} -c:v libx264 -preset ultrafast -bf 2 -g 25 -pix_fmt yuv420p -c:a aac -f flv {}", live.rtmp()))
     };
-    let obs = live.town.start("obs", encoder(&live, "160x90", 99));
+    let obs = live.town.start("obs", encoder(&live, "160x90", 99, 48_000));
     wait("two seconds", || {
         let show = live.ask(&["shows"]).get(0)?.clone();
         (show["to_unix_ms"].as_u64()? >= show["from_unix_ms"].as_u64()? + 2000).then_some(())
@@ -95,7 +95,7 @@ fn an_export_has_every_frame_in_step_with_its_sound_after_a_crash_and_an_encoder
     drop(obs);
     live.start(&["--keep-shows", "2"]);
     for size in ["320x180", "128x72"] {
-        assert_eq!(run(encoder(&live, size, 2)).0, 0);
+        assert_eq!(run(encoder(&live, size, 2, 48_000)).0, 0);
         sleep(Duration::from_secs(1));
         wait("its end", || {
             (live.ask(&["channel"])["live"] == false).then_some(())
@@ -136,6 +136,17 @@ fn an_export_has_every_frame_in_step_with_its_sound_after_a_crash_and_an_encoder
         frame.contains("128x72") && error.is_empty(),
         "{frame} {error}"
     );
+
+    let warns = |name: &str| {
+        run(live
+            .town
+            .on(0, &["shows", "export", "1", "-o", &format!("{mp4}.{name}")]))
+        .2
+        .contains("sample rate")
+    };
+    assert!(!warns("same.mp4"));
+    assert_eq!(run(encoder(&live, "128x72", 3, 44_100)).0, 0);
+    assert!(warns("changed.mp4"));
 
     live.stop();
     assert!(

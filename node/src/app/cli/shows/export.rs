@@ -99,6 +99,11 @@ fn write(
         warn!("{damaged} segments are damaged on the disk, and were left out");
     }
     if let Some(mp4) = mp4 {
+        if mp4.has_several_audio_formats() {
+            warn!(
+                "the audio's sample rate or channels change within this show, and browsers play the rest at a wrong pitch; for them, convert the file with `ffmpeg -i FILE.mp4 -c:v copy converted.mp4`"
+            );
+        }
         let (head, tail) = mp4.finish().map_err(unfit)?;
         file.write_all(&tail)
             .and_then(|()| file.rewind())

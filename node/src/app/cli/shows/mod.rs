@@ -46,6 +46,8 @@ struct Show {
 
 #[derive(Subcommand, Debug)]
 enum Command {
+    /// List them, which is the default
+    List,
     /// Write a show to a seekable file, without re-encoding
     Export {
         #[command(flatten)]
@@ -70,9 +72,18 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let (node, stream) = (&arguments.node, arguments.stream);
     logs::begin(log, &node.folder.config()?);
     let folder = node.folder.folder();
+    if let Ok(false) = folder.genesis().try_exists() {
+        return Err(Failure::new(
+            Kind::Input,
+            format!(
+                "{} has no channel; name the folder of yours with --folder",
+                folder.path().display()
+            ),
+        ));
+    }
     let path = folder.video(folder.network()?.id(), stream);
     let (&Show { number }, action, done) = match &arguments.command {
-        None => {
+        None | Some(Command::List) => {
             let shows = if path.exists() {
                 Archive::open(path)?.shows()
             } else {
@@ -141,13 +152,18 @@ fn table(shows: &[Kept]) -> String {
             if show.public { "public" } else { "hidden" },
             if show.pinned { ", pinned" } else { "" },
         ];
+        let remark = if show.sound_check {
+            "(sound check)"
+        } else {
+            ""
+        };
         row([
             &show.number.to_string(),
             &output::utc(show.from_unix_ms),
             &format!("{}:{:02}:{:02}", s / 3600, s / 60 % 60, s % 60),
             &format!("{:.1} MB", show.bytes as f64 / 1e6),
             &state.concat(),
-            &show.title,
+            format!("{} {remark}", show.title).trim(),
         ])
     });
     row(["show", "began", "length", "size", "state", "title"]) + &rows.collect::<String>()
