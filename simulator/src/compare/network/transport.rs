@@ -6,10 +6,10 @@ use crate::{
     uplink::Parcel,
 };
 use hamlet_overlay::{base::time::Time, io::Class};
-use std::{cell::Cell, rc::Rc};
+use std::sync::{Arc, Mutex};
 
-/// A message that retransmissions share.
-pub(super) type Cargo<M> = Rc<Cell<Option<M>>>;
+/// A message that retransmissions share. With an `Rc`, a protocol's `Context` would not be `Send`.
+pub(super) type Cargo<M> = Arc<Mutex<Option<M>>>;
 
 pub(in crate::compare) enum Event<M> {
     /// The handshake that this has waited for is over.
@@ -55,7 +55,7 @@ impl<M, T> Network<M, T> {
             }
         }
         let event = Event::Leaves(Parcel {
-            message: Rc::new(Cell::new(Some(message))),
+            message: Arc::new(Mutex::new(Some(message))),
             to,
             bytes,
             class,
@@ -90,9 +90,12 @@ impl<M, T> Network<M, T> {
                 let at = self.stations[peer as usize].host.as_mut()?.in_order(to, at);
                 self.enter(at, to, peer, Any::Transport(Event::Arrives(packet)));
             }
-            Output::Message(from, cargo) => {
-                self.enter(self.now, peer, from, Any::Receives(cargo.take()?))
-            }
+            Output::Message(from, cargo) => self.enter(
+                self.now,
+                peer,
+                from,
+                Any::Receives(cargo.lock().ok()?.take()?),
+            ),
             Output::Sent(_, _, bytes) => self.count(peer, bytes.into()),
             Output::Overhead(bytes) => self.count(peer, bytes),
             Output::Uplink(bits_per_s) => self.stations[peer as usize].measured = bits_per_s,

@@ -8,7 +8,7 @@ use crate::{
 };
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, error::ErrorKind, parser::ValueSource};
 use serde::Deserialize;
-use std::{collections::BTreeMap, ffi::OsString, path::Path};
+use std::{collections::BTreeMap, ffi::OsString, panic::AssertUnwindSafe, path::Path};
 use toml::{Spanned, Value};
 
 /// These options find the file.
@@ -26,15 +26,15 @@ struct File {
 
 /// What the command line and the environment say.
 #[derive(Debug)]
-pub(in crate::app::cli) struct CommandLine(ArgMatches);
+pub(in crate::app::cli) struct CommandLine(AssertUnwindSafe<ArgMatches>);
 
 impl FromArgMatches for CommandLine {
     fn from_arg_matches(matches: &ArgMatches) -> Result<CommandLine, clap::Error> {
-        Ok(CommandLine(matches.clone()))
+        Ok(CommandLine(AssertUnwindSafe(matches.clone())))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        self.0.clone_from(matches);
+        *self.0 = matches.clone();
         Ok(())
     }
 }
