@@ -12,7 +12,7 @@
 //! * **pause**: a shard lags by more than [`STALE`] on a short downlink → ask all senders to push nothing up to the next keyframe.
 //!   [`pause`](super::pause) has the senders' side.
 
-use super::{Stream, WINDOW, link::Pause, segment::Segment};
+use super::{Stream, StreamState, WINDOW, link::Pause, segment::Segment};
 use crate::{
     base::{
         digest::Header,
@@ -57,7 +57,7 @@ impl Downlink {
     }
 }
 
-impl Stream {
+impl StreamState {
     /// When a segment would have been seen first without a queue, by the time between the source's cuts.
     pub(super) fn expected_at(&self, context: &PeerContext, header: &Header) -> Time {
         let mut earlier = self
@@ -81,84 +81,6 @@ impl Stream {
             .unwrap_or(context.now)
     }
 
-    /// A pushed shard has come for the first time. Asks for a pause if it shows the need.
-    pub(super) fn note_lag(&mut self, context: &mut PeerContext, number: SegmentNumber) {
-        let now = context.now;
-        let segment = self.window.get(&number).filter(|_| self.watching);
-        let Some(segment) = segment.filter(|it| !it.restored() && !it.backlog) else {
-            return;
-        };
-        let lag = now.since(segment.expected_at);
-        // Shards of long segments take longer anyway.
-        let is_stale = context.is_line_congested
-            && self
-                .forest
-                .as_ref()
-                .is_none_or(|it| it.provider.granted() <= 2)
-            && lag > STALE.max(context.view.parameters.segment() * 2);
-        self.downlink.stale = self.downlink.stale << 1 | u16::from(is_stale);
-        self.downlink.arrived = now;
-        let is_drained =
-            |pause: Pause| number >= pause.resume && !pause.covers(&self.window, number);
-        if !self.downlink.is_short(now) || !self.downlink.pause.is_none_or(is_drained) {
-            return;
-        }
-        if now < std::mem::take(&mut self.downlink.paused_until) {
-            self.downlink.short_until = now + RECOVERED;
-        }
-        // One late sender is no full downlink.
-        if self.downlink.stale.trailing_ones() >= 2 {
-            self.pause(context, number, lag);
-        }
-    }
-
-    /// Pauses after a segment that lags by this time.
-    fn pause(&mut self, context: &mut PeerContext, number: SegmentNumber, lag: Duration) {
-        let interval = self.rate.interval();
-        // As many segments as the lag holds are on their way, and take about as long again.
-        let ahead = (2 * lag.as_millis() / interval.as_millis().max(1)) as u64;
-        let (stream, from) = (self.number, number + 1);
-        // A whole group of pictures may be left out only if not even a keyframe is in time, or the next one is on its way.
-        let is_keyframe = self.window.get(&number).is_some_and(Segment::is_keyframe);
-        let resume = match is_keyframe || lag > STALE * 2 {
-            true => number + ahead.clamp(2, WINDOW / 2) - 1,
-            false => from,
-        };
-        self.downlink.pause = Some(Pause { from, resume });
-        self.downlink.paused_until = context.now + interval * WINDOW as u32;
-        let table = context.newest_table();
-        let senders = table.fellows.iter().chain(&table.outward).copied();
-        let senders = senders
-            .chain(self.push.providers.links())
-            .chain(
-                self.forest
-                    .iter()
-                    .flat_map(|it| it.receiver.grants())
-                    .map(|it| it.0),
-            )
-            .chain(context.links.find(self.source));
-        let senders: BTreeSet<LinkId> = senders.collect();
-        context.send_extension(
-            senders,
-            &Extension::Pause {
-                stream,
-                from,
-                resume,
-            },
-        );
-    }
-
-    /// Segments are being skipped. If shards lag meanwhile, the downlink is short.
-    pub(super) fn note_outage(&mut self, context: &PeerContext) {
-        let now = context.now;
-        if self.downlink.lags(now, STALE) && !self.downlink.is_short(now) {
-            self.downlink.short_until = now + RECOVERED;
-            self.push
-                .relay_health
-                .excuse(|gave| now < gave + RECOVERED * 2);
-        }
-    }
-
     /// Until when requests for a segment have to wait, if they have to.
     pub(super) fn defers_requests(
         &self,
@@ -174,5 +96,94 @@ impl Stream {
         let defers =
             is_busy || is_lost || downlink.lags(now, IDLE) || downlink.pause.is_some_and(is_paused);
         defers.then_some(now + IDLE)
+    }
+}
+
+impl Stream {
+    /// A pushed shard has come for the first time. Asks for a pause if it shows the need.
+    pub(super) fn note_lag(&mut self, context: &mut PeerContext, number: SegmentNumber) {
+        let now = context.now;
+        let segment = self
+            .state
+            .window
+            .get(&number)
+            .filter(|_| self.state.watching);
+        let Some(segment) = segment.filter(|it| !it.restored() && !it.backlog) else {
+            return;
+        };
+        let lag = now.since(segment.expected_at);
+        // Shards of long segments take longer anyway.
+        let is_stale = context.is_line_congested
+            && self
+                .forest
+                .as_ref()
+                .is_none_or(|it| it.provider.granted() <= 2)
+            && lag > STALE.max(context.view.parameters.segment() * 2);
+        self.state.downlink.stale = self.state.downlink.stale << 1 | u16::from(is_stale);
+        self.state.downlink.arrived = now;
+        let is_drained =
+            |pause: Pause| number >= pause.resume && !pause.covers(&self.state.window, number);
+        if !self.state.downlink.is_short(now) || !self.state.downlink.pause.is_none_or(is_drained) {
+            return;
+        }
+        if now < std::mem::take(&mut self.state.downlink.paused_until) {
+            self.state.downlink.short_until = now + RECOVERED;
+        }
+        // One late sender is no full downlink.
+        if self.state.downlink.stale.trailing_ones() >= 2 {
+            self.pause(context, number, lag);
+        }
+    }
+
+    /// Pauses after a segment that lags by this time.
+    fn pause(&mut self, context: &mut PeerContext, number: SegmentNumber, lag: Duration) {
+        let interval = self.state.rate.interval();
+        // As many segments as the lag holds are on their way, and take about as long again.
+        let ahead = (2 * lag.as_millis() / interval.as_millis().max(1)) as u64;
+        let (stream, from) = (self.state.number, number + 1);
+        // A whole group of pictures may be left out only if not even a keyframe is in time, or the next one is on its way.
+        let is_keyframe = self
+            .state
+            .window
+            .get(&number)
+            .is_some_and(Segment::is_keyframe);
+        let resume = match is_keyframe || lag > STALE * 2 {
+            true => number + ahead.clamp(2, WINDOW / 2) - 1,
+            false => from,
+        };
+        self.state.downlink.pause = Some(Pause { from, resume });
+        self.state.downlink.paused_until = context.now + interval * WINDOW as u32;
+        let table = context.newest_table();
+        let senders = table.fellows.iter().chain(&table.outward).copied();
+        let senders = senders
+            .chain(self.push.providers.links())
+            .chain(
+                self.forest
+                    .iter()
+                    .flat_map(|it| it.receiver.grants())
+                    .map(|it| it.0),
+            )
+            .chain(context.links.find(self.state.source));
+        let senders: BTreeSet<LinkId> = senders.collect();
+        context.send_extension(
+            senders,
+            &Extension::Pause {
+                stream,
+                from,
+                resume,
+            },
+        );
+    }
+
+    /// Segments are being skipped. If shards lag meanwhile, the downlink is short.
+    pub(super) fn note_outage(&mut self, context: &PeerContext) {
+        let now = context.now;
+        if self.state.downlink.lags(now, STALE) && !self.state.downlink.is_short(now) {
+            self.state.downlink.short_until = now + RECOVERED;
+            self.push
+                .members
+                .relay_health
+                .excuse(|gave| now < gave + RECOVERED * 2);
+        }
     }
 }

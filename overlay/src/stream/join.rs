@@ -1,21 +1,17 @@
 //! Joining a stream: subscribing, asking for recent digests, and answering newcomers.
 
-use super::{Stream, playout::Playout, segment::Segment};
+use super::{Stream, link::JOIN_EVERY, playout::Playout, segment::Segment};
 use crate::{
-    base::time::Duration,
     context::{PeerContext, links::LinkId},
     io::{Class, Refusal},
     message::{Message, Notice},
 };
 use bytes::Bytes;
 
-/// A link may ask for recent digests this often.
-const JOIN_EVERY: Duration = Duration::from_secs(1);
-
 impl Stream {
     /// Wants the stream's content from now on.
     pub fn subscribe(&mut self, context: &mut PeerContext) {
-        if std::mem::replace(&mut self.watching, true) || self.is_source(context) {
+        if std::mem::replace(&mut self.state.watching, true) || self.state.is_source(context) {
             return;
         }
         self.joins_sent = 0;
@@ -23,7 +19,7 @@ impl Stream {
         let is_member = (context.view.epochs()).all(|epoch| epoch.own.place(context.me).is_some());
         self.push.providers.begin(context.now, is_member);
         self.review_now(context);
-        self.tell_wants(context);
+        self.push.members.tell_wants(&mut self.state, context);
         for link in context.newest_table().fellows.clone() {
             self.join(context, link);
         }
@@ -33,19 +29,19 @@ impl Stream {
 
     /// Only relays the stream from now on.
     pub fn unsubscribe(&mut self, context: &mut PeerContext) {
-        if !std::mem::replace(&mut self.watching, false) || self.is_source(context) {
+        if !std::mem::replace(&mut self.state.watching, false) || self.state.is_source(context) {
             return;
         }
-        self.playout = Playout::default();
+        self.state.playout = Playout::default();
         self.review_now(context);
-        self.tell_wants(context);
+        self.push.members.tell_wants(&mut self.state, context);
     }
 
     /// Asks the first two connected fellows for recent digests, unless the stream is already playing.
     pub(super) fn join(&mut self, context: &mut PeerContext, link: LinkId) {
-        let wanted = self.watching
-            && !self.is_source(context)
-            && !self.playout.begun()
+        let wanted = self.state.watching
+            && !self.state.is_source(context)
+            && !self.state.playout.begun()
             && self.joins_sent < 2
             && self.forest.is_none();
         if wanted && context.links.connected(link) {
@@ -53,18 +49,9 @@ impl Stream {
             context.notify(
                 link,
                 Notice::Join {
-                    stream: self.number,
+                    stream: self.state.number,
                 },
             );
-        }
-    }
-
-    /// Asks a provider for recent digests, unless the stream is already playing: the cluster may have had none.
-    pub(super) fn join_at_provider(&mut self, context: &mut PeerContext, link: LinkId) {
-        if !self.playout.begun() && self.join_at <= context.now {
-            self.join_at = context.now + JOIN_EVERY;
-            let stream = self.number;
-            context.notify(link, Notice::Join { stream });
         }
     }
 
@@ -74,7 +61,11 @@ impl Stream {
         let (before, turn) = self.heard;
         let goes_on = before != self.report.delivered;
         self.heard = (self.report.delivered, if goes_on { 0 } else { turn + 1 });
-        if goes_on || !self.watching || !self.playout.begun() || self.is_source(context) {
+        if goes_on
+            || !self.state.watching
+            || !self.state.playout.begun()
+            || self.state.is_source(context)
+        {
             return;
         }
         let table = context.newest_table();
@@ -84,19 +75,20 @@ impl Stream {
             .collect();
         let asked = (2 * turn..2 * turn + around.len().min(2)).map(|at| around[at % around.len()]);
         for link in asked {
-            let stream = self.number;
+            let stream = self.state.number;
             context.notify(link, Notice::Join { stream });
         }
     }
 
     pub fn on_join(&mut self, context: &mut PeerContext, from: LinkId) -> Result<(), Refusal> {
         let now = context.now;
-        if now < self.link(from).join_after {
+        if now < self.state.link(from).join_after {
             return Err(Refusal::TooManyRequests);
         }
-        self.link(from).join_after = now + JOIN_EVERY;
+        self.state.link(from).join_after = now + JOIN_EVERY;
         let listed = |segment: &&Segment| segment.leaves().is_some();
         let start = self
+            .state
             .window
             .values()
             .rev()
@@ -106,15 +98,16 @@ impl Stream {
             return Ok(());
         };
         // Lists are small beside shards. With a part of them a newcomer could not begin.
-        let cost = self.window.range(start..).count().div_ceil(2) as u8;
+        let cost = self.state.window.range(start..).count().div_ceil(2) as u8;
         let is_allowed = match self.forest(context) {
             Some((forest, shared)) => forest.provider.allow(&shared, from, shared.share()) > 0,
-            None => self.spend(context, from, cost) == cost,
+            None => self.push.spend(&self.state, context, from, cost) == cost,
         };
         if !is_allowed {
             return Err(Refusal::TooManyRequests);
         }
         for segment in self
+            .state
             .window
             .range(start..)
             .map(|(_, segment)| segment)

@@ -1,20 +1,21 @@
 //! The state of each link in one stream.
 
-use super::{Stream, contribution::Contribution};
+use super::{Stream, StreamState};
 use crate::{
     base::{
         set::{ShardSet, SlotSet},
         time::{Duration, Time},
     },
     context::{PeerContext, links::LinkId},
-    message::ShardWants,
-    network::view::{EpochName, SegmentNumber},
+    network::view::SegmentNumber,
 };
 
 /// Shards of slots that were given up are accepted for at least this long.
 const IN_FLIGHT: Duration = Duration::from_secs(1);
 /// A link gives that has sent a shard within this time.
 const GIVES: Duration = Duration::from_secs(30);
+/// A link may ask for recent digests this often.
+pub const JOIN_EVERY: Duration = Duration::from_secs(1);
 /// A delivery counts in a relay's favour for this long.
 pub const MEMORY: Duration = Duration::from_secs(90);
 
@@ -29,17 +30,12 @@ pub(super) struct LinkState {
     pub borrowed: u8,
     /// How many requests it has left unanswered since its last answer.
     pub unanswered: u8,
-    /// The slots on which it wants announcements instead of shards, and those on which we told it so.
-    pub lazy: SlotSet,
-    pub told_lazy: SlotSet,
     /// When it may ask for recent digests again.
     pub join_after: Time,
     /// The last pause that it asked for.
     pub pause: Option<Pause>,
     /// One bit for each segment, the last one first: whether it went without it as a member.
     pub paused: u16,
-    /// Its record as a fellow.
-    pub contribution: Contribution,
     /// When it last sent any shard, and how often it was probed since.
     pub delivered: Option<Time>,
     pub probes: u8,
@@ -110,63 +106,33 @@ pub(crate) struct Ask {
     pub overdue: Time,
 }
 
-/// A link's wants for the two epochs that it named last.
-pub(super) type LastWants = [Option<(EpochName, ShardWants)>; 2];
+/// A value for each link, which is the default until it is changed.
+#[derive(Default)]
+pub(super) struct PerLink<T>(Vec<T>);
 
-impl Stream {
+impl<T: Clone + Default> PerLink<T> {
+    pub fn get(&self, link: LinkId) -> Option<&T> {
+        self.0.get(link)
+    }
+
+    pub fn at(&mut self, link: LinkId) -> &mut T {
+        if self.0.len() <= link {
+            self.0.resize(link + 1, T::default());
+        }
+        &mut self.0[link]
+    }
+
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.0.iter_mut()
+    }
+}
+
+impl StreamState {
     pub(super) fn link(&mut self, link: LinkId) -> &mut LinkState {
         if self.links.len() <= link {
             self.links.resize(link + 1, LinkState::default());
         }
         &mut self.links[link]
-    }
-
-    pub(super) fn wants(&mut self, link: LinkId) -> &mut LastWants {
-        if self.push.wants.len() <= link {
-            self.push.wants.resize(link + 1, [None; 2]);
-        }
-        &mut self.push.wants[link]
-    }
-
-    /// This link's number belongs to another peer now.
-    pub fn forget_link(&mut self, link: LinkId) {
-        self.forest.iter_mut().for_each(|it| it.remove(link));
-        *self.link(link) = LinkState::default();
-        *self.allowance(link) = self.push.first_allowance;
-        *self.wants(link) = [None; 2];
-        self.distrusted.remove(link);
-        self.push.subscribers.remove(link);
-        self.push.providers.remove(link);
-        for (_, segment) in self.window.range_mut(..SegmentNumber::MAX) {
-            segment.forget_link(link);
-        }
-    }
-
-    pub fn link_changed(&mut self, context: &mut PeerContext, link: LinkId, connected: bool) {
-        if std::mem::take(self.wants(link)) != [None; 2] {
-            self.count_refusals(context);
-        }
-        self.end_subscriptions(context, link);
-        // A member of the roster has a cluster to catch up from.
-        if context.is_listed(link) && !context.shares_slots(link) {
-            let allowance = self.allowance(link);
-            *allowance = (*allowance).min(1);
-        }
-        let state = self.link(link);
-        state.unanswered = 0;
-        (state.lazy, state.told_lazy) = (SlotSet::EMPTY, SlotSet::EMPTY);
-        let table = context.newest_table();
-        if !table.fellows.contains(&link) {
-            return;
-        }
-        if connected && !self.distrusts(link) {
-            self.push.relay_health.forget(table.slots_of(link));
-            if let Some(told) = self.push.told {
-                context.notify(link, self.wants_notice(context, told.wants));
-            }
-            self.join(context, link);
-        }
-        self.tell_wants(context);
     }
 
     /// Whether a link sent something false of this stream.
@@ -179,20 +145,75 @@ impl Stream {
         context.links.carries_shards(link) && !self.distrusts(link)
     }
 
+    /// Whether a link has sent a shard lately.
+    pub fn gives(&self, link: LinkId, now: Time) -> bool {
+        self.links.get(link).is_some_and(|state| state.gives(now))
+    }
+
+    pub fn unanswered(&self, link: LinkId) -> u8 {
+        self.links.get(link).map_or(0, |state| state.unanswered)
+    }
+
+    pub fn avoids(&self, link: LinkId, now: Time) -> bool {
+        self.links
+            .get(link)
+            .is_some_and(|state| now < state.avoid_until)
+    }
+}
+
+impl Stream {
+    /// This link's number belongs to another peer now.
+    pub fn forget_link(&mut self, link: LinkId) {
+        self.forest.iter_mut().for_each(|it| it.remove(link));
+        *self.state.link(link) = LinkState::default();
+        self.state.distrusted.remove(link);
+        self.push.forget_link(link);
+        for (_, segment) in self.state.window.range_mut(..SegmentNumber::MAX) {
+            segment.forget_link(link);
+        }
+    }
+
+    pub fn link_changed(&mut self, context: &mut PeerContext, link: LinkId, connected: bool) {
+        if std::mem::take(self.push.members.wants.at(link)) != [None; 2] {
+            self.push.members.count_refusals(&mut self.state, context);
+        }
+        self.end_subscriptions(context, link);
+        // A member of the roster has a cluster to catch up from.
+        if context.is_listed(link) && !context.shares_slots(link) {
+            let allowance = self.push.allowance(link);
+            *allowance = (*allowance).min(1);
+        }
+        self.state.link(link).unanswered = 0;
+        self.push.columns.forget_link(link);
+        let table = context.newest_table();
+        if !table.fellows.contains(&link) {
+            return;
+        }
+        if connected && !self.state.distrusts(link) {
+            self.push.members.relay_health.forget(table.slots_of(link));
+            if let Some(told) = self.push.members.told {
+                context.notify(link, self.state.wants_notice(context, told.wants));
+            }
+            self.join(context, link);
+        }
+        self.push.members.tell_wants(&mut self.state, context);
+    }
+
     /// Stops all dealings with a link in this stream, because it sent something that contradicts the source's
     /// signature. Honest peers check everything before they pass it on, and links are authenticated, so this never hits
     /// one of them.
     pub fn distrust(&mut self, context: &mut PeerContext, link: LinkId) {
-        if !self.distrusted.insert(link) {
+        if !self.state.distrusted.insert(link) {
             return;
         }
         self.push
+            .members
             .relay_health
             .distrust(context.newest_table().slots_of(link));
-        self.count_refusals(context);
+        self.push.members.count_refusals(&mut self.state, context);
         self.end_subscriptions(context, link);
         let mut waiting = Vec::new();
-        for (&number, segment) in self.window.range_mut(..SegmentNumber::MAX) {
+        for (&number, segment) in self.state.window.range_mut(..SegmentNumber::MAX) {
             if segment.disown(link) && segment.chase_at.is_some() {
                 // The round that a liar spoiled does not count; it can do that only once.
                 segment.rounds = segment.rounds.saturating_sub(1);
@@ -200,8 +221,8 @@ impl Stream {
             }
         }
         for number in waiting {
-            self.chase_at(number, context.now);
+            self.state.chase_at(number, context.now);
         }
-        self.tell_wants(context);
+        self.push.members.tell_wants(&mut self.state, context);
     }
 }

@@ -22,7 +22,6 @@
 //!   sender.
 
 mod budget;
-mod contribution;
 mod delivery;
 mod downlink;
 pub mod duty;
@@ -38,6 +37,7 @@ mod receive;
 mod reception;
 mod segment;
 mod source;
+mod state;
 mod streams;
 mod window;
 
@@ -53,7 +53,7 @@ use crate::{
         identity::PeerId,
         time::{Duration, Time},
     },
-    context::{PeerContext, links::LinkSet, report::StreamReport, slot_table::SlotTable},
+    context::{PeerContext, links::LinkSet, report::StreamReport},
     io::StopReason,
     message::ShardWants,
     network::view::{SegmentNumber, StreamNumber, View},
@@ -68,7 +68,6 @@ use push::Push;
 use rate::Rate;
 use segment::Segment;
 use source::Source;
-use std::sync::Arc;
 use window::Window;
 
 /// The most segments without a digest that may be begun.
@@ -92,13 +91,30 @@ pub struct Sizes {
 
 /// One stream, as one peer relays and receives it.
 pub(crate) struct Stream {
+    state: StreamState,
+    /// The certified rate, which is 0 once the publisher is removed, and the largest segment at that rate.
+    max_bits_per_s: u64,
+    max_segment_bytes: usize,
+    push: Push,
+    /// It replaces the coded push and its subscriptions.
+    forest: Option<Box<Forest>>,
+    joins_sent: u8,
+    /// How many segments had been played at the last look, and how many looks in a row found no new one.
+    heard: (u64, usize),
+    /// How long a segment takes from its first shard until it is restored.
+    completion: Estimate,
+    /// The certified rate, as a relay enforces it.
+    bucket: Bucket,
+    own: Source,
+    report: StreamReport,
+}
+
+/// What the parts of a stream share.
+struct StreamState {
     number: StreamNumber,
     source: PeerId,
     n: u8,
     k: u8,
-    /// The certified rate, which is 0 once the publisher is removed, and the largest segment at that rate.
-    max_bits_per_s: u64,
-    max_segment_bytes: usize,
     window: Window,
     /// The newest segment whose digest was verified.
     newest: Option<SegmentNumber>,
@@ -108,70 +124,41 @@ pub(crate) struct Stream {
     links: Vec<LinkState>,
     /// The links that sent something false.
     distrusted: LinkSet,
-    push: Push,
-    /// It replaces the coded push and its subscriptions.
-    forest: Option<Box<Forest>>,
     rate: Rate,
     downlink: Downlink,
     /// When a segment was last decoded.
     decoded_at: Option<Time>,
     /// Whether the content is wanted here.
     watching: bool,
-    joins_sent: u8,
-    /// When a provider may be asked for recent digests again.
-    join_at: Time,
-    /// How many segments had been played at the last look, and how many looks in a row found no new one.
-    heard: (u64, usize),
-    /// How long a segment takes from its first shard until it is restored, and how long a request takes.
-    completion: Estimate,
+    /// How long a request takes.
     answer: Estimate,
-    /// The certified rate, as a relay enforces it.
-    bucket: Bucket,
     playout: Playout,
-    own: Source,
     stopped: Option<StopReason>,
     /// When something is due next.
     wake: Time,
-    report: StreamReport,
+    /// Whether a forest carries the stream, so that the coded push rests.
+    has_forest: bool,
 }
 
 impl Stream {
     pub fn new(number: StreamNumber, view: &View, publish_from: SegmentNumber) -> Stream {
         let parameters = &view.parameters;
         let publisher = view.publishers[usize::from(number)];
-        let ms = Duration::from_millis;
         let burst = parameters.segment() * (WINDOW as u32 + 8);
         Stream {
-            number,
-            source: publisher.stream,
-            n: parameters.n,
-            k: parameters.k,
+            state: StreamState::new(number, view),
             max_bits_per_s: publisher.max_bits_per_s,
             max_segment_bytes: parameters.max_segment_bytes(publisher.max_bits_per_s),
-            window: Window::default(),
-            newest: None,
-            parity: 0,
-            links: Vec::new(),
-            distrusted: LinkSet::default(),
             push: Push::new(view),
             forest: None,
-            rate: Rate::new(parameters.segment()),
-            downlink: Downlink::default(),
-            decoded_at: None,
-            watching: false,
             joins_sent: 0,
-            join_at: Time::ZERO,
             heard: (0, 0),
             completion: Stream::first_completion(false),
-            answer: Estimate::new(ms(250), ms(60), ms(500)),
             bucket: Bucket::for_stream(publisher.max_bits_per_s, burst),
-            playout: Playout::default(),
             own: Source::new(
                 publish_from,
                 Bucket::for_stream(publisher.max_bits_per_s, burst),
             ),
-            stopped: None,
-            wake: Time::NEVER,
             report: StreamReport::default(),
         }
     }
@@ -187,14 +174,15 @@ impl Stream {
 
     pub fn report(&self) -> StreamReport {
         StreamReport {
-            newest: self.newest,
+            newest: self.state.newest,
             buffered: self
+                .state
                 .window
                 .values()
                 .filter(|segment| segment.restored() && !segment.played)
                 .count(),
-            silent_slots: self.push.relay_health.silent().iter().collect(),
-            stopped: self.stopped.as_ref().map(StopReason::to_string),
+            silent_slots: self.push.members.relay_health.silent().iter().collect(),
+            stopped: self.state.stopped.as_ref().map(StopReason::to_string),
             ..self.report.clone()
         }
     }
@@ -202,98 +190,88 @@ impl Stream {
     pub fn sizes(&self, context: &PeerContext) -> Sizes {
         let streams_max = WINDOW as usize + 1 + AHEAD;
         Sizes {
-            segments: self.window.len(),
+            segments: self.state.window.len(),
             segments_max: streams_max,
-            held_shards: self.window.held(),
+            held_shards: self.state.window.held(),
             held_shards_max: streams_max * usize::from(context.view.parameters.n),
         }
     }
 
     /// When something is due next.
     pub fn next_wake(&self) -> Time {
-        self.wake
-    }
-
-    fn wake_at(&mut self, at: Time) {
-        self.wake = self.wake.min(at);
+        self.state.wake
     }
 
     /// Carries out everything that is due.
     pub fn act(&mut self, context: &mut PeerContext) {
-        if self.wake > context.now {
+        if self.state.wake > context.now {
             return;
         }
-        self.wake = Time::NEVER;
+        self.state.wake = Time::NEVER;
         self.follow_network(context);
-        let (due, next) = self.window.due(context.now);
-        self.wake_at(next);
+        let (due, next) = self.state.window.due(context.now);
+        self.state.wake_at(next);
         for number in due {
-            self.graft(context, number);
-            self.fill_across(context, number);
-            if self.judge(context, number) {
-                self.count_given(context, number);
+            self.push.columns.graft(&mut self.state, context, number);
+            self.push
+                .columns
+                .fill_across(&mut self.state, context, number);
+            if self.push.members.judge(&mut self.state, context, number) {
+                self.push
+                    .members
+                    .count_given(&mut self.state, context, number);
             }
             self.chase(context, number);
-            self.window.note(number);
+            self.state.window.note(number);
         }
         self.drop_unknown(context);
         self.play(context);
-        self.tell_wants(context);
+        self.push.members.tell_wants(&mut self.state, context);
         self.review(context);
     }
 
     /// The newest verified digest of the stream, to show to others.
     pub fn head(&self) -> Option<Claim> {
-        self.claim(self.newest?)
+        self.claim(self.state.newest?)
     }
 
     pub fn claim(&self, number: SegmentNumber) -> Option<Claim> {
-        Some(self.window.get(&number)?.digest.as_ref()?.claim())
-    }
-
-    pub(super) fn is_source(&self, context: &PeerContext) -> bool {
-        context.me == self.source
-    }
-
-    /// How the shards of a segment are dealt to slots, and the slots to links.
-    fn plan<'a>(
-        &'a self,
-        context: &'a PeerContext,
-        number: SegmentNumber,
-    ) -> (Rotation, &'a Arc<SlotTable>) {
-        match self.window.get(&number) {
-            Some(segment) => (segment.rotation, &segment.table),
-            None => {
-                let rotation = rotation_of(context, self.number, number);
-                (rotation, context.table(self.number, number))
-            }
-        }
+        Some(self.state.window.get(&number)?.digest.as_ref()?.claim())
     }
 
     /// The state of a segment; begins it if there is none.
     fn segment(&mut self, context: &PeerContext, number: SegmentNumber) -> &mut Segment {
-        let place = match self.window.place(number) {
+        let place = match self.state.window.place(number) {
             Ok(place) => place,
             Err(place) => {
                 let segment = self.begin_segment(context, number);
-                self.window.insert(place, segment);
+                self.state.window.insert(place, segment);
                 place
             }
         };
-        self.window.at_mut(place)
+        self.state.window.at_mut(place)
     }
 
     fn begin_segment(&mut self, context: &PeerContext, number: SegmentNumber) -> Segment {
-        self.listen(context);
-        let (rotation, table) = self.plan(context, number);
-        let wants = self.told_of(table).unwrap_or_else(|| ShardWants {
-            silent: table.slots_of_source(self.number),
-            ..ShardWants::default()
-        });
+        self.push.members.listen(&self.state, context);
+        let (rotation, table) = self.state.plan(context, number);
+        let wants = self
+            .push
+            .members
+            .told_of(table)
+            .unwrap_or_else(|| ShardWants {
+                silent: table.slots_of_source(self.state.number),
+                ..ShardWants::default()
+            });
         let table = table.clone();
         // Nobody owes anything to a peer that is not a member yet, or any more.
         let member = table.is_member(context.me);
-        let judges = member || self.push.served_from.is_some_and(|first| first <= number);
+        let judges = member
+            || self
+                .push
+                .members
+                .served_from
+                .is_some_and(|first| first <= number);
         let mut segment = Segment::new(
             number,
             table,
@@ -309,43 +287,37 @@ impl Stream {
             segment.arrivals.expected = grants
                 .map(|(link, slots)| (link, rotation.shards(slots)))
                 .collect();
-            let at = match forest.supply().len() < self.k {
+            let at = match forest.supply().len() < self.state.k {
                 true => context.now + SHORT_OF_RELAYS,
                 false => segment.late_at,
             };
-            segment.chase_at = self.watching.then_some(at);
-            self.wake_at(at);
-        } else if self.watching && (member || context.may_visit) && context.me != self.source {
-            let grace = match self.push.relay_health.knows() {
+            segment.chase_at = self.state.watching.then_some(at);
+            self.state.wake_at(at);
+        } else if self.state.watching
+            && (member || context.may_visit)
+            && context.me != self.state.source
+        {
+            let grace = match self.push.members.relay_health.knows() {
                 true => receive::GRACE,
                 false => receive::FIRST_GRACE,
             };
             segment.judge_at = judges.then_some(segment.late_at + grace);
             // With fewer relays than needed shards, waiting is of no use.
-            let enough = self.expected(context, &segment, self.parity).len() >= self.k;
+            let enough = self
+                .push
+                .expected(&self.state, context, &segment, self.state.parity)
+                .len()
+                >= self.state.k;
             let at = if enough {
                 segment.late_at
             } else {
                 context.now + SHORT_OF_RELAYS
             };
             segment.chase_at = Some(at);
-            self.wake = self.wake.min(at);
+            self.state.wake = self.state.wake.min(at);
         }
-        self.wake = self.wake.min(context.now + playout::PATIENCE);
-        if std::mem::take(&mut self.push.asked_early) {
-            for (link, state) in self.links.iter_mut().enumerate() {
-                // Segments may begin out of order; a request for one that never began serves no other.
-                let of_no_use = |early: SegmentNumber| early + (AHEAD as u64) < number;
-                let begun = |&mut (early, _): &mut _| early == number || of_no_use(early);
-                if let Some((early, shards)) = state.early.take_if(begun)
-                    && early == number
-                {
-                    segment.exchange(link).waits_for = shards;
-                    segment.awaited = true;
-                }
-                self.push.asked_early |= state.early.is_some();
-            }
-        }
+        self.state.wake = self.state.wake.min(context.now + playout::PATIENCE);
+        self.push.take_early_requests(&mut self.state, &mut segment);
         segment
     }
 }

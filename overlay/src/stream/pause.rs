@@ -6,15 +6,10 @@
 //! * **excuse**: a member has gone without a quarter of the last 16 segments, and has delivered something within memory → it
 //!   is not refused for what it misses. A free rider gets this excuse too, at the same price.
 
-use super::{
-    Stream, WINDOW,
-    link::{MEMORY, Pause},
-    receive::NUMBER_MAX,
-    window::Window,
-};
+use super::{Stream, StreamState, WINDOW, link::Pause, state::NUMBER_MAX, window::Window};
 use crate::{
     base::set::SlotSet,
-    context::{PeerContext, links::LinkId, slot_table::SlotTable},
+    context::{links::LinkId, slot_table::SlotTable},
     io::Refusal,
     network::view::SegmentNumber,
 };
@@ -40,27 +35,16 @@ impl Stream {
         if from > NUMBER_MAX {
             return Err(Refusal::OutOfWindow);
         }
-        self.link(link).pause = Some(Pause { from, resume });
+        self.state.link(link).pause = Some(Pause { from, resume });
         Ok(())
     }
+}
 
+impl StreamState {
     /// Whether a link wants nothing pushed of a segment.
     pub(super) fn has_paused(&self, link: LinkId, number: SegmentNumber) -> bool {
         let pause = self.links.get(link).and_then(|state| state.pause);
         pause.is_some_and(|pause| pause.covers(&self.window, number))
-    }
-
-    /// Records which members go without the newest segment, and excuses them.
-    pub(super) fn note_pauses(&mut self, context: &PeerContext, newest: SegmentNumber) {
-        for &link in &context.newest().fellows {
-            let has_paused = self.has_paused(link, newest);
-            let state = self.link(link);
-            state.paused = state.paused << 1 | u16::from(has_paused);
-            let has_delivered = state.delivered.is_some_and(|at| context.now < at + MEMORY);
-            if state.paused.count_ones() >= u16::BITS / 4 && has_delivered {
-                state.contribution.excuse(newest);
-            }
-        }
     }
 
     /// The slots of members that pause, if they are few enough to be bypassed.

@@ -58,30 +58,30 @@ impl Stream {
 
     /// Hands out the segments that are due, in order, and skips those that are too late.
     pub(super) fn play(&mut self, context: &mut PeerContext) {
-        if !self.watching || self.stopped.is_some() {
+        if !self.state.watching || self.state.stopped.is_some() {
             return;
         }
-        if self.playout.cursor.is_none() {
+        if self.state.playout.cursor.is_none() {
             self.choose_beginning(context);
         }
-        while let Some(cursor) = self.playout.cursor {
+        while let Some(cursor) = self.state.playout.cursor {
             if self.is_cut_off(context, cursor) {
                 self.leave_out(context, cursor);
-                self.playout.cursor = Some(cursor + 1);
+                self.state.playout.cursor = Some(cursor + 1);
             } else if self.play_one(context, cursor) {
-                self.playout.cursor = Some(cursor + 1);
+                self.state.playout.cursor = Some(cursor + 1);
             } else if let Some(start) = self.beginning_after(cursor) {
                 // The source began again here; the numbers before were never used.
-                self.playout.cursor = Some(start);
-                self.playout.discontinuity = true;
+                self.state.playout.cursor = Some(start);
+                self.state.playout.discontinuity = true;
             } else if let Some(start) = self.later_beginning(cursor) {
-                for (_, past) in self.window.range_mut(..start) {
+                for (_, past) in self.state.window.range_mut(..start) {
                     past.played = true;
                 }
-                self.playout.cursor = Some(start);
+                self.state.playout.cursor = Some(start);
             } else if self.given_up(context, cursor) {
                 self.leave_out(context, cursor);
-                self.playout.cursor = Some(cursor + 1);
+                self.state.playout.cursor = Some(cursor + 1);
             } else {
                 return;
             }
@@ -92,56 +92,72 @@ impl Stream {
     /// must owe it that segment: earlier ones are governed by epochs without this peer. If it has waited for the
     /// source's grant, it begins with a segment that the grant covers.
     fn choose_beginning(&mut self, context: &mut PeerContext) {
-        let (Some(first), Some(newest)) = (self.playout.first_digest, self.newest) else {
+        let (Some(first), Some(newest)) = (self.state.playout.first_digest, self.state.newest)
+        else {
             return;
         };
         let header = |stream: &Stream, number: SegmentNumber| {
-            Some(*stream.window.get(&number)?.digest.as_ref()?.header())
+            Some(*stream.state.window.get(&number)?.digest.as_ref()?.header())
         };
         let begins_now = header(self, newest).is_some_and(|header| header.previous.is_none());
-        if !begins_now && context.now < first + GATHER && !self.is_source(context) {
-            return self.wake_at(first + GATHER);
+        if !begins_now && context.now < first + GATHER && !self.state.is_source(context) {
+            return self.state.wake_at(first + GATHER);
         }
         let recent = newest.saturating_sub(RECENT);
         // Whoever was there when the source began plays from there.
         let is_beginning = |number| header(self, number).is_some_and(|it| it.previous.is_none());
         if context.now >= first + ADMISSION || (recent..=newest).any(is_beginning) {
-            self.playout.waited_until = None;
-        } else if self.waits_for_source(context) {
-            self.playout.waited_until = Some(context.now);
-            return self.wake_at(first + ADMISSION);
+            self.state.playout.waited_until = None;
+        } else if self
+            .push
+            .providers
+            .waits_for_source(&self.state, &self.push.members, context)
+        {
+            self.state.playout.waited_until = Some(context.now);
+            return self.state.wake_at(first + ADMISSION);
         }
         let begun = |number: &SegmentNumber| {
             *number >= recent
                 && header(self, *number).is_some_and(|header| header.previous.is_none())
         };
-        let is_owed = |number: &SegmentNumber| match self.playout.waited_until {
-            Some(until) => self.window.get(number).is_some_and(|segment| {
-                let is_pushed = !segment.arrivals.came.is_empty() || self.is_served(context);
+        let is_owed = |number: &SegmentNumber| match self.state.playout.waited_until {
+            Some(until) => self.state.window.get(number).is_some_and(|segment| {
+                let is_pushed = !segment.arrivals.came.is_empty()
+                    || self.push.providers.is_served(&self.state, context);
                 segment.first_seen > until && is_pushed
             }),
-            None => context.may_visit || context.table(self.number, *number).is_member(context.me),
+            None => {
+                context.may_visit
+                    || context
+                        .table(self.state.number, *number)
+                        .is_member(context.me)
+            }
         };
         let can_start = |number: &SegmentNumber| {
             header(self, *number).is_some_and(|header| header.random_access) && is_owed(number)
         };
-        let mut known = self.window.keys();
+        let mut known = self.state.window.keys();
         let start = known
             .clone()
             .find(|&number| begun(number) && is_owed(number))
             .or_else(|| known.rfind(|&number| can_start(number)));
         let Some(start) = start.copied() else { return };
         drop(known);
-        self.playout.cursor = Some(start);
-        self.playout.since = context.now;
-        for past in self.window.range_mut(..start) {
+        self.state.playout.cursor = Some(start);
+        self.state.playout.since = context.now;
+        for past in self.state.window.range_mut(..start) {
             past.1.played = true;
         }
         for number in start..=newest {
             self.segment(context, number);
         }
         // This includes segments that began before anybody watched here, and have no digest yet.
-        let begun: Vec<SegmentNumber> = self.window.range(start..).map(|(&at, _)| at).collect();
+        let begun: Vec<SegmentNumber> = self
+            .state
+            .window
+            .range(start..)
+            .map(|(&at, _)| at)
+            .collect();
         for number in begun {
             let segment = self.segment(context, number);
             segment.backlog |= number < newest;
@@ -149,49 +165,53 @@ impl Stream {
             let begun_unwatched = segment.chase_at.is_none();
             // A relay may hold enough shards already; then no other arrives that would make it restore the segment.
             self.restore(context, number);
-            if self.window.get(&number).is_none_or(Segment::restored) {
+            if self.state.window.get(&number).is_none_or(Segment::restored) {
                 continue;
             }
             if backlog {
-                self.chase_at(number, context.now);
+                self.state.chase_at(number, context.now);
             } else if begun_unwatched {
                 // Nobody owes this segment to the peer, so no time was set for requesting it.
-                self.chase_at(number, late_at);
+                self.state.chase_at(number, late_at);
             }
         }
     }
 
     /// Whether a short downlink has ended the group of pictures at or before this segment.
     fn is_cut_off(&self, context: &PeerContext, number: SegmentNumber) -> bool {
-        self.downlink.is_short(context.now)
-            && match self.window.get(&number).filter(|it| it.restored()) {
-                Some(segment) => self.playout.discontinuity && !segment.is_keyframe(),
+        self.state.downlink.is_short(context.now)
+            && match self.state.window.get(&number).filter(|it| it.restored()) {
+                Some(segment) => self.state.playout.discontinuity && !segment.is_keyframe(),
                 None => self.keyframe_after(number).is_some(),
             }
     }
 
     /// The next decoded segment that a decoder can start with.
     fn keyframe_after(&self, cursor: SegmentNumber) -> Option<&Segment> {
-        let mut later = self.window.range(cursor..).map(|(_, segment)| segment);
+        let mut later = self
+            .state
+            .window
+            .range(cursor..)
+            .map(|(_, segment)| segment);
         later.find(|segment| segment.restored() && segment.is_keyframe())
     }
 
     fn play_one(&mut self, context: &mut PeerContext, number: SegmentNumber) -> bool {
-        let Some(segment) = self.window.get_mut(&number) else {
+        let Some(segment) = self.state.window.get_mut(&number) else {
             return false;
         };
         let (Some(payload), Some(digest)) = (segment.payload(), &segment.digest) else {
             return false;
         };
         segment.played = true;
-        self.playout.has_played = true;
+        self.state.playout.has_played = true;
         let header = digest.header();
         let played = Played {
-            stream: self.number,
+            stream: self.state.number,
             number,
             payload,
             random_access: header.random_access,
-            discontinuity: std::mem::take(&mut self.playout.discontinuity),
+            discontinuity: std::mem::take(&mut self.state.playout.discontinuity),
             cut_unix_ms: header.cut_unix_ms,
         };
         self.report.delivered += 1;
@@ -202,13 +222,14 @@ impl Stream {
 
     /// A decoded segment to begin with instead, while a newcomer still waits for segments from before its time.
     fn later_beginning(&self, cursor: SegmentNumber) -> Option<SegmentNumber> {
-        let waits = !self.playout.has_played && self.window.get(&cursor)?.backlog;
+        let waits = !self.state.playout.has_played && self.state.window.get(&cursor)?.backlog;
         waits.then(|| Some(self.keyframe_after(cursor)?.number))?
     }
 
     /// The segment at which the source began again, if no digest of this one was ever seen.
     fn beginning_after(&self, cursor: SegmentNumber) -> Option<SegmentNumber> {
         if self
+            .state
             .window
             .get(&cursor)
             .is_some_and(|segment| segment.digest.is_some())
@@ -216,6 +237,7 @@ impl Stream {
             return None;
         }
         let (&next, segment) = self
+            .state
             .window
             .range(cursor..)
             .find(|(_, segment)| segment.digest.is_some())?;
@@ -225,24 +247,27 @@ impl Stream {
 
     /// Whether a segment has been waited for long enough.
     fn given_up(&mut self, context: &PeerContext, cursor: SegmentNumber) -> bool {
-        let known = self.newest.is_some_and(|newest| cursor <= newest);
-        let Some((_, segment)) = self.window.range(cursor..).next().filter(|_| known) else {
+        let known = self.state.newest.is_some_and(|newest| cursor <= newest);
+        let Some((_, segment)) = self.state.window.range(cursor..).next().filter(|_| known) else {
             return false;
         };
-        let is_old = self.newest.is_some_and(|newest| newest - cursor >= OUTAGE);
-        let wait = match is_old && self.playout.has_played {
+        let is_old = self
+            .state
+            .newest
+            .is_some_and(|newest| newest - cursor >= OUTAGE);
+        let wait = match is_old && self.state.playout.has_played {
             true => PATIENCE / 2,
             false => PATIENCE,
         };
-        let until = segment.first_seen.max(self.playout.since) + wait;
+        let until = segment.first_seen.max(self.state.playout.since) + wait;
         let keyframe = self
             .keyframe_after(cursor)
-            .filter(|_| self.playout.has_played);
+            .filter(|_| self.state.playout.has_played);
         let until = keyframe.map_or(until, |next| {
             until.min(next.first_seen + self.hold_up(segment))
         });
         if context.now < until {
-            self.wake_at(until);
+            self.state.wake_at(until);
         }
         context.now >= until
     }
@@ -250,47 +275,55 @@ impl Stream {
     /// Live video counts for more than a newcomer's first segments, those after a gap, or the last ones before an outage.
     fn hold_up(&self, missing: &Segment) -> Duration {
         let skipped = self
+            .state
             .window
             .values()
             .filter(|it| it.played && !it.restored());
-        match missing.backlog || self.playout.discontinuity || skipped.count() as u64 > OUTAGE / 2 {
+        match missing.backlog
+            || self.state.playout.discontinuity
+            || skipped.count() as u64 > OUTAGE / 2
+        {
             true => HOLD_UP / 4,
             false => HOLD_UP,
         }
     }
 
     fn leave_out(&mut self, context: &mut PeerContext, number: SegmentNumber) {
-        if let Some(segment) = self.window.get_mut(&number) {
+        if let Some(segment) = self.state.window.get_mut(&number) {
             segment.played = true;
         }
         self.report.skipped += 1;
-        self.playout.has_played = true;
-        if std::mem::replace(&mut self.playout.discontinuity, true) {
-            self.excuse_outage(context);
+        self.state.playout.has_played = true;
+        if std::mem::replace(&mut self.state.playout.discontinuity, true) {
+            self.push.members.excuse_outage(&self.state, context);
             self.note_outage(context);
             if self
+                .state
                 .window
                 .get(&number)
                 .is_some_and(|it| it.at_hand().is_empty() && !it.backlog)
             {
-                self.push.relay_health.note_short_source(context.now);
+                self.push
+                    .members
+                    .relay_health
+                    .note_short_source(context.now);
             }
         }
         context.event(Event::Skipped {
-            stream: self.number,
+            stream: self.state.number,
             segment: number,
         });
     }
 
     /// Skips segments that have left the window.
     pub(super) fn play_from(&mut self, context: &mut PeerContext, first: SegmentNumber) {
-        let Some(cursor) = self.playout.cursor.filter(|&cursor| cursor < first) else {
+        let Some(cursor) = self.state.playout.cursor.filter(|&cursor| cursor < first) else {
             return;
         };
         // After a long absence most missing segments are not reported one by one.
         for number in cursor.max(first.saturating_sub(WINDOW))..first {
             self.leave_out(context, number);
         }
-        self.playout.cursor = Some(first);
+        self.state.playout.cursor = Some(first);
     }
 }

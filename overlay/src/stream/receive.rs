@@ -2,7 +2,8 @@
 //! shards are verified the segment is restored, and the relays that owed it are judged.
 
 use super::{
-    AHEAD, Stream, WINDOW,
+    Stream, WINDOW,
+    push::slot_now,
     segment::{Exchange, Segment, Taken},
 };
 use crate::{
@@ -19,8 +20,6 @@ use crate::{
 use bytes::Bytes;
 use std::sync::Arc;
 
-/// The largest number of a segment: far beyond any stream, so that arithmetic on numbers cannot overflow.
-pub(super) const NUMBER_MAX: SegmentNumber = 1 << 48;
 /// A relay may deliver this long after its shard was late without being recorded as silent. Newcomers, which do not
 /// know yet when a shard is late, wait longer.
 pub(super) const GRACE: Duration = Duration::from_millis(100);
@@ -56,10 +55,17 @@ impl Stream {
         shard: u8,
         bytes: Bytes,
     ) -> Result<(), Refusal> {
-        self.check_window(number)?;
+        self.state.check_window(number)?;
         let given = self.check_owed(context, from, number, shard, bytes.len())?;
         // In a forest no list of leaves would come, and a forgery would count as a delivery.
-        if self.forest.is_some() && self.window.get(&number).and_then(Segment::leaves).is_none() {
+        if self.forest.is_some()
+            && self
+                .state
+                .window
+                .get(&number)
+                .and_then(Segment::leaves)
+                .is_none()
+        {
             return Err(Refusal::NotOwed);
         }
         let segment = self.segment(context, number);
@@ -73,7 +79,7 @@ impl Stream {
         }
         match taken {
             Taken::Verified => self.on_verified(context, number, ShardSet::one(shard)),
-            Taken::Held => self.chase_list_if_due(context, number),
+            Taken::Held => self.state.chase_list_if_due(context, number),
             Taken::Duplicate | Taken::Mismatch => return Err(Refusal::Duplicate),
         }
         Ok(())
@@ -89,9 +95,9 @@ impl Stream {
         bytes: Bytes,
     ) -> Result<(), Refusal> {
         let number = signed.header.segment;
-        self.check_not_past(number)?;
+        self.state.check_not_past(number)?;
         let given = self.check_owed(context, from, number, shard, bytes.len())?;
-        let known = self.window.get_mut(&number);
+        let known = self.state.window.get_mut(&number);
         if let Some(segment) = known
             .filter(|segment| segment.have.contains(shard) && segment.signed() == Some(&signed))
         {
@@ -100,7 +106,9 @@ impl Stream {
             }
             // A sender is not superfluous just because this peer restored the shard itself.
             if self.note_given(context, number, given) && self.forest.is_none() {
-                self.prune(context, from, given.slot);
+                self.push
+                    .columns
+                    .prune(&self.state, context, from, given.slot);
             }
             return Err(Refusal::Duplicate);
         }
@@ -110,7 +118,7 @@ impl Stream {
             Proof::Leaves(leaves) => self.tree_over(context, leaves),
         };
         let root = match (&proof, &tree) {
-            (Proof::Path(path), _) => root_of_path(own, shard, path, self.n),
+            (Proof::Path(path), _) => root_of_path(own, shard, path, self.state.n),
             (Proof::Leaves(leaves), Some(tree)) if leaves[usize::from(shard)] == own => {
                 Some(tree.root())
             }
@@ -125,7 +133,7 @@ impl Stream {
         let segment = self.segment(context, number);
         let listed = tree.is_some_and(|tree| segment.list(tree));
         segment.take_proven(shard, bytes, proof);
-        self.link(from).gave = Some(context.now);
+        self.state.link(from).gave = Some(context.now);
         if listed {
             self.on_list(context, number);
         }
@@ -140,11 +148,11 @@ impl Stream {
         leaves: Hashes,
     ) -> Result<(), Refusal> {
         let number = signed.header.segment;
-        self.check_not_past(number)?;
+        self.state.check_not_past(number)?;
         let same = |segment: &Segment| {
             segment.leaves() == Some(&leaves) && segment.signed() == Some(&signed)
         };
-        if self.window.get(&number).is_some_and(same) {
+        if self.state.window.get(&number).is_some_and(same) {
             return Err(Refusal::Duplicate);
         }
         let tree = self.tree_over(context, &leaves).ok_or(Refusal::Mismatch)?;
@@ -156,41 +164,7 @@ impl Stream {
     }
 
     fn tree_over(&self, context: &PeerContext, leaves: &Hashes) -> Option<Arc<Tree>> {
-        (leaves.len() == usize::from(self.n)).then(|| context.ops.tree(leaves))
-    }
-
-    pub(super) fn check_not_past(&self, number: SegmentNumber) -> Result<(), Refusal> {
-        if self.stopped.is_some() {
-            return Err(Refusal::Stopped);
-        }
-        let past = self
-            .newest
-            .is_some_and(|newest| number < newest.saturating_sub(WINDOW));
-        if past || number > NUMBER_MAX {
-            return Err(Refusal::OutOfWindow);
-        }
-        Ok(())
-    }
-
-    /// Whether shards of a segment are accepted, even if its digest is not known yet.
-    pub(super) fn check_window(&self, number: SegmentNumber) -> Result<(), Refusal> {
-        self.check_not_past(number)?;
-        if self.window.contains_key(&number) {
-            return Ok(());
-        }
-        let far = self
-            .newest
-            .is_some_and(|newest| number > newest.saturating_add(AHEAD as u64));
-        let ahead = self.newest.map_or(0, |newest| newest + 1);
-        let begun = self.window.range(ahead..);
-        let begun = begun
-            .filter(|(_, segment)| segment.digest.is_none())
-            .count();
-        if far || begun >= AHEAD {
-            Err(Refusal::OutOfWindow)
-        } else {
-            Ok(())
-        }
+        (leaves.len() == usize::from(self.state.n)).then(|| context.ops.tree(leaves))
     }
 
     /// Checks that the sender owed this shard, or was asked for it.
@@ -202,25 +176,25 @@ impl Stream {
         shard: u8,
         len: usize,
     ) -> Result<Given, Refusal> {
-        if shard >= self.n {
+        if shard >= self.state.n {
             return Err(Refusal::Malformed);
         }
         if len > context.coder.shard_len(self.max_segment_bytes) {
             return Err(too_large(context, Refusal::Malformed));
         }
         // A segment that has not begun is judged as if it had; only accepted shards begin one.
-        let known = self.window.get(&number);
-        let (rotation, table) = self.plan(context, number);
+        let known = self.state.window.get(&number);
+        let (rotation, table) = self.state.plan(context, number);
         let slot = rotation.slot(shard);
         let source = || {
             (table.mine.contains(slot) || self.forest.is_some())
-                && context.links.peer(from) == self.source
+                && context.links.peer(from) == self.state.source
         };
         let owed = table.relays(from, slot) || source();
-        let subscribed = self.is_subscribed(from, slot, context.now);
+        let subscribed = self.state.is_subscribed(from, slot, context.now);
         // Members of earlier versions stand in for silent slots unasked.
         let substituted = || {
-            let told = self.told_of(table);
+            let told = self.push.members.told_of(table);
             let told = told.map_or(SlotSet::EMPTY, |told| told.silent);
             let then = known.map_or(told, |segment| segment.wants.silent);
             told.union(then).contains(slot) && table.fellows.contains(&from)
@@ -248,14 +222,14 @@ impl Stream {
             subscribed,
         } = given;
         let has_forest = self.forest.is_some();
-        let state = self.link(from);
+        let state = self.state.link(from);
         // The first shard over a connection takes longest.
         if state.delivered.is_none() && has_forest {
             state.avoid_until = Time::ZERO;
             state.failures = 0;
         }
         (state.delivered, state.probes, state.has_failed_probes) = (Some(context.now), 0, false);
-        let Some(segment) = self.window.get_mut(&number) else {
+        let Some(segment) = self.state.window.get_mut(&number) else {
             return false;
         };
         // A provider's probe may overtake the shard that it asks for, and has to be answered all the same.
@@ -270,22 +244,22 @@ impl Stream {
         }
         // An answer that arrives after another one was requested as well.
         if owed && !subscribed && !segment.asked(from, shard) {
-            self.push.served_from.get_or_insert(number);
+            self.push.members.served_from.get_or_insert(number);
             self.push.providers.served(context.now);
         }
         if let Some(ask) = segment.asks.get(&shard).filter(|ask| ask.of == from) {
-            self.answer.sample(context.now.since(ask.at));
+            self.state.answer.sample(context.now.since(ask.at));
             segment.asks.remove(&shard);
-            if let Some(state) = self.links.get_mut(from) {
+            if let Some(state) = self.state.links.get_mut(from) {
                 state.unanswered = 0;
             }
         }
         let again = owed && !segment.gave.insert(slot);
-        if owed && let Some(slot) = Stream::slot_now(context, &segment.table, slot) {
-            self.push.relay_health.gave(slot, context.now);
+        if owed && let Some(slot) = slot_now(context, &segment.table, slot) {
+            self.push.members.relay_health.gave(slot, context.now);
         }
         if segment.most_given_at.is_none() {
-            let expected = segment.rotation.owed(&segment.wants, self.parity);
+            let expected = segment.rotation.owed(&segment.wants, self.state.parity);
             let given = segment.rotation.shards(segment.gave).intersection(expected);
             if given.len() >= expected.len() - expected.len() / 4 {
                 segment.most_given_at = Some(context.now);
@@ -299,6 +273,7 @@ impl Stream {
         let header = claim.signed.header;
         let number = header.segment;
         if let Some(known) = self
+            .state
             .window
             .get(&number)
             .and_then(|segment| segment.digest.as_ref())
@@ -317,8 +292,8 @@ impl Stream {
         if length > self.max_segment_bytes {
             return Err(too_large(context, Refusal::Mismatch));
         }
-        let fits = length > 0 && header.parity <= self.n - self.k;
-        if !fits || !claim.verify(self.source, context.network(), &*context.verifier) {
+        let fits = length > 0 && header.parity <= self.state.n - self.state.k;
+        if !fits || !claim.verify(self.state.source, context.network(), &*context.verifier) {
             return Err(Refusal::Mismatch);
         }
         for (near, reversed) in [
@@ -326,7 +301,7 @@ impl Stream {
             (number.checked_add(1), true),
         ] {
             let digest = near
-                .and_then(|near| self.window.get(&near))
+                .and_then(|near| self.state.window.get(&near))
                 .and_then(|segment| segment.digest.as_ref());
             let Some(near) = digest.map(Digest::claim) else {
                 continue;
@@ -357,8 +332,8 @@ impl Stream {
     pub(super) fn begin(&mut self, context: &mut PeerContext, digest: Digest) {
         let header = *digest.header();
         let number = header.segment;
-        let newest = self.newest;
-        let expected_at = self.expected_at(context, &header);
+        let newest = self.state.newest;
+        let expected_at = self.state.expected_at(context, &header);
         if newest < Some(number) {
             self.follow_source(context, &header);
         }
@@ -366,14 +341,17 @@ impl Stream {
         segment.digest = Some(digest);
         segment.expected_at = segment.expected_at.min(expected_at);
         if newest.is_none_or(|newest| number > newest) {
-            self.newest = Some(number);
-            self.parity = header.parity;
-            self.rate.note_segment(&header, context.now);
-            self.note_pauses(context, number);
-            self.refill_allowances(context, number);
+            self.state.newest = Some(number);
+            self.state.parity = header.parity;
+            self.state.rate.note_segment(&header, context.now);
+            self.push
+                .members
+                .note_pauses(&mut self.state, context, number);
+            self.push
+                .refill_allowances(&mut self.state, context, number);
             // The segments in between were missed altogether; they are requested like any others.
             if let Some(newest) =
-                newest.filter(|_| self.playout.begun() && header.previous.is_some())
+                newest.filter(|_| self.state.playout.begun() && header.previous.is_some())
             {
                 for missed in (newest + 1).max(number.saturating_sub(WINDOW))..number {
                     self.segment(context, missed);
@@ -381,20 +359,20 @@ impl Stream {
             }
             self.forget_past(context, number.saturating_sub(WINDOW));
         }
-        self.playout.on_digest(context.now);
+        self.state.playout.on_digest(context.now);
         self.play(context);
     }
 
     fn forget_past(&mut self, context: &mut PeerContext, first: SegmentNumber) {
-        self.window.forget(..first);
+        self.state.window.forget(..first);
         self.play_from(context, first);
     }
 
     /// Drops segments whose digest never came.
     pub(super) fn drop_unknown(&mut self, context: &mut PeerContext) {
-        let (now, newest) = (context.now, self.newest);
+        let (now, newest) = (context.now, self.state.newest);
         let ahead = newest.map_or(0, |newest| newest + 1);
-        self.window.retain(ahead.., |segment| {
+        self.state.window.retain(ahead.., |segment| {
             segment.digest.is_some() || now.since(segment.first_seen) < super::playout::PATIENCE
         });
     }
@@ -407,7 +385,9 @@ impl Stream {
         second: Claim,
     ) -> Refusal {
         match Equivocation::between(first, second) {
-            Some(proof) if second.verify(self.source, context.network(), &*context.verifier) => {
+            Some(proof)
+                if second.verify(self.state.source, context.network(), &*context.verifier) =>
+            {
                 self.stop(context, StopReason::Equivocation(Box::new(proof)));
                 Refusal::Stopped
             }
@@ -417,24 +397,24 @@ impl Stream {
 
     /// Ends the stream for good, and keeps the proof if there is one.
     pub fn stop(&mut self, context: &mut PeerContext, why: StopReason) {
-        if self.stopped.is_some() {
+        if self.state.stopped.is_some() {
             return;
         }
         if let StopReason::Equivocation(proof) = &why {
             context.found.push(Evidence::Digests(proof.clone()));
         }
         context.event(Event::Stopped {
-            stream: self.number,
+            stream: self.state.number,
             why: why.clone(),
         });
-        self.window.clear();
-        self.wake = Time::NEVER;
-        self.stopped = Some(why);
+        self.state.window.clear();
+        self.state.wake = Time::NEVER;
+        self.state.stopped = Some(why);
     }
 
     /// Continues once the list of leaves is known.
     pub(super) fn on_list(&mut self, context: &mut PeerContext, number: SegmentNumber) {
-        let Some(segment) = self.window.get_mut(&number) else {
+        let Some(segment) = self.state.window.get_mut(&number) else {
             return;
         };
         segment.list_ask = None;
@@ -444,12 +424,18 @@ impl Stream {
             self.distrust(context, link);
         }
         if !forgers.is_empty() {
-            self.chase_at(number, context.now + super::SHORT_OF_RELAYS);
+            self.state
+                .chase_at(number, context.now + super::SHORT_OF_RELAYS);
         }
-        self.carry(context, number);
+        match self.forest {
+            Some(_) => self.announce_forest(context, number),
+            None => self.push.members.carry(&mut self.state, context, number),
+        }
         // Own shards that came with a path may go to neighbours with the list now.
         self.on_verified(context, number, verified);
-        self.provide(context, number);
+        self.push
+            .subscribers
+            .provide(&mut self.state, context, number);
     }
 
     /// Continues with newly verified shards.
@@ -467,10 +453,10 @@ impl Stream {
     /// Restores a segment if possible, plays it, and sends the shards that this peer owed and had not received.
     pub(super) fn restore(&mut self, context: &mut PeerContext, number: SegmentNumber) {
         let now = context.now;
-        if !self.watching && !self.is_root() {
+        if !self.state.watching && !self.is_root() {
             return;
         }
-        let Some(segment) = self.window.get_mut(&number) else {
+        let Some(segment) = self.state.window.get_mut(&number) else {
             return;
         };
         let arrived = segment.have;
@@ -479,7 +465,7 @@ impl Stream {
             Some(Err(())) => return self.stop(context, StopReason::BadCoding(number)),
             Some(Ok(())) => {}
         }
-        (segment.arrivals.decoded, self.decoded_at) = (Some(now), Some(now));
+        (segment.arrivals.decoded, self.state.decoded_at) = (Some(now), Some(now));
         let (after, repaired) = (now.since(segment.first_seen), segment.rounds > 0);
         let backlog = segment.backlog;
         let table = segment.table.clone();
@@ -507,24 +493,34 @@ impl Stream {
             segment.complete(&*context.ops, &context.coder);
         }
         segment.fill_across_at = (fills && !own.is_empty()).then_some(fill_at);
-        self.wake_at(fill_at);
+        self.state.wake_at(fill_at);
         self.report.restored += 1;
         self.report.repaired += u64::from(repaired);
         if let Some(took) = took {
             self.completion.sample(took);
         }
         context.event(Event::Restored {
-            stream: self.number,
+            stream: self.state.number,
             segment: number,
             after,
             repaired,
         });
         for shard in own.iter().filter(|_| fills) {
-            self.relay_inside(context, number, shard);
+            self.push
+                .members
+                .relay_inside(&mut self.state, context, number, shard);
         }
-        self.provide(context, number);
+        self.push
+            .subscribers
+            .provide(&mut self.state, context, number);
         self.spread(context, number, ShardSet::EMPTY);
-        self.offer(context, number);
+        self.push.subscribers.offer(
+            &self.state,
+            &self.push.members,
+            &self.push.providers,
+            context,
+            number,
+        );
         self.play(context);
     }
 }

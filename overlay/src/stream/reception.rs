@@ -36,19 +36,19 @@ pub struct Reception {
 impl Stream {
     pub(super) fn reception(&self, context: &PeerContext) -> Reception {
         let now = context.now;
-        let source = context.links.find(self.source);
+        let source = context.links.find(self.state.source);
         let mut reception = Reception {
-            bits_per_s: self.rate.bits_per_s(context.now),
-            last_digest: self.rate.last().map(|at| now.since(at)),
-            last_decoded: self.decoded_at.map(|at| now.since(at)),
-            is_downlink_short: self.downlink.is_short(now),
-            source_connected: self.is_source(context)
+            bits_per_s: self.state.rate.bits_per_s(context.now),
+            last_digest: self.state.rate.last().map(|at| now.since(at)),
+            last_decoded: self.state.decoded_at.map(|at| now.since(at)),
+            is_downlink_short: self.state.downlink.is_short(now),
+            source_connected: self.state.is_source(context)
                 || source.is_some_and(|link| context.links.connected(link)),
             ..Reception::default()
         };
         match &self.forest {
             Some(forest) => forest.describe(now, &mut reception),
-            None => self.describe_push(context, &mut reception),
+            None => self.push.describe(&self.state, context, &mut reception),
         }
         reception
     }

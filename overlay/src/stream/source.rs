@@ -25,10 +25,6 @@ pub(super) struct Source {
     previous: Option<Hash>,
     pub bucket: Bucket,
     budget: Budget,
-    /// Whether relays got enough of the last segment to decode it.
-    pub feeds_relays: bool,
-    /// How many shards of it they got.
-    pub copies: usize,
 }
 
 impl Source {
@@ -39,8 +35,6 @@ impl Source {
             previous: None,
             bucket,
             budget: Budget::default(),
-            feeds_relays: false,
-            copies: 0,
         }
     }
 
@@ -60,7 +54,7 @@ impl Stream {
     pub fn publish(&mut self, context: &mut PeerContext, cut: Cut) -> Result<(), PublishError> {
         self.follow_network(context);
         let length = cut.payload.len();
-        if self.stopped.is_some() {
+        if self.state.stopped.is_some() {
             return Err(PublishError::Stopped);
         }
         if self.max_bits_per_s == 0 {
@@ -77,17 +71,17 @@ impl Stream {
         }
         let number = self.own.next;
         self.own.next += 1;
-        let table = context.table(self.number, number).clone();
+        let table = context.table(self.state.number, number).clone();
         // At first nobody knows which relays deliver, so all parity is given out.
         let all = context.ablated.lacks(Mechanism::ParityAdaptation);
         let missing = if all || number < self.own.first + LEARNING {
             100
         } else {
-            self.missing_share(&table)
+            self.push.members.missing_share(&self.state, &table)
         };
-        let rotation = rotation_of(context, self.number, number);
-        let parity = parity_for(missing, self.k, self.n);
-        let routes = self.routes(context, rotation, &table);
+        let rotation = rotation_of(context, self.state.number, number);
+        let parity = parity_for(missing, self.state.k, self.state.n);
+        let routes = self.push.routes(&self.state, context, rotation, &table);
         let shard_bytes = context.coder.shard_len(length) + PROOF_BYTES;
         let budget = self
             .own
@@ -98,33 +92,33 @@ impl Stream {
         let parity = if self.forest.is_some() {
             0
         } else {
-            parity.max(1).min(self.n - self.k)
+            parity.max(1).min(self.state.n - self.state.k)
         };
         let shards = context.coder.encode(&cut.payload);
         let header = Header {
-            stream: self.number,
+            stream: self.state.number,
             segment: number,
             length: length as u32,
             parity,
             random_access: cut.random_access,
             cut_unix_ms: cut.cut_unix_ms,
-            payload: segment_ops::payload_hash(&shards[..self.k.into()], length),
+            payload: segment_ops::payload_hash(&shards[..self.state.k.into()], length),
             previous: self.own.previous,
         };
         let leaves = shards.iter().map(|shard| context.ops.leaf(shard)).collect();
         let digest = Digest::sign(header, leaves, context.network(), &*context.signer);
         self.own.previous = Some(digest.link());
         self.begin(context, digest);
-        let k = self.k.into();
+        let k = self.state.k.into();
         let segment = self.segment(context, number);
         segment.fill(shards, k);
         segment.is_abandoned =
             budget.is_none() && context.upload.ceiling() < Some(context.upload.streams);
-        (segment.arrivals.decoded, self.decoded_at) = (Some(context.now), Some(context.now));
+        (segment.arrivals.decoded, self.state.decoded_at) = (Some(context.now), Some(context.now));
         self.report.published += 1;
         self.report.published_bytes += length as u64;
         context.event(Event::Published {
-            stream: self.number,
+            stream: self.state.number,
             segment: number,
         });
         if let Some(budget) = budget
@@ -135,19 +129,28 @@ impl Stream {
             self.own.budget.spend(context, count * shard_bytes);
             self.announce_forest(context, number);
         } else if let Some(budget) = budget {
-            self.carry(context, number);
+            self.push.members.carry(&mut self.state, context, number);
             let (first, further) = routes.copies(rotation, parity, budget);
-            self.own.feeds_relays = first.len() >= k;
-            self.own.copies = first.len() + further.len();
+            self.push.subscribers.feeds_relays = first.len() >= k;
+            self.push.subscribers.copies = first.len() + further.len();
             // Without relays, the first copies are those for a subscriber.
             let count = first.len().max(self.push.subscribers.granted().min(k));
             self.own.budget.spend(context, count * shard_bytes);
             for (shard, link) in first.into_iter().chain(further) {
-                self.give(context, number, shard, &[link], Class::Live, true);
+                self.state
+                    .give(context, number, shard, &[link], Class::Live, true);
             }
-            self.provide(context, number);
+            self.push
+                .subscribers
+                .provide(&mut self.state, context, number);
         }
-        self.offer(context, number);
+        self.push.subscribers.offer(
+            &self.state,
+            &self.push.members,
+            &self.push.providers,
+            context,
+            number,
+        );
         self.play(context);
         Ok(())
     }

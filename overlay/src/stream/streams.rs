@@ -43,7 +43,7 @@ impl Streams {
     /// The stream of this number, unless it distrusts the sender.
     pub fn trusting(&mut self, number: StreamNumber, from: LinkId) -> Result<&mut Stream, Refusal> {
         let stream = self.get_mut(number).ok_or(Refusal::UnlistedPublisher)?;
-        match stream.distrusts(from) {
+        match stream.state.distrusts(from) {
             true => Err(Refusal::Distrusted),
             false => Ok(stream),
         }
@@ -54,7 +54,7 @@ impl Streams {
         let rates = self
             .all
             .iter()
-            .map(|stream| stream.rate.bits_per_s(context.now));
+            .map(|stream| stream.state.rate.bits_per_s(context.now));
         context.upload.streams = rates.sum();
         context.upload.sample(context.now);
         for stream in &mut self.all {
@@ -99,10 +99,12 @@ impl Streams {
         for (number, publisher) in (0..).zip(context.view.publishers.clone()) {
             let fresh = Stream::new(number, &context.view, self.publish_from);
             match self.all.get_mut(usize::from(number)) {
-                Some(stream) if stream.source == publisher.stream => stream.take_rate_of(fresh),
+                Some(stream) if stream.state.source == publisher.stream => {
+                    stream.take_rate_of(fresh)
+                }
                 // An owner that was restored from a backup has given the number to another key.
                 Some(stream) => {
-                    if std::mem::replace(stream, fresh).watching {
+                    if std::mem::replace(stream, fresh).state.watching {
                         stream.subscribe(context);
                     }
                 }
@@ -116,8 +118,8 @@ impl Streams {
         let live = self
             .all
             .iter()
-            .filter(|stream| stream.rate.is_live(context.now));
-        live.fold(0, |all, stream| all | 1 << stream.number)
+            .filter(|stream| stream.state.rate.is_live(context.now));
+        live.fold(0, |all, stream| all | 1 << stream.state.number)
     }
 
     /// Whether some streams are live, and forests carry them all.
@@ -125,7 +127,7 @@ impl Streams {
         let mut live = self
             .all
             .iter()
-            .filter(|it| it.rate.is_live(context.now))
+            .filter(|it| it.state.rate.is_live(context.now))
             .peekable();
         live.peek().is_some() && live.all(|it| it.forest.is_some())
     }
@@ -135,12 +137,12 @@ impl Streams {
         let live = self
             .all
             .iter()
-            .filter(|stream| stream.rate.is_live(context.now));
+            .filter(|stream| stream.state.rate.is_live(context.now));
         let after = |stream: &Stream| {
             let more = time
                 .as_millis()
-                .div_ceil(stream.rate.interval().as_millis());
-            Some((stream.number, stream.newest? + more as u64))
+                .div_ceil(stream.state.rate.interval().as_millis());
+            Some((stream.state.number, stream.state.newest? + more as u64))
         };
         live.filter_map(after).collect()
     }
@@ -151,7 +153,7 @@ impl Streams {
             let newest = self
                 .all
                 .get(usize::from(number))
-                .and_then(|stream| stream.newest);
+                .and_then(|stream| stream.state.newest);
             newest.is_some_and(|newest| newest + ahead >= first)
         })
     }
@@ -169,10 +171,10 @@ impl Streams {
             let settled = self
                 .all
                 .iter()
-                .filter(|stream| stream.rate.is_settled() && stream.forest.is_none());
+                .filter(|stream| stream.state.rate.is_settled() && stream.forest.is_none());
             limit
                 < settled
-                    .map(|stream| stream.rate.bits_per_s(context.now))
+                    .map(|stream| stream.state.rate.bits_per_s(context.now))
                     .sum()
         })
     }
@@ -180,7 +182,7 @@ impl Streams {
     /// How much this peer needs further peers, and the sources of the streams of which it decodes nothing.
     pub fn appetite(&self, context: &PeerContext) -> (Appetite, Vec<PeerId>) {
         let all = self.all.iter();
-        let all = all.map(|stream| (stream.appetite(context), stream.source));
+        let all = all.map(|stream| (stream.appetite(context), stream.state.source));
         let most = all.clone().map(|(appetite, _)| appetite).max();
         let starving = all.filter(|(appetite, _)| *appetite >= Appetite::Dark);
         let sources = starving.map(|(_, source)| source).collect();
@@ -222,7 +224,8 @@ impl Streams {
         context.links.find(peer).is_some_and(|link| {
             let mut streams = self.all.iter().filter(|it| it.forest.is_some());
             streams.any(|it| {
-                it.links
+                it.state
+                    .links
                     .get(link)
                     .is_some_and(|state| state.has_failed_probes)
             })
@@ -232,7 +235,10 @@ impl Streams {
     /// Whether a peer has sent a shard of any stream lately.
     pub fn gives(&self, context: &PeerContext, peer: PeerId) -> bool {
         context.links.find(peer).is_some_and(|link| {
-            let mut states = self.all.iter().filter_map(|stream| stream.links.get(link));
+            let mut states = self
+                .all
+                .iter()
+                .filter_map(|stream| stream.state.links.get(link));
             states.any(|state| state.gives(context.now))
         })
     }
@@ -262,7 +268,12 @@ impl Streams {
         let link = context.links.find(peer).into_iter();
         let streams = link.flat_map(|link| {
             let streams = self.all.iter();
-            streams.map(move |stream| stream.contribution_of(context, link))
+            streams.map(move |stream| {
+                stream
+                    .push
+                    .members
+                    .contribution_of(&stream.state, context, link)
+            })
         });
         let (gave, owed) = streams.fold((0, 0), |(gave, owed), (more, due)| {
             (gave + u32::from(more), owed + u32::from(due))

@@ -140,22 +140,25 @@ impl Stream {
         context: &'a mut PeerContext,
     ) -> Option<(&'a mut Forest, Shared<'a>)> {
         let forest = self.forest.as_deref_mut()?;
-        if self.links.len() < context.links.len() {
-            self.links.resize(context.links.len(), Default::default());
+        if self.state.links.len() < context.links.len() {
+            self.state
+                .links
+                .resize(context.links.len(), Default::default());
         }
         let shared = Shared {
-            stream: self.number,
-            source: self.source,
-            k: self.k,
-            n: self.n,
-            receives: (self.watching || !forest.root.slots.is_empty()) && self.stopped.is_none(),
-            is_downlink_short: self.downlink.is_short(context.now),
-            lacks_keyframe: self.watching && !self.playout.begun(),
-            rate: &self.rate,
-            window: &mut self.window,
-            links: &mut self.links,
-            distrusted: &self.distrusted,
-            wake: &mut self.wake,
+            stream: self.state.number,
+            source: self.state.source,
+            k: self.state.k,
+            n: self.state.n,
+            receives: (self.state.watching || !forest.root.slots.is_empty())
+                && self.state.stopped.is_none(),
+            is_downlink_short: self.state.downlink.is_short(context.now),
+            lacks_keyframe: self.state.watching && !self.state.playout.begun(),
+            rate: &self.state.rate,
+            window: &mut self.state.window,
+            links: &mut self.state.links,
+            distrusted: &self.state.distrusted,
+            wake: &mut self.state.wake,
             context,
         };
         Some((forest, shared))
@@ -176,10 +179,10 @@ impl Stream {
         serial: u32,
         roots: Vec<PeerId>,
     ) -> Result<(), Refusal> {
-        if context.links.peer(from) != self.source {
+        if context.links.peer(from) != self.state.source {
             return Err(Refusal::NotOwed);
         }
-        if roots.len() > self.n.into() {
+        if roots.len() > self.state.n.into() {
             return Err(Refusal::Malformed);
         }
         if roots.contains(&context.me) {

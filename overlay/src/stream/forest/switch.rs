@@ -22,8 +22,8 @@ const LONGEST_SEGMENT: Duration = Duration::from_millis(500);
 impl Stream {
     /// Makes or anticipates the source's choice, unless a term is about to change the clusters.
     pub(in crate::stream) fn follow_network(&mut self, context: &PeerContext) {
-        let is_told =
-            !self.is_source(context) && (self.is_root() || self.rate.is_live(context.now));
+        let is_told = !self.state.is_source(context)
+            && (self.is_root() || self.state.rate.is_live(context.now));
         if !is_told && context.view.coming().is_none() {
             self.use_forest(context, self.suits_forest(context));
         }
@@ -40,15 +40,15 @@ impl Stream {
         context: &mut PeerContext,
         number: SegmentNumber,
     ) {
-        let parity = |number| Some(self.window.get(&number)?.signed()?.header.parity);
+        let parity = |number| Some(self.state.window.get(&number)?.signed()?.header.parity);
         if parity(number) == Some(0) && parity(number.wrapping_sub(1)) > Some(0) {
             let links: Vec<LinkId> = context.links.admitted().collect();
-            self.give_list(context, number, &links);
+            self.state.give_list(context, number, &links);
         }
     }
 
     fn may_have_forest(&self, context: &PeerContext) -> bool {
-        context.view.founding.owner().is_some() && context.may_visit && self.k < self.n
+        context.view.founding.owner().is_some() && context.may_visit && self.state.k < self.state.n
     }
 
     fn suits_forest(&self, context: &PeerContext) -> bool {
@@ -64,7 +64,7 @@ impl Stream {
         self.may_have_forest(context)
             && context.view.parameters.segment() <= LONGEST_SEGMENT
             && clusters.map(|it| it.members().len()).sum::<usize>() >= least
-            && older.clone().all(|it| links.peer(it) != self.source)
+            && older.clone().all(|it| links.peer(it) != self.state.source)
             && older.count() * 6 <= connected.count() * sixths
     }
 
@@ -74,6 +74,7 @@ impl Stream {
             return;
         }
         self.forest = is_wanted.then(|| Box::new(Forest::new(context.now)));
+        self.state.has_forest = is_wanted;
         (self.push.providers, self.push.subscribers) = Default::default();
         self.push.providers.begin(
             context.now,

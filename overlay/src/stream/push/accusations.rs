@@ -11,7 +11,7 @@
 //! looks the same as one that they slander. So a member that starves fewer than a third keeps that help. More than a
 //! third can take it away from a few honest members, but not what fellows and neighbours owe them.
 
-use super::Stream;
+use super::{Members, StreamState};
 use crate::{
     base::set::SlotSet,
     context::{links::LinkId, slot_table::SlotTable},
@@ -43,19 +43,21 @@ fn accused(ballots: &[Ballot]) -> SlotSet {
     held.filter(accused).fold(SlotSet::EMPTY, SlotSet::union)
 }
 
-impl Stream {
+impl Members {
     /// Counts the votes anew.
-    pub fn count_accusations(&mut self, table: &SlotTable) {
+    pub fn count_accusations(&mut self, stream: &StreamState, table: &SlotTable) {
         // A member that sheds load refuses others without calling them silent.
         let ballot = |&link: &LinkId| Ballot {
             held: table.slots_of(link),
-            refused: self.wants_of(link, table).map_or(SlotSet::EMPTY, |wants| {
-                wants.refused.intersection(wants.silent)
-            }),
+            refused: self
+                .wants_of(stream, link, table)
+                .map_or(SlotSet::EMPTY, |wants| {
+                    wants.refused.intersection(wants.silent)
+                }),
         };
         let ballots = table.fellows.iter().map(ballot);
         let ballots: Vec<Ballot> = ballots.filter(|ballot| !ballot.held.is_empty()).collect();
-        self.push.accused = accused(&ballots);
+        self.accused = accused(&ballots);
     }
 }
 
@@ -67,6 +69,7 @@ mod tests {
         context::{PeerContext, segment_ops::Compute},
         message::ShardWants,
         network::{genesis::Parameters, view::View},
+        stream::Stream,
         test_kit::{genesis, id},
     };
     use std::sync::Arc;
@@ -117,9 +120,9 @@ mod tests {
             for &link in &others[..=table.fellows.len() / 3] {
                 stream.on_wants(&mut context, link, table.epoch.own.wire_name(), wants);
             }
-            assert_eq!(stream.push.accused, slots);
+            assert_eq!(stream.push.members.accused, slots);
             end(&mut stream, &mut context, others[0]);
-            assert_eq!(stream.push.accused, SlotSet::EMPTY);
+            assert_eq!(stream.push.members.accused, SlotSet::EMPTY);
         }
     }
 

@@ -1,6 +1,6 @@
 //! How many shards each link may request.
 
-use super::Stream;
+use super::{Push, StreamState};
 use crate::{
     base::set::SlotSet,
     context::{PeerContext, links::LinkId, slot_table::SlotTable},
@@ -19,15 +19,13 @@ const LOAN: u8 = 16;
 
 const RARELY: SegmentNumber = 8;
 
-impl Stream {
+impl Push {
     /// How many shards a link may still request.
     pub fn allowance(&mut self, link: LinkId) -> &mut u16 {
-        if self.push.allowances.len() <= link {
-            self.push
-                .allowances
-                .resize(link + 1, self.push.first_allowance);
+        if self.allowances.len() <= link {
+            self.allowances.resize(link + 1, self.first_allowance);
         }
-        &mut self.push.allowances[link]
+        &mut self.allowances[link]
     }
 
     pub fn refill(&mut self, link: LinkId, more: u16, cap: u16) {
@@ -36,11 +34,16 @@ impl Stream {
     }
 
     /// Sets the allowances of a new term's links. Those of newcomers would let free riders request many segments in each.
-    pub fn allow_anew(&mut self, context: &PeerContext, table: &SlotTable) {
-        self.push.first_allowance = first_allowance(&context.view);
-        let allowance = self.push.first_allowance * TERM_SEGMENTS / FIRST_SEGMENTS;
+    pub fn allow_anew(
+        &mut self,
+        stream: &mut StreamState,
+        context: &PeerContext,
+        table: &SlotTable,
+    ) {
+        self.first_allowance = first_allowance(&context.view);
+        let allowance = self.first_allowance * TERM_SEGMENTS / FIRST_SEGMENTS;
         for &link in table.fellows.iter().chain(&table.outward) {
-            if !self.link(link).gives(context.now) {
+            if !stream.link(link).gives(context.now) {
                 let is_free_rider = context
                     .free_riders
                     .contains(context.links.peer(link), context.now);
@@ -54,37 +57,45 @@ impl Stream {
     /// deliver, nothing.
     /// Neighbours get a shard of every segment even if they did not deliver lately: a cluster that lives on its
     /// neighbours comes last in every column, and has nothing to give. Those that can subscribe get it as a [`LOAN`].
-    pub fn refill_allowances(&mut self, context: &PeerContext, newest: SegmentNumber) {
+    pub fn refill_allowances(
+        &mut self,
+        stream: &mut StreamState,
+        context: &PeerContext,
+        newest: SegmentNumber,
+    ) {
         let table = context.newest_table();
-        let k = u16::from(self.k);
+        let k = u16::from(stream.k);
         // With fewer peers to ask, each is asked for more.
         let inside = k.div_ceil(table.fellows.len().max(1) as u16);
         let across = k.div_ceil(table.outward.len().max(1) as u16);
-        let small = self.push.first_allowance;
+        let small = self.first_allowance;
         let large = 2 * k.max(small);
         // Nobody delivers to a source, so it goes by what cluster members say of one another.
-        let is_source = self.is_source(context);
+        let is_source = stream.is_source(context);
         let silent = match is_source {
-            true => self.silent_to(&table, |callers, fellows| callers * 2 > fellows),
+            true => self
+                .members
+                .silent_to(stream, &table, |callers, fellows| callers * 2 > fellows),
             false => SlotSet::EMPTY,
         };
-        for slot in 0..self.n {
+        for slot in 0..stream.n {
             let Some(link) = table.holder(slot) else {
                 continue;
             };
-            if self.push.accused.contains(slot) || self.link(link).contribution.is_short() {
+            if self.members.accused.contains(slot) || self.members.contributions.at(link).is_short()
+            {
                 continue;
             }
-            let (more, cap) = match self.push.relay_health.proven(slot, context.now) {
+            let (more, cap) = match self.members.relay_health.proven(slot, context.now) {
                 // It may be shedding load.
-                true if self.push.refusers.contains(slot) => {
+                true if self.members.refusers.contains(slot) => {
                     (u16::from(newest.is_multiple_of(4)), small)
                 }
-                false if self.push.refusers.contains(slot) => continue,
+                false if self.members.refusers.contains(slot) => continue,
                 true => (inside, large),
                 false
                     if is_source
-                        && (!silent.contains(slot) || self.link(link).gives(context.now)) =>
+                        && (!silent.contains(slot) || stream.link(link).gives(context.now)) =>
                 {
                     (1, small)
                 }
@@ -93,7 +104,7 @@ impl Stream {
             self.refill(link, more, cap);
         }
         if newest.is_multiple_of(8) {
-            for state in &mut self.links {
+            for state in &mut stream.links {
                 state.unanswered /= 2;
             }
         }
@@ -108,7 +119,7 @@ impl Stream {
         }
         for &link in &table.outward {
             let has_requested = *self.allowance(link) < small;
-            let state = self.link(link);
+            let state = stream.link(link);
             state.borrowed = state.borrowed.saturating_sub(is_rare_turn(link).into());
             if state.gave_lately(context.now) {
                 self.refill(link, across, large);
@@ -117,8 +128,8 @@ impl Stream {
                 self.refill(link, 1, small);
             }
         }
-        self.refill_mesh(context, newest);
-        self.shed_load(context);
+        self.refill_mesh(stream, context, newest);
+        self.members.shed_load(stream, context);
     }
 }
 

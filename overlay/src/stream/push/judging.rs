@@ -1,18 +1,26 @@
 //! Which relays owed a shard of a segment, and which delivered it.
 
-use super::{Stream, relay_health::tables_alike};
+use super::{
+    Members, StreamState,
+    relay_health::{slot_now, tables_alike},
+};
 use crate::{base::set::SlotSet, context::PeerContext, network::view::SegmentNumber};
 
-impl Stream {
+impl Members {
     /// Records which slots delivered what they owed, if it is time. Returns whether it was.
-    pub fn judge(&mut self, context: &mut PeerContext, number: SegmentNumber) -> bool {
-        let Some(segment) = self.window.get_mut(&number) else {
+    pub fn judge(
+        &mut self,
+        stream: &mut StreamState,
+        context: &mut PeerContext,
+        number: SegmentNumber,
+    ) -> bool {
+        let Some(segment) = stream.window.get_mut(&number) else {
             return false;
         };
         match segment.judge_at {
             Some(at) if at <= context.now => segment.judge_at = None,
             Some(at) => {
-                self.wake_at(at);
+                stream.wake_at(at);
                 return false;
             }
             None => return false,
@@ -21,46 +29,49 @@ impl Stream {
         let parity = segment
             .digest
             .as_ref()
-            .map_or(self.parity, |digest| digest.header().parity);
-        if segment.backlog || self.downlink.is_short(context.now) {
+            .map_or(stream.parity, |digest| digest.header().parity);
+        if segment.backlog || stream.downlink.is_short(context.now) {
             return true;
         }
         let table = segment.table.clone();
-        let owed = self.owing(context, number, parity);
+        let owed = self.owing(stream, context, number, parity);
         // If nothing came at all, the relays are not to blame.
         if owed.intersection(gave).is_empty() {
             return true;
         }
-        let silent = self.push.relay_health.silent();
+        let silent = self.relay_health.silent();
         for slot in owed.iter() {
-            if let Some(now) = Stream::slot_now(context, &table, slot) {
-                let counts =
-                    gave.contains(slot) || self.push.relay_health.is_excused(now, context.now);
-                self.push.relay_health.note(now, counts);
+            if let Some(now) = slot_now(context, &table, slot) {
+                let counts = gave.contains(slot) || self.relay_health.is_excused(now, context.now);
+                self.relay_health.note(now, counts);
             }
         }
-        if let Some(segment) = self.window.get_mut(&number) {
+        if let Some(segment) = stream.window.get_mut(&number) {
             segment.owed = owed;
         }
-        let newly_silent = self.push.relay_health.silent() != silent;
-        self.push
-            .relay_health
-            .note_repair(repaired && !newly_silent);
+        let newly_silent = self.relay_health.silent() != silent;
+        self.relay_health.note_repair(repaired && !newly_silent);
         true
     }
 
     /// The slots that owed this peer a shard of a segment. Of its own slots these are the ones that it counts on or
     /// calls silent.
-    fn owing(&self, context: &PeerContext, number: SegmentNumber, parity: u8) -> SlotSet {
-        let Some(segment) = self.window.get(&number) else {
+    fn owing(
+        &self,
+        stream: &StreamState,
+        context: &PeerContext,
+        number: SegmentNumber,
+        parity: u8,
+    ) -> SlotSet {
+        let Some(segment) = stream.window.get(&number) else {
             return SlotSet::EMPTY;
         };
         let (rotation, table, wants) = (segment.rotation, &segment.table, &segment.wants);
         let refusers = match tables_alike(context, table) {
-            true => self.push.refusers,
-            false => self.refusers_of(context, table),
+            true => self.refusers,
+            false => self.refusers_of(stream, context, table),
         };
-        let of_source = table.slots_of_source(self.number);
+        let of_source = table.slots_of_source(stream.number);
         let owes = |shard: &u8| {
             let slot = rotation.slot(*shard);
             if table.mine.contains(slot) {

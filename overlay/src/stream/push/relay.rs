@@ -1,14 +1,14 @@
 //! Relaying: a verified shard goes on at once, before its segment is restored, and requests are answered.
 
 use super::{
-    AHEAD, Stream,
+    AHEAD, Members, Push, StreamState,
     duty::{CARRIERS, LISTS},
+    segment::Segment,
     shard_wants::reserve_max,
     shedding::PUSH,
 };
 use crate::{
     base::{
-        digest::Digest,
         set::{Set64, ShardSet},
         time::Duration,
     },
@@ -40,10 +40,11 @@ fn useful(wanted: ShardSet, sent: ShardSet, k: u8) -> ShardSet {
     )
 }
 
-impl Stream {
+impl Push {
     /// Answers a request within the link's allowance.
     pub fn answer_want(
         &mut self,
+        stream: &mut StreamState,
         context: &mut PeerContext,
         from: LinkId,
         number: SegmentNumber,
@@ -53,16 +54,16 @@ impl Stream {
         if *self.allowance(from) == 0 {
             return Err(Refusal::TooManyRequests);
         }
-        let Some(segment) = self.window.get_mut(&number) else {
-            self.check_not_past(number)?;
-            let soon = self.newest.is_none_or(|newest| {
+        let Some(segment) = stream.window.get_mut(&number) else {
+            stream.check_not_past(number)?;
+            let soon = stream.newest.is_none_or(|newest| {
                 (newest..newest.saturating_add(AHEAD as u64)).contains(&number)
             });
             if !soon {
                 return Err(Refusal::OutOfWindow);
             }
-            self.link(from).early = Some((number, shards));
-            self.push.asked_early = true;
+            stream.link(from).early = Some((number, shards));
+            self.asked_early = true;
             return Ok(());
         };
         if segment.is_abandoned {
@@ -71,7 +72,7 @@ impl Stream {
         // A shard that was sent before may have been lost. If many are missing they wait in a queue, which more would lengthen.
         let has = segment.has(from);
         let shards = match context.now < segment.first_seen + IN_FLIGHT {
-            true => useful(shards, has, self.k),
+            true => useful(shards, has, stream.k),
             false => shards,
         };
         *segment.has_mut(from) = has.without(shards);
@@ -79,27 +80,127 @@ impl Stream {
         exchange.waits_for = exchange.waits_for.union(shards);
         exchange.waits_for_list |= list && exchange.lists_sent < LISTS_MAX;
         segment.awaited = true;
-        self.answer_waiting(context, number);
-        self.chase_for(context, from, number);
+        self.answer_waiting(stream, context, number);
+        self.chase_for(stream, context, from, number);
         Ok(())
     }
 
     /// Sends verified shards to those that they are owed to.
-    pub fn relay(&mut self, context: &mut PeerContext, number: SegmentNumber, shards: ShardSet) {
+    pub fn relay(
+        &mut self,
+        stream: &mut StreamState,
+        context: &mut PeerContext,
+        number: SegmentNumber,
+        shards: ShardSet,
+    ) {
         for shard in shards.iter() {
             // On a slow uplink whole clusters would wait behind single members otherwise.
-            self.relay_across(context, number, shard);
-            self.relay_inside(context, number, shard);
+            self.columns.relay_across(stream, context, number, shard);
+            self.members.relay_inside(stream, context, number, shard);
         }
-        if self.is_granted(number, shards) {
-            self.provide(context, number);
+        if self.subscribers.is_granted(stream, number, shards) {
+            self.subscribers.provide(stream, context, number);
         }
-        self.answer_waiting(context, number);
+        self.answer_waiting(stream, context, number);
     }
 
+    /// Answers links that wait for shards or the list of a segment.
+    pub fn answer_waiting(
+        &mut self,
+        stream: &mut StreamState,
+        context: &mut PeerContext,
+        number: SegmentNumber,
+    ) {
+        let Some(segment) = stream.window.get(&number).filter(|segment| segment.awaited) else {
+            return;
+        };
+        let all = if segment.restored() {
+            ShardSet::below(stream.n)
+        } else {
+            segment.have
+        };
+        let listed = segment.leaves().is_some();
+        let waiting: Vec<(LinkId, ShardSet, bool)> = segment
+            .exchanges()
+            .map(|(link, exchange)| {
+                (
+                    link,
+                    exchange.waits_for.intersection(all),
+                    exchange.waits_for_list && listed,
+                )
+            })
+            .filter(|(_, shards, list)| !shards.is_empty() || *list)
+            .collect();
+        let past = stream.newest.is_some_and(|newest| number + 4 < newest);
+        let table = segment.table.clone();
+        let length = segment
+            .digest
+            .as_ref()
+            .map_or(0, |digest| digest.header().length);
+        let bytes = context.coder.shard_len(length as usize);
+        for (link, shards, list) in waiting {
+            let class = match past || shards.len() >= stream.k {
+                true => Class::Backlog,
+                false => Class::Pull,
+            };
+            // A peer in a neighbouring cluster may lack the list, and a relay there must be able to prove the shard.
+            let across = table.outward.contains(&link);
+            if list && *self.allowance(link) > 0 && self.spend(stream, context, link, 1) > 0 {
+                *self.allowance(link) -= 1;
+                stream.give_list(context, number, &[link]);
+            }
+            let allowed = shards.lowest((*self.allowance(link)).min(64) as u8);
+            let allowed = allowed.lowest(self.in_time(stream, context, link, bytes, allowed.len()));
+            let allowed = allowed.lowest(self.spend(stream, context, link, allowed.len()));
+            *self.allowance(link) -= u16::from(allowed.len());
+            if let Some(segment) = stream.window.get_mut(&number) {
+                // Requests beyond the allowance are forgotten: the receiver repeats them, or asks another peer.
+                let exchange = segment.exchange(link);
+                exchange.waits_for = exchange.waits_for.without(shards);
+                exchange.waits_for_list &= !list;
+            }
+            for shard in allowed.iter() {
+                stream.give(context, number, shard, &[link], class, across);
+            }
+        }
+        if let Some(segment) = stream.window.get_mut(&number) {
+            let awaited = segment
+                .exchanges()
+                .any(|(_, exchange)| !exchange.waits_for.is_empty() || exchange.waits_for_list);
+            segment.awaited = awaited;
+        }
+    }
+
+    /// Adds to a new segment what links requested of it before it began.
+    pub fn take_early_requests(&mut self, stream: &mut StreamState, segment: &mut Segment) {
+        let number = segment.number;
+        if std::mem::take(&mut self.asked_early) {
+            for (link, state) in stream.links.iter_mut().enumerate() {
+                // Segments may begin out of order; a request for one that never began serves no other.
+                let of_no_use = |early: SegmentNumber| early + (AHEAD as u64) < number;
+                let begun = |&mut (early, _): &mut _| early == number || of_no_use(early);
+                if let Some((early, shards)) = state.early.take_if(begun)
+                    && early == number
+                {
+                    segment.exchange(link).waits_for = shards;
+                    segment.awaited = true;
+                }
+                self.asked_early |= state.early.is_some();
+            }
+        }
+    }
+}
+
+impl Members {
     /// Sends a shard that this peer relays to the cluster members that it is owed to.
-    pub fn relay_inside(&mut self, context: &mut PeerContext, number: SegmentNumber, shard: u8) {
-        let Some(segment) = self.window.get(&number) else {
+    pub fn relay_inside(
+        &mut self,
+        stream: &mut StreamState,
+        context: &mut PeerContext,
+        number: SegmentNumber,
+        shard: u8,
+    ) {
+        let Some(segment) = stream.window.get(&number) else {
             return;
         };
         let Some(digest) = &segment.digest else {
@@ -110,7 +211,7 @@ impl Stream {
             let parity = digest.header().parity;
             let refused = self.told_refused(table);
             let owed = |link: &LinkId| {
-                let Some(wants) = self.wants_of(*link, table) else {
+                let Some(wants) = self.wants_of(stream, *link, table) else {
                     return false;
                 };
                 let slots = table.slots_of(*link);
@@ -118,34 +219,62 @@ impl Stream {
                 rotation.owes_fellow((number, shard), parity, (slots, &wants), refused)
             };
             let to: Vec<LinkId> = table.fellows.iter().copied().filter(owed).collect();
-            self.give(context, number, shard, &to, Class::Live, false);
+            stream.give(context, number, shard, &to, Class::Live, false);
         }
     }
 
-    /// Sends a shard that this peer relays to the same slot of the neighbouring clusters.
-    pub fn relay_across(&mut self, context: &mut PeerContext, number: SegmentNumber, shard: u8) {
-        let Some(segment) = self.window.get(&number) else {
+    /// Sends the list of leaves, which has just become known, to the fellows that it is owed to.
+    pub fn carry(
+        &mut self,
+        stream: &mut StreamState,
+        context: &mut PeerContext,
+        number: SegmentNumber,
+    ) {
+        let Some(segment) = stream.window.get(&number) else {
             return;
         };
-        let slot = segment.rotation.slot(shard);
-        let given_out = |digest: &Digest| {
-            let given_out = segment.rotation.given_out(digest.header().parity);
-            given_out.contains(shard)
-        };
-        if !segment.table.mine.contains(slot) || !segment.digest.as_ref().is_some_and(given_out) {
+        let Some(digest) = &segment.digest else {
             return;
-        }
-        let table = segment.table.clone();
-        let eager = self.split_lazy(
-            context,
-            number,
-            shard,
-            slot,
-            &table.across[usize::from(slot)],
+        };
+        let (rotation, table, parity) = (
+            segment.rotation,
+            segment.table.clone(),
+            digest.header().parity,
         );
-        self.give(context, number, shard, &eager, Class::Live, true);
+        let mine = rotation
+            .shards(table.mine)
+            .intersection(Set64::below(LISTS));
+        let is_source = stream.is_source(context);
+        if mine.is_empty() && !is_source {
+            return;
+        }
+        let carriers = match context.ablated.lacks(Mechanism::SecondCarrier) {
+            true => 1,
+            false => CARRIERS,
+        };
+        let refused = self.told_refused(&table);
+        let owed = |link: LinkId| {
+            let wants = self.wants_of(stream, link, &table)?;
+            if !refused.is_empty() && !table.slots_of(link).intersection(refused).is_empty() {
+                return None;
+            }
+            let lists = rotation.lists(&wants, parity);
+            // If all carriers are silent, only the source has the list.
+            let stands_in =
+                is_source && lists.is_empty() && rotation.owed(&wants, parity).len() >= stream.k;
+            Some(stands_in || !lists.lowest(carriers).intersection(mine).is_empty())
+        };
+        let to: Vec<LinkId> = table
+            .fellows
+            .iter()
+            .copied()
+            .filter(|&link| owed(link) == Some(true))
+            .collect();
+        stream.give_list(context, number, &to);
     }
+}
 
+impl StreamState {
     /// Sends a shard to those of the links that are connected and lack it; with its proof, if that is wanted. Returns
     /// the bytes that were sent.
     pub fn give(
@@ -207,116 +336,6 @@ impl Stream {
         let sent = lacking.len() * bytes.len();
         context.send(&lacking, &message, bytes, class, number);
         sent
-    }
-
-    /// Sends the list of leaves, which has just become known, to the fellows that it is owed to.
-    pub fn carry(&mut self, context: &mut PeerContext, number: SegmentNumber) {
-        if self.forest.is_some() {
-            return self.announce_forest(context, number);
-        }
-        let Some(segment) = self.window.get(&number) else {
-            return;
-        };
-        let Some(digest) = &segment.digest else {
-            return;
-        };
-        let (rotation, table, parity) = (
-            segment.rotation,
-            segment.table.clone(),
-            digest.header().parity,
-        );
-        let mine = rotation
-            .shards(table.mine)
-            .intersection(Set64::below(LISTS));
-        let is_source = self.is_source(context);
-        if mine.is_empty() && !is_source {
-            return;
-        }
-        let carriers = match context.ablated.lacks(Mechanism::SecondCarrier) {
-            true => 1,
-            false => CARRIERS,
-        };
-        let refused = self.told_refused(&table);
-        let owed = |link: LinkId| {
-            let wants = self.wants_of(link, &table)?;
-            if !refused.is_empty() && !table.slots_of(link).intersection(refused).is_empty() {
-                return None;
-            }
-            let lists = rotation.lists(&wants, parity);
-            // If all carriers are silent, only the source has the list.
-            let stands_in =
-                is_source && lists.is_empty() && rotation.owed(&wants, parity).len() >= self.k;
-            Some(stands_in || !lists.lowest(carriers).intersection(mine).is_empty())
-        };
-        let to: Vec<LinkId> = table
-            .fellows
-            .iter()
-            .copied()
-            .filter(|&link| owed(link) == Some(true))
-            .collect();
-        self.give_list(context, number, &to);
-    }
-
-    /// Answers links that wait for shards or the list of a segment.
-    pub fn answer_waiting(&mut self, context: &mut PeerContext, number: SegmentNumber) {
-        let Some(segment) = self.window.get(&number).filter(|segment| segment.awaited) else {
-            return;
-        };
-        let all = if segment.restored() {
-            ShardSet::below(self.n)
-        } else {
-            segment.have
-        };
-        let listed = segment.leaves().is_some();
-        let waiting: Vec<(LinkId, ShardSet, bool)> = segment
-            .exchanges()
-            .map(|(link, exchange)| {
-                (
-                    link,
-                    exchange.waits_for.intersection(all),
-                    exchange.waits_for_list && listed,
-                )
-            })
-            .filter(|(_, shards, list)| !shards.is_empty() || *list)
-            .collect();
-        let past = self.newest.is_some_and(|newest| number + 4 < newest);
-        let table = segment.table.clone();
-        let length = segment
-            .digest
-            .as_ref()
-            .map_or(0, |digest| digest.header().length);
-        let bytes = context.coder.shard_len(length as usize);
-        for (link, shards, list) in waiting {
-            let class = match past || shards.len() >= self.k {
-                true => Class::Backlog,
-                false => Class::Pull,
-            };
-            // A peer in a neighbouring cluster may lack the list, and a relay there must be able to prove the shard.
-            let across = table.outward.contains(&link);
-            if list && *self.allowance(link) > 0 && self.spend(context, link, 1) > 0 {
-                *self.allowance(link) -= 1;
-                self.give_list(context, number, &[link]);
-            }
-            let allowed = shards.lowest((*self.allowance(link)).min(64) as u8);
-            let allowed = allowed.lowest(self.in_time(context, link, bytes, allowed.len()));
-            let allowed = allowed.lowest(self.spend(context, link, allowed.len()));
-            *self.allowance(link) -= u16::from(allowed.len());
-            if let Some(segment) = self.window.get_mut(&number) {
-                // Requests beyond the allowance are forgotten: the receiver repeats them, or asks another peer.
-                let exchange = segment.exchange(link);
-                exchange.waits_for = exchange.waits_for.without(shards);
-                exchange.waits_for_list &= !list;
-            }
-            for shard in allowed.iter() {
-                self.give(context, number, shard, &[link], class, across);
-            }
-        }
-        if let Some(segment) = self.window.get_mut(&number) {
-            let awaited = segment
-                .exchanges()
-                .any(|(_, exchange)| !exchange.waits_for.is_empty() || exchange.waits_for_list);
-            segment.awaited = awaited;
-        }
     }
 }
 

@@ -16,7 +16,7 @@
 //!
 //! The record goes by the slots of the newest table. When slots are dealt anew it follows their holders.
 
-use super::{Stream, link::MEMORY, shard_wants::reserve_max};
+use super::{Members, StreamState, link::MEMORY, shard_wants::reserve_max};
 use crate::{
     base::{
         set::SlotSet,
@@ -253,29 +253,15 @@ impl RelayHealth {
     }
 }
 
-impl Stream {
-    /// The slot in the newest table of the peer that holds this slot, if it still holds any.
-    pub fn slot_now(context: &PeerContext, table: &SlotTable, slot: u8) -> Option<u8> {
-        if tables_alike(context, table) {
-            return Some(slot);
-        }
-        context.newest().slot_held_by(table.holder(slot)?)
-    }
-
-    /// Translates slots of the newest table into slots of this one.
-    fn translate(&self, context: &PeerContext, table: &SlotTable, slots: SlotSet) -> SlotSet {
-        if tables_alike(context, table) {
-            return slots;
-        }
-        let held = |slot: &u8| {
-            Stream::slot_now(context, table, *slot).is_some_and(|now| slots.contains(now))
-        };
-        (0..self.n).filter(held).collect()
-    }
-
+impl Members {
     /// The slots called silent.
-    pub fn silent_slots(&self, context: &PeerContext, table: &SlotTable) -> SlotSet {
-        self.translate(context, table, self.push.relay_health.silent())
+    pub fn silent_slots(
+        &self,
+        stream: &StreamState,
+        context: &PeerContext,
+        table: &SlotTable,
+    ) -> SlotSet {
+        translate(stream, context, table, self.relay_health.silent())
     }
 
     /// The slots of fellows that this peer owes nothing but trials, as it told them.
@@ -286,21 +272,42 @@ impl Stream {
 
     /// Whether the holder of a slot delivered something within memory.
     pub fn is_proven(&self, context: &PeerContext, table: &SlotTable, slot: u8) -> bool {
-        let now = Stream::slot_now(context, table, slot);
-        now.is_some_and(|slot| self.push.relay_health.proven(slot, context.now))
+        let now = slot_now(context, table, slot);
+        now.is_some_and(|slot| self.relay_health.proven(slot, context.now))
     }
 
     /// The wants that fellows were told for segments of this table, if any.
     pub fn told_of(&self, table: &SlotTable) -> Option<ShardWants> {
         let own = table.epoch.own.wire_name();
         let told = self
-            .push
             .told
             .filter(|told| told.epoch == own)
             .map(|told| told.wants);
-        let before = self.push.told_before.filter(|(epoch, _)| *epoch == own);
+        let before = self.told_before.filter(|(epoch, _)| *epoch == own);
         told.or(before.map(|(_, wants)| wants))
     }
+}
+
+/// Translates slots of the newest table into slots of this one.
+fn translate(
+    stream: &StreamState,
+    context: &PeerContext,
+    table: &SlotTable,
+    slots: SlotSet,
+) -> SlotSet {
+    if tables_alike(context, table) {
+        return slots;
+    }
+    let held = |slot: &u8| slot_now(context, table, *slot).is_some_and(|now| slots.contains(now));
+    (0..stream.n).filter(held).collect()
+}
+
+/// The slot in the newest table of the peer that holds this slot, if it still holds any.
+pub fn slot_now(context: &PeerContext, table: &SlotTable, slot: u8) -> Option<u8> {
+    if tables_alike(context, table) {
+        return Some(slot);
+    }
+    context.newest().slot_held_by(table.holder(slot)?)
 }
 
 /// Whether the slots of this peer's cluster are those of the newest table. Nearly always it is the same table.

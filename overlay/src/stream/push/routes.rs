@@ -1,6 +1,6 @@
 //! To whom a source gives its shards, and how many, by what the members of its cluster say of each other.
 
-use super::{Stream, budget::Routes, duty::Rotation};
+use super::{Members, Push, StreamState, budget::Routes, duty::Rotation};
 use crate::{
     base::set::Set64,
     context::{PeerContext, ablation::Mechanism, links::LinkId, slot_table::SlotTable},
@@ -10,42 +10,56 @@ use crate::{
 /// A complaint counts once more than one in this many cluster members makes it.
 const SOME: usize = 8;
 
-impl Stream {
+impl Push {
     /// Each shard goes to its relay in this peer's cluster and to the same slot in one neighbouring cluster. Parity is
     /// no exception: a slot's shards change with every segment, and its tree would be grafted and pruned each time.
     ///
     /// A shard goes to two neighbours if some members call the relay silent, and not to the relay at all if most do,
     /// unless fewer than `k` slots would be left: then this peer may have been late itself, and relays that get nothing
     /// could never show otherwise. Those that say themselves that they serve nobody are the last to get that chance.
-    pub(in crate::stream) fn routes(
+    pub fn routes(
         &self,
+        stream: &StreamState,
         context: &PeerContext,
         rotation: Rotation,
         table: &SlotTable,
     ) -> Routes {
-        let silent = self.silent_to(table, |callers, fellows| callers * 2 > fellows);
+        let silent = self
+            .members
+            .silent_to(stream, table, |callers, fellows| callers * 2 > fellows);
         // A member that delivers on most of its slots would on the others too, if it got their shards.
         let members = table.fellows.iter().map(|link| table.slots_of(*link));
         let delivering = members.filter(|slots| slots.intersection(silent).len() * 2 < slots.len());
         let silent = delivering.fold(silent, Set64::without);
-        let leaves_enough = |slots: &Set64| self.n - slots.union(table.mine).len() >= self.k;
-        let silent = [silent, silent.intersection(self.refusing_all(table))];
+        let leaves_enough = |slots: &Set64| stream.n - slots.union(table.mine).len() >= stream.k;
+        let silent = [
+            silent,
+            silent.intersection(self.members.refusing_all(stream, table)),
+        ];
         let silent = silent.into_iter().find(leaves_enough).unwrap_or_default();
-        let doubtful = self.silent_to(table, |callers, fellows| callers * SOME > fellows);
+        let doubtful = self
+            .members
+            .silent_to(stream, table, |callers, fellows| callers * SOME > fellows);
         // On a tight uplink whole streams for some are better than the same few shards for each.
         let silent = match context.upload.ceiling() {
-            Some(_) if table.fellows.len() > 1 => silent.union(self.cut_off(context, table)),
+            Some(_) if table.fellows.len() > 1 => {
+                silent.union(self.cut_off(stream, context, table))
+            }
             _ => silent,
         };
-        let (mut routes, bypassed) = (Routes::default(), self.bypassed(table));
-        for slot in 0..self.n {
-            let is_owed = |wants| rotation.owes(&wants, self.n - self.k, rotation.shard(slot));
+        let (mut routes, bypassed) = (Routes::default(), stream.bypassed(table));
+        for slot in 0..stream.n {
+            let is_owed = |wants| rotation.owes(&wants, stream.n - stream.k, rotation.shard(slot));
             let is_fed = |relay: &LinkId| {
                 context.links.carries_shards(*relay)
                     && match bypassed.contains(slot) {
-                        true => self.wants_of(*relay, table).is_some_and(is_owed),
+                        true => self
+                            .members
+                            .wants_of(stream, *relay, table)
+                            .is_some_and(is_owed),
                         false => {
-                            !silent.contains(slot) || self.needs_chance(context, table, *relay)
+                            !silent.contains(slot)
+                                || self.members.needs_chance(stream, context, table, *relay)
                         }
                     }
             };
@@ -76,11 +90,32 @@ impl Stream {
         routes
     }
 
+    /// The slots of members that all others call silent, that call all others silent, and that ask this peer for the
+    /// whole stream. One that gets shards from another member is only late, and needs its own shards to catch up.
+    fn cut_off(&self, stream: &StreamState, context: &PeerContext, table: &SlotTable) -> Set64 {
+        let silent = self.members.silent_to(stream, table, |callers, fellows| {
+            callers > 0 && callers + 1 >= fellows
+        });
+        let asking = self.subscribers.wanting_all(context.now);
+        silent.intersection(
+            self.members
+                .naming_all(stream, table, asking, |wants| wants.silent),
+        )
+    }
+}
+
+impl Members {
     /// Whether a member that others refuse gets the shards of its slots all the same, as further copies. Without neighbouring
     /// clusters it could not get them otherwise, and so could never deliver the trials that end a refusal.
-    fn needs_chance(&self, context: &PeerContext, table: &SlotTable, relay: LinkId) -> bool {
+    fn needs_chance(
+        &self,
+        stream: &StreamState,
+        context: &PeerContext,
+        table: &SlotTable,
+        relay: LinkId,
+    ) -> bool {
         let refuses = |link: &&LinkId| {
-            let wants = self.wants_of(**link, table).unwrap_or_default();
+            let wants = self.wants_of(stream, **link, table).unwrap_or_default();
             let refused = wants.refused.intersection(wants.silent);
             !refused.intersection(table.slots_of(relay)).is_empty()
         };
@@ -89,43 +124,39 @@ impl Stream {
             && table.fellows.iter().filter(refuses).count() >= 2
     }
 
-    /// The slots of members that all others call silent, that call all others silent, and that ask this peer for the
-    /// whole stream. One that gets shards from another member is only late, and needs its own shards to catch up.
-    fn cut_off(&self, context: &PeerContext, table: &SlotTable) -> Set64 {
-        let silent = self.silent_to(table, |callers, fellows| {
-            callers > 0 && callers + 1 >= fellows
-        });
-        let asking = self.push.subscribers.wanting_all(context.now);
-        silent.intersection(self.naming_all(table, asking, |wants| wants.silent))
-    }
-
     /// The slots of members that refuse all others, as those do whose uplink is too slow.
-    fn refusing_all(&self, table: &SlotTable) -> Set64 {
-        self.naming_all(table, table.fellows.iter().copied(), |wants| wants.refused)
+    fn refusing_all(&self, stream: &StreamState, table: &SlotTable) -> Set64 {
+        self.naming_all(stream, table, table.fellows.iter().copied(), |wants| {
+            wants.refused
+        })
     }
 
     /// The slots of those `links` whose wants have all other viewers' slots in this field.
     fn naming_all(
         &self,
+        stream: &StreamState,
         table: &SlotTable,
         links: impl Iterator<Item = LinkId>,
         field: fn(ShardWants) -> Set64,
     ) -> Set64 {
         let slots = links.filter_map(|link| {
-            let (own, named) = (table.slots_of(link), field(self.wants_of(link, table)?));
-            (named.union(own).union(table.mine).len() == self.n).then_some(own)
+            let (own, named) = (
+                table.slots_of(link),
+                field(self.wants_of(stream, link, table)?),
+            );
+            (named.union(own).union(table.mine).len() == stream.n).then_some(own)
         });
         slots.fold(Set64::EMPTY, Set64::union)
     }
 
     /// The percentage of slots that deliver nothing, as at least some cluster members report it. Most cluster members may be Byzantine peers that
     /// report none, while believing a few Byzantine peers costs the source only some upload.
-    pub fn missing_share(&self, table: &SlotTable) -> u8 {
+    pub fn missing_share(&self, stream: &StreamState, table: &SlotTable) -> u8 {
         let own = table.mine;
         let told = table
             .fellows
             .iter()
-            .filter_map(|&link| self.wants_of(link, table));
+            .filter_map(|&link| self.wants_of(stream, link, table));
         let mut counts: Vec<u8> = told
             .filter(|wants| !wants.idle)
             .map(|wants| wants.silent.without(own).len())
@@ -133,20 +164,25 @@ impl Stream {
         counts.sort_unstable();
         let place = counts.len() - counts.len().div_ceil(SOME).min(counts.len());
         let silent = counts.get(place).copied().unwrap_or(0);
-        (u32::from(silent) * 100 / u32::from(self.n)) as u8
+        (u32::from(silent) * 100 / u32::from(stream.n)) as u8
     }
 
     /// The slots that enough cluster members call silent; `enough` gets the number that do and that of all cluster members.
-    pub fn silent_to(&self, table: &SlotTable, enough: fn(usize, usize) -> bool) -> Set64 {
+    pub fn silent_to(
+        &self,
+        stream: &StreamState,
+        table: &SlotTable,
+        enough: fn(usize, usize) -> bool,
+    ) -> Set64 {
         let told: Vec<Set64> = table
             .fellows
             .iter()
-            .filter_map(|&link| self.wants_of(link, table))
+            .filter_map(|&link| self.wants_of(stream, link, table))
             .filter(|wants| !wants.idle)
             .map(|wants| wants.silent)
             .collect();
         let calls = |slot: u8| told.iter().filter(|silent| silent.contains(slot)).count();
-        (0..self.n)
+        (0..stream.n)
             .filter(|&slot| enough(calls(slot), told.len()))
             .collect()
     }

@@ -1,6 +1,6 @@
 //! Shard wants: the shards that receivers want their fellows to send them of every segment.
 
-use super::{Stream, Told};
+use super::{Members, StreamState, Told};
 use crate::{
     base::{set::SlotSet, time::Duration},
     context::{PeerContext, links::LinkId, slot_table::SlotTable},
@@ -16,78 +16,66 @@ pub fn reserve_max(k: u8) -> u8 {
     (k / 8).max(1)
 }
 
-impl Stream {
+impl Members {
     /// How many shards this peer wants beyond `k`.
-    pub fn reserve(&self, context: &PeerContext) -> u8 {
-        match self.downlink.is_short(context.now) {
+    pub fn reserve(&self, stream: &StreamState, context: &PeerContext) -> u8 {
+        match stream.downlink.is_short(context.now) {
             true => 0,
-            false => self.push.relay_health.wants().extra,
-        }
-    }
-
-    pub fn wants_notice(&self, context: &PeerContext, wants: ShardWants) -> Notice {
-        Notice::ShardWants {
-            stream: self.number,
-            epoch: context.newest_table().epoch.own.wire_name(),
-            wants,
+            false => self.relay_health.wants().extra,
         }
     }
 
     /// Tells all fellows this peer's wants when they have changed.
-    pub fn tell_wants(&mut self, context: &mut PeerContext) {
-        if self.is_source(context) || self.stopped.is_some() {
+    pub fn tell_wants(&mut self, stream: &mut StreamState, context: &mut PeerContext) {
+        if stream.is_source(context) || stream.stopped.is_some() {
             return;
         }
         let table = context.newest_table();
-        let wants = if self.watching && self.forest.is_none() {
-            let mut wants = self.push.relay_health.wants();
-            wants.extra = self.reserve(context);
-            wants.refused = self.push.refused.union(self.push.shed);
+        let wants = if stream.watching && !stream.has_forest {
+            let mut wants = self.relay_health.wants();
+            wants.extra = self.reserve(stream, context);
+            wants.refused = self.refused.union(self.shed);
             let away = |link: LinkId| !context.links.carries_shards(link);
-            let slots = (0..self.n).filter(|&slot| table.holder(slot).is_some_and(away));
-            let decried = self
-                .push
-                .decried
-                .intersection(self.push.relay_health.strangers());
+            let slots = (0..stream.n).filter(|&slot| table.holder(slot).is_some_and(away));
+            let decried = self.decried.intersection(self.relay_health.strangers());
             let known = wants.silent.union(decried);
-            let known = match self.downlink.is_short(context.now) {
+            let known = match stream.downlink.is_short(context.now) {
                 true => known,
-                false => known.union(self.bypassed(&table)),
+                false => known.union(stream.bypassed(&table)),
             };
-            let known = known.union(table.slots_of_source(self.number));
+            let known = known.union(table.slots_of_source(stream.number));
             // A fellow that refuses this peer sends it nothing, so the others must not count on that slot either.
-            wants.silent = known.union(self.push.refusers).union(slots.collect());
+            wants.silent = known.union(self.refusers).union(slots.collect());
             wants
         } else {
             ShardWants {
                 idle: true,
-                refused: self.push.shed,
+                refused: self.shed,
                 ..ShardWants::default()
             }
         };
-        match self.push.told {
+        match self.told {
             // Before this peer wanted anything, fellows need not hear that it wants nothing.
             None if wants.idle
-                && self.push.shed.is_empty()
+                && self.shed.is_empty()
                 && self
-                    .push
                     .told_before
-                    .is_none_or(|it| it.1.idle || !self.watching) =>
+                    .is_none_or(|it| it.1.idle || !stream.watching) =>
             {
                 return;
             }
             Some(told) if told.wants == wants => return,
             Some(told) if context.now.since(told.at) < TELL_EVERY => {
-                return self.wake_at(told.at + TELL_EVERY);
+                return stream.wake_at(told.at + TELL_EVERY);
             }
             _ => {}
         }
-        self.push.told = Some(Told {
+        self.told = Some(Told {
             epoch: table.epoch.own.wire_name(),
             wants,
             at: context.now,
         });
-        let notice = self.wants_notice(context, wants);
+        let notice = stream.wants_notice(context, wants);
         for &link in &table.fellows {
             context.notify(link, notice);
         }
@@ -95,38 +83,46 @@ impl Stream {
 
     pub fn on_wants(
         &mut self,
+        stream: &mut StreamState,
         context: &mut PeerContext,
         from: LinkId,
         epoch: EpochName,
         mut wants: ShardWants,
     ) {
-        let slots = SlotSet::below(self.n);
+        let slots = SlotSet::below(stream.n);
         wants.silent = wants.silent.intersection(slots);
         wants.refused = wants.refused.intersection(slots);
-        wants.extra = wants.extra.min(reserve_max(self.k));
+        wants.extra = wants.extra.min(reserve_max(stream.k));
         // The sender may be in an epoch already that this peer has not heard of.
-        let ballot = |stream: &Stream| {
-            let wants = stream.wants_of(from, context.newest()).unwrap_or_default();
+        let ballot = |members: &Members| {
+            let wants = members
+                .wants_of(stream, from, context.newest())
+                .unwrap_or_default();
             (wants.refused, wants.refused.intersection(wants.silent))
         };
         let before = ballot(self);
-        let [newer, older] = self.wants(from);
+        let [newer, older] = self.wants.at(from);
         match newer {
             Some((named, _)) if *named != epoch => *older = newer.replace((epoch, wants)),
             _ => *newer = Some((epoch, wants)),
         }
         if ballot(self) != before {
-            self.count_refusals(context);
+            self.count_refusals(stream, context);
         }
     }
 
     /// The slots of fellows that owe this peer only trials, by what they told it.
-    pub fn refusers_of(&self, context: &PeerContext, table: &SlotTable) -> SlotSet {
-        if self.is_source(context) {
+    pub fn refusers_of(
+        &self,
+        stream: &StreamState,
+        context: &PeerContext,
+        table: &SlotTable,
+    ) -> SlotSet {
+        if stream.is_source(context) {
             return SlotSet::EMPTY;
         }
         let refuses = |link: &&LinkId| {
-            let wants = self.wants_of(**link, table);
+            let wants = self.wants_of(stream, **link, table);
             wants.is_some_and(|wants| !wants.refused.intersection(table.mine).is_empty())
         };
         let refusers = table.fellows.iter().filter(refuses);
@@ -134,13 +130,13 @@ impl Stream {
     }
 
     /// Asks fellows about relays that never delivered anything to this peer.
-    pub fn listen(&mut self, context: &PeerContext) {
-        if self.push.relay_health.strangers().is_empty() {
+    pub fn listen(&mut self, stream: &StreamState, context: &PeerContext) {
+        if self.relay_health.strangers().is_empty() {
             return;
         }
         let table = context.newest();
         let told = table.fellows.iter();
-        let told = told.filter_map(|&link| self.wants_of(link, table));
+        let told = told.filter_map(|&link| self.wants_of(stream, link, table));
         let told: Vec<SlotSet> = told
             .filter(|wants| !wants.idle)
             .map(|wants| wants.silent)
@@ -149,36 +145,47 @@ impl Stream {
             let callers = told.iter().filter(|silent| silent.contains(*slot)).count();
             callers * 2 > told.len()
         };
-        self.push.decried = (0..self.n).filter(most).collect();
+        self.decried = (0..stream.n).filter(most).collect();
     }
 
     /// Notes which members refuse this peer, and which are accused. Both change whenever a member's wants begin or cease
     /// to count.
-    pub fn count_refusals(&mut self, context: &PeerContext) {
-        self.count_accusations(context.newest());
-        let refusers = self.refusers_of(context, context.newest());
-        if std::mem::replace(&mut self.push.refusers, refusers) != refusers {
-            self.wake_at(context.now);
+    pub fn count_refusals(&mut self, stream: &mut StreamState, context: &PeerContext) {
+        self.count_accusations(stream, context.newest());
+        let refusers = self.refusers_of(stream, context, context.newest());
+        if std::mem::replace(&mut self.refusers, refusers) != refusers {
+            stream.wake_at(context.now);
         }
     }
 
     /// A link's wants for segments of this table. The slots that it calls silent are those of one epoch. For another
     /// epoch it has no complaints yet, except that a source relays nothing of its own stream.
-    pub fn wants_of(&self, link: LinkId, table: &SlotTable) -> Option<ShardWants> {
+    pub fn wants_of(
+        &self,
+        stream: &StreamState,
+        link: LinkId,
+        table: &SlotTable,
+    ) -> Option<ShardWants> {
         let epoch = table.epoch.own.wire_name();
-        let wants = self
-            .push
-            .wants
-            .get(link)
-            .filter(|_| !self.distrusts(link))?;
+        let wants = self.wants.get(link).filter(|_| !stream.distrusts(link))?;
         let exact = wants.iter().flatten().find(|(named, _)| *named == epoch);
         let other = || {
             wants[0].map(|(_, wants)| ShardWants {
-                silent: table.slots_of_source(self.number),
+                silent: table.slots_of_source(stream.number),
                 refused: SlotSet::EMPTY,
                 ..wants
             })
         };
         exact.map(|(_, wants)| *wants).or_else(other)
+    }
+}
+
+impl StreamState {
+    pub fn wants_notice(&self, context: &PeerContext, wants: ShardWants) -> Notice {
+        Notice::ShardWants {
+            stream: self.number,
+            epoch: context.newest_table().epoch.own.wire_name(),
+            wants,
+        }
     }
 }

@@ -4,7 +4,7 @@
 //!   Now and then it replaces one that it takes nothing from, more often while it lacks shards. While it starves,
 //!   a peer that is heard replaces one that is not at once.
 
-use super::receiver::Provider;
+use super::{Providers, StreamState, receiver::Provider};
 use crate::{
     base::{
         set::SlotSet,
@@ -12,15 +12,12 @@ use crate::{
     },
     context::{PeerContext, links::LinkId},
     message::SUBSCRIPTIONS,
-    stream::Stream,
 };
 
 const CANDIDATES: usize = 14;
 /// A candidate has this long to be of use while the receiver lacks shards, and this long otherwise.
 const SHORT_TRIAL: Duration = Duration::from_millis(1500);
 const TRIAL: Duration = Duration::from_secs(5);
-/// A receiver starves that has decoded nothing for this long.
-const STARVING: Duration = Duration::from_millis(1500);
 
 /// How much a receiver needs further peers, the least first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,58 +34,56 @@ pub(crate) enum Appetite {
     Starving,
 }
 
-impl Stream {
-    pub(in crate::stream) fn appetite(&self, context: &PeerContext) -> Appetite {
-        let (now, providers) = (context.now, &self.push.providers);
-        let starves = self.decoded_at.is_none_or(|at| at + STARVING <= now);
-        if let Some(forest) = self
-            .forest
-            .as_ref()
-            .filter(|_| self.watching && !self.is_source(context))
-        {
-            return forest.appetite(now, starves);
-        }
-        let few = providers.offers(now).count() < CANDIDATES / 2;
-        match providers.wanted {
+impl Providers {
+    pub fn appetite(&self, stream: &StreamState, context: &PeerContext) -> Appetite {
+        let now = context.now;
+        let starves = stream.starves(now);
+        let few = self.offers(now).count() < CANDIDATES / 2;
+        match self.wanted {
             0 => Appetite::None,
-            _ if starves && providers.any_offer(now) => Appetite::Starving,
+            _ if starves && self.any_offer(now) => Appetite::Starving,
             _ if starves => Appetite::Dark,
-            _ if few || providers.is_short() => Appetite::Short,
+            _ if few || self.is_short() => Appetite::Short,
             _ => Appetite::Curious,
         }
     }
 
     /// Takes further candidates while there is room, and in place of useless ones.
-    pub(super) fn choose_candidates(&mut self, context: &PeerContext, counted: SlotSet) {
+    pub(super) fn choose_candidates(
+        &mut self,
+        stream: &mut StreamState,
+        context: &PeerContext,
+        counted: SlotSet,
+    ) {
         let now = context.now;
-        let is_short = self.push.providers.is_short();
+        let is_short = self.is_short();
         let trial = if is_short { SHORT_TRIAL } else { TRIAL };
-        let may_replace = self.push.providers.replace_at <= now;
-        let replaces = || may_replace && self.least_useful(now, trial).is_some();
+        let may_replace = self.replace_at <= now;
+        let replaces = || may_replace && self.least_useful(stream, now, trial).is_some();
         let starves =
-            self.decoded_at.is_some_and(|at| at + STARVING <= now) && self.rate.is_live(now);
-        if self.push.providers.all.len() >= CANDIDATES && !starves && !replaces() {
+            stream.decoded_at.is_some() && stream.starves(now) && stream.rate.is_live(now);
+        if self.all.len() >= CANDIDATES && !starves && !replaces() {
             return;
         }
         let table = context.newest();
         let may = |&link: &LinkId| {
             context.links.understands(link, SUBSCRIPTIONS)
                 && context.links.carries_shards(link)
-                && !self.push.providers.all.contains_key(&link)
-                && !self.distrusts(link)
+                && !self.all.contains_key(&link)
+                && !stream.distrusts(link)
                 && context.is_admitted(link)
                 && !context.links.only_watches(link)
-                && self.may_load(context, link, counted)
+                && self.may_load(stream, context, link, counted)
         };
         // Members of the own cluster come last: they lack the same shards.
         let order = |link: LinkId| {
             let peer = context.links.peer(link);
-            let tried = self.links.get(link).and_then(|state| state.tried);
+            let tried = stream.links.get(link).and_then(|state| state.tried);
             let distance = peer.0[0] ^ context.me.0[0];
             (
                 !context.is_link_active(link),
                 tried,
-                peer != self.source,
+                peer != stream.source,
                 !table.slots_of(link).is_empty(),
                 distance,
                 link,
@@ -98,38 +93,38 @@ impl Stream {
         others.sort_unstable();
         let mut replaced = 0;
         for (.., link) in others {
-            let is_full = self.push.providers.all.len() >= CANDIDATES;
+            let is_full = self.all.len() >= CANDIDATES;
             let is_urgent = is_full && starves && context.is_link_active(link);
             if let Some(gone) = is_urgent.then(|| self.unheard(context)).flatten() {
-                self.push.providers.remove(gone);
+                self.remove(gone);
             } else if is_full {
                 let most = if is_short { CANDIDATES / 2 } else { 1 };
-                let useless = self.least_useful(now, trial);
+                let useless = self.least_useful(stream, now, trial);
                 let Some(useless) = useless.filter(|_| may_replace && replaced < most) else {
                     break;
                 };
-                self.push.providers.remove(useless);
-                self.push.providers.replace_at = now + trial;
+                self.remove(useless);
+                self.replace_at = now + trial;
                 replaced += 1;
             }
-            self.link(link).tried = Some(now);
-            self.push.providers.all.insert(link, Provider::new(now));
+            stream.link(link).tried = Some(now);
+            self.all.insert(link, Provider::new(now));
         }
     }
 
     /// A candidate that has sent nothing lately, and so may have crashed.
     fn unheard(&self, context: &PeerContext) -> Option<LinkId> {
-        let mut all = self.push.providers.all.iter();
+        let mut all = self.all.iter();
         let found = all.find(|(link, one)| one.slots.is_empty() && !context.is_link_active(**link));
         found.map(|(link, _)| *link)
     }
 
     /// A candidate from which nothing is taken after its trial: one that failed, offers nothing or is full, if any is.
-    fn least_useful(&self, now: Time, trial: Duration) -> Option<LinkId> {
-        let all = self.push.providers.all.iter();
+    fn least_useful(&self, stream: &StreamState, now: Time, trial: Duration) -> Option<LinkId> {
+        let all = self.all.iter();
         let unused = all.filter(|(_, one)| one.slots.is_empty() && one.since + trial <= now);
         let worth = |(link, one): &(&LinkId, &Provider)| {
-            let has_failed = self
+            let has_failed = stream
                 .links
                 .get(**link)
                 .is_some_and(|state| state.failures > 0);

@@ -27,12 +27,17 @@ mod offer;
 mod provider;
 mod receiver;
 mod requests;
+mod timing;
 
 pub(crate) use candidates::Appetite;
 pub(in crate::stream) use {provider::Subscribers, receiver::Providers, requests::Requested};
 
-use super::{Stream, shard_wants::reserve_max};
-use crate::{base::time::Duration, context::PeerContext, stream::Reception};
+use super::{Members, Push, StreamState, shard_wants::reserve_max};
+use crate::{
+    base::time::{Duration, Time},
+    context::PeerContext,
+    stream::Reception,
+};
 
 /// A subscription ends unless it is renewed within this time.
 pub const LEASE: Duration = Duration::from_secs(10);
@@ -45,36 +50,45 @@ fn share(k: u8) -> u8 {
     (k / 4).max(reserve_max(k))
 }
 
-impl Stream {
-    pub fn describe_push(&self, context: &PeerContext, reception: &mut Reception) {
+impl Push {
+    pub fn describe(&self, stream: &StreamState, context: &PeerContext, reception: &mut Reception) {
         let now = context.now;
         reception.cluster_shards = self
-            .counted_slots(context)
+            .providers
+            .counted_slots(stream, &self.members, context)
             .len()
-            .min(self.k + self.reserve(context));
-        reception.subscribed_shards = self.push.providers.slots().len();
-        reception.providers = self.push.providers.serving().count();
-        reception.offers = self.push.providers.offers(now).count();
-        reception.subscribers = self.push.subscribers.served().count();
-        reception.granted_shards = self.push.subscribers.granted();
-        reception.last_denied = self.push.subscribers.denied_at.map(|at| now.since(at));
+            .min(stream.k + self.members.reserve(stream, context));
+        reception.subscribed_shards = self.providers.slots().len();
+        reception.providers = self.providers.serving().count();
+        reception.offers = self.providers.offers(now).count();
+        reception.subscribers = self.subscribers.served().count();
+        reception.granted_shards = self.subscribers.granted();
+        reception.last_denied = self.subscribers.denied_at.map(|at| now.since(at));
     }
 
-    /// Reviews those of the coded push.
-    pub fn review_subscriptions(&mut self, context: &mut PeerContext) {
+    /// Reviews subscriptions in both directions, if it is time.
+    pub fn review(&mut self, stream: &mut StreamState, context: &mut PeerContext) {
         let now = context.now;
-        if self.push.review_at <= now {
-            self.offer_undecoded(context);
-            self.review_subscribers(context);
-            self.review_providers(context);
-            let is_busy = self.push.providers.any_offer(now) || self.push.subscribers.granted() > 0;
-            self.push.review_at = match is_busy {
+        if self.review_at <= now {
+            self.subscribers
+                .offer_undecoded(stream, &self.members, &self.providers, context);
+            self.subscribers
+                .review(stream, &self.members, &self.providers, context);
+            self.providers.review(stream, &self.members, context);
+            let is_busy = self.providers.any_offer(now) || self.subscribers.granted() > 0;
+            self.review_at = match is_busy {
                 true => now + context.view.parameters.segment(),
                 false => now + IDLE_REVIEW,
             };
         }
-        if self.stopped.is_none() && (self.watching || !self.push.subscribers.is_empty()) {
-            self.wake_at(self.push.review_at);
+        if stream.stopped.is_none() && (stream.watching || !self.subscribers.is_empty()) {
+            stream.wake_at(self.review_at);
         }
+    }
+
+    /// Moves the next review forward to this time.
+    pub fn review_by(&mut self, stream: &mut StreamState, at: Time) {
+        self.review_at = self.review_at.min(at);
+        stream.wake_at(self.review_at);
     }
 }

@@ -7,21 +7,20 @@
 //!   and avoids that provider for a time that doubles with each failure, up to 32 s. It keeps a source that is
 //!   only late while few others offer anything.
 
-use super::{LEASE, offer::Timing};
+use super::{LEASE, Members, StreamState, timing::Timing};
 use crate::{
     base::{
         set::{MAX_SLOTS, ShardSet, SlotSet},
         time::{Duration, Time},
     },
     context::{PeerContext, ablation::Mechanism, links::LinkId},
-    io::{Class, Refusal},
-    message::{Message, ShardOffer, Subscription},
+    io::Class,
+    message::{Message, Notice, ShardOffer, Subscription},
     network::view::SegmentNumber,
     stream::{
-        Stream,
         duty::{CARRIERS, Rotation},
+        link::JOIN_EVERY,
         push::shard_wants::reserve_max,
-        receive::NUMBER_MAX,
         segment::Segment,
     },
 };
@@ -60,6 +59,8 @@ pub(in crate::stream) struct Providers {
     pub(super) replace_at: Time,
     pub(super) improve_at: Time,
     pub(super) release_at: Time,
+    /// When a provider may be asked for recent digests again.
+    join_at: Time,
 }
 
 pub(super) struct Provider {
@@ -209,30 +210,40 @@ impl Providers {
     }
 }
 
-impl Stream {
+impl StreamState {
     /// Whether a link may send the shards of a slot by subscription.
-    pub(in crate::stream) fn is_subscribed(&self, link: LinkId, slot: u8, now: Time) -> bool {
+    pub fn is_subscribed(&self, link: LinkId, slot: u8, now: Time) -> bool {
         let told = self.links.get(link).map(|state| state.subscribed);
         told.is_some_and(|(slots, at)| slots.contains(slot) && now < at + LEASE)
     }
+}
 
+impl Providers {
     /// Whether this peer's cluster sends it shards.
-    pub(in crate::stream) fn is_served(&self, context: &PeerContext) -> bool {
-        let served_at = self.push.providers.served_at;
-        let timeout = match self.downlink.is_short(context.now) {
+    pub fn is_served(&self, stream: &StreamState, context: &PeerContext) -> bool {
+        let served_at = self.served_at;
+        let timeout = match stream.downlink.is_short(context.now) {
             true => LEASE,
-            false => self.rate.interval() * UNSERVED,
+            false => stream.rate.interval() * UNSERVED,
         };
         served_at > Time::ZERO && context.now < served_at + timeout
     }
 
     /// The slots whose shards this peer counts on from its cluster.
-    pub(super) fn counted_slots(&self, context: &PeerContext) -> SlotSet {
+    pub(super) fn counted_slots(
+        &self,
+        stream: &StreamState,
+        members: &Members,
+        context: &PeerContext,
+    ) -> SlotSet {
         let table = context.newest();
-        let Some(told) = self.told_of(table).filter(|_| self.is_served(context)) else {
+        let Some(told) = members
+            .told_of(table)
+            .filter(|_| self.is_served(stream, context))
+        else {
             return SlotSet::EMPTY;
         };
-        let mut counted = SlotSet::below(self.n).without(told.silent);
+        let mut counted = SlotSet::below(stream.n).without(told.silent);
         // The source gives nothing to a relay that most members call silent.
         let reached = table
             .fellows
@@ -244,53 +255,22 @@ impl Stream {
         // Each member decides for itself whether it serves a guest.
         match table.is_member(context.me) {
             true => counted,
-            false if context.now < self.push.providers.placeless_until => SlotSet::EMPTY,
-            false => counted.without(self.push.relay_health.strangers()),
+            false if context.now < self.placeless_until => SlotSet::EMPTY,
+            false => counted.without(members.relay_health.strangers()),
         }
     }
 
-    /// How many slots this peer needs beyond those that it counts on.
-    fn shortfall(&self, context: &PeerContext, counted: SlotSet) -> u8 {
-        let wanted = self.k + self.reserve(context);
-        // Only the shards that the source gave out are relayed, and their slots change with every segment.
-        let given_out = u16::from(self.k + self.parity);
-        let relayed = (u16::from(counted.len()) * given_out).div_ceil(self.n.into()) as u8;
-        // Where some relays shed load, others are near their limit and often late.
-        let margin = match self.push.refusers.is_empty() {
-            _ if self.downlink.is_short(context.now) => 0,
-            true => self.k / 8,
-            false => self.k / 8 + self.k / 2,
-        };
-        let few_slots = (wanted + margin).saturating_sub(counted.len());
-        let few_shards = match self.newest {
-            Some(_) => wanted.saturating_sub(relayed),
-            None => 0,
-        };
-        let most = (self.k + reserve_max(self.k)).min(self.n - counted.len());
-        few_slots.max(few_shards).min(most)
-    }
-
-    /// A candidate tells what it has, and what it grants.
+    /// A candidate tells what it has, and what it grants. Returns whether this peer lacks slots.
     pub fn on_offer(
         &mut self,
         context: &mut PeerContext,
         from: LinkId,
         offer: &ShardOffer,
-    ) -> Result<(), Refusal> {
+    ) -> bool {
         let now = context.now;
-        if offer.segment > NUMBER_MAX {
-            return Err(Refusal::OutOfWindow);
-        }
-        if let Some((forest, mut shared)) = self.forest(context) {
-            if forest.receiver.on_offer(&shared, from, offer) {
-                // Offers of others may be about to come.
-                forest.review_by(&mut shared, now + Duration::from_millis(25));
-            }
-            return Ok(());
-        }
         // It may not know yet that it was replaced.
-        let Some(one) = self.push.providers.all.get_mut(&from) else {
-            return Ok(());
+        let Some(one) = self.all.get_mut(&from) else {
+            return false;
         };
         let has_any = offer.decoded_ms.is_some() || !offer.early.is_empty();
         one.timing = has_any.then(|| Timing::of_offer(context, offer));
@@ -300,7 +280,7 @@ impl Stream {
         {
             if !one.slots.without(offer.granted).is_empty() {
                 one.full_until = now + TIMEOUT;
-                self.push.providers.short_since.get_or_insert(now);
+                self.short_since.get_or_insert(now);
             }
             one.keep(offer.granted);
             (one.granted, one.answered) = (one.slots, true);
@@ -309,84 +289,76 @@ impl Stream {
             if let Some((told, _)) = &mut one.told {
                 told.slots = told.slots.intersection(offer.granted);
             }
-            self.push.providers.count();
+            self.count();
         }
-        if self.push.providers.is_short() {
-            // Offers of others may be about to come.
-            let soon = now + context.view.parameters.segment() / 10;
-            self.push.review_at = self.push.review_at.min(soon);
-            self.wake_at(self.push.review_at);
-        }
-        Ok(())
+        self.is_short()
     }
 
     /// Judges providers, and subscribes to what is missing.
-    pub(super) fn review_providers(&mut self, context: &mut PeerContext) {
-        let counted = self.counted_slots(context);
-        let receives = self.watching && self.stopped.is_none() && !self.is_source(context);
+    pub(super) fn review(
+        &mut self,
+        stream: &mut StreamState,
+        members: &Members,
+        context: &mut PeerContext,
+    ) {
+        let counted = self.counted_slots(stream, members, context);
+        let receives = stream.watching && stream.stopped.is_none() && !stream.is_source(context);
         // A closed network serves its members only.
         let is_admitted = context.may_visit || context.newest().is_member(context.me);
         let ablated = context.ablated.lacks(Mechanism::PullFromNeighbours);
-        self.push.providers.wanted = match receives && is_admitted && !ablated {
-            true => self.shortfall(context, counted),
+        self.wanted = match receives && is_admitted && !ablated {
+            true => shortfall(stream, members, context, counted),
             false => 0,
         };
-        if self.push.providers.is_idle() {
+        if self.is_idle() {
             return;
         }
-        let all = &mut self.push.providers.all;
+        let all = &mut self.all;
         all.retain(|&link, _| context.links.carries_shards(link));
         if !receives || !is_admitted {
             all.values_mut().for_each(|one| one.keep(SlotSet::EMPTY));
         }
-        self.judge_providers(context);
-        self.trim(context, counted);
-        if self.push.providers.wanted > 0 {
-            self.choose_candidates(context, counted);
-            self.fill(context, counted);
-            self.improve(context, counted);
+        self.judge_providers(stream, context);
+        self.trim(stream, context, counted);
+        if self.wanted > 0 {
+            self.choose_candidates(stream, context, counted);
+            self.fill(stream, context, counted);
+            self.improve(stream, context, counted);
         }
-        self.tell_providers(context, counted);
-        if self.push.providers.wanted == 0 {
-            self.push
-                .providers
-                .all
-                .retain(|_, one| !one.slots.is_empty());
-            self.push.providers.short_since = None;
+        self.tell_providers(stream, context, counted);
+        if self.wanted == 0 {
+            self.all.retain(|_, one| !one.slots.is_empty());
+            self.short_since = None;
         }
     }
 
     /// Notes when the shards of recent segments came, and gives up providers that fail.
-    fn judge_providers(&mut self, context: &PeerContext) {
+    fn judge_providers(&mut self, stream: &mut StreamState, context: &PeerContext) {
         let now = context.now;
-        let source = context.links.find(self.source);
-        let needed = source.filter(|_| self.has_few_offers(context));
-        let (providers, is_short) = (&mut self.push.providers, self.downlink.is_short(now));
-        let first = providers.judged.map_or(0, |judged| judged + 1);
-        let segments = self.window.range(first..).map(|(_, segment)| segment);
+        let source = context.links.find(stream.source);
+        let needed = source.filter(|_| self.has_few_offers(stream, context));
+        let is_short = stream.downlink.is_short(now);
+        let first = self.judged.map_or(0, |judged| judged + 1);
+        let segments = stream.window.range(first..).map(|(_, segment)| segment);
         for segment in segments.filter(|one| one.digest.is_some() && !one.backlog) {
             if now < segment.first_seen + DEADLINE {
                 break;
             }
-            providers.judged = Some(segment.number);
+            self.judged = Some(segment.number);
             if segment.rounds > 0 && !is_short {
-                providers.release_at = now + HOLD;
+                self.release_at = now + HOLD;
             }
             for &(link, expected) in &segment.arrivals.expected {
-                if let Some(one) = providers.all.get_mut(&link) {
+                if let Some(one) = self.all.get_mut(&link) {
                     judge(one, link, expected, segment);
                 }
             }
         }
         // Without shards no segment begins here, but offers tell that the stream goes on.
-        let ahead = |(.., timing): (_, _, &Timing)| timing.segment.checked_sub(1) > self.newest;
-        let goes_on = providers.offers(now).any(ahead);
+        let ahead = |(.., timing): (_, _, &Timing)| timing.segment.checked_sub(1) > stream.newest;
+        let goes_on = self.offers(now).any(ahead);
         let mut failed = Vec::new();
-        for (&link, one) in providers
-            .all
-            .iter_mut()
-            .filter(|(_, one)| !one.slots.is_empty())
-        {
+        for (&link, one) in self.all.iter_mut().filter(|(_, one)| !one.slots.is_empty()) {
             let is_mute = !one.answered && one.told.is_some_and(|(_, at)| at + TIMEOUT <= now);
             let is_only_late = needed == Some(link) && now < one.heard + DEADLINE;
             if is_short || is_only_late {
@@ -399,22 +371,27 @@ impl Stream {
                 failed.push(link);
             }
         }
-        providers.count();
+        self.count();
         for link in failed {
-            self.link(link).fail(now);
+            stream.link(link).fail(now);
         }
     }
 
     /// Tells candidates the subscriptions that have changed or have to be renewed.
-    fn tell_providers(&mut self, context: &mut PeerContext, counted: SlotSet) {
+    fn tell_providers(
+        &mut self,
+        stream: &mut StreamState,
+        context: &mut PeerContext,
+        counted: SlotSet,
+    ) {
         let now = context.now;
-        let sole = self.has_few_offers(context);
+        let sole = self.has_few_offers(stream, context);
         // The providers whose shards come first also send the list of leaves, unless the cluster does.
-        let lists = match counted.len() * 2 > self.k {
+        let lists = match counted.len() * 2 > stream.k {
             true => 1,
             false => usize::from(CARRIERS),
         };
-        let all = self.push.providers.all.iter();
+        let all = self.all.iter();
         let mut carriers: Vec<(i64, LinkId)> = (all.filter(|(_, one)| !one.slots.is_empty()))
             .map(|(&link, one)| {
                 let first = one
@@ -430,10 +407,10 @@ impl Stream {
         carriers.sort_unstable();
         carriers.truncate(lists);
         let mut changes = Vec::new();
-        for (&link, one) in &mut self.push.providers.all {
+        for (&link, one) in &mut self.all {
             let before = one.told.map(|(told, _)| told).unwrap_or_default();
             let mut wanted = Subscription {
-                stream: self.number,
+                stream: stream.number,
                 serial: before.serial,
                 slots: one.slots,
                 list: carriers.iter().any(|(_, carrier)| *carrier == link),
@@ -451,7 +428,7 @@ impl Stream {
             changes.push((link, wanted, before.slots));
         }
         for (link, wanted, before) in changes {
-            self.link(link).subscribe(now, before.union(wanted.slots));
+            stream.link(link).subscribe(now, before.union(wanted.slots));
             let message = Message::Subscribe(wanted);
             context.send(
                 &[link],
@@ -461,10 +438,50 @@ impl Stream {
                 SegmentNumber::MAX,
             );
             if !wanted.slots.is_empty() {
-                self.join_at_provider(context, link);
+                self.join_at_provider(stream, context, link);
             }
         }
     }
+
+    /// Asks a provider for recent digests, unless the stream is already playing: the cluster may have had none.
+    fn join_at_provider(&mut self, stream: &StreamState, context: &mut PeerContext, link: LinkId) {
+        if !stream.playout.begun() && self.join_at <= context.now {
+            self.join_at = context.now + JOIN_EVERY;
+
+            context.notify(
+                link,
+                Notice::Join {
+                    stream: stream.number,
+                },
+            );
+        }
+    }
+}
+
+/// How many slots this peer needs beyond those that it counts on.
+fn shortfall(
+    stream: &StreamState,
+    members: &Members,
+    context: &PeerContext,
+    counted: SlotSet,
+) -> u8 {
+    let wanted = stream.k + members.reserve(stream, context);
+    // Only the shards that the source gave out are relayed, and their slots change with every segment.
+    let given_out = u16::from(stream.k + stream.parity);
+    let relayed = (u16::from(counted.len()) * given_out).div_ceil(stream.n.into()) as u8;
+    // Where some relays shed load, others are near their limit and often late.
+    let margin = match members.refusers.is_empty() {
+        _ if stream.downlink.is_short(context.now) => 0,
+        true => stream.k / 8,
+        false => stream.k / 8 + stream.k / 2,
+    };
+    let few_slots = (wanted + margin).saturating_sub(counted.len());
+    let few_shards = match stream.newest {
+        Some(_) => wanted.saturating_sub(relayed),
+        None => 0,
+    };
+    let most = (stream.k + reserve_max(stream.k)).min(stream.n - counted.len());
+    few_slots.max(few_shards).min(most)
 }
 
 /// Notes whether and when the shards came that a provider owed of a segment.

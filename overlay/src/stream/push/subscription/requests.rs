@@ -4,11 +4,10 @@
 //! * **request budget**: peers that give may request what subscriptions leave of the capacity, all others a quarter of
 //!   the stream. Each group may take [`BURST`] segments at once, which is what a newcomer needs to begin.
 
-use super::{grants::Rank, share};
+use super::{Push, StreamState, grants::Rank, share};
 use crate::{
     context::{PeerContext, links::LinkId},
     network::{admission::Admission, view::SegmentNumber},
-    stream::Stream,
 };
 
 const BURST: usize = 10;
@@ -20,13 +19,19 @@ pub(in crate::stream) struct Requested {
     by_others: usize,
 }
 
-impl Stream {
+impl Push {
     /// Raises budgets, and the allowances of the links that subscriptions use, as a segment begins.
-    pub(in crate::stream) fn refill_mesh(&mut self, context: &PeerContext, newest: SegmentNumber) {
-        let (share, cap) = (share(self.k), 2 * u16::from(self.k));
+    pub fn refill_mesh(
+        &mut self,
+        stream: &StreamState,
+        context: &PeerContext,
+        newest: SegmentNumber,
+    ) {
+        let (share, cap) = (share(stream.k), 2 * u16::from(stream.k));
         let outside = |link: &LinkId| !context.shares_slots(*link);
-        for link in self.mesh_links().filter(outside).collect::<Vec<_>>() {
-            let more = match self.rank(context, link) {
+        let links = self.subscribers.links().chain(self.providers.links());
+        for link in links.filter(outside).collect::<Vec<_>>() {
+            let more = match self.members.rank(stream, context, link) {
                 Rank::Gives => share.into(),
                 Rank::Untested | Rank::Watches => 1,
                 Rank::Takes => u16::from(newest.is_multiple_of(8)),
@@ -35,19 +40,21 @@ impl Stream {
             self.refill(link, more, cap);
         }
         let free = self
-            .capacity(context)
-            .saturating_sub(self.push.subscribers.granted());
+            .subscribers
+            .capacity(stream, context)
+            .saturating_sub(self.subscribers.granted());
         let Requested {
             by_givers,
             by_others,
-        } = &mut self.push.requested;
+        } = &mut self.requested;
         *by_givers = by_givers.saturating_sub(free.max(share.into()));
         *by_others = by_others.saturating_sub(share.into());
     }
 
     /// Takes up to `count` shards or lists for a link from its budget. Returns how many it may get.
-    pub(in crate::stream) fn spend(
+    pub fn spend(
         &mut self,
+        stream: &StreamState,
         context: &PeerContext,
         link: LinkId,
         count: u8,
@@ -59,19 +66,19 @@ impl Stream {
         if !is_open && !context.is_admitted(link) && !context.newest().guests.contains(&link) {
             return 0;
         }
-        let requested = match self.rank(context, link) {
-            Rank::Gives => &mut self.push.requested.by_givers,
-            Rank::Untested | Rank::Watches => &mut self.push.requested.by_others,
+        let requested = match self.members.rank(stream, context, link) {
+            Rank::Gives => &mut self.requested.by_givers,
+            Rank::Untested | Rank::Watches => &mut self.requested.by_others,
             // They get nothing that a newcomer may be waiting for.
-            Rank::Takes if self.push.requested.by_others == 0 => {
-                self.push.requested.by_others = share(self.k).into();
+            Rank::Takes if self.requested.by_others == 0 => {
+                self.requested.by_others = share(stream.k).into();
                 return 1;
             }
             Rank::Takes | Rank::Refused => return 0,
         };
-        let left = (BURST * usize::from(self.k)).saturating_sub(*requested);
+        let left = (BURST * usize::from(stream.k)).saturating_sub(*requested);
         // A provider's probe must not fail for an empty budget.
-        let probe = usize::from(!self.push.providers.slots_at(link).is_empty());
+        let probe = usize::from(!self.providers.slots_at(link).is_empty());
         let count = usize::from(count).min(left.max(probe));
         *requested += count;
         count as u8

@@ -34,7 +34,7 @@
 //! A relay that delivers only half of its trials, half a second late, looks like one with half of the uplink that it
 //! needs, and is served like it. Asking for more trials would starve those that have no more to give.
 
-use super::Stream;
+use super::{Members, StreamState, link::MEMORY};
 use crate::{
     base::{
         set::SlotSet,
@@ -145,27 +145,41 @@ impl Contribution {
     }
 }
 
-impl Stream {
+impl Members {
     /// How many of the last shards that a link owed it delivered, and how many those are: at most [`REMEMBERED`], none
     /// while it arrives or has its grace.
-    pub fn contribution_of(&self, context: &PeerContext, link: LinkId) -> (u8, u8) {
+    pub fn contribution_of(
+        &self,
+        stream: &StreamState,
+        context: &PeerContext,
+        link: LinkId,
+    ) -> (u8, u8) {
         // In a forest members owe each other nothing, so a record could never improve.
-        let state = self.links.get(link).filter(|_| self.forest.is_none());
-        let state = state.filter(|it| !(context.newest().is_small() && it.gives(context.now)));
-        let contribution = state.map(|state| state.contribution);
+        let is_excused =
+            stream.has_forest || context.newest().is_small() && stream.gives(link, context.now);
+        let contribution = self
+            .contributions
+            .get(link)
+            .copied()
+            .filter(|_| !is_excused);
         let contribution = contribution.filter(Contribution::is_reported);
         let Contribution { gave, owed, .. } = contribution.unwrap_or_default();
         (gave.count_ones() as u8, owed)
     }
 
     /// Counts the deliveries of the segment that was judged some time before this one.
-    pub fn count_given(&mut self, context: &PeerContext, judged: SegmentNumber) {
+    pub fn count_given(
+        &mut self,
+        stream: &mut StreamState,
+        context: &PeerContext,
+        judged: SegmentNumber,
+    ) {
         let recent = judged.checked_sub(IN_TIME);
-        if let Some(segment) = recent.and_then(|number| self.window.get_mut(&number)) {
+        if let Some(segment) = recent.and_then(|number| stream.window.get_mut(&number)) {
             segment.timely = segment.gave;
         }
         let number = judged.checked_sub(LATER);
-        let segment = number.and_then(|number| self.window.get_mut(&number));
+        let segment = number.and_then(|number| stream.window.get_mut(&number));
         let Some(segment) = segment else { return };
         let slots = std::mem::take(&mut segment.owed).without(segment.table.mine);
         let (gave, mut timely) = (segment.gave, segment.timely);
@@ -181,53 +195,56 @@ impl Stream {
             if let Some(link) = table
                 .holder(slot)
                 .filter(|&link| context.links.carries_shards(link))
-                && number >= self.link(link).contribution.counts_from
+                && number >= self.contributions.at(link).counts_from
             {
                 let delivery = match (timely.contains(slot), gave.contains(slot)) {
                     (true, _) => Delivery::Timely,
                     (false, true) => Delivery::Late,
                     (false, false) => Delivery::Missing,
                 };
-                if was_scarce && delivery != Delivery::Timely && self.link(link).gives(context.now)
+                if was_scarce
+                    && delivery != Delivery::Timely
+                    && stream.link(link).gives(context.now)
                 {
                     continue;
                 }
                 let tried = silent.contains(slot) && delivery == Delivery::Missing;
                 let lost = tried && !self.is_proven(context, &table, slot);
                 for _ in 0..if lost { LOST } else { 1 } {
-                    self.link(link).contribution.note(delivery, context.now);
+                    self.contributions.at(link).note(delivery, context.now);
                 }
             }
         }
-        self.refuse(context.newest());
+        self.refuse(stream, context.newest());
     }
 
     /// Clears the records of cluster members that may have had nothing to relay during an outage.
-    pub fn excuse_outage(&mut self, context: &PeerContext) {
-        let counts_from = self.newest.map_or(0, |newest| newest + LATER);
-        for state in self.links.iter_mut().filter(|one| one.gives(context.now)) {
-            state.contribution.excuse(counts_from);
+    pub fn excuse_outage(&mut self, stream: &StreamState, context: &PeerContext) {
+        let counts_from = stream.newest.map_or(0, |newest| newest + LATER);
+        for link in (0..stream.links.len()).filter(|it| stream.gives(*it, context.now)) {
+            self.contributions.at(link).excuse(counts_from);
         }
-        self.refuse(context.newest());
+        self.refuse(stream, context.newest());
     }
 
     /// Refuses fellows that delivered too little.
-    pub fn refuse(&mut self, table: &SlotTable) {
+    pub fn refuse(&mut self, stream: &StreamState, table: &SlotTable) {
         let refused = |slot: &u8| {
-            let state = table.holder(*slot).and_then(|link| self.links.get(link));
-            let record = state.map(|state| state.contribution);
+            let record = table
+                .holder(*slot)
+                .and_then(|link| self.contributions.get(link));
             record.is_some_and(|it| {
                 it.is_refused() && (!table.is_small() || it.gave == 0 || it.is_free_rider)
             })
         };
-        self.push.refused = (0..self.n).filter(refused).collect();
+        self.refused = (0..stream.n).filter(refused).collect();
     }
 
     /// Remembers the members of a term's last cluster that took and gave nothing. Terms may follow each other faster than
     /// clusters evict anybody.
     pub fn note_free_riders(&self, context: &mut PeerContext, old: &SlotTable) {
         for &link in &old.fellows {
-            let record = self.links.get(link).map(|state| state.contribution);
+            let record = self.contributions.get(link);
             if record.is_some_and(|record| record.is_refused() && record.gave == 0) {
                 context.note_withholder(context.links.peer(link));
             }
@@ -235,12 +252,14 @@ impl Stream {
     }
 
     /// The slots of members that are known as free riders.
-    pub fn slots_of_free_riders(&self, table: &SlotTable) -> SlotSet {
+    pub fn slots_of_free_riders(&self, stream: &StreamState, table: &SlotTable) -> SlotSet {
         let is_one = |slot: &u8| {
-            let state = table.holder(*slot).and_then(|link| self.links.get(link));
-            state.is_some_and(|state| state.contribution.is_free_rider)
+            let record = table
+                .holder(*slot)
+                .and_then(|link| self.contributions.get(link));
+            record.is_some_and(|it| it.is_free_rider)
         };
-        (0..self.n).filter(is_one).collect()
+        (0..stream.n).filter(is_one).collect()
     }
 
     /// Starts new members with an empty record, and forgets former ones: members report to their cluster before the
@@ -249,13 +268,13 @@ impl Stream {
         let is_new = |link: LinkId| !old.is_member(context.links.peer(link));
         let is_gone = |link: LinkId| !new.is_member(context.links.peer(link));
         for &link in old.fellows.iter().filter(|link| is_gone(**link)) {
-            self.link(link).contribution = Contribution::default();
+            *self.contributions.at(link) = Contribution::default();
         }
         // All members of a new term know of it before it governs anything.
         let is_in_term = new.epoch.own.term() == old.epoch.own.term();
         let relieved = new.epoch.own.relieved_slots();
         for &link in &new.fellows {
-            let contribution = &mut self.link(link).contribution;
+            let contribution = self.contributions.at(link);
             if is_new(link) {
                 *contribution = Contribution {
                     arrives: is_in_term.then_some(context.now),
@@ -266,6 +285,24 @@ impl Stream {
                 };
             }
             contribution.is_relieved = !new.slots_of(link).intersection(relieved).is_empty();
+        }
+    }
+
+    /// Records which members go without the newest segment, and excuses them.
+    pub fn note_pauses(
+        &mut self,
+        stream: &mut StreamState,
+        context: &PeerContext,
+        newest: SegmentNumber,
+    ) {
+        for &link in &context.newest().fellows {
+            let has_paused = stream.has_paused(link, newest);
+            let state = stream.link(link);
+            state.paused = state.paused << 1 | u16::from(has_paused);
+            let has_delivered = state.delivered.is_some_and(|at| context.now < at + MEMORY);
+            if state.paused.count_ones() >= u16::BITS / 4 && has_delivered {
+                self.contributions.at(link).excuse(newest);
+            }
         }
     }
 }
