@@ -34,6 +34,11 @@ impl Stream {
     ) -> Result<(), Refusal> {
         self.follow_network(context);
         if !context.is_admitted(from) {
+            // It has moved away, and no longer expects the slots that it had.
+            self.forest
+                .iter_mut()
+                .for_each(|it| it.provider.remove(from));
+            self.push.subscribers.remove(from);
             return Err(Refusal::NotOwed);
         }
         if let Some((forest, mut shared)) = self.forest(context) {
@@ -250,5 +255,31 @@ impl Stream {
             .links()
             .chain(self.push.providers.links())
             .chain(self.forest.iter().flat_map(|it| it.links()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{stream::test_kit::member_of_32, test_kit::id};
+
+    #[test]
+    fn a_peer_that_may_no_longer_change_its_subscription_loses_it() {
+        let (mut stream, mut context) = member_of_32();
+        context.set_mesh(vec![id(40)]);
+        let link = context.links.find(id(40)).unwrap();
+        let wanted = |slot| Subscription {
+            slots: SlotSet::one(slot),
+            ..Subscription::default()
+        };
+        context.links.admit(link, false);
+        assert_eq!(stream.on_subscribe(&mut context, link, wanted(1)), Ok(()));
+        assert_eq!(stream.reception(&context).granted_shards, 1);
+        context.links.dismiss(id(40));
+        assert_eq!(
+            stream.on_subscribe(&mut context, link, wanted(2)),
+            Err(Refusal::NotOwed)
+        );
+        assert_eq!(stream.reception(&context).granted_shards, 0);
     }
 }

@@ -39,6 +39,8 @@ mod segment;
 mod source;
 mod state;
 mod streams;
+#[cfg(test)]
+mod test_kit;
 mod window;
 
 pub use crate::{cluster::order::REMEMBERED, network::view::WINDOW};

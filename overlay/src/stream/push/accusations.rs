@@ -65,14 +65,10 @@ impl Members {
 mod tests {
     use super::*;
     use crate::{
-        base::{identity::SimulatedAuthority, time::Time},
-        context::{PeerContext, segment_ops::Compute},
+        context::PeerContext,
         message::ShardWants,
-        network::{genesis::Parameters, view::View},
-        stream::Stream,
-        test_kit::{genesis, id},
+        stream::{Stream, test_kit::member_of_32},
     };
-    use std::sync::Arc;
 
     /// Members with a slot each; some refuse others.
     fn ballots(count: u8, refused: impl Fn(u8) -> SlotSet) -> Vec<Ballot> {
@@ -103,12 +99,7 @@ mod tests {
             Stream::distrust,
         ];
         for end in ends {
-            let network = genesis((0..32).map(id), Parameters::for_peers(32));
-            let view = View::founding(&network.found().unwrap(), id(1)).unwrap();
-            let mut stream = Stream::new(0, &view, 0);
-            let authority = SimulatedAuthority::new([1; 32]);
-            let (signer, ops) = (Box::new(authority.signer(id(1))), Arc::new(Compute));
-            let mut context = PeerContext::new(view, signer, Arc::new(authority), ops, Time::ZERO);
+            let (mut stream, mut context) = member_of_32();
             let table = context.newest_table();
             let (&culprit, others) = table.fellows.split_first().unwrap();
             let slots = table.slots_of(culprit);

@@ -69,7 +69,7 @@ impl Provider {
         self.children.keys().copied()
     }
 
-    pub(super) fn remove(&mut self, link: LinkId) {
+    pub fn remove(&mut self, link: LinkId) {
         self.children.remove(&link);
     }
 
