@@ -89,7 +89,7 @@ impl<K: Copy + Ord> Hub<K> {
             self.near_limit_until = now + NEAR_FOR;
         }
         let limit = self.limit.filter(|_| now < self.near_limit_until);
-        self.spare
-            .or(limit.map(|limit| within(limit, limit - load)))
+        let limit = limit.filter(|it| budget.is_none_or(|budget| *it < budget));
+        limit.map(|it| within(it, it - load)).or(self.spare)
     }
 }
