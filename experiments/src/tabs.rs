@@ -4,6 +4,7 @@ use crate::{Outcome, interrupt, json, parallel, seeds::Seeds, units};
 use clap::{Args, ValueEnum};
 use hamlet_runner::table;
 use hamlet_simulator::tabs::{Audience, Fault};
+use indicatif::{ProgressBar, ProgressStyle};
 use std::{path::PathBuf, time::Duration};
 
 /// Simulate browser tabs that watch at nodes and relay to each other
@@ -107,9 +108,19 @@ impl Arguments {
 pub fn run(arguments: Arguments) -> Outcome {
     interrupt::listen()?;
     let seeds: Vec<u64> = arguments.seeds.iter().collect();
-    let all = parallel::run(parallel::processors(), &seeds, 0, |&seed, _| {
-        Ok(arguments.audience(seed).run(interrupt::asked))
-    })?;
+    let style = ProgressStyle::with_template("{wide_bar} {percent} %, {elapsed} gone, {eta} left")?;
+    let progress = ProgressBar::new(1000 * seeds.len() as u64).with_style(style);
+    let all = parallel::map(&seeds, |&seed| {
+        let mut shown = 0;
+        arguments.audience(seed).run_while(&mut |share| {
+            if shown < (1000.0 * share) as u64 {
+                shown += 1;
+                progress.inc(1);
+            }
+            !interrupt::asked()
+        })
+    });
+    progress.finish_and_clear();
     if let Some(path) = &arguments.json {
         json::write(path, &all)?;
     }

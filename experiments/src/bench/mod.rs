@@ -16,7 +16,7 @@ use hamlet_learning_lab::bench as learn;
 use serde::Serialize;
 use std::path::Path;
 
-/// Measures how fast the parts are on this machine.
+/// Measure how fast the parts are on this machine.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]

@@ -11,7 +11,7 @@ use hamlet_simulator::torture::{self, cycles, members, reconfiguration, topics, 
 use serde::Serialize;
 use std::process::ExitCode;
 
-/// Looks for a schedule that breaks a promise.
+/// Look for a schedule that breaks a promise.
 ///
 /// Every seed is one schedule, the same on every machine. The exit status is 1 if a promise is broken; the command that
 /// replays the schedule is printed then. A single seed also prints what its schedule is.

@@ -47,7 +47,7 @@ pub struct Arguments {
     /// Where to write the results of all variants and seeds as JSON; `-` is the standard output, and then there are no tables
     #[arg(long, value_name = "PATH")]
     json: Option<PathBuf>,
-    /// A file that keeps every finished run, so that the next call goes on from there; delete it when a protocol changes
+    /// A file that keeps every finished run, so that the next call goes on from there; delete it to measure a new build
     #[arg(long, value_name = "PATH")]
     keep: Option<PathBuf>,
     /// How many runs go side by side; this changes no result [default: one per processor]

@@ -26,6 +26,18 @@ const COLUMNS: [(&str, &str, Unit); 8] = [
     ("99th percentile", "/latency_ms/p99", Unit::Milliseconds),
 ];
 
+/// Refuses a head that names no figure.
+pub(super) fn check(head: &str) -> Result<(), String> {
+    let known = COLUMNS.map(|it| it.0);
+    match known.contains(&head) {
+        true => Ok(()),
+        false => Err(format!(
+            "there is no figure \"{head}\"; there are: {}",
+            known.join(", ")
+        )),
+    }
+}
+
 /// The cell under this head for one run, or for the worst of a list.
 pub(super) fn cell(head: &str, result: &Value) -> Option<String> {
     let (_, pointer, unit) = COLUMNS.iter().find(|it| it.0 == head)?;

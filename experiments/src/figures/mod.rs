@@ -13,7 +13,7 @@ use std::{path::PathBuf, process::ExitCode};
 /// Regenerate the simulated tables of the documentation, and the README's plot
 ///
 /// It runs the command above each table that is marked `<!-- figures -->`, once for every row, and writes the page after each run.
-/// All of them take hours. The comparison needs a build with `--features plumtree`.
+/// A row's cell under `options` replaces the word OPTIONS in that command. All of them take hours. The comparison needs a build with `--features plumtree`.
 #[derive(Args)]
 #[command(after_help = "Examples, in the repository:\n  \
     hamlet-lab figures --check\n  \
@@ -71,7 +71,10 @@ pub fn run(arguments: Arguments) -> Outcome {
         }
     }
     if count == 0 {
-        return Err("no marked table has such a row; see --help".into());
+        return Err(match (check, only) {
+            (true, None) => "no row is marked `<!-- quick -->`; choose rows with --only".into(),
+            _ => "no marked table has such a row; see --help".into(),
+        });
     }
     if let Some(path) = &arguments.json {
         json::write(path, &runs.results)?;

@@ -99,6 +99,9 @@ impl Page<'_> {
                 });
                 continue;
             };
+            for head in &heads[options + 1..] {
+                columns::check(head).map_err(|it| self.mistake(table.start, &it))?;
+            }
             for line in table.skip(2) {
                 let row = Some(cells(&lines[line])).filter(|it| it.len() == heads.len());
                 let row =

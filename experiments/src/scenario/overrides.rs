@@ -100,7 +100,7 @@ pub struct Overrides {
     /// How long a member keeps its place until it walks again [default: for ever]
     #[arg(long, value_name = "MS")]
     lease_ms: Option<u32>,
-    /// How long a member may be silent until its fellows put it out [default: for ever]
+    /// How long a member may be silent before it is evicted [default: for ever]
     #[arg(long, value_name = "MS")]
     silence_ms: Option<u32>,
     /// Clusters assume that messages take at most this long, and tolerate a larger minority of faulty members for it; 0: they

@@ -42,22 +42,27 @@ const LINES: [Line; 27] = table! {
     ("churn per minute", 3, true, |run| Some(run.churn_per_minute).filter(|it| *it > 0.0)),
     ("  measured", 3, true, |run| (run.churn_per_minute > 0.0).then_some(run.measured_churn_per_minute)),
     ("invariants broken", 0, true, |run| Some(run.figures.invariant_violations as f64)),
-    ("seconds per second", 2, false, |run| Some(run.sim_seconds_per_wall_second)),
+    ("simulation speed", 2, false, |run| Some(run.sim_seconds_per_wall_second)),
 };
 
-/// A line about newcomers: what it says, with how many digits.
-type JoinLine = (&'static str, usize, fn(&Joins) -> f64);
+/// A line about newcomers: what it says, with how many digits, and its value if a run has a sample.
+type JoinLine = (&'static str, usize, fn(&Joins) -> Option<f64>);
 
-/// Those that there are, where membership is dynamic; a higher value is the worse one. The last is about liars.
+/// Those that there are, where membership is dynamic; a higher value is the worse one. The last is about adversaries.
 const JOINS: [JoinLine; 7] = table! {
-    ("ms to playing, p50", 0, |joins| infinite(joins.playing_ms_p50)),
-    ("ms to playing, p99", 0, |joins| infinite(joins.playing_ms_p99)),
-    ("ms to a place, p50", 0, |joins| infinite(joins.place_ms_p50)),
-    ("ms to a place, p90", 0, |joins| infinite(joins.place_ms_p90)),
-    ("ms to a place, p99", 0, |joins| infinite(joins.place_ms_p99)),
-    ("without a place", 4, |joins| 1.0 - joins.placed_ratio),
-    ("s to half of liars out", 1, |joins| infinite(joins.byzantine_half_out_s)),
+    ("ms to playing, p50", 0, |joins| wait(joins.newcomers, joins.playing_ms_p50)),
+    ("ms to playing, p99", 0, |joins| wait(joins.newcomers, joins.playing_ms_p99)),
+    ("ms to a place, p50", 0, |joins| wait(joins.place_counted, joins.place_ms_p50)),
+    ("ms to a place, p90", 0, |joins| wait(joins.place_counted, joins.place_ms_p90)),
+    ("ms to a place, p99", 0, |joins| wait(joins.place_counted, joins.place_ms_p99)),
+    ("without a place", 4, |joins| Some(1.0 - joins.placed_ratio)),
+    ("s to eviction, p50", 1, |joins| Some(infinite(joins.byzantine_half_out_s))),
 };
+
+/// How long some peers have waited, which is infinite if they still do.
+fn wait(peers: usize, ms: Option<f64>) -> Option<f64> {
+    (peers > 0).then(|| infinite(ms))
+}
 
 fn infinite(ms: Option<f64>) -> f64 {
     ms.unwrap_or(f64::INFINITY)
@@ -243,10 +248,12 @@ pub fn print(mut to: impl Write, runs: &[Run]) -> io::Result<()> {
         .collect();
     let about_all = JOINS.len() - usize::from(of.byzantine == 0);
     for (name, digits, value) in JOINS.into_iter().take(about_all) {
-        let of = joins.iter().map(|(seed, joins)| (*seed, value(joins)));
+        let of = joins
+            .iter()
+            .filter_map(|(seed, joins)| Some((*seed, value(joins)?)));
         let worst = of.clone().max_by(|a, b| a.1.total_cmp(&b.1));
-        let Some((seed, worst)) = worst else { break };
-        let mean = of.map(|(_, value)| value).sum::<f64>() / joins.len() as f64;
+        let Some((seed, worst)) = worst else { continue };
+        let mean = of.clone().map(|(_, value)| value).sum::<f64>() / of.count() as f64;
         write!(to, "{name:<24}{mean:>12.digits$}")?;
         if joins.len() > 1 {
             write!(to, "{worst:>12.digits$}   seed {seed}")?;

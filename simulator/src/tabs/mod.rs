@@ -111,7 +111,12 @@ impl Audience {
     /// # Panics
     /// If a tab plays what the source has not published or out of order, or an honest party is accused of lying.
     pub fn run(&self, is_interrupted: impl Fn() -> bool) -> Figures {
-        world::World::new(self).run(is_interrupted)
+        self.run_while(&mut |_| !is_interrupted())
+    }
+
+    /// Like [`Audience::run`], for as long as `goes_on` says so. That is told the share of the run that is over.
+    pub fn run_while(&self, goes_on: &mut dyn FnMut(f64) -> bool) -> Figures {
+        world::World::new(self).run(goes_on)
     }
 }
 

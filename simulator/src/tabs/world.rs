@@ -150,7 +150,7 @@ impl World<'_> {
         }
     }
 
-    pub fn run(mut self, is_interrupted: impl Fn() -> bool) -> Figures {
+    pub fn run(mut self, goes_on: &mut dyn FnMut(f64) -> bool) -> Figures {
         let limit = self.within_limit(0);
         self.nodes.iter_mut().for_each(|it| it.hub.set_limit(limit));
         self.enter(Time::ZERO + TO_NODE, Event::Segment);
@@ -168,7 +168,8 @@ impl World<'_> {
         }
         while let Some((at, event)) = self.agenda.take() {
             self.now = Time::from_micros(at);
-            if self.now > self.end() + DEADLINE || is_interrupted() {
+            let end = self.end() + DEADLINE;
+            if self.now > end || !goes_on(at as f64 / end.as_micros() as f64) {
                 break;
             }
             self.happen(event);
