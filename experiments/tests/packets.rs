@@ -27,6 +27,27 @@ fn video_plays_over_a_lossy_line_but_not_with_cubic_alone() {
     assert!(cubic["course"][1]["on_time_ratio"].as_f64().unwrap() < 0.2);
 }
 
+/// Real nodes have 0.98 in this world, the case `satellite` of `node/tests/lines/simulated.rs`.
+#[test]
+fn viewers_on_lines_with_much_jitter_play_as_real_nodes_do() {
+    let lab = Lab::new();
+    let world = "
+        links = { latency = 0, routers = { share = 0.95, own_ports = 0 } }
+        churn.sessions = { kind = 'flash_crowd', share = 1, at_s = 1, within_s = 2 }
+        [packets]
+        keyframe_ratio = 1
+        hole_punching_failure = 0
+        source = { delay_ms = 15, jitter_ms = 2, upload = '20Mbit', download = '100Mbit' }
+        viewers = [{ delay_ms = 25, jitter_ms = 20, loss = 0.02, upload = '10Mbit', download = '80Mbit', queue_ms = 50 }]";
+    lab.write("world.toml", world);
+    let results = simulate(
+        &lab,
+        "world.toml --network init --peers 7 --rate 6.25Mbit --seconds 52 --seeds 1..3",
+    );
+    let on_time = results["course"][4]["on_time_ratio"].as_f64();
+    assert!(on_time >= Some(0.95), "{on_time:?}");
+}
+
 #[test]
 fn an_uplink_of_two_thirds_of_the_stream_gives_everybody_nearly_half() {
     let lab = Lab::new();

@@ -32,6 +32,15 @@ const DSL: Line = Line {
     down_mbit: 16.0,
     queue_ms: 500.0,
 };
+const FIXED_WIRELESS: Line = Line {
+    delay_ms: 20.0,
+    jitter_ms: 10.0,
+    loss: Loss::Independent(0.003),
+    up_mbit: 12.0,
+    down_mbit: 40.0,
+    queue_ms: 250.0,
+};
+
 const SATELLITE: Line = Line {
     delay_ms: 25.0,
     jitter_ms: 20.0,
@@ -95,6 +104,7 @@ fn cases() -> Vec<(&'static str, Case)> {
         ),
         ("slow-downlink", plain(SERVER, &[slow(4.0)])),
         ("dsl", plain(CABLE, &[DSL, CABLE].repeat(3))),
+        ("fixed-wireless", plain(CABLE, &[FIXED_WIRELESS; 6])),
         ("satellite", plain(CABLE, &[SATELLITE; 6])),
         ("cubic-on-wifi", case(6.0, SERVER, &[WIFI], Twist::Cubic)),
         ("cubic-at-home", case(6.0, WIFI, &mixed, Twist::Cubic)),

@@ -111,6 +111,8 @@ pub struct Lines {
     latencies: Latencies,
     /// The delay of each peer's access line; empty in a world without packets.
     access_micros: Vec<u64>,
+    /// The most jitter of these.
+    access_jitter_micros: Vec<u64>,
     ways: routers::Ways,
     jitter_micros: RangeInclusive<u64>,
     jitter: Randomness,
@@ -138,6 +140,7 @@ impl Lines {
         Lines {
             latencies: Latencies::new(seed, &settings.latency),
             access_micros: Vec::new(),
+            access_jitter_micros: Vec::new(),
             ways: routers::Ways::new(cast, settings.routers),
             jitter_micros: 0..=jitter,
             jitter: Randomness::new(seed, Purpose::Jitter),
@@ -147,13 +150,16 @@ impl Lines {
         }
     }
 
-    /// Adds what a world with packets has: the delay of each peer's access line, and hole punching that fails for a share of the pairs.
+    /// Adds what a world with packets has: delay and jitter of each peer's access line, and hole punching that fails for a share of the pairs.
     pub(crate) fn add_access(
         &mut self,
-        delays_ms: impl Iterator<Item = f64>,
+        delays_ms: impl Iterator<Item = (f64, f64)>,
         hole_punching_failure: f64,
     ) {
-        self.access_micros = delays_ms.map(|ms| (ms * 1000.0).round() as u64).collect();
+        let micros = |ms: f64| (ms * 1000.0).round() as u64;
+        (self.access_micros, self.access_jitter_micros) = delays_ms
+            .map(|(delay, jitter)| (micros(delay), micros(jitter)))
+            .unzip();
         self.ways.refine(hole_punching_failure);
     }
 
@@ -171,6 +177,13 @@ impl Lines {
             Some(relay) => hop(one, relay) + hop(relay, other),
         };
         Duration::from_micros(micros)
+    }
+
+    /// The round trip that a handshake measures on average. Without its jitter, congestion control would take that for a queue.
+    pub(crate) fn round_trip(&self, one: u32, other: u32) -> Duration {
+        let access = |peer: u32| self.access_jitter_micros.get(peer as usize).unwrap_or(&0);
+        self.latency(one, other) * 2
+            + Duration::from_micros(access(one) + self.jitter_micros.end() + access(other))
     }
 
     /// The peer that forwards between two, if their routers keep them apart.

@@ -91,7 +91,7 @@ impl Region {
                 self.ledger.control.count(HANDSHAKE, HANDSHAKE_BYTES);
             }
             self.ledger.connected(now);
-            let round_trip = self.lines.latency(peer as u32, from) * 2;
+            let round_trip = self.lines.round_trip(peer as u32, from);
             self.with_host(peer, |host, now| host.open(now, from, round_trip));
             let other = truth.directory.id(from as usize);
             let input = match self.actor(peer).ends.relay(from) {

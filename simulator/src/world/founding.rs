@@ -97,7 +97,10 @@ impl World {
         let keys = Arc::new(keys);
         let mut lines = Lines::new(&cast, &settings.links);
         if let Some(packets) = packets {
-            let delays_ms = places.iter().map(|&it| packets.line(it, &sources).delay_ms);
+            let delays_ms = places
+                .iter()
+                .map(|&it| packets.line(it, &sources))
+                .map(|it| (it.delay_ms, it.jitter_ms));
             lines.add_access(delays_ms, packets.hole_punching_failure);
         }
         let lines = Arc::new(lines);

@@ -94,7 +94,8 @@ impl<M, T> Network<M, T> {
             let delays_ms = audience
                 .peers
                 .iter()
-                .filter_map(|it| Some(it.line?.delay_ms));
+                .filter_map(|it| it.line)
+                .map(|it| (it.delay_ms, it.jitter_ms));
             lines.add_access(delays_ms, packets.hole_punching_failure);
         }
         let stations = (0..).zip(&audience.peers).map(|(peer, who)| Station {

@@ -45,7 +45,7 @@ impl<M, T> Network<M, T> {
                 .0 as u32;
         }
         if self.stations[to as usize].is_there {
-            let round_trip = self.lines.latency(from, to) * 2;
+            let round_trip = self.lines.round_trip(from, to);
             for (peer, other) in [(from, to), (to, from)] {
                 self.with_host(peer, |host, now| {
                     if !host.is_open(other) {
