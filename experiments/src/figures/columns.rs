@@ -38,10 +38,12 @@ pub(super) fn check(head: &str) -> Result<(), String> {
     }
 }
 
-/// The cell under this head for one run, or for the worst of a list.
+/// The cell under this head for one run, or for the worst of several.
 pub(super) fn cell(head: &str, result: &Value) -> Option<String> {
     let (_, pointer, unit) = COLUMNS.iter().find(|it| it.0 == head)?;
     let runs = result
+        .get("runs")
+        .unwrap_or(result)
         .as_array()
         .map_or(std::slice::from_ref(result), Vec::as_slice);
     let values = runs.iter().filter_map(|it| it.pointer(pointer)?.as_f64());

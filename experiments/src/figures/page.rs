@@ -175,6 +175,10 @@ mod tests {
             );
             let runs = [(1.0, 1.5), (0.99899, 1.2)].map(|(on_time, upload)| json!({ "on_time_ratio": on_time, "upload_ratio_mean": upload }));
             read.enter(&jobs[1], &json!(runs)).unwrap();
+            let with_means =
+                json!({ "on_time_ratio": 0.9995, "upload_ratio_mean": 1.35, "runs": runs });
+            let (of_list, of_summary) = read.enter(&jobs[1], &with_means).unwrap();
+            assert_eq!(of_list, of_summary);
             assert_eq!(
                 read.lines.concat(),
                 page("| 2 |\n| 3 |", "99.89 % | 1.50").replace('\n', ending)
