@@ -393,7 +393,8 @@ class Player {
       const shownAt = performance.timeOrigin + frame.expectedDisplayTime;
       const madeAt = this.session?.wallClock(frame.mediaTime);
       if (madeAt) this.liveDelay = shownAt - madeAt;
-      video.requestVideoFrameCallback(onFrame);
+      // Each callback makes the browser render the whole page.
+      setTimeout(() => video.requestVideoFrameCallback(onFrame), 2 * TICK_MS);
     };
     video.requestVideoFrameCallback(onFrame);
   }
