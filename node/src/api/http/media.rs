@@ -4,7 +4,7 @@ use super::{
     api::{NO_STORE, PLACE, Refused, bad_request, refused, with_status},
     chat,
     guard::{PLAYLIST, TokenInAddress, takes_tickets},
-    replay, segments,
+    page, replay, segments,
     status::{Reason, diagnosis::diagnose},
     tabs,
 };
@@ -40,15 +40,6 @@ use serde::{Deserialize, Serialize};
 use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::time::timeout;
 
-/// The script that plays a stream in a page, and what it imports.
-const PLAYER: &str = include_str!("../../../web/player/player.js");
-const PLAYER_BACKOFF: &str = include_str!("../../../web/player/player-backoff.js");
-const PLAYER_BUFFER: &str = include_str!("../../../web/player/player-buffer.js");
-const PLAYER_NODES: &str = include_str!("../../../web/player/player-nodes.js");
-const PLAYER_PARTS: &str = include_str!("../../../web/player/player-parts.js");
-const PLAYER_PLAYOUT: &str = include_str!("../../../web/player/player-playout.js");
-/// The script that defines `<hamlet-player>`.
-const PLAYER_ELEMENT: &str = include_str!("../../../web/player/player-element.js");
 /// How long a request waits for a stream that has not begun; then the client has to ask again.
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -64,13 +55,7 @@ pub fn router(service: Arc<Service>) -> Router {
         .route("/hls/{media}", get(media))
         .route("/replay", get(replay::read))
         .route("/segments", get(by_segments))
-        .route("/player.js", get(|| script(PLAYER)))
-        .route("/player-backoff.js", get(|| script(PLAYER_BACKOFF)))
-        .route("/player-buffer.js", get(|| script(PLAYER_BUFFER)))
-        .route("/player-nodes.js", get(|| script(PLAYER_NODES)))
-        .route("/player-parts.js", get(|| script(PLAYER_PARTS)))
-        .route("/player-playout.js", get(|| script(PLAYER_PLAYOUT)))
-        .route("/player-element.js", get(|| script(PLAYER_ELEMENT)))
+        .merge(page::player())
         .with_state(service)
 }
 
@@ -403,11 +388,6 @@ async fn media(
     chosen.charge(&service, bytes.iter().map(|bytes| bytes.len()).sum())?;
     let body = Body::from_stream(stream::iter(bytes.into_iter().map(Ok::<_, Infallible>)));
     Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
-}
-
-async fn script(text: &'static str) -> impl IntoResponse {
-    let content_type = (header::CONTENT_TYPE, "text/javascript; charset=utf-8");
-    ([content_type, (header::CACHE_CONTROL, "no-cache")], text)
 }
 
 fn nothing_yet() -> Failure {

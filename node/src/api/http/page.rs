@@ -9,10 +9,10 @@ use axum::{
 use flate2::{Compression, write::GzEncoder};
 use std::{io::Write, sync::LazyLock};
 
-/// Files under `web`, each as its path and its text.
+/// Files of a folder, each as its path and its text.
 macro_rules! assets {
-    ($($path:literal,)*) => {
-        &[$(($path, include_str!(concat!("../../../web", $path))),)*]
+    ($folder:literal: $($path:literal,)*) => {
+        &[$(($path, include_str!(concat!("../../../", $folder, $path))),)*]
     };
 }
 
@@ -20,7 +20,7 @@ const CSS: &str = "text/css; charset=utf-8";
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 
-const ASSETS: &[(&str, &str)] = assets![
+const ASSETS: &[(&str, &str)] = assets!["web":
     "/admin/admin.css",
     "/admin/admin.js",
     "/admin/health.js",
@@ -66,6 +66,17 @@ const ASSETS: &[(&str, &str)] = assets![
     "/tab/sockets.js",
     "/tab/timeline.js",
     "/tab/verifier.js",
+];
+
+/// The scripts that other sites embed, and what these import.
+const PLAYER: &[(&str, &str)] = assets!["web/player":
+    "/player.js",
+    "/player-backoff.js",
+    "/player-buffer.js",
+    "/player-element.js",
+    "/player-nodes.js",
+    "/player-parts.js",
+    "/player-playout.js",
 ];
 
 /// The module with which tabs verify and remux; `web/verifier/build` makes it.
@@ -133,7 +144,19 @@ pub(super) fn files<S: Clone + Send + Sync + 'static>() -> Router<S> {
     let pages = Router::new()
         .route("/w", get(watch))
         .route(VERIFIER_PATH, get(verifier));
-    ASSETS.iter().fold(pages, |routes, &(path, text)| {
+    serve(pages, ASSETS)
+}
+
+/// The files of the player.
+pub(super) fn player<S: Clone + Send + Sync + 'static>() -> Router<S> {
+    serve(Router::new(), PLAYER)
+}
+
+fn serve<S: Clone + Send + Sync + 'static>(
+    routes: Router<S>,
+    files: &[(&str, &'static str)],
+) -> Router<S> {
+    files.iter().fold(routes, |routes, &(path, text)| {
         let kind = if path.ends_with(".css") {
             CSS
         } else {
@@ -145,18 +168,8 @@ pub(super) fn files<S: Clone + Send + Sync + 'static>() -> Router<S> {
 
 /// Whether this is the path of a file of the page or of the player.
 pub fn is_file(path: &str) -> bool {
-    matches!(
-        path,
-        "/" | "/w"
-            | VERIFIER_PATH
-            | "/player.js"
-            | "/player-backoff.js"
-            | "/player-buffer.js"
-            | "/player-nodes.js"
-            | "/player-parts.js"
-            | "/player-playout.js"
-            | "/player-element.js"
-    ) || ASSETS.iter().any(|(its, _)| *its == path)
+    matches!(path, "/" | "/w" | VERIFIER_PATH)
+        || ASSETS.iter().chain(PLAYER).any(|(its, _)| *its == path)
 }
 
 async fn verifier(headers: HeaderMap) -> Response {

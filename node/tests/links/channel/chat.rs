@@ -85,7 +85,7 @@ async fn a_viewer_at_a_friends_node_chats_and_replays_and_the_streamer_moderates
 
     let mut admin = Viewer::open(
         &live.chromium,
-        &live.address("studio").replace("/studio", "/admin"),
+        &live.address("studio").replace("/studio", "/admin/"),
         "",
     )
     .await;
