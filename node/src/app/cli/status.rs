@@ -186,7 +186,9 @@ fn reception(stream: &StreamStatus, k: u8) -> Vec<String> {
             .collect::<Vec<_>>()
             .join(", "),
     ];
-    if !stream.own {
+    if !stream.own && !stream.received {
+        lines.push("not decoded here until a player opens it, or the node runs with --play".into());
+    } else if !stream.own {
         lines.push(format!(
             "gets {} shards from its cluster and {} from {}; needs {k}",
             it.cluster_shards,

@@ -102,6 +102,9 @@ impl Router {
             (_, Some(ip), _) => format!(
                 "Your router is behind another NAT. If that is yours too, forward there\n{ports}, to {ip}. If not, it is carrier-grade NAT,\nand forwarding will not help.\n{ELSEWHERE}"
             ),
+            (_, _, Some(ip)) if ip.is_loopback() => {
+                format!("Only this machine reaches {ip}. For others, name its address with --host.")
+            }
             (_, _, Some(ip)) => format!(
                 "Only your own network reaches {ip}. For others, forward\n{ports}, on your router, and add --host with its public address."
             ),
