@@ -11,7 +11,10 @@ use crate::{
         wire::{Frame, Malformed},
     },
     message::Message,
-    network::view::{self, SegmentNumber, StreamNumber},
+    network::{
+        genesis::Network,
+        view::{self, SegmentNumber, StreamNumber},
+    },
 };
 use bytes::Bytes;
 use std::sync::Arc;
@@ -41,6 +44,16 @@ pub trait SegmentOps: Send + Sync {
 
     /// The parity shards of a segment that was restored.
     fn parity(&self, coder: &Coder, digest: &Digest, data: &[Bytes]) -> Vec<Bytes>;
+
+    /// The same bytes, which many peers keep, perhaps in a buffer that they share.
+    fn intern(&self, bytes: Bytes) -> Bytes {
+        bytes
+    }
+
+    /// The same for a network in a term.
+    fn intern_network(&self, network: Network) -> Network {
+        network
+    }
 }
 
 #[doc(hidden)]

@@ -38,7 +38,7 @@ impl Join {
             .is_some_and(|member| member.loss == start.loss() || Mutant::VoteAfterLoss.is_on());
         let lost = start.forgetful && !is_named;
         if !Mutant::UnstoredTerm.is_on() {
-            let roster = roster.encode().into();
+            let roster = context.ops.intern(roster.encode().into());
             context.agreement(Step::Term { roster, lost });
         }
         start.left.clear();

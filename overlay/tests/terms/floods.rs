@@ -15,7 +15,7 @@ use hamlet_overlay::{
             roll::{Answer, Call, Status},
         },
     },
-    test_kit::id,
+    test_kit::{self, id},
 };
 
 /// Twenty links bring a peer the answers of 300 fresh keys each, which have no invitation.
@@ -205,4 +205,20 @@ pub fn links_that_ask_again_and_again_do_not_use_up_the_rosters_of_others() {
         [encode(&Transfer::of(&later, Some(&earlier)))],
         "an honest link gets no roster"
     );
+}
+
+#[test]
+fn the_largest_roster_goes_to_four_peers_at_once_and_to_no_more() {
+    let mut show = Show::alone(VIEWER, invited());
+    let roster = test_kit::largest_roster(&show.network, &signer(OWNER), &vec!["x".repeat(90); 2]);
+    let signed = (show.now, roster.clone().into());
+    show.course.oracle.signed.push(signed);
+    show.offer(PUPPET, &roster);
+    assert!(show.is_in(&roster));
+    let is_served = |link: &PeerId| {
+        show.connect(*link, VIEWER);
+        show.inject(*link, VIEWER, Message::RosterRequest { base: None }.frame());
+        !show.sent_to(*link, |it| *it == Message::Roster).is_empty()
+    };
+    assert_eq!((50..58).map(key).filter(is_served).count(), 4);
 }

@@ -20,7 +20,10 @@ use hamlet_overlay::{
     },
     context::segment_ops::{Compute, SegmentOps, payload},
     message::Message,
-    network::view::{SegmentNumber, StreamNumber},
+    network::{
+        genesis::Network,
+        view::{SegmentNumber, StreamNumber},
+    },
 };
 use std::sync::{Arc, Mutex};
 use table::{Table, open};
@@ -31,6 +34,8 @@ const SHARDS: usize = 1 << 12;
 const SEGMENTS: usize = 1 << 7;
 /// Heads of frames remembered: each shard of a segment has one, which all its receivers are sent.
 const HEADS: usize = 1 << 9;
+/// Rosters remembered. Each takes megabytes in a large world.
+const ROSTERS: usize = 1 << 6;
 
 /// Computes what is new, and remembers it. Each region of a world has its own, so that no thread waits for another.
 pub struct Memo {
@@ -43,6 +48,8 @@ pub struct Memo {
     rotations: Mutex<Table<(Hash, StreamNumber, SegmentNumber, u8), u8>>,
     /// The messages of short heads.
     messages: Mutex<Table<Head, Message>>,
+    interned: Mutex<Table<Hash, Bytes>>,
+    networks: Mutex<Table<Hash, Network>>,
 }
 
 /// A head of up to 14 bytes, how many they are, and whether a body follows.
@@ -133,11 +140,34 @@ impl Default for Memo {
             segments: Mutex::new(Table::new(SEGMENTS)),
             rotations: Mutex::new(Table::new(SEGMENTS)),
             messages: Mutex::new(Table::new(HEADS)),
+            interned: Mutex::new(Table::new(ROSTERS)),
+            networks: Mutex::new(Table::new(ROSTERS)),
         }
     }
 }
 
+/// The value that was first met under this hash.
+fn first_met<T: Clone>(table: &Mutex<Table<Hash, T>>, hash: Hash, value: T) -> T {
+    let (mut table, place) = (open(table), hash.0[0].into());
+    if let Some(first) = table.get(place, |known| *known == hash) {
+        return first.clone();
+    }
+    table.put(place, hash, value.clone());
+    value
+}
+
 impl SegmentOps for Memo {
+    fn intern(&self, bytes: Bytes) -> Bytes {
+        first_met(&self.interned, Hash(blake3::hash(&bytes).into()), bytes)
+    }
+
+    fn intern_network(&self, network: Network) -> Network {
+        match network.roster().map(|it| it.term().roster) {
+            Some(hash) => first_met(&self.networks, hash, network),
+            None => network,
+        }
+    }
+
     fn message(&self, frame: &Frame) -> Result<(Message, Bytes), Malformed> {
         let Some(head) = short(frame).filter(|_| frame.len() <= MAX_FRAME_BYTES) else {
             return Compute.message(frame);

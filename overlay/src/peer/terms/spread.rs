@@ -6,7 +6,7 @@
 //!   failed before wait longer for theirs, and the owner is asked for a whole roster only after four seconds, or
 //!   after one if nobody else has it.
 //! - **roster limits**: a peer asks for the same roster again → it waits four times as long each time. Members of the
-//!   roster have a budget that other keys cannot use up.
+//!   roster have a budget that other keys cannot use up. The first [`FAN_OUT`] requests are answered even beyond the budgets.
 use super::Peer;
 use crate::{
     base::{
@@ -39,6 +39,8 @@ const DIFFERENCES_PER_S: u64 = 4;
 const DIFFERENCES: u64 = 12;
 /// How many bytes it sends otherwise in a second. A large difference counts as several of this size.
 const BYTES_PER_S: u64 = 64 << 10;
+/// The largest rosters take a whole budget, and would spread along a chain instead of a tree.
+const FAN_OUT: usize = 4;
 
 /// The terms of links, and the rosters that this peer asks for and sends.
 pub(super) struct Spread {
@@ -251,7 +253,11 @@ impl Peer {
             Some(_) => &mut spread.difference,
             None => &mut spread.whole,
         };
-        let body = body.get_or_insert_with(|| encode(&Transfer::of(roster, before)).into());
+        let body = body.get_or_insert_with(|| {
+            context
+                .ops
+                .intern(encode(&Transfer::of(roster, before)).into())
+        });
         let (body, bytes) = (body.clone(), body.len() as u64);
         let is_within_budget = match before.and(roster.member(from)) {
             Some(_) => {
@@ -261,7 +267,7 @@ impl Peer {
             None => spread.bytes.take(bytes, context.now),
         };
         // Otherwise the other peer is not to blame, and asks elsewhere.
-        if is_within_budget {
+        if is_within_budget || spread.served.len() < FAN_OUT {
             if spread.served.len() >= MAX_MEMBERS {
                 spread.served.clear();
             }
@@ -293,7 +299,7 @@ impl Peer {
         let network = network.in_term(roster, &*self.context.verifier);
         let network = network.ok_or(Refusal::Mismatch)?;
         link.has_failed = false;
-        self.enter_term(network);
+        self.enter_term(self.context.ops.intern_network(network));
         Ok(())
     }
 }
