@@ -6,7 +6,7 @@
 //!   failed before wait longer for theirs, and the owner is asked for a whole roster only after four seconds, or
 //!   after one if nobody else has it.
 //! - **roster limits**: a peer asks for the same roster again → it waits four times as long each time. Members of the
-//!   roster have a budget that other keys cannot use up. The first [`FAN_OUT`] requests are answered even beyond the budgets.
+//!   roster have a budget that other keys cannot use up. The budgets apply once [`FAN_OUT`] peers have got the roster.
 use super::Peer;
 use crate::{
     base::{

@@ -385,7 +385,7 @@ impl StreamState {
     }
 }
 
-/// The source, if it is a fellow and the segment is late. While all is well it gives out little parity; if many
+/// The source, if it is a cluster member and the segment is late. While all is well it gives out little parity; if many
 /// relays beside it fall silent at once, nobody else has enough.
 fn source_beside(
     stream: &StreamState,

@@ -223,7 +223,7 @@ impl Members {
         }
     }
 
-    /// Sends the list of leaves, which has just become known, to the fellows that it is owed to.
+    /// Sends the list of leaves, which has just become known, to the cluster members that it is owed to.
     pub fn carry(
         &mut self,
         stream: &mut StreamState,
