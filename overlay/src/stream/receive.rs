@@ -514,13 +514,7 @@ impl Stream {
             .subscribers
             .provide(&mut self.state, context, number);
         self.spread(context, number, ShardSet::EMPTY);
-        self.push.subscribers.offer(
-            &self.state,
-            &self.push.members,
-            &self.push.providers,
-            context,
-            number,
-        );
+        self.push.offer(&self.state, context, number);
         self.play(context);
     }
 }

@@ -144,13 +144,7 @@ impl Stream {
                 .subscribers
                 .provide(&mut self.state, context, number);
         }
-        self.push.subscribers.offer(
-            &self.state,
-            &self.push.members,
-            &self.push.providers,
-            context,
-            number,
-        );
+        self.push.offer(&self.state, context, number);
         self.play(context);
         Ok(())
     }

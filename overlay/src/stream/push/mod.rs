@@ -136,6 +136,17 @@ impl Push {
         self.providers.remove(link);
     }
 
+    /// Describes a segment to all that want offers, if it is this segment's turn.
+    pub fn offer(
+        &mut self,
+        stream: &StreamState,
+        context: &mut PeerContext,
+        number: SegmentNumber,
+    ) {
+        self.subscribers
+            .offer(stream, &self.members, &self.providers, context, number);
+    }
+
     /// Moves on from the epoch of this table to the newest.
     pub fn follow_epoch(
         &mut self,
