@@ -74,6 +74,25 @@ pub fn a_full_roster_lists_those_that_were_present_longest() {
 }
 
 #[test]
+fn answering_first_gives_no_advantage_for_a_full_roster() {
+    let mut show = Show::alone(OWNER, Admission::Open);
+    let call = show.next_call();
+    flood(&mut show, OWNER, call);
+    let last: Vec<PeerId> = (1..50).map(key).collect();
+    for peer in &last {
+        let answer = show.answer(call, *peer, Status::Guest);
+        show.connect(*peer, OWNER);
+        show.bring(*peer, OWNER, call, &[answer]);
+    }
+    show.run_for(seconds(3));
+    let roster = show.roster();
+    assert_eq!(roster.members().len(), MAX_MEMBERS);
+    // There is room for 99 % of all that answered.
+    let listed = roster.members().filter(|id| last.contains(id)).count();
+    assert!(listed >= 45, "{listed} of the last 49 are listed");
+}
+
+#[test]
 fn keys_without_invitation_displace_no_newcomer() {
     let mut show = Show::alone(OWNER, invited());
     let call = show.next_call();

@@ -2,7 +2,7 @@
 //! reason or its operator an amendment.
 //!
 //! - **roster members**: all that answered, except keys that a ban or evidence excludes. Of too many, those that have
-//!   answered for the longest time.
+//!   answered for the longest time; ties are broken at random.
 //! - **cut-off owner**: nobody answers → sign nothing, since the owner may be the one that is cut off. If under half of
 //!   the members answer, call once more first.
 //! - **restored owner**: a link is in a greater term → fetch its roster first, which has the amendments that the owner
@@ -10,8 +10,11 @@
 use super::{LEAD, Peer};
 use crate::{
     base::{
+        hash::Domain,
         identity::PeerId,
+        random::{generator, shuffle},
         time::{Duration, Time},
+        wire::encode,
     },
     network::{
         genesis::Network,
@@ -143,7 +146,10 @@ impl Owner {
     /// The members of the next roster, in the order of their keys. The present roster tells who is senior to an owner
     /// that has just started.
     fn choose(&self, network: &Network, answers: Vec<Answer>) -> Vec<Member> {
+        // Byzantine relays control the order of arrival. Nobody else knows this seed, since it covers the owner's answer.
+        let mut random = generator(Domain::Roster, &[&encode(&answers)]);
         let mut members: Vec<Member> = answers.into_iter().map(|answer| answer.member).collect();
+        shuffle(&mut members, &mut random);
         members.sort_by_cached_key(|Member { id, .. }| {
             let since = self.present.get(id).map(|(first, _)| *first);
             let seniority = (!Mutant::NoSeniority.is_on()).then(|| (since, !network.lists(*id)));
