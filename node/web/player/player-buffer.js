@@ -100,6 +100,17 @@ export class Session extends MediaBuffer {
     this.overlaps = false;
   }
 
+  /// Appends all parts that are needed at once. Each append waits for the event loop, so a busy page would fall behind with one at a time.
+  async take(boxes) {
+    const needed = [];
+    for (let box; (box = boxes.next()); ) {
+      if (!this.needs(box)) continue;
+      this.note(box);
+      needed.push(box.bytes);
+    }
+    if (needed.length) await this.append(concat(needed));
+  }
+
   /// Whether a part is needed. All nodes cut the stream into the same fragments, and each names the source's clock: that shows which of
   /// another node's fragments are here, and exactly how its times relate to the buffer's. So the decoder notices nothing.
   needs({ timescale, reference, bytes }) {

@@ -233,21 +233,17 @@ class Player {
           continue;
         }
         place = part.place;
-        const arrived = now();
+        const [arrived, wasHidden] = [now(), document.hidden];
         session ??= await this.begins(part.codecs, abort);
-        if (now() - arrived > STALE_S) {
+        if (wasHidden && now() - arrived > STALE_S) {
           place = "";
           continue;
         }
         if (session.codecs !== part.codecs) throw Object.assign(lost(), { ends: true });
         for (const chunk of part.chunks) boxes.push(chunk);
-        for (let box; (box = boxes.next()); ) {
-          if (!session.needs(box)) continue;
-          session.note(box);
-          await session.append(box.bytes);
-          await this.prune(session);
-          if (!session.started) this.start(session);
-        }
+        await session.take(boxes);
+        await this.prune(session);
+        if (!session.started) this.start(session);
       }
     } catch (error) {
       // The reason for the abort says more than the error that it caused.
@@ -363,6 +359,7 @@ class Player {
 
   /// Why less than the stream arrives, if it does. Only the node, which sees other viewers too, can tell whose line is slow.
   shortage(session) {
+    if (this.feed?.load.isSaturated && this.feed.bottleneck !== "uplink") return "This device is too busy to keep up with the stream.";
     return BOTTLENECKS.get(this.feed?.bottleneck ?? (this.isLineSlow(session) && "unknown"));
   }
 

@@ -207,14 +207,13 @@ export class Feed {
     const quality = this.#wanted ?? this.qualities.chosen ?? this.qualities.playing;
     if (quality !== null) url.searchParams.set("quality", String(quality));
     url.searchParams.set("version", String(VERSION));
+    url.searchParams.set("bundles", "true");
     this.#cuts = [];
     this.qualities.reset();
     const sockets = new Sockets(
       url,
       (message) =>
-        message instanceof ArrayBuffer
-          ? this.#tell(Input.fromNode, 0, new Uint8Array(message))
-          : this.#onText(message, url),
+        message instanceof Uint8Array ? this.#tell(Input.fromNode, 0, message) : this.#onText(message, url),
       () => this.#end(failure("connecting", "Reconnecting to the node.")),
     );
     [this.#sockets, this.#ended, this.#hasDelivered] = [sockets, null, false];
@@ -278,7 +277,9 @@ export class Feed {
    * @param {Record<string, unknown>} heartbeat
    * @param {URL} url
    */
-  #onHeartbeat({ stun_host, stun_port, waits, bottleneck, room_bits_per_s }, url) {
+  #onHeartbeat({ stun_host, stun_port, waits, bottleneck, room_bits_per_s, session, extra_sockets }, url) {
+    // More sockets would only add to the load that makes the tab lag.
+    if (session && !this.load.isSaturated) this.#sockets?.widen(String(session), Number(extra_sockets));
     this.#channels.iceServers = stun_port ? [{ urls: `stun:${stun_host ?? url.hostname}:${Number(stun_port)}` }] : [];
     this.#isMeasured = waits !== undefined;
     this.bottleneck = bottleneck ? String(bottleneck) : null;

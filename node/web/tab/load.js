@@ -6,6 +6,8 @@ const LATE_MS = 80;
 const REPORT_EVERY_MS = 1000;
 /** How long a delay is remembered. */
 const RECENT_MS = 10_000;
+/** A page is saturated if it has waited for half of this time. */
+const SATURATED_WITHIN_MS = 4000;
 
 export class Load {
   #tickedAt = performance.now();
@@ -30,6 +32,10 @@ export class Load {
     const [from, to] = [this.#tickedAt + TICK_MS, performance.now()];
     // Browsers throttle the timers of hidden tabs.
     return to - from > LATE_MS && !document.hidden ? [{ from, to }] : [];
+  }
+
+  get isSaturated() {
+    return this.busyMs(SATURATED_WITHIN_MS) > SATURATED_WITHIN_MS / 2;
   }
 
   /**

@@ -4,8 +4,26 @@
 /** The most extra sockets, and the most messages that wait on one socket for those of another. */
 const EXTRAS = 12;
 const WAITING = 4096;
+/** The first byte of a bundle, as in `node/src/api/tabs/sockets.rs`. */
+const BUNDLE = 0xff;
 
-/** @typedef {ArrayBuffer | Record<string, unknown>} Message */
+/** @typedef {Uint8Array | Record<string, unknown>} Message */
+
+/**
+ * The messages in a bundle. Anything else is one message, a damaged bundle too, which the verifier then refuses.
+ * @param {ArrayBuffer} data
+ */
+export function unbundle(data) {
+  const [bytes, view] = [new Uint8Array(data), new DataView(data)];
+  const messages = [];
+  let at = 1;
+  while (bytes[0] === BUNDLE && at + 4 <= bytes.length && messages.length < WAITING) {
+    const end = at + 4 + view.getUint32(at);
+    messages.push(bytes.subarray(at + 4, end));
+    at = end;
+  }
+  return messages.length && at === bytes.length ? messages : [bytes];
+}
 
 export class Sockets {
   /** @type {{ socket: WebSocket, waiting: Message[] }[]} */
@@ -53,9 +71,8 @@ export class Sockets {
     this.#all.push({ socket, waiting });
     socket.binaryType = "arraybuffer";
     socket.onmessage = ({ data }) => {
-      const message = typeof data === "string" ? JSON.parse(data) : data;
-      if (message.session) this.#widen(String(message.session), Number(message.extra_sockets));
-      if (waiting.push(message) > WAITING) this.#onClose();
+      const messages = typeof data === "string" ? [JSON.parse(data)] : unbundle(data);
+      if (waiting.push(...messages) > WAITING) this.#onClose();
       this.#deliver();
     };
     return new Promise((resolve) => {
@@ -68,10 +85,11 @@ export class Sockets {
   }
 
   /**
+   * Opens the extra sockets that the node has granted.
    * @param {string} session
    * @param {number} extras
    */
-  #widen(session, extras) {
+  widen(session, extras) {
     while (this.count <= Math.min(extras, EXTRAS)) {
       const url = new URL(this.#url);
       url.searchParams.set("session", session);

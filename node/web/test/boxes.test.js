@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Boxes } from "../player-buffer.js";
+import { Boxes, Session } from "../player-buffer.js";
 
 /** @type {(...numbers: number[]) => number[]} */
 const words = (...numbers) => numbers.flatMap((number) => [24, 16, 8, 0].map((shift) => (number >>> shift) & 255));
@@ -51,4 +51,16 @@ test("audio between two frames is no keyframe", () => {
   const boxes = new Boxes();
   boxes.push(Uint8Array.from([...HEAD, ...fragment({ track: 2 })]));
   assert.equal([...drain(boxes)][1].keyframe, null);
+});
+
+test("a backlog is appended once, without a repeated head", async ({ mock }) => {
+  const [boxes, session] = [new Boxes(), new Session()];
+  const append = mock.method(session, "append", async () => {});
+  const [first, second] = [fragment({ time: 0 }), fragment({ time: 90_000 })];
+  boxes.push(Uint8Array.from([...HEAD, ...first, ...HEAD, ...second]));
+  await session.take(boxes);
+  await session.take(boxes);
+  const appended = append.mock.calls.map((call) => [...call.arguments[0]]);
+  assert.deepEqual(appended, [[...HEAD, ...first, ...second]]);
+  assert.deepEqual(session.keyframes, [0, 1]);
 });

@@ -1,6 +1,6 @@
 //! The WebSocket of a tab that verifies the stream of a link.
 //!
-//! Binary messages are those of [`hamlet_tabs::message`]. Text messages are JSON; a tab's are [`Wish`]es.
+//! Binary messages are those of [`hamlet_tabs::message`], or bundles of them. Text messages are JSON; a tab's are [`Wish`]es.
 //!
 //! | from the node | when |
 //! | --- | --- |
@@ -108,6 +108,9 @@ pub(super) struct Request {
     /// The tab's [version](hamlet_tabs::message::VERSION).
     #[serde(default)]
     version: u8,
+    /// Whether it takes several shards in one message.
+    #[serde(default)]
+    bundles: bool,
     /// For an extra socket, the secret of its session and its number.
     session: Option<u64>,
     socket: Option<u8>,
@@ -224,7 +227,7 @@ async fn serve(
     let mut session = Session {
         service: Arc::downgrade(&service),
         tabs: service.tabs().clone(),
-        sockets: Sockets::new(socket),
+        sockets: Sockets::new(socket, request.bundles),
         ticket,
         seat,
         version: request.version,

@@ -3,9 +3,12 @@
 //! With loss-based congestion control, one TCP connection over a lossy line carries only a part of a stream. So a tab may get
 //! *extra* sockets, which take turns with its shards. In place of each such shard, `{"via": …}` on the first socket names the
 //! one that has it, and the tab reads all messages in their order.
+//!
+//! Each message costs a browser a task. So shards that follow each other on the first socket go as one *bundle*, if the tab
+//! takes these: the byte [`BUNDLE`], and then each shard after its length, a big-endian `u32`.
 
 use axum::extract::ws::{Message, WebSocket};
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 use futures::{FutureExt, SinkExt, StreamExt};
 use serde_json::json;
 use std::{
@@ -24,7 +27,9 @@ const BITS_PER_SOCKET: u64 = 500_000;
 const EXTRAS: usize = 12;
 const ALL_EXTRAS: usize = 384;
 /// The first socket is flushed after this many bytes, before it takes more.
-const BATCH_BYTES: usize = 16 << 10;
+const BATCH_BYTES: usize = 32 << 10;
+/// No other binary message begins with this byte.
+const BUNDLE: u8 = 0xff;
 
 /// A socket has ended or failed.
 pub(crate) struct Closed;
@@ -76,17 +81,20 @@ pub(crate) struct Sockets<'a> {
     /// What the first has not taken yet; and since when, and for how many bytes, it has not been flushed.
     queue: VecDeque<Message>,
     unflushed: Option<(Instant, usize)>,
+    /// The bundle that follows the queue, if the tab takes bundles.
+    bundle: Option<Vec<u8>>,
     /// The one whose turn it is comes first.
     extras: VecDeque<Extra>,
     grant: Option<Grant>,
 }
 
 impl<'a> Sockets<'a> {
-    pub fn new(first: &'a mut WebSocket) -> Self {
+    pub fn new(first: &'a mut WebSocket, takes_bundles: bool) -> Self {
         Sockets {
             first,
             queue: VecDeque::new(),
             unflushed: None,
+            bundle: takes_bundles.then(Vec::new),
             extras: VecDeque::new(),
             grant: None,
         }
@@ -133,9 +141,20 @@ impl<'a> Sockets<'a> {
 
     /// Queues a message for the first socket.
     pub fn send(&mut self, message: Message) {
-        let (_, bytes) = self.unflushed.get_or_insert_with(|| (Instant::now(), 0));
-        *bytes += message.clone().into_data().len();
+        self.count_unflushed(message.clone().into_data().len());
+        self.end_bundle();
         self.queue.push_back(message);
+    }
+
+    fn count_unflushed(&mut self, bytes: usize) {
+        self.unflushed.get_or_insert_with(|| (Instant::now(), 0)).1 += bytes;
+    }
+
+    fn end_bundle(&mut self) {
+        if let Some(bundle) = self.bundle.as_mut().filter(|it| !it.is_empty()) {
+            self.queue
+                .push_back(Message::binary(std::mem::take(bundle)));
+        }
     }
 
     pub fn send_json(&mut self, value: serde_json::Value) {
@@ -158,6 +177,13 @@ impl<'a> Sockets<'a> {
             let via = json!({ "via": number });
             self.extras.rotate_left(1);
             self.send_json(via);
+        } else if let Some(bundle) = &mut self.bundle {
+            if bundle.is_empty() {
+                bundle.put_u8(BUNDLE);
+            }
+            bundle.put_u32(shard.len() as u32);
+            bundle.put_slice(&shard);
+            self.count_unflushed(shard.len());
         } else {
             self.send(Message::Binary(shard));
         }
@@ -210,6 +236,7 @@ impl<'a> Sockets<'a> {
     }
 
     fn poll_flush_first(&mut self, cx: &mut Context) -> Poll<Result<(), Closed>> {
+        self.end_bundle();
         loop {
             ready!(self.first.poll_ready_unpin(cx))?;
             let Some(message) = self.queue.pop_front() else {
