@@ -11,7 +11,7 @@ import { now } from "./player-buffer.js";
 /** The longest delay after stalls. */
 const DELAY_MAX_S = 6;
 const DELAY_STEP_S = 0.25;
-/** After this time without a stall the delay becomes a step shorter. */
+/** After this time without a stall the added delay is halved. */
 const QUIET_S = 60;
 /** How much faster or slower it plays when it is a little off, and when it is far off. */
 const RATE_GENTLE = 0.05;
@@ -105,7 +105,7 @@ export class Playout {
     this.#skipGap(session);
     this.#keepPace(session, isLineSlow);
     if (now() - this.#delayChangedAt > QUIET_S && this.delay > this.#base) {
-      this.#setDelay(Math.max(this.delay - DELAY_STEP_S, this.#base));
+      this.#setDelay(Math.max(this.delay - Math.max((this.delay - this.#base) / 2, DELAY_STEP_S), this.#base));
     }
   }
 

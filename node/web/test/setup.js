@@ -7,3 +7,4 @@ Object.assign(globalThis, {
   document: { hidden: false, baseURI: "https://tv.example/" },
   location: new URL("https://tv.example/"),
 });
+if (!globalThis.navigator) Object.assign(globalThis, { navigator: {} });
