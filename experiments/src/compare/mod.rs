@@ -21,7 +21,7 @@ use worlds::Worlds;
 ///
 /// Every protocol gets the same peers, links, uplinks, churn and Byzantine peers. Hamlet runs whole, in the network of `hamlet network
 /// init`. Each rival runs with several choices of parameters, and the tables show its best choice and its defaults. Plumtree needs a build
-/// with `--features plumtree`. Exit status: 130 after Ctrl-C, which shows what was finished.
+/// with `--features plumtree`. A run needs `--seconds 30` or more, and 40 with packets. Exit status: 130 after Ctrl-C, which shows what was finished.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
     hamlet-lab compare --preset streamer --seconds 60 --byzantine 0 0.3 --report compare.html\n  \

@@ -17,6 +17,12 @@ pub fn doubts(summary: &Value) -> Vec<String> {
             "{measured:.3} of the peers left per minute, where the churn model has {asked:.3}: take more peers, seconds or seeds"
         ));
     }
+    if let [Some(supply), Some(demand)] =
+        ["honest_supply_bits_per_s", "honest_demand_bits_per_s"].map(|it| summary[it].as_f64())
+        && supply < demand
+    {
+        doubts.push("the honest peers' uplinks cannot carry one copy of the stream to each of them: lower --rate, or raise --uplink".to_owned());
+    }
     let runs = summary["runs"]
         .as_array()
         .map_or(std::slice::from_ref(summary), Vec::as_slice);
@@ -32,4 +38,19 @@ pub fn doubts(summary: &Value) -> Vec<String> {
         doubts.push("nothing is scored in a run, so it counts as 0 on time: no honest viewer was there from the start or for 10 s".to_owned());
     }
     doubts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn only_a_supply_below_the_demand_is_warned_of() {
+        let warnings = [None, Some(3e6), Some(1e6)].map(|supply| {
+            doubts(&json!({"honest_supply_bits_per_s": supply, "honest_demand_bits_per_s": 2e6}))
+                .len()
+        });
+        assert_eq!(warnings, [0, 0, 1]);
+    }
 }
