@@ -4,7 +4,7 @@ import { byId, fill, make, write } from "../channel/dom.js";
 
 /**
  * @typedef {import("./admin.js").Overview} Overview
- * @typedef {"bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s"} Measured
+ * @typedef {"bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s" | "fitting_bits_per_s"} Measured
  * @typedef {Record<Measured, number | null> & Record<"tabs" | "rebuffering" | "sent_bytes" | "saved_bytes", number>} Health
  */
 
@@ -17,7 +17,8 @@ const percent = (share) => (Number.isFinite(share) ? `${Math.round(100 * Math.ma
 export const size = (bytes) => (bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`);
 
 /** @param {Health} health */
-function headroom({ upload_bits_per_s: used, uplink_bits_per_s: all }) {
+function headroom({ upload_bits_per_s: used, uplink_bits_per_s: all, fitting_bits_per_s: fitting }) {
+  if (fitting !== null) return [percent(0), "too slow for this bitrate"];
   if (used === null) return [UNKNOWN, ""];
   return all
     ? [percent(1 - used / all), `${rate(used)} of ${rate(all)} in use`]

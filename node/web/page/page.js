@@ -130,7 +130,7 @@ function size() {
     byId('term').replaceChildren(html('b', {}, `Term ${term.number}`), ` began${since}: ${term.says}.`);
   }
   const members = new Set([...clusters.values()].flatMap(cluster => cluster.members));
-  byId('where').textContent = `${name} · ${plural(members.size, 'peer')} in ${plural(clusters.size, 'cluster')} on ${plural(cycles.length, 'cycle')}${estimate > members.size ? ` · about ${plural(estimate, 'peer')} in all` : ''}`;
+  byId('where').textContent = `${name} · ${plural(members.size, 'peer')} in ${plural(clusters.size, 'cluster')} on ${plural(cycles.length, 'cycle')}${page.network.me !== null && estimate > members.size ? ` · about ${plural(estimate, 'peer')} in all` : ''}`;
 }
 
 /** Draws the map again after a term or an epoch has begun, with other members. */

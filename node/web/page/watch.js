@@ -160,7 +160,7 @@ function show(state) {
   const delay = plays && Number.isFinite(state.live_delay_ms) ? Math.max(0, state.live_delay_ms) / 1000 : null;
   const behind = delay === null ? '' : `${delay.toFixed(1)} s behind live`;
   write(byId('delay'), state.replay || video.paused ? '' : behind);
-  write(byId('time'), state.replay ? `Replay of ${timeOfDay(state.source_unix_ms)}${state.about.state === 'playing' ? ' · the show is live now' : ''}` : '');
+  write(byId('time'), state.replay ? `Replay of ${timeOfDay(state.source_unix_ms)}${state.about.state === 'playing' ? ' · the show is live now' : ''}` : (plays && state.shortage) || '');
   write(byId('play'), video.paused ? 'Play' : 'Pause');
   showSound();
   sharing.show(state.replay);

@@ -40,11 +40,14 @@ const STALE_S = 2;
 const ADMITTED_S = 3;
 const REMEDY = "Open /live.ts in VLC or mpv, or ask the publisher to use `hamlet publish --transcode`";
 const RETRY_MS = [50, 250, 500, 1000];
-// What to say of the bottleneck that the node has found.
+// How long the cause of a stall or a gap stays on the screen.
+const SHORTAGE_S = 6;
+// The cause and the remedy for each bottleneck.
 const BOTTLENECKS = new Map([
-  ["uplink", "The streamer's uplink is short; the video plays as soon as there is room."],
-  ["viewer", "Your connection is slower than the stream."],
-  ["unknown", "The path from the streamer to you is slower than the stream."],
+  ["uplink", ["The streamer's uplink is short.", "The video plays as soon as there is room."]],
+  ["viewer", ["Your connection is slower than the stream.", "Pause other downloads, or try another network."]],
+  ["unknown", ["The path from the streamer to you is slower than the stream.", "If other sites are fast, tell the streamer."]],
+  ["device", ["This device is too busy for the stream.", "Close other tabs and programs."]],
 ]);
 
 /// Plays `url` in `video` until `close` is called. Calls `onState` with the result of `state()` at every change and about five times a second:
@@ -54,6 +57,7 @@ const BOTTLENECKS = new Map([
 /// | `state` | connecting, waiting, playing, stalled, silent, paused, unsupported, failed or closed |
 /// | `message` | what it is waiting for, or what to do; empty while it plays |
 /// | `note` | what is wrong with the stream, and what to do; empty if nothing is |
+/// | `shortage` | why it has just stalled or skipped, if a line or the processor is too slow; otherwise empty |
 /// | `unheard` | the codec of its sound, if browsers cannot play it |
 /// | `codecs` | the codecs as browsers know them |
 /// | `muted` | whether the browser allowed it to play without sound only; unmute after a click |
@@ -341,16 +345,19 @@ class Player {
     if (this.native) return this.followNatively();
     const { session, video } = this;
     if (session?.started) {
+      const { jumps } = this.playout;
       this.playout.tick(session, this.isLineSlow(session));
       const { isStalled } = this.playout;
+      const shortage = this.shortage(session);
+      if (shortage && (isStalled || this.playout.jumps > jumps)) this.lastShortage = { cause: shortage[0], at: now() };
       const silent = session.silence() > SILENT_S;
       session.wasSilent ||= silent && isStalled;
       if (video.paused) this.say("paused", "Paused.");
       else if (silent && isStalled && this.trouble) {
         this.say(this.trouble.state ?? "connecting", this.trouble.message);
-      } else if (silent && isStalled && !this.shortage(session)) {
+      } else if (silent && isStalled && !shortage) {
         this.say("silent", "The source is sending nothing; the stream goes on when it returns.");
-      } else if (isStalled) this.say("stalled", this.shortage(session) ?? "Waiting for the stream.");
+      } else if (isStalled) this.say("stalled", shortage?.join(" ") ?? "Waiting for the stream.");
       else this.say("playing");
     } else {
       this.onState(this.report());
@@ -359,7 +366,7 @@ class Player {
 
   /// Why less than the stream arrives, if it does. Only the node, which sees other viewers too, can tell whose line is slow.
   shortage(session) {
-    if (this.feed?.load.isSaturated && this.feed.bottleneck !== "uplink") return "This device is too busy to keep up with the stream.";
+    if (this.feed?.load.isSaturated && this.feed.bottleneck !== "uplink") return BOTTLENECKS.get("device");
     return BOTTLENECKS.get(this.feed?.bottleneck ?? (this.isLineSlow(session) && "unknown"));
   }
 
@@ -415,6 +422,7 @@ class Player {
       ...this.status,
       // While it plays, the reason why others cannot start does not matter.
       note: (this.about.state === "playing" || this.status.state !== "playing" ? this.about.says : null) ?? "",
+      shortage: now() - this.lastShortage?.at < SHORTAGE_S ? this.lastShortage.cause : "",
       unheard: (this.about.state === "playing" && this.about.unsupported) || null,
       codecs: session?.codecs ?? null,
       live_delay_ms: this.liveDelay === undefined ? null : Math.round(this.liveDelay),

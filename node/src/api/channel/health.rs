@@ -8,6 +8,8 @@ const AUDIENCE_EVERY_MS: u64 = 15_000;
 const AUDIENCE_SAMPLES: usize = 720;
 /// The upload is the mean over this time.
 const UPLOAD_MS: u64 = 8_000;
+/// How long a shortage explains rebuffering: the minute for which a stall counts, and the time that tabs take to recover.
+const AFTERMATH_MS: u64 = 75_000;
 
 const HIGHEST_BITS_PER_S: u64 = 8_500_000;
 const LONGEST_KEYFRAME_INTERVAL_MS: u64 = 2_500;
@@ -45,6 +47,7 @@ impl Add for Delivery {
 pub(crate) struct Samples {
     pub audience: VecDeque<(u64, u32)>,
     sent_bytes: VecDeque<(u64, [u64; 2])>,
+    short_at: Option<u64>,
     /// At the nodes that the streamer has chosen.
     pub elsewhere: Delivery,
 }
@@ -60,6 +63,14 @@ impl Samples {
             self.audience
                 .drain(..self.audience.len().saturating_sub(AUDIENCE_SAMPLES));
         }
+    }
+
+    /// Notes whether the uplink is short, and returns whether it was lately.
+    pub fn note_shortage(&mut self, now: u64, is_short: bool) -> bool {
+        if is_short {
+            self.short_at = Some(now);
+        }
+        self.short_at.is_some_and(|at| now < at + AFTERMATH_MS)
     }
 
     /// The present rates of two counters of bytes, in bits per second; `None` unless it was asked a moment before too.
@@ -85,6 +96,8 @@ pub(crate) struct Health {
     pub uplink_bits_per_s: Option<u64>,
     /// While the uplink is short, the rate of a stream that would fit.
     pub fitting_bits_per_s: Option<u64>,
+    #[serde(skip)]
+    pub was_short: bool,
     /// Whether this node has no room for one more stream.
     pub is_full: bool,
     pub tabs_relay: bool,
@@ -128,7 +141,7 @@ impl Health {
                 .then_some("Viewers wait this long after a loss. Set it to 1 s (OBS: Settings, Output, Output Mode: Advanced)."),
             uplink: is_tight.then_some("Pause other uploads, lower the bitrate, or add a friend's node with --with."),
             audience: self.is_full.then_some("This node is full. Raise --viewers or --upload-limit if you set them, or add a node with --with."),
-            rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight {
+            rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short {
                 true => "Your uplink is the likely cause.",
                 false => "Check the encoder for dropped frames. For viewers on slow lines, add --qualities 720p,360p.",
             }),
@@ -144,6 +157,18 @@ impl Health {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_shortage_explains_rebuffering_for_as_long_as_that_counts() {
+        let (mut samples, mut health) = (Samples::default(), Health::default());
+        health.delivery.rebuffering = 1;
+        let blames_uplink =
+            [(0, false), (1, true), (60, false), (90, false)].map(|(second, is_short)| {
+                health.was_short = samples.note_shortage(1000 * second, is_short);
+                health.advice().rebuffering.unwrap().contains("uplink")
+            });
+        assert_eq!(blames_uplink, [false, true, true, false]);
+    }
 
     #[test]
     fn a_bad_figure_gets_advice_and_no_other_does() {

@@ -80,7 +80,7 @@ fn text(status: &Status) -> String {
         let rate = Rate {
             bits_per_s: bits_per_s / 100_000 * 100_000,
         };
-        line("uplink", format!("its queue grew; paced to {rate}"));
+        line("uplink", format!("round-trip times grew; paced to {rate}"));
     }
     let (connected, wanted) = (status.links_connected, status.links_wanted);
     line("links", format!("{connected} of {wanted} peers connected"));

@@ -126,5 +126,6 @@ async fn video_moves_on_a_slow_line_and_returns_to_the_best_quality_with_it() {
     let share = moving(&mut viewer, 60).await;
     println!("with one quality it moves {share:.3} of the time");
     viewer.says("says", "slower than the stream").await;
+    viewer.says("time", "slower than the stream").await;
     assert!(share >= 0.5);
 }

@@ -109,16 +109,21 @@ async fn health(service: &Service, channel: &Channel) -> Result<Health, Failure>
         .into_iter()
         .flatten()
         .map(|(own, others)| own + others);
+    let fitting_bits_per_s = tabs
+        .fitting_bits_per_s
+        .into_iter()
+        .chain(peer.fitting_bits_per_s)
+        .min();
+    let was_short = channel
+        .samples()
+        .note_shortage(channel.now_unix_ms(), fitting_bits_per_s.is_some());
     Ok(Health {
         bits_per_s: encoder.map(|it| it.bits_per_s).filter(|it| *it > 0),
         keyframe_interval_ms: encoder.and_then(|it| it.keyframe_interval_ms),
         upload_bits_per_s: to_viewers.zip(to_peers).map(|(one, other)| one + other),
         uplink_bits_per_s: uplinks.chain(tickets.upload_limit()).min(),
-        fitting_bits_per_s: tabs
-            .fitting_bits_per_s
-            .into_iter()
-            .chain(peer.fitting_bits_per_s)
-            .min(),
+        fitting_bits_per_s,
+        was_short,
         is_full: tickets
             .spare(channel.stream())
             .is_some_and(|it| it.bits_per_s == 0),

@@ -220,7 +220,9 @@ impl Seen<'_> {
         };
         Some(Finding::fine(
             "uplink",
-            format!("its queue grew, so this node sends at most {rate} and gives fewer shards"),
+            format!(
+                "round-trip times grew, so this node sends at most {rate} for now; with few peers, the slow line may be theirs"
+            ),
         ))
     }
 }
