@@ -80,6 +80,38 @@ fn a_flood_by_one_member_costs_little_and_delays_nobody() {
     assert!(ordered > 4 * brought, "{ordered} bytes were ordered");
 }
 
+/// How often the commands of one member go to all in a minute without a quorum. They are executed as soon as there is one.
+fn broadcasts_without(silent: [u8; 2], submitter: usize) -> usize {
+    let mut cluster = cluster(Settings::default());
+    cluster.course.silent = MemberSet::one(silent[0]).union(MemberSet::one(silent[1]));
+    let commands = (0..20).map(|number| vec![number; 100].into());
+    cluster.input(submitter, Input::Submit(commands.collect()));
+    cluster.pass(Duration::from_secs(SECONDS as u64));
+    let broadcasts = cluster.course.handed / (3 * 20 * 100);
+
+    cluster.course.silent = MemberSet::EMPTY;
+    cluster.pass(Duration::from_secs(1));
+    assert!(
+        cluster
+            .machines()
+            .all(|it| it.application().text.len() >= 20 * 100)
+    );
+    broadcasts
+}
+
+#[test]
+fn commands_are_seldom_repeated_in_a_view_that_is_given_up() {
+    let broadcasts = broadcasts_without([0, 1], 2);
+    assert!((2..SECONDS / 2).contains(&broadcasts), "{broadcasts}");
+}
+
+/// The leader is heard, so nobody gives up the view. The submitter alone causes about 150 broadcasts.
+#[test]
+fn members_repeat_few_commands_of_others() {
+    let broadcasts = broadcasts_without([2, 3], 0);
+    assert!(broadcasts < 200, "{broadcasts}");
+}
+
 /// A question of a few bytes is answered with up to 256 KiB.
 #[test]
 fn repeated_questions_for_the_log_get_few_answers() {

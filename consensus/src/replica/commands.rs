@@ -31,6 +31,8 @@ use std::{
 const MAX_WAITING_OF_A_CLIENT: usize = 64;
 /// How many of the next leaders get a command.
 const HANDED_TO: View = 2;
+/// How many commands of other members a retransmission carries. All of them would make its cost cubic in the cluster's size.
+const REPEATED_FOR_OTHERS: usize = 2;
 /// The bytes that each command counts for at least, since it has an id, an outcome and mostly a signature.
 const LEAST_BYTES: usize = 256;
 /// The most outcomes that all clients together wait for.
@@ -158,7 +160,10 @@ impl<A: Application> Replica<A> {
     pub(super) fn repeat_commands(&mut self) {
         let me = self.me;
         let mut commands = self.pool.oldest_of(me);
-        let (first, room) = (self.epoch.leader(self.view), MAX_COMMANDS - commands.len());
+        let (first, room) = (
+            self.epoch.leader(self.view),
+            (MAX_COMMANDS - commands.len()).min(REPEATED_FOR_OTHERS),
+        );
         for command in self.pool.oldest_of_others(me, first, room) {
             // Fellows count these as this member's, so half of the allowance is left for its own. Otherwise a flood
             // that one member hears of first would silence it.

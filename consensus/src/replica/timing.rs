@@ -19,6 +19,9 @@ use crate::{
 };
 use std::time::Duration;
 
+/// Once more than `f` members have given up a view, only one in this many retransmissions carries commands.
+pub(super) const COMMANDS_EVERY: u32 = 8;
+
 /// Timers, and what they depend on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Timing {
@@ -27,6 +30,8 @@ pub(super) struct Timing {
     pub deadline: Option<Time>,
     /// When to repeat votes and commands.
     pub repeat: Option<Time>,
+    /// The retransmissions in this view since the last one with commands.
+    pub repeats: u32,
     /// When to send the next status.
     beat: Time,
     /// When a leader proposes an empty block, to get earlier ones committed.
@@ -65,6 +70,7 @@ impl Timing {
         self.entered = now;
         self.deadline = None;
         self.repeat = None;
+        self.repeats = 0;
         self.late = None;
         self.fresh = true;
     }
@@ -225,7 +231,14 @@ impl<A: Application> Replica<A> {
         {
             self.send_all(Message::Proposal(proposal));
         }
-        self.repeat_commands();
+        // Commands give others a reason to leave the view. So do `f + 1` votes, which cost a slow uplink far less.
+        let open = self.views.get(&self.view);
+        let is_given_up = open.is_some_and(|open| open.gave_up().len() >= self.epoch.honest());
+        self.timing.repeats += 1;
+        if !is_given_up || self.timing.repeats >= COMMANDS_EVERY {
+            self.timing.repeats = 0;
+            self.repeat_commands();
+        }
         self.request_seals();
     }
 

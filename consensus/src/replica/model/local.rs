@@ -113,6 +113,7 @@ impl Local {
             }
             Event::Repeat => {
                 local.replica.timing.repeat = Some(now);
+                local.replica.timing.repeats = crate::replica::timing::COMMANDS_EVERY;
                 Input::Wake
             }
         };
