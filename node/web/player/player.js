@@ -232,7 +232,7 @@ class Player {
         this.trouble = null;
         if (now() - began > ADMITTED_S) this.backoff.reset();
         if (!part) {
-          if (!session) this.sayWaiting(this.about.says ?? BOTTLENECKS.get(this.feed?.bottleneck));
+          if (!session) this.sayWaiting(this.about.says ?? BOTTLENECKS.get(this.feed?.bottleneck)?.join(" "));
           if (await this.isBehind(session)) turn();
           continue;
         }
