@@ -105,11 +105,11 @@ fn commands_are_seldom_repeated_in_a_view_that_is_given_up() {
     assert!((2..SECONDS / 2).contains(&broadcasts), "{broadcasts}");
 }
 
-/// The leader is heard, so nobody gives up the view. The submitter alone causes about 150 broadcasts.
+/// The leader is heard, so nobody gives up the view. The submitter causes 154 broadcasts, and the leader a tenth of that.
 #[test]
 fn members_repeat_few_commands_of_others() {
     let broadcasts = broadcasts_without([2, 3], 0);
-    assert!(broadcasts < 200, "{broadcasts}");
+    assert!(broadcasts < 175, "{broadcasts}");
 }
 
 /// A question of a few bytes is answered with up to 256 KiB.
