@@ -221,7 +221,7 @@ impl Seen<'_> {
         Some(Finding::fine(
             "uplink",
             format!(
-                "round-trip times grew, so this node sends at most {rate} for now; with few peers, the slow line may be theirs"
+                "round-trip times grew, so this node sends at most {rate} until they fall; with few peers, the slow line may be theirs"
             ),
         ))
     }
