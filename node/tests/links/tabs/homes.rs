@@ -6,6 +6,7 @@ use crate::{
     tools::tool,
     viewer::{PLAYS, SMALL, Viewer},
 };
+use serde_json::Value;
 use std::time::Duration;
 
 /// A Chromium on this host that plays a link.
@@ -15,8 +16,12 @@ async fn playing(show: &Show, host: &Host, link: &str) -> Viewer {
     viewer
 }
 
+fn receivers(state: &Value) -> u64 {
+    state["sharing"]["receivers"].as_u64().unwrap()
+}
+
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes two minutes"]
+#[ignore = "takes three minutes"]
 async fn tabs_relay_through_nat_and_one_with_a_slow_uplink_backs_off() {
     let (Some(mut internet), Some(_)) = (Internet::new(), tool("ping")) else {
         return;
@@ -47,7 +52,16 @@ async fn tabs_relay_through_nat_and_one_with_a_slow_uplink_backs_off() {
         assert!(state["state"] == "playing" && state["verified"] == true);
         assert!(state["stalls"].as_u64() <= first["stalls"].as_u64().map(|it| it + 1));
     }
-    let receivers = after[0]["sharing"]["receivers"].as_u64().unwrap();
-    assert!((1..=6).contains(&receivers) && p95 <= 300.0);
+    assert!(receivers(&after[0]) <= 6 && p95 <= 300.0);
     assert!(share >= 0.5);
+
+    // The node may relieve a small relay while others have room. Without them the slow tab has to relay.
+    for viewer in &mut viewers[1..] {
+        viewer.choose("mode", "receive").await;
+    }
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    let [_, _, p95, _] = slow.ping_ms(&source, 60);
+    let alone = viewers[0].state().await;
+    println!("as the only relay: ping in ms, 95 % {p95}; {alone}");
+    assert!((1..=6).contains(&receivers(&alone)) && p95 <= 300.0);
 }
