@@ -159,6 +159,8 @@ impl Internet {
             outside,
         };
         host.sh("ip link set lo up");
+        // Duplicate address detection adds an address a second later, and Chromium then aborts its requests.
+        host.sh("echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad || true");
         (host, id)
     }
 
