@@ -56,6 +56,15 @@ impl Findings<'_> {
             .extend((at_s >= seconds).then(|| Wrong::new(field, reason)));
     }
 
+    fn returns(&mut self, field: &str, at_s: f64, back_after_s: Option<f64>) {
+        let seconds = self.settings.publishing.as_secs_f64();
+        if let Some(back_s) = back_after_s.map(|after| at_s + after) {
+            let reason = format!("peers return at {back_s} s, but the stream ends at {seconds} s");
+            let is_late = at_s < seconds && seconds <= back_s;
+            self.add(is_late, &format!("{field}.back_after_s"), &reason);
+        }
+    }
+
     fn share(&mut self, field: &str, share: f64) {
         let peers = self.settings.peers;
         let reason = format!("{share} of {peers} peers is nobody");
@@ -124,6 +133,9 @@ impl Findings<'_> {
             | Sessions::MassDeparture { share, at_s, .. } => {
                 self.share(field, *share);
                 self.begins(field, Some(*at_s));
+                if let Sessions::MassDeparture { back_after_s, .. } = sessions {
+                    self.returns(field, *at_s, *back_after_s);
+                }
             }
             Sessions::Trace { read, .. } => {
                 let changes = read
@@ -168,6 +180,12 @@ impl Findings<'_> {
                 Fault::ClockDrift { .. } => None,
             };
             self.begins(&field, at_s);
+            if let Fault::Crash {
+                at_s, back_after_s, ..
+            } = machine.fault
+            {
+                self.returns(&format!("{field}.fault"), at_s, back_after_s);
+            }
             self.targets(&field, &machine.of);
         }
         for (number, one) in moves.iter().enumerate() {
