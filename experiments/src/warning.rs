@@ -5,9 +5,16 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
+static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+/// The warnings so far.
+pub(crate) fn printed() -> Vec<String> {
+    let printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
+    printed.iter().cloned().collect()
+}
+
 /// Prints a warning, but only once for all worlds of a command.
 pub fn warn(text: impl ToString) {
-    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let text = text.to_string();
     let mut printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
     if printed.insert(text.clone()) {

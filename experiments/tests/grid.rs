@@ -81,6 +81,23 @@ fn a_comparison_takes_its_scenario_as_it_is() {
 }
 
 #[test]
+fn the_page_and_the_json_of_a_comparison_keep_its_warnings() {
+    let lab = Lab::new();
+    for (options, warning) in [
+        ("--preset covert-flash", "begin only in the last 20 s"),
+        ("--preset next-show", "peers return at 75 s"),
+        ("--attack overstate --byzantine 0", "--attack has no effect"),
+    ] {
+        let compare = "compare --peers 4 --seconds 35 --protocols rotor --report page.html";
+        let (_, printed) = lab.run(&format!("{compare} {options} --plot plot.png"));
+        assert!(printed.contains("plot.png holds SVG"), "{printed}");
+        for text in [printed, lab.read("page.html"), lab.read("page.json")] {
+            assert!(text.contains(warning), "{options}: {text}");
+        }
+    }
+}
+
+#[test]
 fn nobody_wins_where_nothing_is_scored() {
     let lab = Lab::new();
     let compare = "compare --peers 8 --seconds 22 --byzantine 1 --protocols hamlet rotor";

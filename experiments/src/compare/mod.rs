@@ -8,7 +8,7 @@ mod results;
 mod sweep;
 mod worlds;
 
-use crate::{Outcome, grid::kept::Kept, interrupt, json, parallel};
+use crate::{Outcome, grid::kept::Kept, interrupt, json, parallel, warning::warn};
 use clap::Args;
 use hamlet_simulator::compare::{Contender, contenders};
 use std::{
@@ -41,7 +41,8 @@ pub struct Arguments {
     /// Where to write a page of plots and tables; without --json, the JSON goes beside it
     #[arg(long, value_name = "PATH")]
     report: Option<PathBuf>,
-    /// Where to write two of the report's plots as SVG: missed segments and mean upload, by the share of Byzantine peers
+    /// Where to write two of the report's plots as SVG: missed segments and mean upload by the share of Byzantine peers,
+    /// for the first world and the first behaviour
     #[arg(long, value_name = "PATH")]
     plot: Option<PathBuf>,
     /// Where to write the results of all variants and seeds as JSON; `-` is the standard output, and then there are no tables
@@ -163,6 +164,15 @@ pub fn run(arguments: Arguments) -> Outcome {
         write(path, &report::html(&comparison, &contenders))?;
     }
     if let Some(path) = &arguments.plot {
+        if path
+            .extension()
+            .is_some_and(|it| !it.eq_ignore_ascii_case("svg"))
+        {
+            warn(format!(
+                "{} holds SVG: give it the extension .svg",
+                path.display()
+            ));
+        }
         write(path, &report::summary(&comparison))?;
     }
     if comparison.interrupted {

@@ -14,6 +14,9 @@ const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn a
     means over the seeds, and bars their range. Curves are shifted sideways a little, so that equal values stay visible. Rivals \
     get a free tracker and a head start of 20 s.";
 
+const ONLY_BEST: &str = "<p>All plots show each rival's best parameters for deadlines of 1.5 s and more. Its defaults can be faster \
+    or upload less; the lines below each table say where they beat Hamlet.</p>\n";
+
 const TABLE_STYLE: &str = "th, td { width: auto; font: inherit; font-size: 14px; overflow-wrap: normal; }\n\
     td.figure { white-space: nowrap; font-variant-numeric: tabular-nums; }\n";
 
@@ -21,13 +24,23 @@ const TABLE_STYLE: &str = "th, td { width: auto; font: inherit; font-size: 14px;
 pub fn summary(comparison: &Comparison) -> String {
     let series = series(comparison).into_iter().next().unwrap_or_default();
     let panels = [Figure::OnTime(1.5), Figure::UploadMean].map(|figure| by_share(&series, figure));
-    plot::svg(&panels, 2, &caption(&series))
+    let mark = if comparison.interrupted {
+        "Interrupted. "
+    } else {
+        ""
+    };
+    plot::svg(&panels, 2, &format!("{mark}{}", caption(&series)))
 }
 
 pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> String {
     let mut cards = String::new();
     if comparison.interrupted {
         cards += &card("Incomplete", &format!("<p>{INTERRUPTED}</p>\n"));
+    }
+    if !comparison.warnings.is_empty() {
+        let paragraph = |text: &String| format!("<p>{}</p>\n", escape(text));
+        let warnings: String = comparison.warnings.iter().map(paragraph).collect();
+        cards += &card("Warnings", &warnings);
     }
     if series(comparison).first().is_some_and(|it| it.len() > 1) {
         cards += &card("Delivery and its cost", &summary(comparison));
@@ -44,7 +57,7 @@ pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> Strin
     let panels: Vec<Panel> = comparison.worlds.iter().map(by_deadline).collect();
     cards += &card(
         "By the deadline",
-        &plot::svg(&panels, 3, "Lower is better."),
+        &(plot::svg(&panels, 3, "Lower is better.") + ONLY_BEST),
     );
     for world in &comparison.worlds {
         cards += &card(&world.title(), &standings(world));

@@ -12,7 +12,8 @@ const EQUAL_DELIVERY: f64 = 0.0005;
 
 pub const VARIANTS: &str = "Figures are means over the seeds, also those of the worst and the busiest peer. \
     A row is one choice of parameters. A rival's best delivers most, as the mean over the four deadlines; within 0.05 % of that, it has the \
-    least mean upload. With packets the first 10 s are not scored. Of the deadlines under 1.5 s, a win names the one at which the rival leads most. \
+    least mean upload. Delivery is not scored in the last 20 s, nor with packets in the first 10 s; upload covers the whole run. \
+    Of the deadlines under 1.5 s, a win names the one at which the rival leads most. \
     A dash means that the run was too short for a deadline, or had no newcomer.";
 pub const INTERRUPTED: &str =
     "Interrupted: protocols whose runs were not all finished are left out.";
@@ -136,10 +137,6 @@ impl Entry {
             .chain(defaults.map(|it| (format!("{}, defaults", self.title), it)))
     }
 
-    pub fn mean(&self, figure: Figure) -> Option<f64> {
-        self.best.mean(figure)
-    }
-
     /// `best` is the variant with the least mean upload among those that deliver about the most.
     pub fn best(place: usize, contender: &Contender, mut tried: Vec<Tried>) -> Option<Entry> {
         let most = tried.iter().map(Tried::delivery).fold(0.0, f64::max);
@@ -229,17 +226,18 @@ impl Standings {
         }
     }
 
-    /// For each rival that beats Hamlet, a sentence that says in which figures. Of the deadlines below those of the tables it
+    /// For each row that beats Hamlet, a sentence that says in which figures. Of the deadlines below those of the tables it
     /// names the one at which the rival leads most.
     pub fn wins(&self) -> Vec<String> {
         let Some(hamlet) = self
             .protocols
             .iter()
             .find(|entry| entry.protocol == Contender::HAMLET)
+            .map(|entry| &entry.best)
         else {
             return Vec::new();
         };
-        let of = |rival: &Entry| {
+        let of = |(title, rival): (String, &Tried)| {
             let lead = |figure: &Figure| {
                 rival.mean(*figure).unwrap_or(0.0) - hamlet.mean(*figure).unwrap_or(0.0)
             };
@@ -257,9 +255,10 @@ impl Standings {
                     .then(|| format!("{name} ({})", shown.join(" against ")))
             });
             let won: Vec<String> = won.collect();
-            (!won.is_empty()).then(|| format!("{} beats Hamlet: {}.", rival.title, won.join(", ")))
+            (!won.is_empty()).then(|| format!("{title} beats Hamlet: {}.", won.join(", ")))
         };
-        self.protocols.iter().filter_map(of).collect()
+        let rows = self.protocols.iter().flat_map(Entry::rows);
+        rows.filter_map(of).collect()
     }
 }
 
@@ -267,6 +266,7 @@ impl Standings {
 pub struct Comparison {
     /// Whether Ctrl-C left protocols or worlds out.
     pub interrupted: bool,
+    pub warnings: Vec<String>,
     pub worlds: Vec<Standings>,
 }
 
@@ -333,8 +333,8 @@ mod tests {
         ];
         let entry = Entry::best(1, &contenders()[1], all).unwrap();
         assert_eq!((&*entry.best.parameters, entry.others.len()), ("fair", 2));
-        assert_eq!(entry.mean(Figure::UploadMean), Some(3.0));
-        assert_eq!(entry.mean(Figure::OnTime(5.0)), Some(0.9999));
+        assert_eq!(entry.best.mean(Figure::UploadMean), Some(3.0));
+        assert_eq!(entry.best.mean(Figure::OnTime(5.0)), Some(0.9999));
     }
 
     #[test]
@@ -358,6 +358,29 @@ mod tests {
                 ("BAR Gossip, defaults".into(), Some(1.0))
             ]
         );
+    }
+
+    #[test]
+    fn a_win_of_the_defaults_is_named() {
+        let all = contenders();
+        let defaults = tried(all[1].variants[0].name(), 0.9, 1.0);
+        let entries = [
+            Entry::best(0, &all[0], vec![tried("", 1.0, 2.0)]),
+            Entry::best(1, &all[1], vec![defaults, tried("best", 1.0, 3.0)]),
+        ];
+        let standings = Standings {
+            world: String::new(),
+            peers: 2,
+            seconds: 30.0,
+            bits_per_s: 1,
+            byzantine_share: 0.0,
+            behavior: String::new(),
+            seeds: String::new(),
+            protocols: entries.into_iter().flatten().collect(),
+        };
+        let wins = standings.wins().concat();
+        let expected = "BAR Gossip, defaults beats Hamlet: mean upload (1.00 against 2.00)";
+        assert!(wins.starts_with(expected), "{wins}");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use super::{
     results::{Comparison, Entry, Standings, Tried},
     worlds::World,
 };
-use crate::{grid::kept::Kept, interrupt, parallel, scenario::Scenario};
+use crate::{grid::kept::Kept, interrupt, parallel, scenario::Scenario, warning};
 use hamlet_simulator::compare::{Contender, Error, Measures, Variant};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::sync::{Mutex, PoisonError};
@@ -64,6 +64,7 @@ pub fn run(
             Standings::new(world, entries.collect())
         });
     Ok(Comparison {
+        warnings: warning::printed(),
         interrupted: interrupt::asked(),
         worlds: worlds.filter(|world| !world.protocols.is_empty()).collect(),
     })

@@ -69,6 +69,13 @@ impl Worlds {
         for preset in &self.also {
             worlds.push(self.world(Some(preset), None, None)?);
         }
+        if !self.byzantine.is_empty()
+            && worlds
+                .iter()
+                .all(|it| is_honest(it) && it.scenario.attack.is_some())
+        {
+            warn("--attack has no effect with --byzantine 0");
+        }
         // Without Byzantine peers all behaviours give the same world.
         let mut distinct: Vec<World> = Vec::new();
         for world in worlds {

@@ -162,8 +162,10 @@ pub fn check(settings: &Settings) -> Result<(), SettingsError> {
             "a comparison with churn needs dynamic membership",
         );
     }
+    if settings.streams > 1 {
+        return refuse("streams", "a comparison has a single stream: leave it out");
+    }
     let unshared = [
-        ("streams", settings.streams > 1),
         ("source", settings.source.lies()),
         ("churn.state", settings.churn.state == State::Kept),
         ("machines", !settings.machines.is_empty()),
