@@ -273,21 +273,21 @@ fn a_viewer_whose_uplink_carries_half_the_stream_plays_and_keeps_its_ping() {
     let others = [(); 5].map(|()| internet.home(Nat::PortRestricted));
     let viewers = show.audience_on(&[std::slice::from_ref(&slow), &others].concat());
     let before = skipped(&viewers);
+    let mut rates = Vec::new();
     let [least, median, p95, most] = std::thread::scope(|scope| {
         let ping = scope.spawn(|| slow.ping_ms(&source, 80));
-        let mut rates = Vec::new();
         while !ping.is_finished() {
             let rate = viewers[0].status()["connectivity"]["uplink_bits_per_s"].as_u64();
             rates.push(rate.unwrap_or(u64::MAX));
             sleep(Duration::from_secs(1));
         }
-        rates.sort_unstable();
         println!("paced to, in bit/s: {rates:?}");
-        assert!(rates[rates.len() * 3 / 4] < 3_000_000);
         ping.join().unwrap()
     });
     println!("ping in ms: least {least}, median {median}, 95 % {p95}, most {most}");
     assert_all_play_at(&viewers, size(&film) / SECONDS);
     assert_eq!(skipped(&viewers), before, "missed segments");
     assert!(p95 - least <= 100.0);
+    rates.sort_unstable();
+    assert!(rates[rates.len() * 3 / 4] < 3_000_000);
 }

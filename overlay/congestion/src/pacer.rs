@@ -8,6 +8,7 @@
 //!   competitive mode. A rate that is hardly used stays: a longer route looks the same.
 //! * **probing**: there is no queue → raise the rate, faster and faster. While little of it is used, a short queue says nothing
 //!   (RFC 7661), and it grows slowly.
+//! * **back-off**: that growth has filled a relay's weak uplink again → a rate that is hardly used stays for [`BACK_OFF`].
 
 use super::{BUSY_BYTES, SAMPLE_EVERY, SAMPLES, Sample};
 use std::{collections::VecDeque, time::Duration};
@@ -34,6 +35,7 @@ const MOST_GROWTH: f64 = 0.25;
 const LEAST: f64 = 500_000.0;
 /// A rate of this many times what is sent limits nothing, and is forgotten.
 const UNUSED: f64 = 16.0;
+const BACK_OFF: Duration = Duration::from_secs(40);
 
 /// The rate at which a peer sends. All rates are in bits per second.
 #[derive(Debug, Default)]
@@ -48,6 +50,8 @@ pub(crate) struct Pacer {
     overload_delay: Duration,
     /// Whether it did not even carry the least rate then.
     is_below_least: bool,
+    /// For how much longer an unused rate does not grow.
+    back_off: Duration,
     recent: VecDeque<Sample>,
     /// Samples since the last cut; those in a row that were quiet; those in a row with a standing queue.
     since_cut: usize,
@@ -72,6 +76,7 @@ impl Pacer {
         let is_long = is_long || waits && !is_source && (floor / 4.0..floor / 2.0).contains(&sent);
         let is_used = sent >= rate / 3.0;
         let is_at_defended = rate <= self.defended(floor) * 1.05;
+        let probes_weak_uplink = !is_source && 2.0 * self.defended(floor) < rate.min(floor);
 
         if (loses && is_at_defended || is_long) && self.since_cut > SAMPLES {
             (self.carried, self.was_overloaded) = (sent.min(rate), true);
@@ -90,6 +95,12 @@ impl Pacer {
             self.carried = self.carried.max(1.05 * rate / CUT).min(floor / CUT);
         }
 
+        let is_halved = self.rate.is_some_and(|cut| cut < rate / 2.0);
+        self.back_off = match probes_weak_uplink && is_halved {
+            true => BACK_OFF,
+            false => self.back_off.saturating_sub(SAMPLE_EVERY),
+        };
+
         let is_quiet = sample.delay < QUIET && !loses;
         let had_queue = self.recent.iter().any(|one| one.delay > OVERLOAD_DELAY);
         let was_unknown = self.is_below_least || had_queue && !self.was_overloaded && rate <= floor;
@@ -104,6 +115,7 @@ impl Pacer {
         }
         self.quiet = match (is_quiet, is_used) {
             (true, true) => self.quiet + u32::from(is_busy),
+            (_, false) if !self.back_off.is_zero() => 0,
             (true, false) => 1,
             // Jitter must not keep it below the floor.
             (false, _) => u32::from(rate < floor && sample.delay < CONGESTED && !loses),

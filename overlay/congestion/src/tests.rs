@@ -345,6 +345,33 @@ fn a_standing_queue_leaves_at_most_the_floor_and_raises_no_unused_rate() {
 }
 
 #[test]
+fn a_relay_backs_off_after_probing_a_weak_uplink_in_vain() {
+    // It sends only acknowledgements until its rate seems to suffice for relaying. The line carries 1.8 Mbit/s.
+    let probes = |is_source| {
+        let (mut pacer, mut rate, mut probes) = (Pacer::default(), None, 0);
+        for _ in 0..600_000 / SAMPLE_EVERY.as_millis() {
+            let relays = |rate: Option<u64>| rate.is_none_or(|it| it > 4_500_000);
+            let was_relaying = relays(rate);
+            let (bits_per_s, queue_ms) = if was_relaying { (1.8e6, 300) } else { (2e5, 0) };
+            let sample = Sample {
+                bytes: (bits_per_s / 8.0 * SAMPLE_EVERY.as_secs_f64()) as u64,
+                delay: Duration::from_millis(queue_ms),
+                standing: Duration::from_millis(if probes == 0 { queue_ms } else { 0 }),
+                ..Sample::default()
+            };
+            rate = pacer.sample(sample, 5_000_000, is_source);
+            probes += u32::from(was_relaying && !relays(rate));
+        }
+        probes
+    };
+    let [relay, source] = [false, true].map(probes);
+    assert!(
+        (5..=10).contains(&relay) && source >= 20,
+        "{relay}, {source}"
+    );
+}
+
+#[test]
 fn a_slow_downlink_is_not_flooded_and_slows_no_other() {
     for mut world in worlds(500 * MBIT, 0).filter(|it| it.connections.len() > 1) {
         world.wanted = 6 * MBIT * world.connections.len() as u64;
