@@ -22,7 +22,7 @@ const FRAME_TIME: Duration = Duration::from_millis(35);
 /// With more loss or a longer standing queue the uplink is overloaded.
 const OVERLOAD_LOSS: f64 = 0.1;
 const OVERLOAD_DELAY: Duration = Duration::from_millis(150);
-/// A relay's uplink is overloaded if its bursts wait this long, while it sends a quarter to half of the floor.
+/// A relay's uplink is overloaded if its bursts wait this long, while it sends a sixth to half of the floor.
 const RELAY_DELAY: Duration = Duration::from_millis(70);
 /// A queue that stands for this many samples at the defended rate is somebody else's.
 const COMPETITION: usize = 8;
@@ -73,12 +73,14 @@ impl Pacer {
         let drains = sample.standing + QUIET < before.standing;
         let is_long = standing > OVERLOAD_DELAY.max(self.overload_delay * 2) && !drains;
         let waits = sample.delay.min(before.delay) > RELAY_DELAY.max(self.overload_delay * 2);
-        let is_long = is_long || waits && !is_source && (floor / 4.0..floor / 2.0).contains(&sent);
+        let is_long = is_long || waits && !is_source && (floor / 6.0..floor / 2.0).contains(&sent);
         let is_used = sent >= rate / 3.0;
         let is_at_defended = rate <= self.defended(floor) * 1.05;
         let probes_weak_uplink = !is_source && 2.0 * self.defended(floor) < rate.min(floor);
+        // A cut to a rate far above what gets through drains no queue, so a relay does not wait for that.
+        let awaits_cut = self.since_cut <= SAMPLES && (is_source || is_used || !is_long);
 
-        if (loses && is_at_defended || is_long) && self.since_cut > SAMPLES {
+        if (loses && is_at_defended || is_long) && !awaits_cut {
             (self.carried, self.was_overloaded) = (sent.min(rate), true);
             (self.overload_delay, self.standing) = (sample.delay, 0);
             self.is_below_least = CUT * sent < LEAST;

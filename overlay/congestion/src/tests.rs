@@ -303,6 +303,26 @@ fn a_relay_finds_a_weak_uplink_sooner_than_a_source_gives_up_its_floor() {
 }
 
 #[test]
+fn a_relay_finds_an_uplink_far_below_the_floor_before_the_modem_is_full() {
+    // The line carries a fifth of the floor, and its queue grows by this much in each sample.
+    for (growth_ms, most_ms) in [(40, 160), (120, 360)] {
+        let mut pacer = Pacer::default();
+        let mut queues_ms = (0..20).map(|sample: u64| sample.saturating_sub(8) * growth_ms);
+        let found_at = queues_ms.find(|&queue_ms| {
+            let sample = Sample {
+                delay: Duration::from_millis(queue_ms),
+                standing: Duration::from_millis(queue_ms / 2),
+                loss: 0.0,
+                bytes: FLOOR / 5 / 32,
+            };
+            let rate = pacer.sample(sample, FLOOR, false);
+            rate.is_some_and(|rate| rate < FLOOR / 5)
+        });
+        assert!(found_at.is_some_and(|it| it <= most_ms), "{found_at:?}");
+    }
+}
+
+#[test]
 fn video_and_a_bulk_transfer_share_the_uplink() {
     for mut world in worlds(20 * MBIT, 11 * MBIT) {
         world.run(10);
