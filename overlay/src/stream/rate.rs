@@ -18,8 +18,8 @@ pub(super) struct Rate {
     nominal: Duration,
     /// How many segments were measured, up to [`SEGMENTS`].
     segments: u64,
-    /// When the last one began here, and when it was cut by the source's clock.
-    last: Option<(Time, u64)>,
+    /// When the last one began here, and its header.
+    last: Option<(Time, Header)>,
     bytes: u64,
     interval: Duration,
 }
@@ -38,8 +38,12 @@ impl Rate {
 
     /// A newer segment has begun.
     pub fn note_segment(&mut self, header: &Header, now: Time) {
-        let before = self.last.replace((now, header.cut_unix_ms));
-        let lasted = before.map(|(_, cut)| header.cut_unix_ms.saturating_sub(cut));
+        let before = self.last.replace((now, *header));
+        // The segments in between may have been missed.
+        let lasted = before.and_then(|(_, before)| {
+            let between = header.cut_unix_ms.checked_sub(before.cut_unix_ms)?;
+            between.checked_div(header.segment.checked_sub(before.segment)?)
+        });
         let lasted = Duration::from_millis(lasted.unwrap_or(0));
         let is_sane = (self.nominal / SPREAD..=self.nominal * SPREAD).contains(&lasted);
         let lasted = if is_sane { lasted } else { self.interval };
@@ -82,16 +86,19 @@ mod tests {
     use crate::base::digest::tests::signed;
 
     #[test]
-    fn the_rate_follows_the_length_of_segments_and_ignores_pauses() {
+    fn the_rate_follows_the_length_of_segments_and_ignores_pauses_and_missed_segments() {
         let mut rate = Rate::new(Duration::from_millis(250));
         let mut header = signed(0).header;
         header.length = 50_000;
         let mut now = Time::ZERO;
         for number in 0..200 {
             let ms = if number == 190 { 60_000 } else { 400 };
+            header.segment = number;
             header.cut_unix_ms += ms;
             now += Duration::from_millis(ms);
-            rate.note_segment(&header, now);
+            if number < 100 || number % 8 >= 4 {
+                rate.note_segment(&header, now);
+            }
         }
         assert_eq!(rate.bits_per_s(now) / 10_000, 100);
         assert_eq!(rate.bits_per_s(now + PAUSE), 0);
