@@ -43,8 +43,7 @@ pub fn run(arguments: Arguments) -> Outcome {
     let Arguments { check, only, .. } = &arguments;
     let (mut runs, mut count, mut differ) = (Runs::open(arguments.keep.clone())?, 0, 0);
     for path in &arguments.pages {
-        let mut page = Page::read(path)?;
-        let mut jobs = page.jobs()?;
+        let mut jobs = Page::read(path)?.jobs()?;
         jobs.retain(|it| {
             only.as_ref()
                 .map_or(!check || it.is_quick, |text| it.command.contains(text))
@@ -59,11 +58,19 @@ pub fn run(arguments: Arguments) -> Outcome {
             let Some(result) = runs.result(&job.words(*check))? else {
                 return Ok(interrupt::exit_code());
             };
-            let (old, new) = page.enter(job, result)?;
+            // The page may have been edited during the run.
+            let (mut page, mut differs) = (Page::read(path)?, false);
+            let words = job.words(false);
+            for job in page.jobs()?.iter().filter(|it| it.words(false) == words) {
+                let (old, new) = page.enter(job, result)?;
+                if old != new {
+                    differs = true;
+                    eprintln!("was: {old}\nis:  {new}");
+                }
+            }
             count += 1;
-            if old != new {
+            if differs {
                 differ += 1;
-                eprintln!("was: {old}\nis:  {new}");
                 if !check {
                     page.write()?;
                 }
