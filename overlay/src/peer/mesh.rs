@@ -85,6 +85,11 @@ impl Mesh {
         self.papers.as_ref().map_or(Time::NEVER, |_| self.review_at)
     }
 
+    /// Brings the next review forward to this time.
+    pub fn review_by(&mut self, at: Time) {
+        self.review_at = self.review_at.min(at);
+    }
+
     /// This peer's own credential and addresses.
     pub fn papers(&self) -> Option<&(Credential, AddressRecord)> {
         self.papers.as_ref()

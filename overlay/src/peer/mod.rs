@@ -274,6 +274,7 @@ impl Peer {
             Input::Subscribe(number) => {
                 if let Some(stream) = streams.get_mut(number) {
                     stream.subscribe(context);
+                    self.mesh.review_by(context.now);
                 }
             }
             Input::Unsubscribe(number) => {

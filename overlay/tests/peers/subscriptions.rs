@@ -83,6 +83,22 @@ fn a_viewer_that_begins_to_watch_just_as_it_gets_a_place_plays_at_once() {
 }
 
 #[test]
+fn a_newcomer_looks_for_providers_as_soon_as_its_player_opens() {
+    for opens_after_ms in [100, 200, 300, 400, 500] {
+        let mut town = stalled();
+        let audience: Vec<PeerId> = (1..9).map(|number| viewer(&mut town, number)).collect();
+        assert!(fewest_played(&mut town, &audience, 5) > 0);
+        let (newcomer, source) = (town.stranger(9), town.source());
+        town.input(newcomer, Input::Contact(source));
+        town.run_for(Duration::from_millis(opens_after_ms));
+        town.input(newcomer, Input::Subscribe(0));
+        town.run_for(Duration::from_millis(200));
+        let offers = reception(&town, newcomer).offers;
+        assert!(offers > 4, "after {opens_after_ms} ms: {offers} offers");
+    }
+}
+
+#[test]
 fn a_crowd_plays_though_the_cluster_has_no_quorum_and_carries_the_stream_itself() {
     let mut town = stalled();
     let first = viewer(&mut town, 1);
