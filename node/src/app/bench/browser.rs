@@ -18,7 +18,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const START: &str = "exec \"$0\" \"$@\" 3<&0 4>&1 </dev/null >/dev/null 2>/dev/null";
 /// Nothing but a page of this machine is opened, so the sandbox, which containers and root lack, may be off.
 /// Nobody sees the pages, and they are to play as if somebody did; what only moves for the eye may rest.
-const ARGUMENTS: [&str; 10] = [
+const ARGUMENTS: [&str; 12] = [
     "--headless",
     "--no-sandbox",
     "--disable-gpu",
@@ -29,6 +29,9 @@ const ARGUMENTS: [&str; 10] = [
     "--autoplay-policy=no-user-gesture-required",
     "--disable-renderer-backgrounding",
     "--force-prefers-reduced-motion",
+    // The address bar and the new tab page would take more processor time than the rest of the start.
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
+    "about:blank",
 ];
 
 /// A running browser. It ends when dropped.
