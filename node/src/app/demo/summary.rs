@@ -234,7 +234,7 @@ impl fmt::Display for Summary {
         writeln!(f, "latency    {}", self.latency_ms)?;
         writeln!(
             f,
-            "upload     {:.2} times the stream on average, {:.2} at most, {:.2} by the source; {:.2} with protocol overhead",
+            "upload     {:.2} times the stream on average, {:.2} at most, {:.2} by the source; {:.2} on average with protocol overhead",
             self.upload_ratio_mean,
             self.upload_ratio_max,
             self.source_upload_ratio,

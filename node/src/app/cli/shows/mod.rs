@@ -17,7 +17,8 @@ use clap::{Args, Subcommand};
 use hamlet_overlay::network::view::StreamNumber;
 use std::path::PathBuf;
 
-const NONE: &str = "no show is stored; `hamlet live --keep-shows 5` records them";
+const NONE: &str =
+    "no show is stored yet; shows are recorded if `hamlet live` runs with --keep-shows";
 
 /// List the recorded shows, or export, pin, hide or remove one
 ///
