@@ -35,7 +35,7 @@ use outbox::{Offer, Outbox};
 use path::Path;
 use rate::Rate;
 use std::collections::{BTreeMap, BTreeSet};
-use uplink::Uplink;
+use uplink::{Load, Uplink};
 
 /// The weight of the newest segment in a tab's share of repairs, and the least share that counts.
 const REPAIR_WEIGHT: f64 = 0.125;
@@ -279,25 +279,30 @@ impl<K: Copy + Ord> Hub<K> {
     }
 
     fn measure(&mut self, now: Time) {
-        let (mut loaded, mut carried, mut fluent) = (Vec::new(), 0.0, 0.0);
+        let (mut load, mut fluent) = (Load::default(), 0.0);
         for session in self.sessions.values_mut() {
             let Some(mut reading) = session.path.read(now) else {
-                carried += session.path.first_bytes_per_s(now).unwrap_or(0.0);
+                load.carried += session.path.first_bytes_per_s(now).unwrap_or(0.0);
                 continue;
             };
             reading.lags &= !report::is_recent(now, session.busy_at);
-            carried += reading.bytes_per_s;
+            load.carried += reading.bytes_per_s;
             if reading.lags {
                 session.lagged_at = Some(now);
             } else if reading.queue < FLUENT && !report::is_recent(now, session.lagged_at) {
                 fluent += reading.bytes_per_s;
+                // The reading of a full path is out of date.
+                if session.path.is_remote() && !session.path.is_full() && !session.waits {
+                    load.fluent.push(reading.bytes_per_s);
+                }
             }
             // Under fair queuing, a connection that carries next to nothing never lags.
-            loaded.extend((!session.waits || reading.lags).then_some(reading));
+            load.paths
+                .extend((!session.waits || reading.lags).then_some(reading));
         }
-        self.is_mostly_fluent = 2.0 * fluent > carried;
+        self.is_mostly_fluent = 2.0 * fluent > load.carried;
         let is_needed = self.sessions.values().any(|it| it.waits);
-        self.uplink.update(now, &loaded, carried, is_needed);
+        self.uplink.update(now, &load, is_needed);
     }
 
     /// Puts what the planner of an audience wants into the outboxes.

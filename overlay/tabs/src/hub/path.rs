@@ -17,6 +17,8 @@ const GROWTH_MS: i64 = 40;
 const LONG_QUEUE_MS: i64 = 600;
 /// How much of the stream may be in flight beyond a round trip.
 const FLIGHT: Duration = Duration::from_millis(500);
+/// A tab with no longer a round trip may be in the node's LAN, and so not behind its uplink.
+const LAN_ROUND_TRIP: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Copy)]
 struct Header {
@@ -99,6 +101,12 @@ impl Path {
             .is_some_and(|((oldest, newest), round_trip)| {
                 oldest.offered + round_trip + FLIGHT <= newest.offered
             })
+    }
+
+    /// Whether it is too long for a LAN.
+    pub fn is_remote(&self) -> bool {
+        self.empty
+            .is_some_and(|(_, shortest)| shortest > LAN_ROUND_TRIP)
     }
 
     /// What a path carries that is too new to be [read](Path::read). It fills a player's buffer, and so takes the most.

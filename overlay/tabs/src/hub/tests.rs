@@ -1,6 +1,6 @@
 //! A hub whose tabs do not pair, behind one uplink and a downlink each. Rates are multiples of the stream.
 
-use super::{Bottleneck, Hub};
+use super::{Bottleneck, Hub, Load, Uplink, path::Reading};
 use crate::{
     coded::Coded,
     message::{ToNode, ToTab, VERSION},
@@ -24,6 +24,8 @@ struct Viewer {
     busy_until_ms: u64,
     /// Whether it claims that each header has come later than the one before.
     lies: bool,
+    /// Whether it is in the node's LAN.
+    is_local: bool,
     /// When the headers in flight arrive.
     headers: VecDeque<u64>,
     /// Of each segment, how many shards have come, and how long after its cut the last one.
@@ -127,9 +129,12 @@ impl World {
         let takes_ms = |rate: f64| {
             (sent.payload_bytes as f64 / SEGMENT_BYTES as f64 / rate * SEGMENT_MS as f64) as u64
         };
-        self.busy_until_ms = self.busy_until_ms.max(self.now_ms) + takes_ms(self.uplink);
-        let reaches_ms =
-            self.busy_until_ms + self.foreign_queue_ms + viewer.latency_ms + self.dice.below(20);
+        let reaches_ms = if viewer.is_local {
+            self.now_ms
+        } else {
+            self.busy_until_ms = self.busy_until_ms.max(self.now_ms) + takes_ms(self.uplink);
+            self.busy_until_ms + self.foreign_queue_ms + viewer.latency_ms + self.dice.below(20)
+        };
         viewer.busy_until_ms = viewer.busy_until_ms.max(reaches_ms) + takes_ms(viewer.downlink);
         match (sent.segment, sent.offered) {
             (_, Some(_)) => viewer.headers.push_back(viewer.busy_until_ms),
@@ -191,6 +196,58 @@ fn a_slow_line_gets_whole_fresh_segments_from_a_keyframe_on_and_harms_nobody() {
         assert_eq!(
             [0, 1].map(|id| world.bottleneck(id)),
             [Some(Bottleneck::Viewer), None]
+        );
+    }
+}
+
+#[test]
+fn two_slow_lines_of_three_are_not_taken_for_a_short_uplink() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 20.0, 3);
+        world.viewers[0].downlink = 0.5;
+        world.viewers[1].downlink = 0.75;
+        assert_eq!(world.run(60)[2], 1.0);
+        assert_eq!(world.hub.uplink.budget(), None);
+    }
+}
+
+#[test]
+fn a_tab_in_the_lan_does_not_hide_a_short_uplink() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 20.0, 3);
+        (world.viewers[0].is_local, world.viewers[0].latency_ms) = (true, 0);
+        world.uplink = 1.5;
+        world.run(4);
+        assert_eq!(world.bottleneck(2), Some(Bottleneck::Uplink));
+    }
+}
+
+#[test]
+fn fluent_paths_hide_no_congestion_if_they_are_few_or_carry_little() {
+    for (fluent, is_congested) in [
+        (vec![2.0; 4], false),
+        (vec![2.0; 3], true),
+        (vec![0.5; 4], true),
+    ] {
+        let path = |bytes_per_s: f64, lags: bool| Reading {
+            bytes_per_s,
+            lags,
+            ..Reading::default()
+        };
+        let mut paths: Vec<Reading> = fluent.iter().map(|it| path(*it, false)).collect();
+        paths.resize(10, path(1.0, true));
+        let load = Load {
+            carried: paths.iter().map(|it| it.bytes_per_s).sum(),
+            paths,
+            fluent,
+        };
+        let mut uplink = Uplink::default();
+        uplink.update(at(0), &load, false);
+        assert_eq!(
+            uplink.is_congested(at(0)),
+            is_congested,
+            "{:?}",
+            load.fluent
         );
     }
 }

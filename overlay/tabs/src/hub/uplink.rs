@@ -2,6 +2,7 @@
 //!
 //! * **congestion**: most paths lag, and two at least → the capacity is what all carry together. So neither one bad line nor a
 //!   minority's false reports count, and other traffic counts only by what it takes.
+//! * **no shared bottleneck**: a third of the paths carry more than those that lag, without a queue → this is no congestion.
 //! * **backlog**: what is sent above the capacity adds up in a virtual queue, which shows overload before any tab can.
 //! * **probing**: tabs wait → the capacity grows, ever faster. It rests twice as long each time that this finds nothing.
 //! * **expiry**: no tab has waited for a quarter of an hour → the capacity is unknown again, and limits nothing.
@@ -24,6 +25,31 @@ const LONGEST_REST: Duration = Duration::from_secs(16);
 /// After each second of probing, the capacity grows faster by this share a second.
 const ACCELERATION: f64 = 0.02;
 const EXPIRY: Duration = Duration::from_secs(900);
+
+/// What the paths show at one time.
+#[derive(Default)]
+pub(super) struct Load {
+    /// Those that are under load.
+    pub paths: Vec<Reading>,
+    /// The rates of those of them that cross the uplink without a queue.
+    pub fluent: Vec<f64>,
+    /// What all paths carry.
+    pub carried: f64,
+}
+
+impl Load {
+    fn shows_congestion(&self) -> bool {
+        let lagging = self.paths.iter().filter(|it| it.lags);
+        let count = lagging.clone().count();
+        if count < 2 || 2 * count <= self.paths.len() {
+            return false;
+        }
+        // Under fair queuing, a congested uplink delays only the paths that want more than their share.
+        let share = lagging.map(|it| it.bytes_per_s).sum::<f64>() / count as f64;
+        let faster = self.fluent.iter().filter(|it| **it > share).count();
+        3 * faster < self.paths.len()
+    }
+}
 
 struct Estimate {
     capacity: f64,
@@ -86,16 +112,15 @@ impl Uplink {
         }
     }
 
-    /// Takes the paths that are under load, what all paths carry, and whether any tab waits.
-    pub fn update(&mut self, now: Time, loaded: &[Reading], carried: f64, is_needed: bool) {
-        let lagging = loaded.iter().filter(|it| it.lags).count();
-        if lagging >= 2 && 2 * lagging > loaded.len() && !self.is_congested(now) {
-            let mut queues: Vec<Duration> = loaded.iter().map(|it| it.queue).collect();
+    /// Takes a measurement, and whether any tab waits.
+    pub fn update(&mut self, now: Time, load: &Load, is_needed: bool) {
+        if load.shows_congestion() && !self.is_congested(now) {
+            let mut queues: Vec<Duration> = load.paths.iter().map(|it| it.queue).collect();
             queues.sort_unstable();
-            self.on_congestion(now, carried, queues[(queues.len() - 1) / 2]);
+            self.on_congestion(now, load.carried, queues[(queues.len() - 1) / 2]);
         }
         if let Some(estimate) = &mut self.0 {
-            estimate.advance(now, carried, is_needed);
+            estimate.advance(now, load.carried, is_needed);
         }
         self.0.take_if(|it| it.needed_at + EXPIRY <= now);
     }
