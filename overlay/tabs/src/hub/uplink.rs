@@ -1,7 +1,7 @@
 //! How much a node's uplink has for tabs. Rates are in bytes per second.
 //!
 //! * **congestion**: most paths lag, and two at least → the capacity is what all carry together. So neither one bad line nor a
-//!   minority's false reports count, and other traffic counts only by what it takes.
+//!   minority's false reports cause it, and other traffic counts only by what it takes.
 //! * **no shared bottleneck**: a third of the paths carry more than those that lag, without a queue → this is no congestion.
 //! * **backlog**: what is sent above the capacity adds up in a virtual queue, which shows overload before any tab can.
 //! * **probing**: tabs wait → the capacity grows, ever faster. It rests twice as long each time that this finds nothing.
