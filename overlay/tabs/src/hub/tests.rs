@@ -223,6 +223,17 @@ fn a_tab_in_the_lan_does_not_hide_a_short_uplink() {
 }
 
 #[test]
+fn the_last_reading_of_a_dead_line_does_not_hide_a_short_uplink() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 20.0, 3);
+        world.viewers[0].downlink = 0.001;
+        world.uplink = 1.2;
+        world.run(2);
+        assert!(world.hub.uplink.budget().is_some());
+    }
+}
+
+#[test]
 fn fluent_paths_hide_no_congestion_if_they_are_few_or_carry_little() {
     for (fluent, is_congested) in [
         (vec![2.0; 4], false),
