@@ -12,6 +12,8 @@
 mod hops;
 mod pairing;
 mod record;
+#[cfg(test)]
+mod tests;
 
 use crate::{
     message::{MAX_RECEIVERS, PairId, Reason, Role, ToNode, ToTab},

@@ -5,6 +5,8 @@
 //! * **new relay**: the relays of a stripe lack room → the willing tab with the fewest stripes becomes one.
 //! * **relief**: the other relays of a stripe have room for the receivers of its smallest one, and that is very small or another
 //!   stripe lacks relays → its pairs are closed.
+//! * **swap**: a relay has one receiver of a stripe, and at least two receivers more in all than that tab → the two change roles,
+//!   unless the node's uplink is scarce. So two tabs relay half each, whichever connects faster.
 //!
 //! While the node's uplink is scarce:
 //!
@@ -102,7 +104,9 @@ impl Planner {
                 .into_iter()
                 .rev()
                 .filter(|it| !lacking.contains(*it));
-            if rich.any(|stripe| self.relieve(now, stripe, &loads, most)) {
+            if rich.any(|stripe| self.relieve(now, stripe, &loads, most))
+                || self.scarcity.is_none() && self.swap(now, &mut loads)
+            {
                 self.relieve_at = now + RELIEVE_EVERY;
             }
         }
@@ -318,5 +322,27 @@ impl Planner {
             self.close(id);
         }
         has_room
+    }
+
+    /// Reverses one pair, if that evens out what its tabs relay. Returns whether it did.
+    fn swap(&mut self, now: Time, loads: &mut [Load]) -> bool {
+        let idle = |id| loads.iter().position(|it| it.tab == id && it.pending == 0);
+        let found = self.pairs.iter().find_map(|(id, pair)| {
+            let tab = self.tabs.get(&pair.relay)?;
+            if tab.receivers[usize::from(pair.stripe)] != 1 {
+                return None;
+            }
+            let (from, to) = (&loads[idle(pair.relay)?], idle(pair.receiver)?);
+            let evens_out = from.confirmed >= loads[to].confirmed + 2 && loads[to].room > 0;
+            let is_possible = self.upstream(pair.relay, pair.stripe).is_none()
+                && tab.record.may_pair(now)
+                && self.accepts(now, pair.relay, pair.receiver);
+            (evens_out && is_possible).then_some((*id, to))
+        });
+        let Some((pair, to)) = found.and_then(|(id, to)| Some((self.close(id)?, to))) else {
+            return false;
+        };
+        self.pair(now, &mut loads[to], pair.relay, pair.stripe);
+        true
     }
 }
