@@ -19,6 +19,7 @@ use crate::{
 };
 use clap::Args;
 use std::pin::pin;
+use tracing::info;
 
 /// Run a peer until Ctrl-C or `hamlet leave`
 ///
@@ -63,7 +64,11 @@ impl ServingArguments {
             limits: self.keep.clone(),
             shows: self.keep_shows,
         };
-        service.keep(folder, &retention).await
+        service.keep(folder, &retention).await?;
+        if retention.is_set() {
+            info!("recording is on; `hamlet shows` lists the recordings");
+        }
+        Ok(())
     }
 }
 

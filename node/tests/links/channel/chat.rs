@@ -69,6 +69,9 @@ async fn a_viewer_at_a_friends_node_chats_and_replays_and_the_streamer_moderates
         "--with",
         key.as_str().unwrap(),
     ]);
+    for text in ["the chat is on", "recording is on"] {
+        live.process.as_ref().unwrap().logs(text);
+    }
     wait("its report", || {
         ask(live.at(), "GET", "/channel.json")
             .1

@@ -353,6 +353,9 @@ impl Arguments {
         if let Some(title) = &self.title {
             channel.set_title(title)?;
         }
+        if self.chat {
+            info!("the chat is on; moderate it on the admin page");
+        }
         self.serving.apply(service, &folder).await?;
         // The first viewer need not wait for it.
         service.playback().receive(stream).await?;
