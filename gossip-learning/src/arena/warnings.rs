@@ -177,6 +177,6 @@ fn isolated_peers(world: World<'_>) -> Option<String> {
     let first = isolated.next()?;
     let peers = count(1 + isolated.count(), "peer");
     Some(format!(
-        "graph: no model reaches {peers} without neighbours, such as peer {first}: add edges, unless that is intended"
+        "graph: {peers} without neighbours, such as peer {first}, cannot receive any model: add edges, unless that is intended"
     ))
 }
