@@ -1,13 +1,15 @@
-//! Counts how long a peer takes to restore segments, and notes when it last published, dropped or skipped one.
+//! Counts how long a peer takes to restore segments, and notes when it last published, dropped or skipped one, and when it
+//! became a member.
 
 use crate::driver::PeerHandle;
 use hamlet_overlay::{
+    cluster::Agreed,
     io::{Event, PublishError},
     network::view::StreamNumber,
 };
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
     time::{Duration, Instant},
 };
 use tokio::sync::broadcast::error::RecvError;
@@ -22,6 +24,7 @@ const NEWEST: usize = 64;
 pub struct Tally {
     streams: Arc<Mutex<BTreeMap<StreamNumber, Counted>>>,
     over_rate: Arc<Mutex<Option<Instant>>>,
+    first_epoch: Arc<OnceLock<Instant>>,
 }
 
 #[derive(Debug, Default)]
@@ -49,6 +52,9 @@ impl Tally {
                     }
                     Ok((_, Event::Skipped { stream, .. })) => {
                         filled.lock().entry(stream).or_default().skipped = Some(Instant::now());
+                    }
+                    Ok((_, Event::Agreed(Agreed::Began(_)))) => {
+                        filled.first_epoch.get_or_init(Instant::now);
                     }
                     // Missed events are missing samples, no more.
                     Ok(_) | Err(RecvError::Lagged(_)) => {}
@@ -85,6 +91,11 @@ impl Tally {
     /// When a segment of the own stream was last dropped because the stream exceeded its certified rate.
     pub(crate) fn dropped(&self) -> Option<Instant> {
         *self.over_rate()
+    }
+
+    /// When the peer first began an epoch as a member, if it has since it was started.
+    pub(crate) fn first_epoch(&self) -> Option<Instant> {
+        self.first_epoch.get().copied()
     }
 
     fn over_rate(&self) -> std::sync::MutexGuard<'_, Option<Instant>> {

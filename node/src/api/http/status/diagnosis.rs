@@ -10,6 +10,8 @@ use std::{fmt, time::Duration};
 pub(super) const STALLED: Duration = Duration::from_millis(2_500);
 /// How long a segment that was dropped or skipped counts as a symptom.
 const LATELY: Duration = Duration::from_secs(5);
+/// A new member has its first digest within this time: with default parameters, its first epoch governs a stream after 3 s.
+const FIRST_DIGEST: Duration = Duration::from_secs(5);
 
 /// Why a stream does not play, or not in full.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -171,8 +173,8 @@ struct Symptoms {
     has_viewers: bool,
     /// Whether a connection with the source is wanted.
     wants_source: bool,
-    /// Whether the peer has a place in a cluster.
-    is_member: bool,
+    /// How long the peer has had a place in a cluster, if it has one.
+    member_for: Option<Duration>,
     /// How long the stream has been played here, if it is; and whether a decoder could start.
     played_for: Option<Duration>,
     playable: bool,
@@ -229,7 +231,10 @@ pub(in crate::api::http) async fn diagnose(
             .links
             .iter()
             .any(|link| link.peer == publisher.stream),
-        is_member: status.around.own.place(service.handle().id()).is_some(),
+        member_for: status.around.own.place(service.handle().id()).map(|_| {
+            let running = Duration::from_millis(status.running_ms);
+            tally.first_epoch().map_or(running, |at| at.elapsed())
+        }),
         played_for: reading.map(|reading| reading.received_for),
         played_bits_per_s: reading.map_or(0, |reading| reading.bits_per_s),
         skips: tally
@@ -302,7 +307,8 @@ impl Symptoms {
         }
         if !reception.is_on_air() {
             // A guest hears of segments only once it has asked for them.
-            let would_hear = self.is_member || self.played_for >= Some(STALLED);
+            let would_hear =
+                self.member_for >= Some(FIRST_DIGEST) || self.played_for >= Some(STALLED);
             return self
                 .off_air()
                 .filter(|found| would_hear || found.reason == Reason::SourceAway);
@@ -442,7 +448,9 @@ mod tests {
         assert_eq!(reason(&it), Some(NotPublishing));
         it.played_for = None;
         assert_eq!(reason(&it), None);
-        it.is_member = true;
+        it.member_for = Some(Duration::from_secs(3));
+        assert_eq!(reason(&it), None);
+        it.member_for = Some(FIRST_DIGEST);
         assert_eq!(reason(&it), Some(NotPublishing));
         it.reception.source_connected = false;
         assert_eq!(reason(&it), Some(SourceAway));
