@@ -116,6 +116,9 @@ pub fn run(arguments: Arguments) -> Ended {
     }
     if let Some(path) = &arguments.report {
         files::write(path, &report::html(&runs)?)?;
+        if path.as_os_str() != "-" {
+            eprintln!("wrote the report to {}", path.display());
+        }
     }
     if let (Some(path), Some(run)) = (&arguments.save, runs.first()) {
         run.saved.write(path)?;

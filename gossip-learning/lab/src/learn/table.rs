@@ -71,7 +71,7 @@ pub fn print(outcomes: &[Outcome]) {
         known.map(|known| known.iter().sum::<f64>() / known.len() as f64)
     };
     let baselines: [Baseline; 6] = [
-        ("in one place", |o| o.baselines.central),
+        ("centralised", |o| o.baselines.central),
         ("per community", |o| o.baselines.per_community_mean),
         ("ridge regression", |o| o.baselines.ridge),
         ("ridge per community", |o| o.baselines.ridge_per_community),
@@ -83,7 +83,7 @@ pub fn print(outcomes: &[Outcome]) {
         .filter_map(|(name, of)| Some(format!("{name} {:.4}", mean(*of)?)));
     let known: Vec<String> = known.collect();
     if !known.is_empty() {
-        println!("\nErrors without gossip: {}", known.join(", "));
+        println!("\nErrors of baselines: {}", known.join(", "));
     }
     let speed = mean(|o| Some(o.peer_rounds_per_s)).unwrap_or(0.0);
     println!(
