@@ -234,6 +234,20 @@ fn the_last_reading_of_a_dead_line_does_not_hide_a_short_uplink() {
 }
 
 #[test]
+fn the_last_reading_of_a_tab_that_waits_hides_no_congestion() {
+    for (seed, waits) in SEEDS.flat_map(|seed| [(seed, false), (seed, true)]) {
+        let mut world = World::new(seed, 20.0, 3);
+        world.viewers[0].downlink = 0.5;
+        world.viewers[1].downlink = 0.5;
+        world.run(2);
+        let now = at(world.now_ms);
+        world.hub.sessions.get_mut(&2).unwrap().waits = waits;
+        world.hub.measure(now);
+        assert_eq!(world.hub.uplink.is_congested(now), waits);
+    }
+}
+
+#[test]
 fn fluent_paths_hide_no_congestion_if_they_are_few_or_carry_little() {
     for (fluent, is_congested) in [
         (vec![2.0; 4], false),
