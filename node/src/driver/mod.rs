@@ -32,6 +32,7 @@ use crate::{
         swarm::{Swarm, SwarmConfig, protocol_names, with_tcp},
     },
 };
+use futures::future::BoxFuture;
 use hamlet_consensus::beacon::SecretKey;
 use hamlet_overlay::{
     base::{
@@ -281,6 +282,16 @@ impl fmt::Debug for DriverConfig {
 /// # Errors
 /// If the key is not a founder's, an address cannot be listened on, or the system allows too few open files.
 pub async fn start(config: DriverConfig) -> Result<PeerHandle, StartError> {
+    start_boxed(config).await
+}
+
+/// An async body is compiled in every crate that awaits it; behind this function it is compiled once.
+#[inline(never)]
+fn start_boxed(config: DriverConfig) -> BoxFuture<'static, Result<PeerHandle, StartError>> {
+    Box::pin(start_parts(config))
+}
+
+async fn start_parts(config: DriverConfig) -> Result<PeerHandle, StartError> {
     let me = Ed25519Signer::from_secret(&config.secret).id();
     let mut opened = config.journal.as_ref().map(open).transpose()?;
     if config.network.owner() == Some(me) {

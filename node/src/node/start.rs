@@ -28,6 +28,7 @@ use crate::{
     topics::Topics,
     transport::swarm::{explain, ip_towards},
 };
+use futures::future::BoxFuture;
 use hamlet_overlay::{base::identity::Ed25519Signer, network::admission::Admission};
 use prometheus_client::registry::Registry;
 use std::{
@@ -57,8 +58,19 @@ impl Node {
         Node::start_on(None, folder, settings, http).await
     }
 
-    /// The same, as one of a demonstration's nodes if there is a testbed.
-    pub(super) async fn start_on(
+    /// The same, as one of a demonstration's nodes if there is a testbed. The future is boxed, so that programs which await
+    /// it do not compile the node again.
+    #[inline(never)]
+    pub(super) fn start_on<'a>(
+        testbed: Option<&'a Testbed>,
+        folder: &'a Folder,
+        settings: &'a Settings,
+        http: Http,
+    ) -> BoxFuture<'a, Result<Node, Failure>> {
+        Box::pin(Node::start_parts(testbed, folder, settings, http))
+    }
+
+    async fn start_parts(
         testbed: Option<&Testbed>,
         folder: &Folder,
         settings: &Settings,

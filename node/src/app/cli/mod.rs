@@ -36,6 +36,7 @@ use crate::{
     error::{EXIT_CODES, Failure},
 };
 use clap::{Parser, Subcommand};
+use futures::future::LocalBoxFuture;
 
 /// Peer-to-peer live video that keeps playing while up to 30 % of the peers are Byzantine and the audience comes and goes
 #[derive(Parser, Debug)]
@@ -130,8 +131,14 @@ impl Cli {
     /// # Errors
     /// If it fails; the failure says why, and what to do, in one line that a terminal may show.
     pub async fn run(self) -> Result<(), Failure> {
-        let ended = self.command.run(&self.log).await;
+        let ended = self.run_boxed().await;
         ended.map_err(|failure| Failure::new(failure.kind, printable(&failure.error)))
+    }
+
+    /// An async body is compiled in every crate that awaits it; behind this function it is compiled once.
+    #[inline(never)]
+    fn run_boxed(&self) -> LocalBoxFuture<'_, Result<(), Failure>> {
+        Box::pin(self.command.run(&self.log))
     }
 }
 
