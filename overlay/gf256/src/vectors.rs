@@ -1,26 +1,12 @@
 //! Multiplies by table lookup. A factor's 256 products fit no register, but every byte is the sum of its two halves:
 //! with two tables of 16 products, one instruction looks up all bytes of a vector.
 
-use crate::plain;
-use reed_solomon_erasure::galois_8::MUL_TABLE;
+use crate::field::{HALF_PRODUCTS, plain};
 #[cfg(target_arch = "aarch64")]
 use std::arch::{aarch64::*, is_aarch64_feature_detected as detected};
 #[cfg(target_arch = "x86_64")]
 use std::arch::{is_x86_feature_detected as detected, x86_64::*};
 use zerocopy::transmute;
-
-/// For each factor its products with all lower halves of a byte, then with all upper halves.
-static PRODUCTS: [[[u8; 16]; 2]; 256] = {
-    let mut products = [[[0; 16]; 2]; 256];
-    let mut place = 0;
-    while place < 256 * 16 {
-        let (c, half) = (place / 16, place % 16);
-        products[c][0][half] = MUL_TABLE[c][half];
-        products[c][1][half] = MUL_TABLE[c][half << 4];
-        place += 1;
-    }
-    products
-};
 
 /// Defines a way to multiply from the names of its instructions.
 macro_rules! way {
@@ -30,7 +16,7 @@ macro_rules! way {
             fn multiply<const ADD: bool>(c: u8, input: &[u8], out: &mut [u8]) {
                 const BYTES: usize = size_of::<$vector>();
                 let [low, high] =
-                    PRODUCTS[usize::from(c)].map(|table| transmute!([table; BYTES / 16]));
+                    HALF_PRODUCTS[usize::from(c)].map(|table| transmute!([table; BYTES / 16]));
                 let lower: $vector = transmute!([0x0Fu8; BYTES]);
                 let (vectors, rest) = input.as_chunks::<BYTES>();
                 let (places, rest_of_out) = out.as_chunks_mut::<BYTES>();

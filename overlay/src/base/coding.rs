@@ -1,18 +1,19 @@
 //! Reed–Solomon coding of segments: `n` shards, any `k` of which restore the payload.
 //!
 //! The code is systematic: the first `k` shards are the payload itself, cut in equal pieces (the last
-//! padded with zeros), so that without losses nothing is computed to restore it. At our sizes (some KB a
-//! shard, tens of shards) `reed-solomon-erasure` restores a segment in 4–16 µs where
-//! `reed-solomon-simd`, made for thousands of shards, takes 300–700 µs; see `benches/hot_path.rs`.
+//! padded with zeros), so that without losses nothing is computed to restore it. Shard `i` holds the values
+//! at the point `i` of the polynomials that the first `k` shards define.
 
 use bytes::{Bytes, BytesMut};
-use hamlet_gf256::Field;
-use reed_solomon_erasure::ReedSolomon;
-use std::{fmt, sync::Arc};
+use hamlet_gf256::interpolate;
+use std::fmt;
 
-/// A coder for one choice of `k` and `n`. Clones share tables and the cache of inverted matrices.
+/// A coder for one choice of `k` and `n`.
 #[derive(Clone)]
-pub struct Coder(Arc<ReedSolomon<Field>>);
+pub struct Coder {
+    k: u8,
+    n: u8,
+}
 
 impl fmt::Debug for Coder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -28,19 +29,20 @@ pub struct NoSuchCode;
 impl Coder {
     /// The coder of which any `k` of `n` shards restore a segment.
     pub fn new(k: u8, n: u8) -> Result<Coder, NoSuchCode> {
-        let parity = n.checked_sub(k).ok_or(NoSuchCode)?;
-        let code = ReedSolomon::new(k.into(), parity.into()).map_err(|_| NoSuchCode)?;
-        Ok(Coder(Arc::new(code)))
+        (1..n)
+            .contains(&k)
+            .then_some(Coder { k, n })
+            .ok_or(NoSuchCode)
     }
 
     /// Shards needed to restore a segment.
     pub fn k(&self) -> usize {
-        self.0.data_shard_count()
+        self.k.into()
     }
 
     /// Shards made of a segment.
     pub fn n(&self) -> usize {
-        self.0.total_shard_count()
+        self.n.into()
     }
 
     /// The length of each shard of a payload of `length` bytes, in bytes.
@@ -54,10 +56,8 @@ impl Coder {
         let mut buffer = BytesMut::zeroed(len * self.n());
         buffer[..payload.len()].copy_from_slice(payload);
         let (data, parity) = buffer.split_at_mut(len * self.k());
-        let data: Vec<&[u8]> = data.chunks_exact(len).collect();
-        let mut parity: Vec<&mut [u8]> = parity.chunks_exact_mut(len).collect();
-        // The shards have the right number and length by construction; there is no other error.
-        let _ = self.0.encode_sep(&data, &mut parity);
+        let data: Vec<_> = (0..self.k).zip(data.chunks_exact(len)).collect();
+        interpolate(&data, (self.k..self.n).zip(parity.chunks_exact_mut(len)));
         let buffer = buffer.freeze();
         (0..self.n())
             .map(|shard| buffer.slice(shard * len..(shard + 1) * len))
@@ -74,29 +74,14 @@ impl Coder {
         if let Some(data) = shards[..k].iter().cloned().collect::<Option<Vec<Bytes>>>() {
             return Some(data);
         }
-        let there: Vec<&[u8]> = shards.iter().flatten().take(k).map(Bytes::as_ref).collect();
-        let len = there.first()?.len();
-        if there.len() < k || len == 0 || there.iter().any(|shard| shard.len() != len) {
-            return None;
-        }
-        // The library wants to write to the present shards too, so it gets copies.
-        let mut copies = there.concat();
-        let missing = shards[..k].iter().filter(|shard| shard.is_none()).count();
-        let mut buffer = BytesMut::zeroed(missing * len);
-        let mut copies = copies.chunks_exact_mut(len);
-        let mut places = buffer.chunks_exact_mut(len);
-        let mut piece = |(number, shard): (usize, &Option<Bytes>)| match shard
-            .as_ref()
-            .and_then(|_| copies.next())
-        {
-            Some(copy) => (copy, true),
-            None if number < k => (places.next().unwrap_or_default(), false),
-            None => (Default::default(), false),
-        };
-        let mut pieces: Vec<(&mut [u8], bool)> =
-            shards.iter().enumerate().map(&mut piece).collect();
-        self.0.reconstruct_data(&mut pieces).ok()?;
-        drop(pieces);
+        let numbered = || (0..self.n).zip(shards);
+        let there = numbered().filter_map(|(number, shard)| Some((number, &shard.as_ref()?[..])));
+        let there: Vec<_> = there.take(k).collect();
+        let len = self.common_len(&there)?;
+        let missing = || numbered().take(k).filter(|(_, shard)| shard.is_none());
+        let mut buffer = BytesMut::zeroed(missing().count() * len);
+        let numbers = missing().map(|(number, _)| number);
+        interpolate(&there, numbers.zip(buffer.chunks_exact_mut(len)));
         let mut restored = buffer.freeze();
         let data = shards[..k].iter().map(|shard| match shard {
             Some(shard) => shard.clone(),
@@ -107,19 +92,23 @@ impl Coder {
 
     /// The parity shards of these data shards. They share one buffer.
     pub fn parity(&self, data: &[Bytes]) -> Vec<Bytes> {
-        let Some(len) = data.first().map(Bytes::len) else {
+        let data: Vec<_> = (0..=u8::MAX).zip(data.iter().map(Bytes::as_ref)).collect();
+        let Some(len) = self.common_len(&data) else {
             return Vec::new();
         };
         let mut buffer = BytesMut::zeroed(len * (self.n() - self.k()));
-        let mut parity: Vec<&mut [u8]> = buffer.chunks_exact_mut(len).collect();
-        if self.0.encode_sep(data, &mut parity).is_err() {
-            return Vec::new();
-        }
-        drop(parity);
+        interpolate(&data, (self.k..self.n).zip(buffer.chunks_exact_mut(len)));
         let buffer = buffer.freeze();
         (0..self.n() - self.k())
             .map(|shard| buffer.slice(shard * len..(shard + 1) * len))
             .collect()
+    }
+
+    /// The length of these shards, if they are `k`, of equal length, and not empty.
+    fn common_len(&self, shards: &[(u8, &[u8])]) -> Option<usize> {
+        let len = shards.first()?.1.len();
+        let are_equal = shards.iter().all(|(_, shard)| shard.len() == len);
+        (shards.len() == self.k() && len > 0 && are_equal).then_some(len)
     }
 }
 
@@ -186,5 +175,9 @@ mod tests {
         assert_eq!(coder.restore(&shards), None);
         let empty = [None, Some(Bytes::new()), Some(Bytes::new()), None];
         assert_eq!(coder.restore(&empty), None);
+        assert!(coder.parity(&[Bytes::new(), Bytes::new()]).is_empty());
+        for (k, n) in [(0, 1), (2, 2), (3, 2)] {
+            assert_eq!(Coder::new(k, n).err(), Some(NoSuchCode));
+        }
     }
 }
