@@ -1,7 +1,7 @@
 //! Properties of agreement that must hold for any bytes from outside, one target each.
 //!
 //! A check panics if its property does not hold. Two searches use the targets: a short, fixed one in
-//! `consensus/tests/fuzz.rs`, which runs with all tests, and one without end in `consensus/fuzz/fuzz_targets`, guided
+//! `consensus/tests/replicas/fuzz.rs`, which runs with all tests, and one without end in `consensus/fuzz/fuzz_targets`, guided
 //! by coverage.
 
 mod beacon;

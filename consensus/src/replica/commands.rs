@@ -7,7 +7,7 @@
 //! **Command intake** bounds a flood. A liar can send other commands to each fellow, and all get ordered: 16 KiB a
 //! second in the long run. As a leader it can also fill a block of 256 KiB, once in `n` views, and each honest leader's
 //! view lasts a quarter of a pace at least. With 10 liars among 32 members and a pace of 1 s that is at most 625 KiB a
-//! second (`tests/flood.rs`). Honest commands have their turn in every block.
+//! second (`tests/replicas/flood.rs`). Honest commands have their turn in every block.
 
 use super::Replica;
 use crate::{

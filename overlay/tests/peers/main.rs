@@ -6,9 +6,11 @@ mod town;
 
 mod agreement;
 mod churn;
+mod dealing;
 mod dissolve;
 mod epochs;
 mod evidence;
+mod frames;
 mod giving;
 mod hostile;
 mod join;

@@ -146,7 +146,7 @@ fn clusters_split_for_ever_and_whoever_comes_finds_the_way() {
     assert!(follows < seconds(5), "{follows:?}");
 }
 
-/// What it takes after many more: `cargo test --release --test rules -- --ignored --nocapture`.
+/// What it takes after many more: `cargo test --release -p hamlet-overlay --test peers rules:: -- --ignored --nocapture`.
 #[test]
 #[ignore = "takes minutes, and prints figures"]
 fn joining_after_many_splits() {

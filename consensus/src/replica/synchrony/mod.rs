@@ -69,7 +69,7 @@
 //! | progress | once Δ holds again, if the log did not split |
 //!
 //! So agreement itself breaks, and it takes little: in a cluster of odd size *one* Byzantine leader and a partition
-//! into two parts, each of which makes a quorum with it, get two blocks committed at one height (`tests/synchrony.rs`).
+//! into two parts, each of which makes a quorum with it, get two blocks committed at one height (`tests/replicas/synchrony.rs`).
 //! Outsiders cannot tell which came first. Under partial synchrony the same costs progress while the partition lasts,
 //! and nothing else.
 //!

@@ -1,8 +1,6 @@
 //! Peers outside, which submit commands and get certificates.
 
-mod common;
-
-use common::{Cluster, KEYS, cluster, epoch};
+use crate::common::{Cluster, KEYS, cluster, epoch};
 use hamlet_consensus::{
     Input, Settings,
     command::Command,

@@ -2,7 +2,7 @@
 //! membership. A trace hash covers the time, the order and the bytes of all events, so no change of the structure touches it. A change
 //! that alters one on purpose records all again, and its commit says why:
 //!
-//!     HAMLET_RECORD=1 cargo test --test worlds
+//!     HAMLET_RECORD=1 cargo test --workspace --test commands worlds::
 
 use serde_json::Value;
 use std::{

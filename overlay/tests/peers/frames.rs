@@ -56,7 +56,7 @@ fn encoded_again(frame: &Frame) -> Result<Vec<u8>, Malformed> {
 
 #[test]
 fn every_frame_means_what_it_always_did() {
-    for line in include_str!("golden/frames.txt").lines() {
+    for line in include_str!("../golden/frames.txt").lines() {
         let (name, bytes) = line.rsplit_once(' ').unwrap();
         let digits = bytes.as_bytes().chunks(2);
         let digits = digits.map(|pair| std::str::from_utf8(pair).unwrap());

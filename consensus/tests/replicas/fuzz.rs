@@ -1,7 +1,7 @@
 //! A short, fixed round of the fuzz targets: every sample whole, cut off, and damaged in many ways that are the same in
 //! every run. Add bytes that a longer search finds to `FOUND`.
 
-#[path = "../fuzz/src/lib.rs"]
+#[path = "../../fuzz/src/lib.rs"]
 mod targets;
 
 use proptest::{

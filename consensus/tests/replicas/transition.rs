@@ -1,8 +1,6 @@
 //! Mistakes that other engines made when members change, each with a test; and the commands that members take along.
 
-mod common;
-
-use common::{KEYS, One, certificate, epoch, signer};
+use crate::common::{KEYS, One, certificate, epoch, signer};
 use hamlet_consensus::{
     Epoch, Message, Model, Settings,
     certificate::Claim,

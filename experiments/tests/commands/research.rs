@@ -1,8 +1,6 @@
 //! A simulation's figure is right, or a warning says why not.
 
-mod lab;
-
-use lab::Lab;
+use crate::lab::Lab;
 use serde_json::Value;
 
 const WORLD: &str = "peers = 20\nseconds = 3\nrate = '50kbit'\nsigner = 'simulated'\n";

@@ -1,8 +1,6 @@
 //! Scenarios as users write, save and print them, run by `hamlet-lab simulate`.
 
-mod lab;
-
-use lab::Lab;
+use crate::lab::Lab;
 use serde_json::Value;
 
 /// The trace hash of a world.

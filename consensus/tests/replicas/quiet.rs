@@ -1,8 +1,6 @@
 //! Clusters rest when nothing is left to decide, and live through a long outage.
 
-mod common;
-
-use common::{One, block, certificate, cluster, epoch, proposal};
+use crate::common::{One, block, certificate, cluster, epoch, proposal};
 use hamlet_consensus::{Input, Message, Settings, block::BlockId, certificate::Claim, vote::Vote};
 use std::time::Duration;
 
@@ -100,7 +98,7 @@ fn commands_of_many_members_are_decided_soon() {
             pace: Duration::from_secs(8),
             ..Settings::default()
         });
-        let say = |cluster: &mut common::Cluster, members, text: &str| {
+        let say = |cluster: &mut crate::common::Cluster, members, text: &str| {
             for member in 0..members {
                 let said = format!("{text}{member}").into();
                 cluster.input(member, Input::Submit(vec![said]));

@@ -1,8 +1,6 @@
 //! `hamlet-lab learn` as a user runs it: what it says about bad input, and what a killed run loses.
 
-mod lab;
-
-use lab::Lab;
+use crate::lab::Lab;
 use serde_json::Value;
 use std::{fs, io::Write, thread, time::Duration};
 
@@ -31,7 +29,7 @@ fn a_killed_run_goes_on_where_it_was_saved() {
     let lab = Lab::new();
     let run = "--data synthetic:rows=20000,features=64 --sample 10";
     let words = format!("learn {run} --json out.json --rounds 1000000");
-    let mut child = lab::spawn(lab.command(&words));
+    let mut child = crate::lab::spawn(lab.command(&words));
     let state = lab.path("out.json.state");
     while !state.exists() {
         assert!(child.try_wait().unwrap().is_none(), "it ended early");
@@ -65,7 +63,7 @@ fn a_killed_sweep_keeps_what_it_finished() {
     let lab = Lab::new();
     let sweep = "sweep --data synthetic:rows=3000,features=16 --sample 10 --vary rounds=3~4~400 --vary merge=mu~rw --json";
     let state = lab.path("out.json.state");
-    let mut child = lab::spawn(lab.command(&format!("{sweep} out.json")));
+    let mut child = crate::lab::spawn(lab.command(&format!("{sweep} out.json")));
     let finished = || {
         let files = fs::read_dir(&state).into_iter().flatten().flatten();
         let names = files.filter_map(|file| file.file_name().into_string().ok());
@@ -98,12 +96,12 @@ fn ctrl_c_ends_a_sweep_with_the_table_so_far() {
     let lab = Lab::new();
     let data = "--data synthetic:rows=3000,features=16";
     let sweep = format!("sweep {data} --vary rounds=2~3~1000000~2000000 --json out.json");
-    let child = lab::spawn(lab.command(&sweep));
+    let child = crate::lab::spawn(lab.command(&sweep));
     let third = lab.path("out.json.state").join("2-1.state");
     while !third.exists() {
         thread::sleep(Duration::from_millis(5));
     }
-    let said = String::from_utf8(lab::interrupt(child).stderr).unwrap();
+    let said = String::from_utf8(crate::lab::interrupt(child).stderr).unwrap();
     for part in ["2 of 4 runs", "--resume continues"] {
         assert!(said.contains(part), "{said}");
     }
@@ -296,7 +294,7 @@ fn the_salaries_answer_the_question_of_the_help() {
     let (help, _) = lab.run("predict --help");
     let mut lines = help.lines().map(str::trim);
     let question = lines.find(|line| line.starts_with("hamlet-lab predict "));
-    let salaries = include_bytes!("../../gossip-learning/data/salaries.csv.gz");
+    let salaries = include_bytes!("../../../gossip-learning/data/salaries.csv.gz");
     lab.write("salaries.csv.gz", salaries);
     let run = "--data salaries.csv.gz --label log10(Salary) --by Country --rounds 3 --save models";
     learned(&lab, run);
@@ -319,7 +317,7 @@ fn first_release(lab: &Lab, models: &str) {
     };
     let rows: String = (0..20).map(row).collect();
     lab.write("people.csv", format!("x,city,ill\n{rows}"));
-    lab.write(models, include_bytes!("saved/released.models"));
+    lab.write(models, include_bytes!("../saved/released.models"));
 }
 
 #[test]
@@ -331,7 +329,7 @@ fn runs_of_the_first_release_go_on_as_they_began() {
     let (whole, _) = learned(&lab, &format!("{run} --intercept false"));
     assert_eq!(resumed["curve"], whole["curve"]);
     // A regression took other steps.
-    let numbers = include_bytes!("saved/released-numbers.models");
+    let numbers = include_bytes!("../saved/released-numbers.models");
     lab.write("out.json.state", numbers);
     let numbers = "--data people.csv --label x --rounds 30";
     let (resumed, _) = learned(&lab, &format!("{numbers} --resume"));

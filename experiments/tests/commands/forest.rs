@@ -1,8 +1,6 @@
 //! Worlds that are large enough for a forest.
 
-mod lab;
-
-use lab::Lab;
+use crate::lab::Lab;
 use serde_json::Value;
 
 const LINES: &str =

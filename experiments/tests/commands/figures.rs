@@ -1,9 +1,7 @@
 //! `hamlet-lab figures`, as a program.
 #![cfg(unix)]
 
-mod lab;
-
-use lab::{Lab, spawn};
+use crate::lab::{Lab, spawn};
 use std::{
     io::{self, BufRead, BufReader, Write},
     process::Stdio,

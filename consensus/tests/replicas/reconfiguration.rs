@@ -1,8 +1,6 @@
 //! Epochs as outsiders see them, and messages that decoders refuse.
 
-mod common;
-
-use common::{KEYS, certificate, epoch, signer};
+use crate::common::{KEYS, certificate, epoch, signer};
 use hamlet_consensus::{
     Message, Settings, Terms,
     block::BlockId,

@@ -1,8 +1,6 @@
 //! The rules of synchrony, one by one, and safety when Δ does not hold.
 
-mod common;
-
-use common::{
+use crate::common::{
     KEYS, One,
     in_time::{BOUND, block, certificate, epoch, proposal, two, welcomed},
     signer,

@@ -1,8 +1,6 @@
 //! Mistakes that other engines made, each with a test.
 
-mod common;
-
-use common::{KEYS, One, block, certificate, epoch, proposal, sign};
+use crate::common::{KEYS, One, block, certificate, epoch, proposal, sign};
 use hamlet_consensus::{
     Input, Message, Replica, Settings,
     block::{Block, BlockId},
@@ -173,7 +171,7 @@ fn damage_is_refused_and_a_torn_end_is_not() {
         let settings = Settings::default();
         Replica::new(
             epoch(0),
-            common::signer(0),
+            crate::common::signer(0),
             notes,
             settings,
             disk,

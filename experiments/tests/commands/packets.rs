@@ -1,8 +1,6 @@
 //! Whole worlds under the link model of packets.
 
-mod lab;
-
-use lab::Lab;
+use crate::lab::Lab;
 use serde_json::Value;
 
 fn simulate(lab: &Lab, words: &str) -> Value {
@@ -60,6 +58,46 @@ fn an_uplink_of_two_thirds_of_the_stream_gives_everybody_nearly_half() {
         );
         let on_time = results["course"][3]["on_time_ratio"].as_f64();
         assert!(on_time >= Some(0.4), "seed {seed}: {on_time:?}");
+    }
+}
+
+#[test]
+fn a_newcomer_plays_within_two_seconds() {
+    let lab = Lab::new();
+    let crowd = "churn.sessions = { kind = 'flash_crowd', share = 0.25, at_s = 10, within_s = 10 }";
+    lab.write(
+        "world.toml",
+        format!("links.latency = 30\n{crowd}\n[packets]"),
+    );
+    for (peers, seed) in [5, 32].into_iter().flat_map(|it| [(it, 1), (it, 2)]) {
+        let world =
+            format!("--network init --peers {peers} --rate 400kbit --seconds 25 --seed {seed}");
+        let joins = simulate(&lab, &format!("world.toml {world}"))["joins"].take();
+        let slowest_ms = joins["playing_ms_p99"].as_f64();
+        assert!(
+            slowest_ms.is_some_and(|it| it <= 2000.0),
+            "{world}: {joins}"
+        );
+    }
+}
+
+#[test]
+fn video_is_back_within_three_seconds_when_the_uplink_of_the_source_recovers() {
+    let lab = Lab::new();
+    // The period that is scored begins at 30 s, and a segment has 1.5 s.
+    let dip = "dip = { upload = '300kbit', during = { from_s = 16.5, to_s = 28.5 } }";
+    lab.write(
+        "world.toml",
+        format!("links.latency = 30\n[packets]\nsource = {{ upload = '20Mbit', {dip} }}"),
+    );
+    for seed in 1..=4 {
+        let world = format!("--network init --peers 7 --rate 400kbit --seconds 42 --seed {seed}");
+        let course = simulate(&lab, &format!("world.toml {world}"))["course"].take();
+        let [during, after] = [2, 3].map(|it| course[it]["on_time_ratio"].as_f64().unwrap());
+        assert!(
+            during < 0.9 && after == 1.0,
+            "seed {seed}: {during}, then {after}"
+        );
     }
 }
 

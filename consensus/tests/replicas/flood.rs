@@ -1,8 +1,6 @@
 //! How much one member can make the others order, store and send.
 
-mod common;
-
-use common::{
+use crate::common::{
     One, cluster,
     in_time::{BOUND, proposal, two, welcomed},
 };

@@ -1,8 +1,6 @@
 //! Upload and latency of the coded push, against the limits that it has to stay within.
 
-mod lab;
-
-use lab::Lab;
+use crate::lab::Lab;
 use serde_json::Value;
 
 fn simulate(world: &str) -> Value {

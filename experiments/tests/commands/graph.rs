@@ -1,8 +1,6 @@
 //! `hamlet-lab graph` as a user runs it.
 
-mod lab;
-
-use lab::Lab;
+use crate::lab::Lab;
 use serde_json::{Value, json};
 
 fn measures(lab: &Lab, graph: &str) -> Value {
@@ -58,15 +56,23 @@ fn nodes_keep_their_names() {
     }
 }
 
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 #[test]
 fn ctrl_c_prints_what_is_known_so_far() {
     let lab = Lab::new();
     let graph = "watts-strogatz:degree=4,rewire=0.001 --peers 200000";
     let words = format!("graph measure {graph} --searches 1000000 --json out.json");
-    let child = lab::spawn(lab.command(&words));
-    std::thread::sleep(std::time::Duration::from_secs(2));
-    let told = String::from_utf8(lab::interrupt(child).stdout).unwrap();
+    let child = crate::lab::spawn(lab.command(&words));
+    // Two seconds of processor time, in ticks: the graph is made by then, however busy the machine is.
+    let user_ticks = || {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id())).unwrap();
+        assert!(!stat.contains(") Z "), "it ended early");
+        stat.split(' ').nth(13).unwrap().parse::<u64>().unwrap()
+    };
+    while user_ticks() < 200 {
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+    let told = String::from_utf8(crate::lab::interrupt(child).stdout).unwrap();
     assert!(told.contains("peers                   200000"), "{told}");
     assert_eq!(lab.json("out.json")["links"], 400_000);
 }

@@ -1,8 +1,6 @@
 //! How many signature checks liars can cause.
 
-mod common;
-
-use common::{
+use crate::common::{
     KEYS,
     in_time::{certificate, epoch, two},
     signer,

@@ -1,8 +1,5 @@
 //! One member to which tests hand messages and time, and a cluster of four in virtual time.
 
-// Each test uses a part of it.
-#![allow(dead_code)]
-
 use hamlet_consensus::{
     Epoch, Input, Message, Model, Output, Replica, Settings, Terms,
     block::{BlockId, SoundBlock},

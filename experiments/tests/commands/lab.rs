@@ -1,7 +1,5 @@
 //! `hamlet-lab` in a folder of its own.
 
-#![allow(dead_code)]
-
 use serde_json::Value;
 use std::{
     fs,

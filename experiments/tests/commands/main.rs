@@ -1,0 +1,13 @@
+//! `hamlet-lab` as people run it.
+
+mod figures;
+mod forest;
+mod graph;
+mod grid;
+mod lab;
+mod learn;
+mod limits;
+mod packets;
+mod research;
+mod scenario;
+mod worlds;
