@@ -38,6 +38,24 @@ jobs:
           name: ${{ matrix.parts }}
           path: downloads/hamlet*
 
+  advisories:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/advisories
+
+  linux:
+    needs: build
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v5
+        with:
+          name: linux python
+      - run: tar -xf hamlet-[0-9]*-linux-*.tar.gz --strip-components 1 -C "$RUNNER_TEMP"
+      - run: .ci/demo "$RUNNER_TEMP/hamlet"
+
   windows:
     needs: build
     runs-on: windows-2025
@@ -50,7 +68,7 @@ jobs:
 
   draft:
     if: github.ref_type == 'tag'
-    needs: windows
+    needs: [advisories, linux, windows]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
