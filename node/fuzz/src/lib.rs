@@ -1,7 +1,7 @@
 //! Properties that hold for everything that reads bytes from outside, whatever they are: one target each.
 //!
 //! A check panics when it does not hold. Two searches use the targets: a short, fixed one in
-//! `node/tests/fuzz`, which runs with all tests, and one without end in `node/fuzz/fuzz_targets`, guided by
+//! `node/tests/library/fuzz`, which runs with all tests, and one without end in `node/fuzz/fuzz_targets`, guided by
 //! coverage.
 
 mod conversations;

@@ -1,8 +1,8 @@
 //! The owner changes publishers, rates and bans while a show runs.
 
-use crate::{
-    beside_others,
-    show::{Show, Viewer, assert_all_play, first_segments},
+use super::show::{Show, Viewer, assert_all_play, first_segments};
+use crate::support::{
+    benchmark::within,
     town::{ask, run, wait},
 };
 use serde_json::{Value, json};
@@ -29,8 +29,11 @@ fn amend(show: &Show, words: &[&str], viewer: &Viewer) -> Value {
         let number = viewer.status()["term"]["number"].as_u64();
         (number >= amended["term"]["number"].as_u64()).then_some(())
     });
-    let took = begun.elapsed();
-    assert!(took <= IN_EFFECT, "missed deadline: {words:?}: {took:?}");
+    within(
+        IN_EFFECT,
+        begun.elapsed(),
+        format!("`network {}` is in effect", words[0]),
+    );
     amended
 }
 
@@ -49,8 +52,7 @@ fn assert_fails(command: Command, code: i32, says: &str) {
 }
 
 #[test]
-fn publishers_and_rates_change_within_seconds_and_last_through_restarts() {
-    let _turn = beside_others();
+fn publishers_and_rates_change_and_last_through_restarts() {
     let show = Show::new();
     let source = show.begin();
     let mut viewers = show.audience(2);
@@ -111,7 +113,6 @@ fn publishers_and_rates_change_within_seconds_and_last_through_restarts() {
 
 #[test]
 fn a_banned_key_gets_nothing_until_the_ban_is_lifted() {
-    let _turn = beside_others();
     let show = Show::new();
     let _source = show.begin();
     let viewers = show.audience(3);
@@ -141,7 +142,6 @@ fn a_banned_key_gets_nothing_until_the_ban_is_lifted() {
 
 #[test]
 fn an_owner_that_is_restored_from_its_backup_keeps_its_amendments() {
-    let _turn = beside_others();
     let show = Show::new();
     let source = show.source(&[]);
     let mut viewer = show.viewer(&[]);
@@ -170,7 +170,6 @@ fn an_owner_that_is_restored_from_its_backup_keeps_its_amendments() {
 
 #[test]
 fn an_amendment_that_cannot_be_names_cause_and_remedy() {
-    let _turn = beside_others();
     let show = Show::new();
     let set = |rate| ["network", "set", "--rate", rate];
     assert_fails(show.at_source(&set("1Mbit")), 6, "hamlet node --folder");

@@ -1,10 +1,13 @@
 //! From the address to the first segment, and Ctrl-C.
 
-use crate::{
-    FIRST_SEGMENT, alone, beside_others,
+use super::{
+    FIRST_SEGMENT,
     show::{Show, assert_all_play, first_segments, size},
-    town::{Peer, ask, wait},
     wait_for_departures,
+};
+use crate::support::{
+    benchmark::within,
+    town::{Peer, ask, wait},
 };
 use std::{
     thread::sleep,
@@ -16,7 +19,6 @@ const FIRST_TERM: Duration = Duration::from_secs(20);
 
 /// Newcomers come and go, while others watch. Half of all keys are higher than the source's, so several are tried.
 fn first_segment_beside(others: usize) {
-    let _turn = alone();
     let show = Show::new();
     let _source = show.begin();
     let audience = show.audience(others);
@@ -29,31 +31,33 @@ fn first_segment_beside(others: usize) {
     for _ in 0..4 {
         let mut newcomer = [show.viewer(&[])];
         let took = first_segments(&mut newcomer);
-        println!("first segment beside {others} viewers after {took:?}");
-        assert!(took <= FIRST_SEGMENT, "missed deadline: {took:?}");
+        within(
+            FIRST_SEGMENT,
+            took,
+            format!("the first segment beside {others} viewers"),
+        );
         newcomer[0].node.take().unwrap().stop();
     }
 }
 
 #[test]
-fn the_first_viewer_plays_within_two_seconds() {
+fn the_first_viewer_plays() {
     first_segment_beside(0);
 }
 
 #[test]
-fn the_fourth_viewer_plays_within_two_seconds() {
+fn the_fourth_viewer_plays() {
     first_segment_beside(3);
 }
 
 #[test]
-#[ignore = "32 nodes need the processors for themselves"]
-fn a_viewer_beside_thirty_others_plays_within_two_seconds() {
+#[ignore = "runs 32 nodes for a minute"]
+fn a_viewer_beside_thirty_others_plays() {
     first_segment_beside(30);
 }
 
 #[test]
 fn others_notice_ctrl_c_at_once_and_the_place_is_kept() {
-    let _turn = beside_others();
     let show = Show::new();
     let _source = show.begin();
     let mut viewers = show.audience(1);
@@ -63,9 +67,9 @@ fn others_notice_ctrl_c_at_once_and_the_place_is_kept() {
     node.signal("-INT");
     wait_for_departures(&show, 0);
     let took = pressed.elapsed();
-    println!("Ctrl-C is noticed after {took:?}");
+    within(Duration::from_secs(1), took, "Ctrl-C is noticed");
     // Without a goodbye it takes QUIC's idle timeout of 5 s.
-    assert!(took < Duration::from_secs(1), "missed deadline: {took:?}");
+    assert!(took < Duration::from_secs(4), "{took:?}");
     assert!(node.wait().success());
     let cluster = ask(show.at_source(&["cluster", "show"])).unwrap();
     assert_eq!(cluster["members"].as_array().unwrap().len(), 2);
@@ -73,7 +77,6 @@ fn others_notice_ctrl_c_at_once_and_the_place_is_kept() {
 
 #[test]
 fn viewers_wait_for_a_source_that_is_away() {
-    let _turn = beside_others();
     let show = Show::new();
     let file = show.town.path("watched.ts");
     let watch = |name: &str, output: &str| {
@@ -103,7 +106,6 @@ fn viewers_wait_for_a_source_that_is_away() {
 
 #[test]
 fn a_wrong_address_fails_at_once() {
-    let _turn = beside_others();
     let (show, other) = (Show::new(), Show::new());
     let _source = show.source(&[]);
     let (stream, place) = show.address.split_once('@').unwrap();

@@ -1,9 +1,7 @@
 //! One host opens a thousand connections to the source and says nothing more.
 
-use crate::{
-    alone,
-    show::{Show, first_segments},
-};
+use super::show::{Show, first_segments};
+use crate::support::benchmark::within;
 use libp2p::{identity::Keypair, tls::make_client_config};
 use quinn::{ClientConfig, Endpoint, crypto::rustls::QuicClientConfig};
 use std::{
@@ -64,7 +62,6 @@ async fn retries(socket: &UdpSocket) -> usize {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_thousand_idle_connections_keep_no_viewer_out_and_time_out() {
-    let _turn = alone();
     rlimit::increase_nofile_limit(4 * CONNECTIONS as u64).unwrap();
     let show = Show::new();
     let _source = show.begin();
@@ -86,8 +83,11 @@ fn a_thousand_idle_connections_keep_no_viewer_out_and_time_out() {
 
     let mut viewers = [show.viewer(&[]), show.viewer(&["--prefer", "tcp"])];
     let took = first_segments(&mut viewers);
-    println!("viewers play after {took:?}");
-    assert!(took <= Duration::from_secs(3), "missed deadline: {took:?}");
+    within(
+        Duration::from_secs(3),
+        took,
+        "viewers play beside the flood",
+    );
 
     let all_end = async {
         for mut connection in idle {

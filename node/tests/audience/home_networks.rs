@@ -1,11 +1,12 @@
 //! Sources and viewers on the networks that people have, with the README's commands and no further option.
 
-use crate::{
-    alone, beside_others,
+use super::show::{Show, Viewer, assert_all_play, assert_all_play_at, first_segments, size};
+use crate::support::{
+    benchmark::{target, within},
     hosts::{Host, Internet, Nat},
-    show::{Show, Viewer, assert_all_play, assert_all_play_at, first_segments, size},
     tools::tool,
     town::{run, wait},
+    wall_clock::{now, since},
 };
 use std::{
     process::Command,
@@ -15,8 +16,7 @@ use std::{
 
 /// The segments that each viewer has missed.
 fn skipped(viewers: &[Viewer]) -> Vec<u64> {
-    let of = |viewer: &Viewer| viewer.status()["streams"][0]["skipped"].as_u64().unwrap();
-    viewers.iter().map(of).collect()
+    viewers.iter().map(Viewer::skipped).collect()
 }
 
 /// Checks that all viewers get a place, and miss no segment before or after that.
@@ -56,11 +56,9 @@ fn all_kinds(internet: &mut Internet) -> Vec<Host> {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn one_open_port_serves_every_kind_of_viewer() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
-    let _turn = beside_others();
+    let mut internet = Internet::new();
     let source = internet.dual_stack();
     source.nft(
         "table inet firewall {
@@ -89,11 +87,9 @@ fn one_open_port_serves_every_kind_of_viewer() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn a_forwarded_port_serves_every_kind_of_viewer() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
-    let _turn = beside_others();
+    let mut internet = Internet::new();
     let show = Show::on(&internet.home(Nat::Forwarding));
     let _source = show.begin();
     doctor_says(
@@ -111,11 +107,9 @@ fn a_forwarded_port_serves_every_kind_of_viewer() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn viewers_at_home_reach_each_other_through_a_forwarded_port() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
-    let _turn = beside_others();
+    let mut internet = Internet::new();
     let show = Show::on(&internet.home(Nat::Forwarding));
     let _source = show.begin();
     let viewers = show.audience_on(&[(); 3].map(|()| internet.home(Nat::PortRestricted)));
@@ -125,11 +119,9 @@ fn viewers_at_home_reach_each_other_through_a_forwarded_port() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn viewers_that_reach_only_the_source_play() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
-    let _turn = beside_others();
+    let mut internet = Internet::new();
     let show = Show::on(&internet.public());
     let _source = show.begin();
     let viewers = show.audience_on(&[(); 5].map(|()| internet.home(Nat::Symmetric)));
@@ -137,11 +129,9 @@ fn viewers_that_reach_only_the_source_play() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn a_source_with_a_tight_limit_serves_some_whole_and_says_so() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
-    let _turn = beside_others();
+    let mut internet = Internet::new();
     let show = Show::on(&internet.public());
     let _source = (
         show.source(&["--upload-limit", "1Mbit"]),
@@ -160,11 +150,9 @@ fn a_source_with_a_tight_limit_serves_some_whole_and_says_so() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn a_viewer_returns_to_quic_once_udp_gets_through() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
-    let _turn = beside_others();
+    let mut internet = Internet::new();
     let source = internet.public();
     source.nft("table ip firewall { chain in { type filter hook input priority filter; udp dport 4711 drop; }; }");
     let show = Show::on(&source);
@@ -185,11 +173,9 @@ fn a_viewer_returns_to_quic_once_udp_gets_through() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn a_laptop_changes_its_address_and_plays_on() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
-    let _turn = beside_others();
+    let mut internet = Internet::new();
     let show = Show::on(&internet.public());
     let _source = show.begin();
     let hosts =
@@ -214,12 +200,7 @@ fn a_laptop_changes_its_address_and_plays_on() {
             (viewer.played() > before).then_some(())
         });
     }
-    println!("the video goes on within {:?}", moved.elapsed());
-    assert!(
-        moved.elapsed() < Duration::from_secs(8),
-        "missed deadline: {:?}",
-        moved.elapsed()
-    );
+    within(Duration::from_secs(8), moved.elapsed(), "the video goes on");
     assert_all_play(&viewers);
 
     viewers[0].vanish();
@@ -229,32 +210,24 @@ fn a_laptop_changes_its_address_and_plays_on() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn doctor_fails_while_the_stream_does_not_arrive() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
-    let _turn = beside_others();
+    let mut internet = Internet::new();
     let show = Show::on(&internet.public());
     let _source = show.begin();
     let host = internet.home(Nat::PortRestricted);
     let viewers = show.audience_on(std::slice::from_ref(&host));
     doctor_says(|words| viewers[0].on(words), 0, "video");
     host.nft("table ip lossy { chain in { type filter hook input priority filter; iifname wan meta length > 600 drop; }; }");
-    sleep(Duration::from_secs(4));
-    let (code, printed, _) = run(viewers[0].on(&["doctor"]));
-    assert_eq!(code, 1, "{printed}");
+    doctor_says(|words| viewers[0].on(words), 1, "!! video");
 }
 
 #[test]
 #[ignore = "takes two minutes"]
 fn a_viewer_whose_uplink_carries_half_the_stream_plays_and_keeps_its_ping() {
     const SECONDS: u64 = 120;
-    let (Some(mut internet), Some(ffmpeg), Some(_)) =
-        (Internet::new(), tool("ffmpeg"), tool("ping"))
-    else {
-        return;
-    };
-    let _turn = alone();
+    let mut internet = Internet::new();
+    let ffmpeg = tool("ffmpeg");
     let (source, router) = (internet.public(), internet.public());
     let slow = internet.behind(&router, Nat::PortRestricted);
     // Like a modem, it queues a second of data.
@@ -273,7 +246,7 @@ fn a_viewer_whose_uplink_carries_half_the_stream_plays_and_keeps_its_ping() {
     let others = [(); 5].map(|()| internet.home(Nat::PortRestricted));
     let viewers = show.audience_on(&[std::slice::from_ref(&slow), &others].concat());
     let before = skipped(&viewers);
-    let mut rates = Vec::new();
+    let (mut rates, begun) = (Vec::new(), now());
     let [least, median, p95, most] = std::thread::scope(|scope| {
         let ping = scope.spawn(|| slow.ping_ms(&source, 80));
         while !ping.is_finished() {
@@ -286,8 +259,23 @@ fn a_viewer_whose_uplink_carries_half_the_stream_plays_and_keeps_its_ping() {
     });
     println!("ping in ms: least {least}, median {median}, 95 % {p95}, most {most}");
     assert_all_play_at(&viewers, size(&film) / SECONDS);
-    assert_eq!(skipped(&viewers), before, "missed segments");
-    assert!(p95 - least <= 100.0);
+    let (measured, after) = (since(begun), skipped(&viewers));
+    target(
+        &measured,
+        after == before,
+        format!("missed segments grow from {before:?} to {after:?} (not at all)"),
+    );
+    let queued = p95 - least;
+    target(
+        &measured,
+        queued <= 100.0,
+        format!("95 % of the pings wait up to {queued:.0} ms (at most 100)"),
+    );
     rates.sort_unstable();
-    assert!(rates[rates.len() * 3 / 4] < 3_000_000);
+    let rate = rates[rates.len() * 3 / 4];
+    target(
+        &measured,
+        rate < 3_000_000,
+        format!("the upper quartile of the pacing is {rate} bit/s (under 3 Mbit/s)"),
+    );
 }

@@ -1,10 +1,7 @@
 //! Commands name the real reason for no video, and plan by the real rate.
 
-use crate::{
-    beside_others,
-    show::{Show, Viewer, first_segments},
-    town::{ask, run, wait},
-};
+use super::show::{Show, Viewer, first_segments};
+use crate::support::town::{ask, run, wait};
 use serde_json::Value;
 use std::process::Command;
 
@@ -28,7 +25,6 @@ fn assert_says(viewer: &Viewer, reason: &str, text: &str) {
 
 #[test]
 fn a_viewer_is_told_what_became_of_the_source() {
-    let _turn = beside_others();
     let show = Show::new();
     let (node, publisher) = show.begin();
     publisher.logs("no peer is connected");
@@ -61,7 +57,6 @@ fn a_viewer_is_told_what_became_of_the_source() {
 
 #[test]
 fn a_source_with_too_little_upload_is_the_reason() {
-    let _turn = beside_others();
     let show = Show::new();
     let _node = show.source(&["--upload-limit", "200kbit"]);
     let _publisher = show.publish(&["--clip"]);
@@ -76,7 +71,6 @@ fn a_source_with_too_little_upload_is_the_reason() {
 
 #[test]
 fn the_doctor_tries_a_stream_that_nobody_plays() {
-    let _turn = beside_others();
     let show = Show::new();
     let _node = show.source(&[]);
     let viewer = show.viewer(&["--watch-only"]);
@@ -92,7 +86,6 @@ fn the_doctor_tries_a_stream_that_nobody_plays() {
 
 #[test]
 fn peers_outside_the_cluster_are_listed_with_their_addresses() {
-    let _turn = beside_others();
     let show = Show::new();
     let _source = show.begin();
     let mut watcher = [show.viewer(&["--watch-only"])];
@@ -108,7 +101,6 @@ fn peers_outside_the_cluster_are_listed_with_their_addresses() {
 
 #[test]
 fn viewer_limits_follow_the_measured_rate() {
-    let _turn = beside_others();
     let show = Show::new();
     let _node = show.source(&["--upload-limit", "20Mbit", "--viewers", "100"]);
     let seats_of = |words: &[&str]| ask(show.at_source(words))?["nodes"][0]["seats"].as_u64();

@@ -1,17 +1,18 @@
 //! A source and its viewers, run with the README's commands and default parameters.
 
-use crate::{
+use crate::support::{
+    benchmark::target,
     hosts::Host,
     town::{Peer, Process, Town, ask, free_ports, run, wait},
+    wall_clock::{sleep_until, window},
 };
 use hamlet_node::ingest::CLIP;
 use serde_json::Value;
 use std::{
     cell::Cell,
-    fs,
+    fs, mem,
     path::{Path, PathBuf},
     process::Command,
-    thread::sleep,
     time::{Duration, Instant},
 };
 
@@ -217,6 +218,11 @@ impl Viewer<'_> {
         }
     }
 
+    /// The segments that its node has missed.
+    pub fn skipped(&self) -> u64 {
+        self.status()["streams"][0]["skipped"].as_u64().unwrap()
+    }
+
     /// The bytes that its player has got.
     pub fn played(&self) -> u64 {
         size(&self.file)
@@ -242,23 +248,35 @@ pub fn first_segments(viewers: &mut [Viewer]) -> Duration {
     })
 }
 
-/// Checks that every viewer plays the clip from now on.
+/// [`assert_all_play_at`] the rate of the clip.
 #[track_caller]
 pub fn assert_all_play(viewers: &[Viewer]) {
     assert_all_play_at(viewers, CLIP_BYTES_PER_S);
 }
 
-/// Checks that every viewer plays a stream of this rate from now on.
+/// Checks that every viewer comes to play a stream of this rate for some seconds without missing a segment. The target is
+/// that all do so from now on.
 #[track_caller]
 pub fn assert_all_play_at(viewers: &[Viewer], bytes_per_s: u64) {
-    let before: Vec<u64> = viewers.iter().map(Viewer::played).collect();
-    sleep(MEASURED);
     let whole = (bytes_per_s * MEASURED.as_secs()) as f64;
-    let shares = viewers.iter().zip(before);
-    let shares = shares.map(|(viewer, before)| (viewer.played() - before) as f64 / whole);
-    let shares: Vec<f64> = shares.collect();
-    assert!(
-        shares.iter().all(|&share| share >= ENOUGH),
-        "missed deadline: played: {shares:.2?}"
-    );
+    let share = |viewer: &Viewer, before: u64| (viewer.played() - before) as f64 / whole;
+    let skipped: Vec<u64> = viewers.iter().map(Viewer::skipped).collect();
+    let before: Vec<u64> = viewers.iter().map(Viewer::played).collect();
+    let measured = window(0.0, MEASURED.as_secs_f64());
+    sleep_until(measured.end);
+    let shares = viewers
+        .iter()
+        .zip(&before)
+        .map(|(it, before)| share(it, *before));
+    let least = shares.fold(1.0, f64::min);
+    let figure = format!("the worst viewer plays {least:.2} of the stream (at least {ENOUGH})");
+    target(&measured, least >= ENOUGH, figure);
+
+    for (viewer, mut stretch) in viewers.iter().zip(skipped.into_iter().zip(before)) {
+        wait(&format!("{} to play without a gap", viewer.name), || {
+            (share(viewer, stretch.1) >= ENOUGH).then_some(())?;
+            let (skipped, _) = mem::replace(&mut stretch, (viewer.skipped(), viewer.played()));
+            (skipped == stretch.0).then_some(())
+        });
+    }
 }

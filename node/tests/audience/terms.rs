@@ -1,16 +1,16 @@
 //! Terms begin by themselves, in networks that were made with an owner or have opted in.
 
-use crate::{
-    alone, beside_others,
-    show::{Show, assert_all_play, first_segments},
+use super::show::{Show, assert_all_play, first_segments};
+use crate::support::{
+    benchmark::target,
     town::{Town, ask, run, wait},
+    wall_clock::{now, since},
 };
 use serde_json::Value;
 use std::env;
 
 #[test]
 fn clusters_decide_again_after_most_viewers_are_killed() {
-    let _turn = beside_others();
     let show = Show::new();
     let (node, _publisher) = show.begin();
     let mut viewers = show.audience(7);
@@ -53,7 +53,6 @@ fn clusters_decide_again_after_most_viewers_are_killed() {
 
 #[test]
 fn a_publisher_opts_in_and_the_address_that_it_gave_out_still_leads_to_it() {
-    let _turn = beside_others();
     let show = Show::with(&["--rules", "1"]);
     let source = show.begin();
     let mut viewers = show.audience(2);
@@ -100,7 +99,6 @@ fn a_publisher_opts_in_and_the_address_that_it_gave_out_still_leads_to_it() {
 
 #[test]
 fn any_publisher_can_opt_in_but_none_of_a_closed_network() {
-    let _turn = beside_others();
     for (admit, code) in [("open", 0), ("closed", 3)] {
         let town = Town::with(2, &format!("--publisher 0,1 --rules 1 --admit {admit}"));
         let _nodes = [town.node(0), town.node(1)];
@@ -115,13 +113,19 @@ fn any_publisher_can_opt_in_but_none_of_a_closed_network() {
 #[test]
 #[ignore = "takes ten minutes, or HAMLET_CHURN_SECONDS"]
 fn forty_nodes_play_on_time_among_mute_peers_and_churn() {
-    let _turn = alone();
     let seconds = env::var("HAMLET_CHURN_SECONDS").map_or(600, |text| text.parse::<u64>().unwrap());
     let words = format!(
-        "bench churn --init --peers=40 --mute=0.3 --seconds={seconds} --kill={} --together=0 --on-time=0.999",
+        "bench churn --init --peers=40 --mute=0.3 --seconds={seconds} --kill={} --together=0 --on-time=0 --json=-",
         40 * 3 * seconds / 600
     );
+
     let (code, figures, error) = run(Town::at(0, 0).hamlet(&words.split(' ').collect::<Vec<_>>()));
     println!("{figures}");
     assert_eq!(code, 0, "{error}");
+    let on_time = serde_json::from_str::<Value>(&figures).unwrap()["on_time_ratio"].take();
+    target(
+        &since(now() - seconds as f64),
+        on_time.as_f64() >= Some(0.999),
+        format!("{on_time} on time (at least 0.999)"),
+    );
 }

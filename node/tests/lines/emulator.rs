@@ -1,6 +1,6 @@
 //! Carries packets between pairs of TAP devices as their [`Line`]s would. It needs no netem.
 
-use crate::line::{Channel, Direction, Line};
+use super::line::{Channel, Direction, Line};
 use std::{
     collections::VecDeque,
     sync::{Arc, Mutex, Weak},
@@ -132,35 +132,46 @@ impl End {
 }
 
 mod tests {
-    use crate::{
+    use crate::lines::{
         line::{CABLE, Line, OVERSEAS},
         network::Network,
         tcp,
     };
+    use crate::support::{
+        benchmark::target,
+        wall_clock::{now, since},
+    };
 
     #[test]
+    #[ignore = "needs root, /dev/net/tun, iproute2, nftables, ping and iperf3"]
     fn real_packets_see_the_delay_and_rate_of_a_line_that_changes() {
-        let Some(mut network) = Network::new() else {
-            return;
-        };
+        let mut network = Network::new();
         let (home, server) = (network.home(OVERSEAS), network.backbone());
+        let begun = now();
         let [least_ms, ..] = home.host.ping_ms(&server, 1);
         assert!(least_ms >= 150.0, "{least_ms}");
-        assert!(least_ms < 165.0, "missed deadline: {least_ms}");
+        target(
+            &since(begun),
+            least_ms < 165.0,
+            format!("a ping takes {least_ms} ms (under 165)"),
+        );
         home.set(Line {
             up_mbit: 4.0,
             ..CABLE
         });
         let mbit = tcp::upload(&home.host, &server, "cubic", 2).unwrap();
         assert!(mbit < 4.0, "{mbit}");
-        assert!(mbit >= 3.0, "missed deadline: {mbit} Mbit/s");
+        target(
+            &since(begun),
+            mbit >= 3.0,
+            format!("TCP gets {mbit:.1} of 4 Mbit/s (at least 3)"),
+        );
     }
 
     #[test]
+    #[ignore = "needs root, /dev/net/tun, iproute2, nftables, ping and iperf3"]
     fn a_host_can_refuse_other_congestion_control_than_cubic() {
-        let Some(mut network) = Network::new() else {
-            return;
-        };
+        let mut network = Network::new();
         let (home, server) = (network.home(CABLE), network.backbone());
         // Unlike BBR, Reno is in every kernel.
         tcp::upload(&home.host, &server, "reno", 1).unwrap();

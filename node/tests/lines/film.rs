@@ -1,6 +1,6 @@
 //! Test video whose frames can be recognised after decoding: by their hashes, and by a bar code.
 
-use crate::{tools::tool, town::run};
+use crate::support::{tools::tool, town::run};
 use std::{collections::HashMap, fs, process::Command, sync::Arc};
 use tempfile::{NamedTempFile, TempPath};
 
@@ -58,7 +58,7 @@ pub fn hash(line: &str) -> Option<&str> {
 
 /// An ffmpeg that logs only errors.
 pub fn ffmpeg(words: &str) -> Command {
-    let mut command = Command::new(tool("ffmpeg").unwrap());
+    let mut command = Command::new(tool("ffmpeg"));
     command
         .args(["-nostdin", "-v", "error"])
         .args(words.split_whitespace());

@@ -1,40 +1,24 @@
 //! Test hosts with access lines. Their TCP uses Cubic, as that of most machines does.
 
-use crate::{
+use super::{
     emulator::{Cable, Emulator},
-    hosts::{Host, Internet, Nat},
     line::Line,
     tcp,
-    tools::{skip, tool},
 };
-use std::{
-    fs::File,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use crate::support::hosts::{Host, Internet, Nat};
+use std::sync::{Arc, Mutex};
 
-/// Only one exists at a time, since a show needs the processors for itself.
 pub struct Network {
     internet: Internet,
     emulator: Emulator,
-    _turn: MutexGuard<'static, ()>,
 }
 
 impl Network {
-    /// `None` where tools or privileges are missing.
-    pub fn new() -> Option<Network> {
-        static TURN: Mutex<()> = Mutex::new(());
-        for name in ["ping", "iperf3", "ffmpeg", "chromium"] {
-            tool(name)?;
-        }
-        if let Err(error) = File::open("/dev/net/tun") {
-            skip(&format!("/dev/net/tun cannot be opened: {error}"));
-            return None;
-        }
-        Some(Network {
-            _turn: TURN.lock().unwrap_or_else(PoisonError::into_inner),
-            internet: Internet::new()?,
+    pub fn new() -> Network {
+        Network {
+            internet: Internet::new(),
             emulator: Emulator::start(),
-        })
+        }
     }
 
     /// A public host without delay, loss or a limit.

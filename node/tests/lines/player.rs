@@ -1,12 +1,10 @@
 //! An ffmpeg that decodes a stream as it arrives.
 
-use crate::{
+use super::{
     film::{Film, PRINT_HASHES, ffmpeg, hash},
-    hosts::Host,
     score::Frame,
-    town::wait,
-    wall_clock::now,
 };
+use crate::support::{hosts::Host, town::wait, wall_clock::now};
 use std::{
     io::{self, BufRead, BufReader},
     process::Child,
@@ -87,16 +85,11 @@ impl Drop for Player {
 
 mod tests {
     use super::*;
-    use crate::{
-        film::{FRAMES_PER_S, SECONDS},
-        tools::tool,
-    };
+    use crate::lines::film::{FRAMES_PER_S, SECONDS};
 
     #[test]
+    #[ignore = "needs ffmpeg"]
     fn a_missing_reference_frame_spoils_the_rest_of_its_group() {
-        if tool("ffmpeg").is_none() {
-            return;
-        }
         let film = Film::new(1.0);
         let mbit = film.bytes_per_s() * 8e-6;
         assert!((1.0..1.2).contains(&mbit), "{mbit}");

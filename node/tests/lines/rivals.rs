@@ -4,23 +4,27 @@
 //! own, so none helps another. A frame plays if it decodes intact within a deadline after the encoder sent it.
 //! ffmpeg fetches whole HLS segments, so the short deadline says nothing about low-latency HLS.
 
-use crate::{
+use super::{
     film::Film,
-    hosts::Host,
     line::{CABLE, MOBILE, OVERSEAS, SERVER, WIFI},
     network::Network,
     player::Player,
     score::Delays,
     show::{go_live, join, play},
     tcp,
+};
+use crate::support::{
+    benchmark::target,
+    hosts::Host,
     tools::tool,
     town::Town,
-    wall_clock::{now, sleep_until, window},
+    wall_clock::{now, since, sleep_until, window},
 };
 use std::{fs, process::Command, thread};
 
 /// One that suits SRT's latency of a second, and one that suits an HLS player's buffer of three segments.
 const DEADLINES_S: [f64; 2] = [2.0, 10.0];
+const SCORED_S: f64 = 45.0;
 
 /// Streams a film from a server to a viewer.
 type System = fn(&Film, &Host, &Host) -> Delays;
@@ -35,12 +39,14 @@ fn encoder(film: &Film, server: &Host, output: &str) -> Player {
 }
 
 fn score(encoder: &Player, player: &Player) -> Delays {
-    let scored = window(15.0, 45.0);
+    let scored = window(15.0, SCORED_S);
     sleep_until(scored.end + DEADLINES_S[1]);
     if let Some(error) = player.errors().first() {
         println!("a player's first error: {error}");
     }
-    Delays::new(&encoder.frames(), &player.frames(), &scored)
+    let delays = Delays::new(&encoder.frames(), &player.frames(), &scored);
+    delays.check_source(&scored);
+    delays
 }
 
 fn hamlet(film: &Film, server: &Host, viewer: &Host) -> Delays {
@@ -63,7 +69,7 @@ fn hls(film: &Film, server: &Host, viewer: &Host) -> Delays {
     let town = Town::at(0, 1);
     let settings = "{ rtsp: no, webrtc: no, srt: no, hlsVariant: fmp4, hlsAlwaysRemux: yes, paths: { all_others: } }";
     fs::write(town.path("mediamtx.yml"), settings).unwrap();
-    let mut mediamtx = server.runs(Command::new(tool("mediamtx").unwrap()));
+    let mut mediamtx = server.runs(Command::new(tool("mediamtx")));
     mediamtx.arg("mediamtx.yml").current_dir(town.path(""));
     let _mediamtx = town.start("mediamtx", mediamtx);
     tcp::wait_for_listener(server, 1935);
@@ -82,8 +88,8 @@ fn hls_with_bbr(film: &Film, server: &Host, viewer: &Host) -> Delays {
 }
 
 /// Prints and returns the share of the frames that play, for each line and deadline.
-fn measure(name: &str, system: System) -> Option<[[f64; 2]; 4]> {
-    let mut network = Network::new()?;
+fn measure(name: &str, system: System) -> [[f64; 2]; 4] {
+    let mut network = Network::new();
     let film = &Film::new(6.0);
     let lines = [
         ("cable", CABLE),
@@ -91,7 +97,7 @@ fn measure(name: &str, system: System) -> Option<[[f64; 2]; 4]> {
         ("overseas", OVERSEAS),
         ("mobile", MOBILE),
     ];
-    Some(thread::scope(|scope| {
+    thread::scope(|scope| {
         let runs = lines.map(|(label, line)| {
             let sites = [network.public(SERVER), network.home(line)];
             scope.spawn(move || {
@@ -106,30 +112,37 @@ fn measure(name: &str, system: System) -> Option<[[f64; 2]; 4]> {
             })
         });
         runs.map(|run| run.join().unwrap())
-    }))
+    })
 }
 
 #[test]
 #[ignore = "takes six minutes"]
 fn hamlet_plays_no_less_than_srt_and_hls_on_each_line() {
-    let Some(ours) = tool("mediamtx").and_then(|_| measure("Hamlet", hamlet)) else {
-        return;
+    // A run ends with its scoring.
+    let run = |name, system| {
+        (
+            measure(name, system),
+            since(now() - SCORED_S - DEADLINES_S[1]),
+        )
     };
+    let (ours, our_run) = run("Hamlet", hamlet as System);
     let rivals = [
         ("SRT", srt as System),
         ("HLS", hls),
         ("HLS with BBR", hls_with_bbr),
     ];
-    for (name, theirs) in rivals.map(|(name, system)| (name, measure(name, system).unwrap())) {
+    for (name, system) in rivals {
+        let (theirs, their_run) = run(name, system);
         let [[_, on_cable], ..] = theirs;
-        assert!(
-            on_cable >= 0.99,
-            "{name} fails even without loss, so the comparison is void"
+        let figure = format!(
+            "{name} plays {on_cable:.3} without loss (at least 0.99, or the comparison is void)"
         );
+        target(&their_run, on_cable >= 0.99, figure);
         let mut pairs = ours.as_flattened().iter().zip(theirs.as_flattened());
-        assert!(
+        target(
+            &our_run,
             pairs.all(|(ours, theirs)| ours + 0.005 >= *theirs),
-            "Hamlet {ours:.3?}, {name} {theirs:.3?}"
+            format!("Hamlet plays {ours:.3?} (no less than {name}: {theirs:.3?})"),
         );
     }
 }

@@ -1,9 +1,7 @@
 //! Compares what a viewer played with what the source did. Lists of frames are ordered by time.
 
-use crate::{
-    film::{FRAMES_PER_S, SECONDS},
-    wall_clock::Window,
-};
+use super::film::{FRAMES_PER_S, SECONDS};
+use crate::support::{benchmark::target, wall_clock::Window};
 use std::fmt;
 
 /// A frame is on time if it is decoded at most this long after the source's own player decoded it.
@@ -31,12 +29,18 @@ impl Frame {
     }
 }
 
+/// The most seconds of the film that have played in order without a missing frame.
+pub fn longest_run_s(frames: &[Frame]) -> f64 {
+    let follows =
+        |it: &Frame, next: &Frame| next.number == (it.number + 1) % (SECONDS * FRAMES_PER_S);
+    duration_s(frames.chunk_by(follows).map(<[_]>::len).max().unwrap_or(0))
+}
+
 /// For each frame that the source played in a window, the seconds until a viewer did; infinite if it has not.
 #[derive(Default)]
 pub struct Delays(Vec<f64>);
 
 impl Delays {
-    /// Panics if the source itself has not played throughout the window.
     pub fn new(source: &[Frame], viewer: &[Frame], window: &Window) -> Delays {
         let delay = |frame: &Frame| {
             frame
@@ -44,13 +48,14 @@ impl Delays {
                 .map_or(f64::INFINITY, |it| viewer[it].at - frame.at)
         };
         let owed = source.iter().filter(|it| window.contains(&it.at));
-        let delays: Vec<f64> = owed.map(delay).collect();
-        let (played_s, length_s) = (duration_s(delays.len()), window.end - window.start);
-        assert!(
-            played_s >= 0.99 * length_s - 1.0,
-            "missed deadline: the source played {played_s:.1} s of {length_s:.1} s"
-        );
-        Delays(delays)
+        Delays(owed.map(delay).collect())
+    }
+
+    /// The frames that the source has not played are owed to nobody, so the other figures hold only beside this target.
+    pub fn check_source(&self, window: &Window) {
+        let (played_s, length_s) = (duration_s(self.0.len()), window.end - window.start);
+        let figure = format!("the source plays {played_s:.1} s of {length_s:.1} s");
+        target(window, played_s >= 0.99 * length_s - 1.0, figure);
     }
 
     pub fn extend(&mut self, other: Delays) {
@@ -170,6 +175,7 @@ mod tests {
         });
         let delays = Delays::new(&source, &viewer, &(100.0..120.0));
         assert_eq!((delays.on_time(), delays.received()), (0.5, 0.75));
+        assert_eq!(longest_run_s(&viewer), 110.0);
         let screen = Screen::new(&source, &viewer, &(101.0..121.0));
         assert!((screen.moving - 0.6).abs() < 0.01, "{screen}");
         assert!((screen.live - 0.5).abs() < 0.01, "{screen}");

@@ -1,27 +1,28 @@
 //! `hamlet live` with its defaults, and its viewers.
 
-use crate::{
+use super::{
     film::Film,
-    hosts::Host,
-    live::Live,
     network::Site,
     player::Player,
-    score::{Delays, LIVE_S, Screen},
+    score::{Delays, LIVE_S, Screen, longest_run_s},
     tab::Tab,
     tcp,
-    town::{Peer, Process},
+};
+use crate::support::{
+    benchmark::target,
+    hosts::Host,
+    live::Live,
+    town::{Peer, Process, wait},
     wall_clock::{Window, now, sleep_until},
 };
-use std::{env, fs};
 
 const HTTP_PORT: u16 = 8420;
+const UNBROKEN_S: f64 = 10.0;
 
 /// Starts `hamlet live` with this input.
 pub fn go_live(host: &Host, input: &[&str]) -> Live {
-    let mut live = Live::on(host.clone()).unwrap();
-    if let Some(program) = env::var_os("HAMLET_PROGRAM") {
-        live.town.program = program.into();
-    }
+    let mut live = Live::on(host.clone());
+
     live.start(&[input, &["--host", &host.outside]].concat());
     live
 }
@@ -86,22 +87,18 @@ impl Show {
     }
 
     pub fn tab(&self, site: Site) -> Tab {
-        Tab::open(site, &self.live.chromium, self.live.address("watch"))
+        Tab::open(site, self.live.address("watch"))
     }
 
     /// Waits until a window has passed. Prints and returns what the source sent in it, in multiples of the stream.
     pub fn run(&self, window: &Window) -> f64 {
         let [before, after] = [window.start, window.end].map(|time| {
             sleep_until(time);
-            let (idle, all) = processor_ticks();
-            [now(), self.source.sent_bytes() as f64, idle, all]
+            [now(), self.source.sent_bytes() as f64]
         });
-        let [seconds, bytes, idle, all] = std::array::from_fn(|it| after[it] - before[it]);
-        let (streams, busy) = (
-            bytes / seconds / self.film.bytes_per_s(),
-            100.0 * (1.0 - idle / all),
-        );
-        println!("the source sends {streams:.2} streams; processors {busy:.0} % busy");
+        let [seconds, bytes] = std::array::from_fn(|it| after[it] - before[it]);
+        let streams = bytes / seconds / self.film.bytes_per_s();
+        println!("the source sends {streams:.2} streams");
         streams
     }
 
@@ -109,6 +106,7 @@ impl Show {
     pub fn delays(&self, node: &Node, window: &Window) -> Delays {
         sleep_until(window.end + LIVE_S);
         let delays = Delays::new(&self.reference.frames(), &node.player.frames(), window);
+        delays.check_source(window);
         println!("node {}: {delays}", node.site.host.outside);
         delays
     }
@@ -121,26 +119,27 @@ impl Show {
         screen
     }
 
-    /// Checks that each node gets 99 % of the window's frames on time, and that all it has ever played decodes.
+    /// Checks that each node comes to play [`UNBROKEN_S`] without a missing frame, and that all it has ever played decodes.
+    /// The target is 99 % of the window's frames on time.
     #[track_caller]
     pub fn assert_all_play(&self, nodes: &[Node], window: &Window) {
-        let shares: Vec<f64> = nodes
-            .iter()
-            .map(|it| self.delays(it, window).on_time())
-            .collect();
-        assert!(
-            shares.iter().all(|&it| it >= 0.99),
-            "missed deadline: on time: {shares:.3?}"
+        let shares = nodes.iter().map(|it| self.delays(it, window).on_time());
+        let least = shares.fold(1.0, f64::min);
+        target(
+            window,
+            least >= 0.99,
+            format!("the worst node has {least:.4} on time (at least 0.99)"),
         );
-        nodes.iter().for_each(|it| it.player.assert_decodes());
+        for node in nodes {
+            wait(
+                &format!("node {} to play without a gap", node.site.host.outside),
+                || {
+                    node.player.assert_decodes();
+                    let mut frames = node.player.frames();
+                    frames.retain(|it| it.at >= window.start);
+                    (longest_run_s(&frames) >= UNBROKEN_S).then_some(())
+                },
+            );
+        }
     }
-}
-
-/// The ticks that the machine's processors have spent idle or on niced work, and all their ticks.
-fn processor_ticks() -> (f64, f64) {
-    let stat = fs::read_to_string("/proc/stat").unwrap();
-    let mut fields = stat.split_whitespace().skip(1);
-    let ticks = [(); 8].map(|()| fields.next().unwrap().parse::<f64>().unwrap());
-    let [_, nice, _, idle, iowait, ..] = ticks;
-    (nice + idle + iowait, ticks.iter().sum())
 }

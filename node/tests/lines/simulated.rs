@@ -1,11 +1,14 @@
 //! The simulator's link model of packets, beside real nodes on the same lines.
 
-use crate::{
+use super::{
     line::{CABLE, Line, Loss, MOBILE, OVERSEAS, SERVER, WIFI},
     network::Network,
     show::Show,
     tcp,
-    wall_clock::{now, sleep_until},
+};
+use crate::support::{
+    benchmark::target,
+    wall_clock::{Window, now, sleep_until},
 };
 use hamlet_simulator::{
     Parameters, Settings, Time, World,
@@ -146,8 +149,8 @@ fn figures(
 
 impl Case {
     /// Also returns the bytes per second of the film, with its audio and its container.
-    fn real(&self) -> Option<(Figures, f64)> {
-        let mut network = Network::new()?;
+    fn real(&self) -> (Figures, f64, Window) {
+        let mut network = Network::new();
         let (server, mut source) = (network.backbone(), network.public(self.source));
         let mut homes: Vec<_> = self.viewers.iter().map(|it| network.home(*it)).collect();
         for site in homes
@@ -200,10 +203,11 @@ impl Case {
             .map(|it| show.delays(it, &scored).on_time())
             .collect();
         let bytes_per_s = show.film.bytes_per_s();
-        Some((
+        (
             figures(&on_time, sent, nodes.len() + 1, bytes_per_s),
             bytes_per_s,
-        ))
+            scored,
+        )
     }
 
     fn packets(&self) -> Packets {
@@ -266,6 +270,28 @@ impl Case {
     }
 }
 
+/// The verdicts that load cannot change, for the shows whose real runs have targets.
+#[test]
+fn shows_over_these_lines_are_on_time_in_virtual_time() {
+    for (name, least_on_time) in [
+        ("mixed", 0.99),
+        ("source-at-home", 0.99),
+        ("all-at-home", 0.995),
+        ("shared-uplink", 0.99),
+        ("downlink-dip", 0.99),
+        ("slow-downlink", 0.35),
+    ] {
+        let (_, case) = cases().into_iter().find(|it| it.0 == name).unwrap();
+        for seed in 1..=2 {
+            let [on_time, source_upload, _] = case.simulated(case.mbit * 1e6 / 8.0, seed);
+            assert!(
+                on_time >= least_on_time && source_upload <= 2.5,
+                "{name}, seed {seed}: {on_time} on time, {source_upload} streams from the source"
+            );
+        }
+    }
+}
+
 #[test]
 #[ignore = "takes 90 s for each case; HAMLET_CASES chooses some"]
 fn the_simulator_predicts_real_nodes() {
@@ -274,11 +300,9 @@ fn the_simulator_predicts_real_nodes() {
         cases.retain(|(name, _)| chosen.split(' ').any(|it| it == *name));
         assert_eq!(cases.len(), chosen.split(' ').count(), "{chosen}");
     }
-    let mut wrong = Vec::new();
+
     for (name, case) in cases {
-        let Some((real, bytes_per_s)) = case.real() else {
-            return;
-        };
+        let (real, bytes_per_s, scored) = case.real();
         // The median, since one real run is to be typical: after a dip some runs keep subscriptions, and upload more.
         let mut runs: Vec<Figures> = (1..=9)
             .map(|seed| case.simulated(bytes_per_s, seed))
@@ -287,9 +311,7 @@ fn the_simulator_predicts_real_nodes() {
             runs.sort_by(|a, b| a[of].total_cmp(&b[of]));
             runs[runs.len() / 2][of]
         });
-        println!(
-            "{name}: on time, the source's upload, a peer's: real {real:.3?}, simulated {simulated:.3?}"
-        );
+
         let agrees = match case.twist {
             Twist::Cubic => real[0].max(simulated[0]) < 0.9,
             _ => {
@@ -297,7 +319,9 @@ fn the_simulator_predicts_real_nodes() {
                     && (1..3).all(|of| (simulated[of] / real[of] - 1.0).abs() <= 0.15)
             }
         };
-        wrong.extend((!agrees).then_some(name));
+        let figure = format!(
+            "{name}: on time, the source's upload, a peer's: real {real:.3?}, simulated {simulated:.3?}"
+        );
+        target(&scored, agrees, figure);
     }
-    assert!(wrong.is_empty(), "{wrong:?}");
 }

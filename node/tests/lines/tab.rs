@@ -1,12 +1,8 @@
 //! A Chromium that notes which frames reach its screen. It relies on no figure of the page.
 
-use crate::{
-    film::BARS,
-    network::Site,
-    score::Frame,
-    viewer::{SMALL, Viewer},
-};
-use std::path::Path;
+use super::{film::BARS, network::Site, score::Frame};
+use crate::support::viewer::{SMALL, Viewer};
+
 use tokio::runtime::{Builder, Runtime};
 
 /// A function of the number of bars. It fills `shown` with each frame's number and time.
@@ -29,10 +25,10 @@ pub struct Tab {
 }
 
 impl Tab {
-    pub fn open(site: Site, chromium: &Path, link: &str) -> Tab {
+    pub fn open(site: Site, link: &str) -> Tab {
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         let early = format!("{SMALL}; ({PROBE})({BARS})");
-        let viewer = runtime.block_on(Viewer::on(&site.host, chromium, link, &early));
+        let viewer = runtime.block_on(Viewer::on(&site.host, link, &early));
         Tab {
             viewer,
             runtime,

@@ -1,6 +1,6 @@
 //! A test host's TCP: its congestion control, and bulk transfers.
 
-use crate::{
+use crate::support::{
     hosts::Host,
     tools::tool,
     town::{Town, wait},
@@ -34,7 +34,7 @@ fn change_routes(host: &Host, option: &str) {
 /// Sends as much as one connection can. Returns the goodput in Mbit/s, or the error of iperf3.
 pub fn upload(from: &Host, to: &Host, algorithm: &str, seconds: u32) -> Result<f64, String> {
     let town = Town::at(0, 1);
-    let mut server = Command::new(tool("iperf3").unwrap());
+    let mut server = Command::new(tool("iperf3"));
     server.arg("--server");
     let _server = town.start("iperf3", to.runs(server));
     wait_for_listener(to, 5201);

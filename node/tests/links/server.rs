@@ -1,14 +1,17 @@
 //! A channel on a server, whose name is `localhost`: with a certificate by ACME, or behind a reverse proxy.
 
-use crate::{
-    channel::{CLIP, Live},
+use super::channel::CLIP;
+use crate::support::{
+    benchmark::target,
     hosts::{Host, Internet},
+    live::Live,
     tools::tool,
     town::{Process, run, wait},
     viewer::{PLAYS, SMALL, Viewer},
+    wall_clock::{now, since},
 };
 use serde_json::json;
-use std::{fs, os::unix::fs::PermissionsExt, process::Command};
+use std::{fs, process::Command};
 
 const DIRECTORY: &str = "https://localhost:14000/dir";
 const LIFETIME_S: u32 = 30;
@@ -22,10 +25,10 @@ struct Server {
 }
 
 impl Server {
-    fn new() -> Option<Server> {
-        let mut internet = Internet::new()?;
+    fn new() -> Server {
+        let mut internet = Internet::new();
         let mut host = internet.public();
-        let mut live = Live::on(host.clone())?;
+        let mut live = Live::on(host.clone());
         let folder = live.town.path("").display().to_string();
         let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         fs::write(live.town.path("fullchain.pem"), made.cert.pem()).unwrap();
@@ -33,19 +36,19 @@ impl Server {
         host.variables
             .push(("SSL_CERT_FILE", format!("{folder}fullchain.pem").leak()));
         live.host = host.clone();
-        Some(Server {
+        Server {
             live,
             host,
             folder,
             internet,
-        })
+        }
     }
 
     /// Starts a program whose last argument is a file with this configuration, and waits until it speaks TLS at a port.
     fn start(&self, words: &[&str], configuration: &str, port: u16) -> Process {
         let file = self.live.town.path(words[0]);
         fs::write(&file, configuration).unwrap();
-        let mut command = Command::new(tool(words[0]).unwrap());
+        let mut command = Command::new(tool(words[0]));
         command
             .args(&words[1..])
             .arg(file)
@@ -79,17 +82,7 @@ impl Server {
 
     /// A browser that plays over a WebSocket, whoever has signed the certificate.
     async fn viewer(&self, link: &str) -> Viewer {
-        let script = self.live.town.path("chromium");
-        fs::write(
-            &script,
-            format!(
-                "#!/bin/sh\nexec {:?} --ignore-certificate-errors \"$@\"",
-                self.live.chromium
-            ),
-        )
-        .unwrap();
-        fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
-        let mut viewer = Viewer::on(&self.host, &script, link, SMALL).await;
+        let mut viewer = Viewer::trusting(&self.host, link, SMALL).await;
         viewer.until(PLAYS).await;
         viewer.says("sharing", "Verified").await;
         viewer
@@ -97,11 +90,9 @@ impl Server {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs pebble"]
+#[ignore = "is run by `.ci/long server`, with Pebble"]
 async fn a_remote_encoder_feeds_an_https_link_and_a_renewal_interrupts_nobody() {
-    let Some(mut server) = Server::new() else {
-        return;
-    };
+    let mut server = Server::new();
     let pebble = server.pebble(80);
     let live = &mut server.live;
     let settings = format!(
@@ -126,6 +117,7 @@ async fn a_remote_encoder_feeds_an_https_link_and_a_renewal_interrupts_nobody() 
     assert!(run(encoder(&format!("{url}x"))).2.contains("stream key"));
     let mut obs = live.town.start("obs", encoder(&url));
     let mut viewer = server.viewer("http://localhost/").await;
+    let begun = now();
     let (before, first) = (viewer.state().await, server.serial(443).unwrap());
     for port in [443, 1935] {
         wait("a renewal", || {
@@ -136,9 +128,11 @@ async fn a_remote_encoder_feeds_an_https_link_and_a_renewal_interrupts_nobody() 
     viewer
         .until(&format!("player.state().frames > {frames} + 90"))
         .await;
-    assert_eq!(
-        viewer.state().await["stalls"],
-        before["stalls"].as_u64().unwrap()
+    let [before, after] = [before, viewer.state().await].map(|it| it["stalls"].as_u64().unwrap());
+    target(
+        &since(begun),
+        after == before,
+        format!("{} stalls during a renewal (none)", after - before),
     );
     assert_eq!(obs.code(), None);
     let root = server.live.town.path("root.pem");
@@ -151,9 +145,9 @@ async fn a_remote_encoder_feeds_an_https_link_and_a_renewal_interrupts_nobody() 
 }
 
 #[test]
-#[ignore = "needs pebble"]
+#[ignore = "is run by `.ci/long server`, with Pebble"]
 fn a_failed_order_names_its_cause() {
-    let Some(server) = Server::new() else { return };
+    let server = Server::new();
     let fails = |host: &str, code: i32, cause: &str| {
         let words = [
             "live",
@@ -173,7 +167,7 @@ fn a_failed_order_names_its_cause() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Caddy and nginx"]
+#[ignore = "is run by `.ci/long server`, with Caddy and nginx"]
 async fn the_recipes_for_caddy_and_nginx_play() {
     let caddy = concat!(
         "{\nskip_install_trust\n}\n",
@@ -188,9 +182,7 @@ async fn the_recipes_for_caddy_and_nginx_play() {
         ("caddy run --adapter caddyfile --config", caddy),
         ("nginx -e stderr -c", nginx),
     ] {
-        let Some(mut server) = Server::new() else {
-            return;
-        };
+        let mut server = Server::new();
         let recipe = recipe
             .replace("www.example.org", "localhost")
             .replace("/etc/letsencrypt/live/localhost", "FOLDER")

@@ -1,10 +1,12 @@
 //! Links that name several nodes, and pages of other sites.
 
-use super::{
-    ask,
+use super::ask;
+use crate::support::{
+    benchmark::target,
     tools::tool,
     town::{Process, Town, wait},
     viewer::until,
+    wall_clock::{now, since},
 };
 use hamlet_node::app::bench::browser::{Browser, Page};
 use serde_json::json;
@@ -98,10 +100,9 @@ impl Stage {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
 async fn a_page_goes_on_in_its_buffer_when_nodes_are_full_killed_or_silent() {
-    let Some(chromium) = tool("chromium") else {
-        return;
-    };
+    let chromium = tool("chromium");
     let stage = Stage::new(8, 5, &["--clip"], &[]);
     let mut browser = Browser::start(&chromium).await.unwrap();
     let page = browser.open(&stage.link, PROBE).await.unwrap();
@@ -145,10 +146,9 @@ fn a_node_that_was_away_learns_that_a_link_is_taken_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
 async fn an_allowed_site_shows_a_link_in_its_own_page() {
-    let Some(chromium) = tool("chromium") else {
-        return;
-    };
+    let chromium = tool("chromium");
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let site = format!("http://{}", listener.local_addr().unwrap());
     let stage = Stage::new(2, 5, &["--clip"], &["--allow-origin", &site]);
@@ -174,11 +174,11 @@ async fn an_allowed_site_shows_a_link_in_its_own_page() {
 #[ignore = "measures for three minutes"]
 async fn a_page_starts_within_a_second_and_plays_on_when_its_node_fails() {
     let stage = Stage::new(8, 50, &["--clip"], &[]);
-    let mut browser = Browser::start(&tool("chromium").unwrap()).await.unwrap();
+    let mut browser = Browser::start(&tool("chromium")).await.unwrap();
     let own = stage.town.ask(1, &["link", "--viewers", "50"]).unwrap();
     let own = own["link"].as_str().unwrap();
     sleep(Duration::from_secs(5)).await;
-    let mut firsts = Vec::new();
+    let (mut firsts, begun) = (Vec::new(), now());
     for _ in 0..20 {
         let page = browser.open(own, PROBE).await.unwrap();
         firsts.push(
@@ -190,11 +190,14 @@ async fn a_page_starts_within_a_second_and_plays_on_when_its_node_fails() {
         browser.close(&page).await.unwrap();
     }
     firsts.sort_unstable();
-    println!(
-        "first picture: median {} ms, longest {} ms",
-        firsts[10], firsts[19]
+    let (median, longest) = (firsts[10], firsts[19]);
+    target(
+        &since(begun),
+        median <= 1000,
+        format!(
+            "the first frame after {median} ms (median, at most 1000), and {longest} ms at worst"
+        ),
     );
-    assert!(firsts[10] <= 1000, "missed deadline: {firsts:?}");
     let mut tabs = Vec::new();
     for _ in 0..8 {
         let tab = browser.open(own, PROBE).await.unwrap();
@@ -221,20 +224,23 @@ async fn a_page_starts_within_a_second_and_plays_on_when_its_node_fails() {
         browser.close(tab).await.unwrap();
     }
     let page = browser.open(&stage.link, PROBE).await.unwrap();
+    let begun = now();
     sleep(Duration::from_secs(120)).await;
     let state = until(&mut browser, &page, "player.state()").await;
-    println!(
-        "after two minutes: {} ms behind live, {} stalls",
-        state["live_delay_ms"], state["stalls"]
-    );
-    assert!(
-        state["stalls"] == 0 && state["live_delay_ms"].as_u64().unwrap() <= 2000,
-        "missed deadline: {state}"
+    let (stalls, delay_ms) = (&state["stalls"], state["live_delay_ms"].as_u64().unwrap());
+    target(
+        &since(begun),
+        *stalls == 0 && delay_ms <= 2000,
+        format!("{stalls} stalls (none), and {delay_ms} ms behind live (at most 2000)"),
     );
     for signal in ["-KILL", "-STOP"] {
+        let begun = now();
         let still = stage.fail(&mut browser, &page, signal).await;
-        println!("kill {signal}: the video freezes for {still:.0} ms");
-        assert!(still <= 1000.0, "missed deadline");
+        target(
+            &since(begun),
+            still <= 1000.0,
+            format!("kill {signal}: the video freezes for {still:.0} ms (at most 1000)"),
+        );
     }
 }
 
@@ -244,7 +250,7 @@ async fn two_hundred_viewers_get_the_whole_stream_from_eight_nodes() {
     let film = tempfile::Builder::new().suffix(".ts").tempfile().unwrap();
     let words = "-y -v error -f lavfi -i testsrc2=s=640x360:r=30 -t 45 -c:v libx264 -preset ultrafast -g 30 \
         -b:v 1850k -maxrate 1850k -bufsize 900k";
-    let mut ffmpeg = std::process::Command::new(tool("ffmpeg").unwrap());
+    let mut ffmpeg = std::process::Command::new(tool("ffmpeg"));
     assert!(
         ffmpeg
             .args(words.split(' '))
@@ -255,17 +261,21 @@ async fn two_hundred_viewers_get_the_whole_stream_from_eight_nodes() {
     );
     let stage = Stage::new(8, 29, &[film.path().to_str().unwrap()], &[]);
     sleep(Duration::from_secs(3)).await;
+    let begun = now();
     let viewers = futures::future::join_all((0..200).map(|number| watch(&stage, number))).await;
     let at = |node| viewers.iter().filter(|viewer| viewer.0 == node).count();
     let seated: Vec<usize> = (0..8).map(at).collect();
     let pause = viewers.iter().map(|viewer| viewer.1).max().unwrap();
     let rate = viewers.iter().map(|viewer| viewer.2).min().unwrap() * 8 / 30_000;
-    println!("viewers by node: {seated:?}; longest pause {pause:?}; at least {rate} kbit/s each");
+    println!("viewers by node: {seated:?}");
     assert!(seated.iter().all(|viewers| *viewers <= 29));
     // The film has 1,850 kbit/s, and the page buffers 1.3 s.
-    assert!(
+    target(
+        &since(begun),
         rate >= 1750 && pause < Duration::from_millis(1300),
-        "missed deadline"
+        format!(
+            "each gets {rate} kbit/s (at least 1750), and waits up to {pause:.0?} for a part (under 1.3 s)"
+        ),
     );
 }
 

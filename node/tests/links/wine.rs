@@ -1,17 +1,18 @@
 //! `hamlet.exe` under Wine, which has no ffmpeg. `.ci/wine` sets it up.
 
-use crate::{
-    channel::{CLIP, Live},
+use super::channel::CLIP;
+use crate::support::{
     hosts::Host,
+    live::Live,
     town::{run, wait},
 };
 use std::{env, fs, mem};
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs HAMLET_WINE"]
+#[ignore = "is run by `.ci/wine`"]
 async fn a_channel_on_windows_plays_in_a_browser_and_at_nodes_of_both_systems() {
     let windows = env::var_os("HAMLET_WINE").expect("run `.ci/long windows`");
-    let mut live = Live::on(Host::this()).unwrap();
+    let mut live = Live::on(Host::this());
     let linux = mem::replace(&mut live.town.program, windows.clone().into());
     live.start(&["--keep", "1h"]);
     let obs = live.encoder(&format!(

@@ -1,6 +1,6 @@
 //! Encoders that send, and files that they write.
 
-use crate::town::{text, wait};
+use crate::support::town::{text, wait};
 use std::{
     path::Path,
     process::{Child, Command, Stdio},

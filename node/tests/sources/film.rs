@@ -1,6 +1,7 @@
 //! Video in a temporary file, and what ffmpeg finds in it.
 
-use crate::{encoder::make, town::run};
+use super::encoder::make;
+use crate::support::town::run;
 use futures::TryStreamExt;
 use hamlet_node::ingest::Input;
 use std::{fs, future::ready, process::Command, time::Duration};

@@ -1,12 +1,12 @@
 //! The node's own RTMP server.
 
-use crate::{
+use super::{
     address,
-    encoder::{Encoder, PICTURES, SOUND, X264},
+    encoder::{Encoder, PICTURES, SOUND, X264, make},
     film::Film,
     stage::Stage,
-    tools::tool,
 };
+use crate::support::tools::tool;
 use hamlet_node::ingest::{ffmpeg::Encoding, live::ffmpeg::listen_and_encode};
 use std::{
     io::{Read, Write},
@@ -40,8 +40,8 @@ async fn published(film: &Film, ffmpeg: &str, encoding: Option<Encoding>) -> Fil
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg"]
 async fn h264_and_aac_arrive_unchanged_without_ffmpeg() {
-    let Some(_) = tool("ffmpeg") else { return };
     let film = Film::made(&format!("{PICTURES} {SOUND} -t 3 {X264} -bf 2 -f flv"));
     let got = published(&film, "/nowhere/ffmpeg", None).await;
     let [sent, got] = [film, got].map(|it| {
@@ -60,8 +60,8 @@ async fn h264_and_aac_arrive_unchanged_without_ffmpeg() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg"]
 async fn other_codecs_go_through_ffmpeg() {
-    let Some(_) = tool("ffmpeg") else { return };
     for (codecs, encoding, audio) in [
         ("-c:a mp3", None, "Audio: mp3"),
         ("-c:v flv1", Some(Encoding::default()), "Audio: aac"),
@@ -78,8 +78,9 @@ async fn other_codecs_go_through_ffmpeg() {
 }
 
 #[test]
+#[ignore = "needs ffmpeg"]
 fn an_encoder_is_told_why_it_is_refused_and_replaces_only_one_that_has_stalled() {
-    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let ffmpeg = tool("ffmpeg");
     let (stage, url) = (Stage::begin(), address("rtmp", "/live/key"));
     let publisher = stage.publish(&[&url]);
     publisher.logs("waiting for a publisher");
@@ -97,7 +98,6 @@ fn an_encoder_is_told_why_it_is_refused_and_replaces_only_one_that_has_stalled()
 #[test]
 #[ignore = "takes five minutes"]
 fn audio_and_video_are_in_step_after_two_hours() {
-    let Some(_) = tool("ffmpeg") else { return };
     // Neither track's frames last whole milliseconds. Both change after two hours.
     let video = "color=black:s=32x32:r=30000/1001,negate=enable='gte(t,7200)'";
     let audio = "sine=r=44100,volume=0:enable='lt(t,7200)'";
@@ -134,7 +134,7 @@ fn audio_and_video_are_in_step_after_two_hours() {
             ))
         });
         let words = format!("-readrate 120 -i {} -c copy -f flv", film.0.display());
-        crate::encoder::make("ffmpeg".as_ref(), &words, url.as_ref());
+        make("ffmpeg".as_ref(), &words, url.as_ref());
         let drift_ms = 1e3 * (audio_after_s(&played.join().unwrap()) - sent);
         println!("{options:?}: audio is {drift_ms:.0} ms later than it was sent");
         assert!(drift_ms.abs() <= 50.0);

@@ -1,6 +1,6 @@
 //! A node of its own, whose page tells what arrived, and `hamlet publish` beside it.
 
-use crate::town::{Process, Town, text, wait};
+use crate::support::town::{Process, Town, text, wait};
 use serde_json::Value;
 use std::{
     path::{Path, PathBuf},

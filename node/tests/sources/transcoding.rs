@@ -1,16 +1,14 @@
 //! Transcoding of live sources whose encoder or ffmpeg has trouble.
 
-use crate::{
+use super::{
     encoder::{PICTURES, SOUND, X264},
     film::Film,
     stage::Stage,
-    tools::tool,
 };
+use crate::support::tools::{tool, write_script};
 use futures::{StreamExt, stream};
 use hamlet_node::ingest::{ffmpeg::Encoding, live};
 use std::{
-    fs::{self, Permissions},
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -36,25 +34,25 @@ fn sent(words: &str) -> Vec<u8> {
 /// An ffmpeg that runs this shell command first when it has to transcode.
 fn wrapped(folder: &Path, command: &str) -> PathBuf {
     let path = folder.join("ffmpeg");
-    fs::write(
+    write_script(
         &path,
-        format!("#!/bin/sh\ncase $* in *libx264*) {command};; esac\nexec ffmpeg \"$@\""),
-    )
-    .unwrap();
-    fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
+        &format!("case $* in *libx264*) {command};; esac\nexec ffmpeg \"$@\""),
+    );
     path
 }
 
 #[tokio::test]
+#[ignore = "needs ffmpeg"]
 async fn a_stall_between_keyframes_costs_no_frame() {
-    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let ffmpeg = tool("ffmpeg");
     let got = transcoded(&sent(&format!("{PICTURES} -t 4 {X264} -g 999")), &ffmpeg).await;
     assert_eq!(got.frames("v", "width").len(), 120);
 }
 
 #[tokio::test]
+#[ignore = "needs ffmpeg"]
 async fn a_turned_phone_and_late_audio_are_followed() {
-    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let ffmpeg = tool("ffmpeg");
     let parts = ["-an", "-an -s 180x320", "-s 180x320"]
         .map(|it| sent(&format!("{PICTURES} {SOUND} -t 1.5 {X264} {it}")));
     let got = transcoded(&parts.concat(), &ffmpeg).await;
@@ -66,8 +64,9 @@ async fn a_turned_phone_and_late_audio_are_followed() {
 }
 
 #[tokio::test]
+#[ignore = "needs ffmpeg"]
 async fn slides_become_steady_video() {
-    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let ffmpeg = tool("ffmpeg");
     let got = transcoded(
         &sent(&format!("{PICTURES},fps=0.5 {SOUND} -t 10 {X264}")),
         &ffmpeg,
@@ -77,8 +76,9 @@ async fn slides_become_steady_video() {
 }
 
 #[tokio::test]
+#[ignore = "needs ffmpeg"]
 async fn video_after_slides_gets_its_frame_rate_back_and_time_goes_on() {
-    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let ffmpeg = tool("ffmpeg");
     let source = "-f lavfi -i testsrc2=s=64x64:r=60,select='gt(t,3)+not(mod(n,60))'";
     let got = transcoded(&sent(&format!("{source} -t 9 {X264}")), &ffmpeg).await;
     let times = got.frames("v", "pts_time");
@@ -88,8 +88,9 @@ async fn video_after_slides_gets_its_frame_rate_back_and_time_goes_on() {
 }
 
 #[tokio::test]
+#[ignore = "needs ffmpeg"]
 async fn video_does_not_wait_for_audio_that_is_only_announced() {
-    let Some(ffmpeg) = tool("ffmpeg") else { return };
+    let ffmpeg = tool("ffmpeg");
     let got = transcoded(
         &sent(&format!(
             "{PICTURES} {SOUND} -t 4 {X264} -bsf:a noise=drop=1"
@@ -101,8 +102,8 @@ async fn video_does_not_wait_for_audio_that_is_only_announced() {
 }
 
 #[tokio::test]
+#[ignore = "needs ffmpeg"]
 async fn a_dead_ffmpeg_is_replaced_at_the_next_keyframe() {
-    let Some(_) = tool("ffmpeg") else { return };
     let folder = tempfile::tempdir().unwrap();
     let dies_once = wrapped(folder.path(), "mkdir \"$0.died\" && kill -9 $$");
     let got = transcoded(&sent(&format!("{PICTURES} -t 7 {X264}")), &dies_once).await;
@@ -110,17 +111,18 @@ async fn a_dead_ffmpeg_is_replaced_at_the_next_keyframe() {
 }
 
 #[test]
+#[ignore = "needs ffmpeg"]
 fn only_an_ffmpeg_that_is_too_slow_for_qualities_is_reported() {
     only_a_slow_ffmpeg_is_reported("--qualities=144p");
 }
 
 #[test]
+#[ignore = "needs ffmpeg"]
 fn only_an_ffmpeg_that_is_too_slow_for_a_file_is_reported() {
     only_a_slow_ffmpeg_is_reported("--transcode");
 }
 
 fn only_a_slow_ffmpeg_is_reported(option: &str) {
-    let Some(_) = tool("ffmpeg") else { return };
     let film = Film::made(&format!("{PICTURES} -t 4 {X264} -f mpegts"));
     let stages = [Stage::begin(), Stage::begin()];
     let [slow, fast] = [(0, "set -- -readrate 0.4 \"$@\""), (1, ":")].map(|(at, command)| {

@@ -1,9 +1,7 @@
 //! What people do with topics, and what they do wrong.
 
-use crate::{
-    keepers::{Keepers, lines},
-    town::{Town, run, wait},
-};
+use super::keepers::{Keepers, lines};
+use crate::support::town::{Town, run, wait};
 use serde_json::Value;
 use std::fs;
 

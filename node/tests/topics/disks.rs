@@ -1,11 +1,8 @@
 //! Disk space comes back, and damage is repaired.
 
-use crate::tools::{skip, tool};
-use crate::{
-    keepers::{Keepers, ballast, lines},
-    town::wait,
-};
-use std::{fs, os::unix::fs::MetadataExt, process::Command};
+use super::keepers::{Keepers, ballast, lines};
+use crate::support::{tools::unshare, town::wait};
+use std::{fs, os::unix::fs::MetadataExt};
 
 fn megabytes(net: &Keepers) -> u64 {
     net.file(0).metadata().unwrap().blocks() * 512 / 1_000_000
@@ -81,6 +78,7 @@ fn a_damaged_batch_is_logged_and_fetched_again() {
 }
 
 #[test]
+#[ignore = "needs root"]
 #[cfg(target_os = "linux")]
 fn a_disk_that_fills_up_is_read_and_recovers_by_expiry() {
     let mut net = Keepers::new(1, &["kept", "short --keep 8s"]);
@@ -89,20 +87,11 @@ fn a_disk_that_fills_up_is_read_and_recovers_by_expiry() {
     // Only the file of topics lies on the small disk, in a mount namespace that ends with the node.
     let (file, disk) = (net.file(0), net.town.path("disk"));
     fs::create_dir(&disk).unwrap();
-    let Some(unshare) = tool("unshare") else {
-        return;
-    };
-    if !Command::new(&unshare)
-        .args(["--mount", "true"])
-        .status()
-        .is_ok_and(|status| status.success())
-    {
-        return skip("mount namespaces need root");
-    }
+
     let script = r#"mount -t tmpfs -o size=48m tmpfs "$1" && cp "$2" "$1/file" && mount --bind "$1/file" "$2" && shift 2 && exec "$@""#;
-    let (node, mut command) = (net.town.on(0, &["node"]), Command::new(unshare));
+    let (node, mut command) = (net.town.on(0, &["node"]), unshare("--mount"));
     command
-        .args(["--mount", "sh", "-c", script, "sh"])
+        .args(["sh", "-c", script, "sh"])
         .args([&disk, &file]);
     command
         .arg(node.get_program())

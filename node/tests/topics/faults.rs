@@ -1,9 +1,7 @@
 //! Members that are killed, replaced, out of room, or gone for good.
 
-use crate::{
-    keepers::{Keepers, lines},
-    town::{Peer, text, wait},
-};
+use super::keepers::{Keepers, lines};
+use crate::support::town::{Peer, text, wait};
 use std::{fs, io::Write, process::Stdio};
 
 #[test]

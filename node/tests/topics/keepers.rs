@@ -1,9 +1,7 @@
 //! A closed network whose nodes all run.
 
-use crate::{
-    streams::ask,
-    town::{Process, Town, run, wait},
-};
+use super::streams::ask;
+use crate::support::town::{Process, Town, run, wait};
 use data_encoding::BASE64;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};

@@ -1,6 +1,6 @@
 //! The limits that real clients meet: large records, and many producers and cursors.
 
-use crate::keepers::{Keepers, ballast};
+use super::keepers::{Keepers, ballast};
 use std::fs;
 
 /// So many lines of 1,000,000 bytes that hardly compress.

@@ -1,9 +1,7 @@
 //! Programs between topics.
 
-use crate::{
-    keepers::{Keepers, lines},
-    town::wait,
-};
+use super::keepers::{Keepers, lines};
+use crate::support::town::wait;
 use std::{
     fs,
     io::Write,

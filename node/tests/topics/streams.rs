@@ -1,9 +1,7 @@
 //! What Durable Streams tells of the end of a topic. Its conformance suite runs in `clients/check`.
 
-use crate::{
-    keepers::{Keepers, ballast, lines},
-    town::wait,
-};
+use super::keepers::{Keepers, ballast, lines};
+use crate::support::town::wait;
 use std::{
     fs,
     io::{Read, Write},

@@ -1,8 +1,11 @@
 //! Topics that the release 6464ab9 wrote, and its nodes beside this version's.
 
-use crate::{
+use super::{
     keepers::{Keepers, lines},
     limits::large,
+};
+use crate::support::{
+    tools::hamlet,
     town::{Town, free_ports, wait},
 };
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
@@ -72,12 +75,12 @@ fn record() {
 }
 
 #[test]
-#[ignore = "it needs the program of another version; begin it with `node/tests/upgrade/run 6464ab9`"]
+#[ignore = "is run by `node/tests/upgrade/run 6464ab9`"]
 fn old_members_are_replaced_while_topics_are_written() {
     let mut net = old_network(4);
     let mut count = 3_001;
     for peer in 0..3 {
-        net.town.program = env!("CARGO_BIN_EXE_hamlet").into();
+        net.town.program = hamlet();
         net.restart(peer);
         net.writable(peer);
         // More producers than the old rules remember, for more blocks than lie between two snapshots.

@@ -1,9 +1,7 @@
 //! The folders of every kind of peer, as earlier versions left them: what was stored comes back, and the peers go on.
 
-use crate::{
-    record::{NEWCOMER, PEERS, PORTS, PUBLISHER, WAITING, said, without_words},
-    town::{Process, Town, wait},
-};
+use super::record::{NEWCOMER, PEERS, PORTS, PUBLISHER, WAITING, said, without_words};
+use crate::support::town::{Process, Town, wait};
 use flate2::read::GzDecoder;
 use serde_json::Value;
 use std::{fs::File, path::Path};

@@ -2,7 +2,10 @@
 //!
 //! The other version is the program that HAMLET_OLD names; `run` builds one and begins these tests.
 
-use crate::town::{Process, Town, free_ports, wait};
+use crate::support::{
+    tools::hamlet,
+    town::{Process, Town, free_ports, wait},
+};
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,10 +23,6 @@ const LAST: usize = 1;
 fn old() -> PathBuf {
     let path = env::var_os("HAMLET_OLD").expect("HAMLET_OLD names the `hamlet` of another version");
     fs::canonicalize(path).unwrap()
-}
-
-fn new() -> PathBuf {
-    env!("CARGO_BIN_EXE_hamlet").into()
 }
 
 /// Has a peer's operator write a note.
@@ -103,7 +102,7 @@ fn replace_all(from: &Path, to: &Path) {
     // Whichever member is away, the others decide, and relay more than enough.
     let sizes = ["--g-min", "2", "--g-max", "4", "--n", "8", "--k", "3"];
     // The released version knows no other rules, and no such option.
-    let rules: &[&str] = if from == new() {
+    let rules: &[&str] = if from == hamlet() {
         &["--rules", "0"]
     } else {
         &[]
@@ -167,13 +166,13 @@ fn replace_all(from: &Path, to: &Path) {
 }
 
 #[test]
-#[ignore = "it needs the program of another version; begin it with `node/tests/upgrade/run`"]
+#[ignore = "is run by `node/tests/upgrade/run`"]
 fn old_nodes_are_replaced_by_new_ones() {
-    replace_all(&old(), &new());
+    replace_all(&old(), &hamlet());
 }
 
 #[test]
-#[ignore = "it needs the program of another version; begin it with `node/tests/upgrade/run`"]
+#[ignore = "is run by `node/tests/upgrade/run`"]
 fn new_nodes_are_replaced_by_old_ones() {
-    replace_all(&new(), &old());
+    replace_all(&hamlet(), &old());
 }

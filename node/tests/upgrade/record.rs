@@ -1,11 +1,11 @@
 //! Records what a version stores: the data folders of a small network, what their nodes say, and single records.
 //!
-//! The other tests open what earlier versions recorded. It is recorded by the version itself: copy this folder and
-//! `node/tests/town` into a work tree of it, and run there
+//! The other tests open what earlier versions recorded. It is recorded by the version itself: run this in a
+//! work tree of it:
 //!
-//!     HAMLET_RECORD=FOLDER cargo test --test upgrade -- --ignored record
+//!     HAMLET_RECORD=FOLDER cargo test --workspace --test program -- --ignored upgrade::record::
 
-use crate::town::{Town, run, wait};
+use crate::support::town::{Town, run, wait};
 use hamlet_consensus::{
     Epoch, Terms,
     ed25519::Ed25519Signer,

@@ -639,10 +639,9 @@ mod tests {
 
     /// The process that [`killed_at_any_moment_it_comes_back_with_what_it_said`] runs and kills.
     #[test]
+    #[ignore = "is run by another test"]
     fn child() {
-        let Some(path) = env::var_os("HAMLET_TEST_JOURNAL") else {
-            return;
-        };
+        let path = env::var_os("HAMLET_TEST_JOURNAL").unwrap();
         let (mut journal, mut replica) = start(Path::new(&path), 0).unwrap();
         for number in replica.height() + 1.. {
             submit(&mut journal, &mut replica, format!("{number} "));
@@ -657,7 +656,12 @@ mod tests {
         for round in 0..5 {
             let name = module_path!().split_once("::").unwrap().1;
             let mut child = Command::new(env::current_exe().unwrap())
-                .args([&format!("{name}::child"), "--exact", "--nocapture"])
+                .args([
+                    &format!("{name}::child"),
+                    "--exact",
+                    "--ignored",
+                    "--nocapture",
+                ])
                 .env("HAMLET_TEST_JOURNAL", &path)
                 .stdout(Stdio::piped())
                 .spawn()

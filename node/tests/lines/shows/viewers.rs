@@ -1,12 +1,15 @@
 //! One viewer has a bad line or a busy processor.
 
 use super::{SCORED_S, WARM_UP_S};
-use crate::{
-    hosts::Nat,
+use crate::lines::{
     line::{CABLE, Line, SERVER, WIFI},
     network::Network,
     show::Show,
     tcp,
+};
+use crate::support::{
+    benchmark::target,
+    hosts::Nat,
     wall_clock::{now, sleep_until, window},
 };
 use std::thread;
@@ -14,9 +17,7 @@ use std::thread;
 #[test]
 #[ignore = "takes two minutes"]
 fn a_slow_downlink_gets_part_of_the_video_harms_nobody_and_recovers() {
-    let Some(mut network) = Network::new() else {
-        return;
-    };
+    let mut network = Network::new();
     let show = Show::begin(network.public(SERVER), 6.0);
     let [slow, others @ ..] = [CABLE; 4].map(|line| show.node(network.home(line)));
     let shortage = window(WARM_UP_S, SCORED_S);
@@ -31,20 +32,21 @@ fn a_slow_downlink_gets_part_of_the_video_harms_nobody_and_recovers() {
     slow.site.set(CABLE);
     let recovered = window(5.0, 15.0);
     show.run(&recovered);
-    let after = show.delays(&slow, &recovered);
 
     show.assert_all_play(&others, &(shortage.start..recovered.end));
-    assert!(during.received() >= 0.35, "during the shortage: {during}");
-    assert!(after.on_time() >= 0.99, "after it: {after}");
-    slow.player.assert_decodes();
+    let during = during.received();
+    target(
+        &shortage,
+        during >= 0.35,
+        format!("during the shortage it gets {during:.2} (at least 0.35)"),
+    );
+    show.assert_all_play(&[slow], &recovered);
 }
 
 #[test]
 #[ignore = "takes 90 s"]
 fn a_viewer_on_wifi_without_udp_plays() {
-    let Some(mut network) = Network::new() else {
-        return;
-    };
+    let mut network = Network::new();
     let show = Show::begin(network.public(SERVER), 6.0);
     let node = show.node(network.behind(Nat::TcpOnly, WIFI));
     let scored = window(WARM_UP_S, SCORED_S);
@@ -55,26 +57,29 @@ fn a_viewer_on_wifi_without_udp_plays() {
 #[test]
 #[ignore = "takes 90 s"]
 fn a_viewer_without_udp_or_bbr_gets_what_one_lossy_connection_carries() {
-    let Some(mut network) = Network::new() else {
-        return;
-    };
+    let mut network = Network::new();
     let source = network.public(SERVER);
     tcp::allow_only_cubic(&source.host);
     let show = Show::begin(source, 6.0);
     let node = show.node(network.behind(Nat::TcpOnly, WIFI));
     let scored = window(WARM_UP_S, SCORED_S);
     let streams = show.run(&scored).min(1.0);
-    let delays = show.delays(&node, &scored);
-    assert!(delays.received() >= (0.7 * streams).max(0.3), "{delays}");
-    node.player.assert_decodes();
+    let (received, least) = (
+        show.delays(&node, &scored).received(),
+        (0.7 * streams).max(0.3),
+    );
+    target(
+        &scored,
+        received >= least,
+        format!("it gets {received:.2} (at least {least:.2})"),
+    );
+    node.player.wait_for_video();
 }
 
 #[test]
 #[ignore = "takes 90 s"]
 fn a_viewer_that_is_stopped_most_of_the_time_harms_nobody() {
-    let Some(mut network) = Network::new() else {
-        return;
-    };
+    let mut network = Network::new();
     let show = Show::begin(network.public(CABLE), 6.0);
     let [stopped, others @ ..] = [CABLE; 4].map(|line| show.node(network.home(line)));
     let scored = window(WARM_UP_S, SCORED_S);

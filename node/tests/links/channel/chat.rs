@@ -1,8 +1,9 @@
 //! The streamer's page and the chat, at two nodes.
 
-use super::{MARKUP, live::Live};
-use crate::{
-    ask,
+use super::MARKUP;
+use crate::links::ask;
+use crate::support::{
+    live::Live,
     town::{self, free_ports, wait},
     viewer::{PLAYS, SMALL, Viewer},
 };
@@ -33,10 +34,9 @@ async fn press(page: &mut Viewer, label: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
 async fn a_viewer_at_a_friends_node_chats_and_replays_and_the_streamer_moderates() {
-    let Some(mut live) = Live::new(&[]) else {
-        return;
-    };
+    let mut live = Live::new(&[]);
     let at = format!("127.0.0.1:{}", free_ports(1));
     let _friend = live.town.start(
         "friend",
@@ -86,12 +86,7 @@ async fn a_viewer_at_a_friends_node_chats_and_replays_and_the_streamer_moderates
         assert_eq!(ask(live.at(), method, path).0, 403);
     }
 
-    let mut admin = Viewer::open(
-        &live.chromium,
-        &live.address("studio").replace("/studio", "/admin/"),
-        "",
-    )
-    .await;
+    let mut admin = Viewer::open(&live.address("studio").replace("/studio", "/admin/"), "").await;
     admin.says("trouble", "lacks the right key").await;
     admin.page = admin.browser.open(live.address("admin"), "").await.unwrap();
     submit(&mut admin, &[("name", "Owl"), ("description", MARKUP)]).await;
@@ -103,12 +98,7 @@ async fn a_viewer_at_a_friends_node_chats_and_replays_and_the_streamer_moderates
         "{page}"
     );
 
-    let mut viewer = Viewer::open(
-        &live.chromium,
-        live.address("watch"),
-        &format!("{IMITATES}{SMALL}"),
-    )
-    .await;
+    let mut viewer = Viewer::open(live.address("watch"), &format!("{IMITATES}{SMALL}")).await;
     viewer
         .until(&format!(
             "{PLAYS} && player.state().nodes[0].endsWith('{at}')"

@@ -1,8 +1,13 @@
 //! A crowd of headless tabs at one real node. Each runs the real state machine over a real WebSocket, reads the chat, and asks
 //! what a page asks. Their data channels are queues in this process, and they share the checks of signatures.
 
-use super::live::Live;
-use crate::{hosts::Host, town::run};
+use crate::support::{
+    benchmark::target,
+    hosts::Host,
+    live::Live,
+    town::run,
+    wall_clock::{now, since},
+};
 use data_encoding::BASE64URL_NOPAD;
 use futures::{SinkExt, StreamExt, future::join_all};
 use hamlet_overlay::base::{
@@ -16,24 +21,26 @@ use hamlet_tabs::{
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
-    sync::{Arc, Mutex},
+    fs, mem,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU32, Ordering::Relaxed},
+    },
     time::{Duration, UNIX_EPOCH},
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
-    sync::mpsc::{UnboundedSender, unbounded_channel},
+    sync::{
+        mpsc::{UnboundedSender, unbounded_channel},
+        watch,
+    },
     time::{Instant, sleep, sleep_until},
 };
 use tokio_tungstenite::{
     WebSocketStream, client_async_with_config,
     tungstenite::{Message, protocol::WebSocketConfig},
 };
-
-/// The tabs share two cores with the node, and the system's allocator is slow.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const FILM: &str = "-f lavfi -i testsrc2=s=160x90:r=12:d=8 -c:v libx264 -g 12 -bf 0 -pix_fmt yuv420p -b:v 100k -maxrate 100k -bufsize 50k";
 const DEADLINE_MS: u64 = 1500;
@@ -53,6 +60,11 @@ struct Crowd {
     /// When each segment was cut.
     cuts: Mutex<BTreeSet<u64>>,
     posted: Mutex<Vec<u64>>,
+    /// The tabs that have played a segment, that have read a message, and that were refused or disconnected.
+    playing: AtomicU32,
+    reading: AtomicU32,
+    cut_off: AtomicU32,
+    is_over: watch::Sender<bool>,
 }
 
 impl Verifier for Crowd {
@@ -95,7 +107,7 @@ impl Crowd {
         )
     }
 
-    async fn visit(self: Arc<Self>, mode: Mode, leaves: Instant) -> Score {
+    async fn visit(self: Arc<Self>, mode: Mode) -> Score {
         let arrived_unix_ms = now_ms();
         let entry: Value =
             serde_json::from_str(&self.request("GET /channel.json", "").await).unwrap();
@@ -113,21 +125,26 @@ impl Crowd {
             let mut messages = 0;
             tokio::select! {
                 _ = async { tokio::join!(crowd.read_chat(&query, arrived_unix_ms, &mut messages), crowd.poll(&query)) } => {}
-                () = sleep_until(leaves) => {}
+                () = crowd.end() => {}
             }
             messages
         });
         let mut segments = 0;
-        let _ = tokio::time::timeout_at(
-            leaves,
-            self.play(tab, &path, arrived_unix_ms, &mut segments),
-        )
-        .await;
+        tokio::select! {
+            _ = self.play(tab, &path, arrived_unix_ms, &mut segments) => {
+                self.cut_off.fetch_add(1, Relaxed);
+            }
+            () = self.end() => {}
+        }
         Score {
             arrived_unix_ms,
             segments,
             messages: page.await.unwrap(),
         }
+    }
+
+    async fn end(&self) {
+        self.is_over.subscribe().wait_for(|it| *it).await.unwrap();
     }
 
     async fn poll(&self, query: &str) {
@@ -140,8 +157,12 @@ impl Crowd {
 
     async fn read_chat(&self, query: &str, since: u64, on_time: &mut usize) -> Option<()> {
         let mut socket = self.socket(&format!("/chat.ws{query}")).await?;
+        let mut has_read = false;
         loop {
             let update = socket.next().await?.ok()?.into_text().ok()?;
+            if update.contains("\"text\":") && !mem::replace(&mut has_read, true) {
+                self.reading.fetch_add(1, Relaxed);
+            }
             let posted = update
                 .split("\"text\":\"")
                 .skip(1)
@@ -175,7 +196,7 @@ impl Crowd {
             Instant::now(),
             BTreeMap::<PairId, Option<UnboundedSender<Input>>>::new(),
         );
-        let mut batch = vec![Input::Connected];
+        let (mut batch, mut has_played) = (vec![Input::Connected], false);
         loop {
             // Like a hidden tab, it has no timer, and looks at its deadlines whenever a message comes.
             let now = Time::ZERO + begun.elapsed();
@@ -207,6 +228,9 @@ impl Crowd {
                     }
                     Output::Close(pair) => drop(relayed.remove(&pair)),
                     Output::Play(segment) => {
+                        if !mem::replace(&mut has_played, true) {
+                            self.playing.fetch_add(1, Relaxed);
+                        }
                         let cut = segment.cut_unix_ms;
                         self.cuts.lock().unwrap().insert(cut);
                         *on_time += usize::from(
@@ -251,13 +275,9 @@ fn usage(process: u32) -> (f64, f64) {
 
 /// Tabs arrive evenly, 40 % of them phones, and stay so long after the last. The writers each post after every pause.
 async fn gather(tabs: u32, [arrival_s, stay_s]: [u64; 2], writers: u32, pause: Duration) {
-    let Some(mut live) = Live::on(Host::this()) else {
-        return;
-    };
+    let mut live = Live::on(Host::this());
     rlimit::increase_nofile_limit(u64::MAX).unwrap();
-    if let Some(program) = std::env::var_os("HAMLET_PROGRAM") {
-        live.town.program = program.into();
-    }
+
     let film = live.town.path("film.ts").display().to_string();
     assert_eq!(run(live.encoder(&format!("{FILM} {film}"))).0, 0);
     live.start(&[&film, "--loop", "--chat"]);
@@ -269,7 +289,7 @@ async fn gather(tabs: u32, [arrival_s, stay_s]: [u64; 2], writers: u32, pause: D
         until_unix_ms,
         ..Crowd::default()
     });
-    let leaves = begun + Duration::from_secs(arrival_s + stay_s + 2);
+
     let writers: Vec<_> = (0..writers)
         .map(|it| tokio::spawn(crowd.clone().write_chat(it, pause)))
         .collect();
@@ -281,11 +301,29 @@ async fn gather(tabs: u32, [arrival_s, stay_s]: [u64; 2], writers: u32, pause: D
         } else {
             Mode::Receive
         };
-        visits.push(tokio::spawn(crowd.clone().visit(mode, leaves)));
+        visits.push(tokio::spawn(crowd.clone().visit(mode)));
     }
     let (before_s, _) = usage(node);
     sleep(Duration::from_secs(stay_s)).await;
     let (cpu_s, memory_mb) = usage(node);
+    // What was cut or posted last is still on its way.
+    sleep(Duration::from_secs(2)).await;
+    let measured = since(now() - begun.elapsed().as_secs_f64());
+    let gives_up = Instant::now() + Duration::from_secs(60);
+    loop {
+        let [playing, reading, cut_off] =
+            [&crowd.playing, &crowd.reading, &crowd.cut_off].map(|it| it.load(Relaxed));
+        assert_eq!(cut_off, 0, "tabs were refused or disconnected");
+        if playing == tabs && reading == tabs {
+            break;
+        }
+        assert!(
+            Instant::now() < gives_up,
+            "{playing} play, and {reading} read the chat"
+        );
+        sleep(Duration::from_millis(100)).await;
+    }
+    crowd.is_over.send_replace(true);
     let scores: Vec<Score> = join_all(visits)
         .await
         .into_iter()
@@ -294,11 +332,12 @@ async fn gather(tabs: u32, [arrival_s, stay_s]: [u64; 2], writers: u32, pause: D
     writers.iter().for_each(|it| it.abort());
 
     let share = |all: Vec<u64>, got: fn(&Score) -> usize| {
-        assert!(
-            all.len() as u64 >= stay_s / 2,
-            "missed deadline: only {} came",
-            all.len()
+        let figure = format!(
+            "{} segments or messages come (at least {})",
+            all.len(),
+            stay_s / 2
         );
+        target(&measured, all.len() as u64 >= stay_s / 2, figure);
         let owed = |score: &Score| {
             all.iter()
                 .filter(|at| (score.arrived_unix_ms..until_unix_ms).contains(at))
@@ -316,18 +355,30 @@ async fn gather(tabs: u32, [arrival_s, stay_s]: [u64; 2], writers: u32, pause: D
     );
     let [sent, saved] = ["sent_bytes", "saved_bytes"].map(|it| sent[it].as_f64().unwrap());
     println!(
-        "on time {on_time:.4}; from peers {:.3}; chat within 1 s {chat:.4}; the node: {cores:.2} cores, {memory_mb:.0} MB",
+        "from peers {:.3}; the node needs {memory_mb:.0} MB",
         saved / (saved + sent)
     );
-    assert!(
-        on_time >= 0.999 && chat >= 0.99 && cores < 1.0,
-        "missed deadline"
+    target(
+        &measured,
+        on_time >= 0.999,
+        format!("{on_time:.4} on time (at least 0.999)"),
+    );
+    target(
+        &measured,
+        chat >= 0.99,
+        format!("{chat:.4} of the chat within 1 s (at least 0.99)"),
+    );
+    target(
+        &measured,
+        cores < 1.0,
+        format!("the node takes {cores:.2} cores (under 1)"),
     );
     assert!(memory_mb < 500.0);
 }
 
 #[tokio::test]
-async fn the_viewer_limit_grows_with_the_audience_and_a_flood_of_chat_costs_no_segment() {
+#[ignore = "needs ffmpeg"]
+async fn the_viewer_limit_grows_with_the_audience_and_all_play_beside_a_flood_of_chat() {
     gather(230, [6, 4], 20, Duration::ZERO).await;
 }
 

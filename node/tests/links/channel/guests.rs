@@ -1,8 +1,8 @@
 //! Anybody may join a channel's network, but only the streamer decides who serves its page.
 
-use super::live::Live;
-use crate::{
-    ask,
+use crate::links::ask;
+use crate::support::{
+    live::Live,
     town::{self, wait},
 };
 use serde_json::{Value, json};
@@ -19,9 +19,7 @@ fn other_sites(live: &Live) -> Value {
 
 #[test]
 fn viewers_are_sent_only_to_nodes_that_the_streamer_chose() {
-    let Some(mut live) = Live::new(&["--clip"]) else {
-        return;
-    };
+    let mut live = Live::new(&["--clip"]);
     let [(friend, friend_key), (_guest, guest_key)] = ["friend", "guest"].map(|name| {
         let site = format!("http://{name}.invalid");
         let (node, _) = live.join(name, &["--viewers", "50", "--site", &site]);

@@ -1,8 +1,8 @@
 //! A channel behind a router that maps ports.
 
-use super::Live;
-use crate::{
+use crate::support::{
     hosts::{Host, Internet, Nat},
+    live::Live,
     tools::tool,
     town::{Process, wait},
     viewer::{PLAYS, SMALL, Viewer},
@@ -10,12 +10,12 @@ use crate::{
 use std::{env, fs, process::Command};
 
 /// Starts a channel behind a router that reports this external address. Returns the router's process too.
-fn behind(internet: &mut Internet, router: &Host, external: &str) -> Option<(Live, Process)> {
-    let mut live = Live::on(internet.behind(router, Nat::PortRestricted))?;
-    let mut command = Command::new(tool("python3")?);
+fn behind(internet: &mut Internet, router: &Host, external: &str) -> (Live, Process) {
+    let mut live = Live::on(internet.behind(router, Nat::PortRestricted));
+    let mut command = Command::new(tool("python3"));
     command
         .args(["-c", include_str!("gateway.py"), external])
-        .env("PATH", env::var_os("PATH")?);
+        .env("PATH", env::var_os("PATH").unwrap());
     let gateway = live.town.start("gateway", router.runs(command));
     gateway.logs("listening");
     // As on Windows.
@@ -29,7 +29,7 @@ fn behind(internet: &mut Internet, router: &Host, external: &str) -> Option<(Liv
     )
     .unwrap();
     live.start(&[]);
-    Some((live, gateway))
+    (live, gateway)
 }
 
 fn advises(live: &Live, text: &str) {
@@ -42,17 +42,14 @@ fn advises(live: &Live, text: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root, iproute2, nftables, Python and Chromium"]
 async fn the_web_port_is_mapped_while_the_channel_runs() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
+    let mut internet = Internet::new();
     let router = internet.public();
-    let Some((mut live, _gateway)) = behind(&mut internet, &router, &router.outside) else {
-        return;
-    };
+    let (mut live, _gateway) = behind(&mut internet, &router, &router.outside);
     let link = format!("http://{}:8480/", router.outside);
     advises(&live, &link);
-    let mut viewer = Viewer::on(&internet.public(), &live.chromium, &link, SMALL).await;
+    let mut viewer = Viewer::on(&internet.public(), &link, SMALL).await;
     viewer.until(PLAYS).await;
     let mappings = || {
         router
@@ -72,18 +69,15 @@ async fn the_web_port_is_mapped_while_the_channel_runs() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2, nftables and Python"]
 fn a_second_nat_is_named() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
+    let mut internet = Internet::new();
     for (external, text) in [
         ("100.72.0.9", "forwarding ports will not help"),
         ("192.168.0.9", "behind another NAT"),
     ] {
         let router = internet.public();
-        let Some((live, _gateway)) = behind(&mut internet, &router, external) else {
-            return;
-        };
+        let (live, _gateway) = behind(&mut internet, &router, external);
         advises(&live, text);
         assert!(live.addresses["forwarded"].is_null());
     }

@@ -4,7 +4,6 @@ mod chat;
 mod crowd;
 mod guests;
 mod home;
-mod live;
 mod port;
 mod qualities;
 mod replay;
@@ -13,12 +12,14 @@ mod shows;
 mod studio;
 mod upgrade;
 
-use crate::{
-    ask,
+use super::ask;
+use crate::support::{
+    benchmark::within,
+    hosts::Host,
+    live::Live,
     town::{run, wait},
     viewer::{PLAYS, SMALL, Viewer},
 };
-pub use live::Live;
 use std::{
     fs, thread,
     time::{Duration, Instant},
@@ -28,10 +29,9 @@ const MARKUP: &str = "<img src=x onerror=alert(1)> & \"Grüße\"";
 pub const CLIP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/assets/clip.ts");
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg and Chromium"]
 async fn one_command_gives_a_page_that_lasts_from_one_show_to_the_next() {
-    let Some(mut live) = Live::new(&["--clip", "--title", "First"]) else {
-        return;
-    };
+    let mut live = Live::new(&["--clip", "--title", "First"]);
     let mut viewer = live.playing().await;
     viewer.says("title", "First").await;
     viewer.says("audience", "1 watching").await;
@@ -89,10 +89,9 @@ async fn one_command_gives_a_page_that_lasts_from_one_show_to_the_next() {
 }
 
 #[test]
+#[ignore = "needs ffmpeg"]
 fn an_encoder_takes_over_from_a_file_which_goes_on_afterwards() {
-    let Some(live) = Live::new(&["--clip"]) else {
-        return;
-    };
+    let live = Live::new(&["--clip"]);
     let link = live.ask(&["link"])["link"].take();
     let about = format!(
         "/live.json?ticket={}",
@@ -119,10 +118,8 @@ fn an_encoder_takes_over_from_a_file_which_goes_on_afterwards() {
 }
 
 #[test]
-fn sixty_viewers_at_six_nodes_are_counted_within_ten_seconds() {
-    let Some(live) = Live::new(&["--clip"]) else {
-        return;
-    };
+fn sixty_viewers_at_six_nodes_are_counted() {
+    let live = Live::new(&["--clip"]);
     let nodes: Vec<_> = (1..6)
         .map(|number| live.join(&format!("viewer-{number}"), &[]))
         .collect();
@@ -133,8 +130,8 @@ fn sixty_viewers_at_six_nodes_are_counted_within_ten_seconds() {
         .map(|link| link[7..].split_once("/w#").unwrap())
         .collect();
     let begun = Instant::now();
-    let watch = |at: &str, ticket: &str| {
-        while begun.elapsed() < Duration::from_secs(10) {
+    wait("all nodes to count all viewers", || {
+        let counts = |(at, ticket): &(&str, &str)| {
             for player in 0..10 {
                 ask(
                     at,
@@ -142,29 +139,31 @@ fn sixty_viewers_at_six_nodes_are_counted_within_ten_seconds() {
                     &format!("/live.mp4?after=0.0&player={player}&ticket={ticket}"),
                 );
             }
-            thread::sleep(Duration::from_secs(1));
+            let about = ask(at, "GET", &format!("/live.json?ticket={ticket}")).1;
+            about.contains("\"audience\":60")
+        };
+        let counted = thread::scope(|scope| {
+            let nodes: Vec<_> = links
+                .iter()
+                .map(|link| scope.spawn(move || counts(link)))
+                .collect();
+            nodes.into_iter().all(|node| node.join().unwrap())
+        });
+        if !counted {
+            thread::sleep(Duration::from_millis(500));
         }
-        let about = ask(at, "GET", &format!("/live.json?ticket={ticket}")).1;
-        assert!(
-            about.contains("\"audience\":60"),
-            "missed deadline: {about}"
-        );
-    };
-    thread::scope(|scope| {
-        for (at, ticket) in links {
-            scope.spawn(move || watch(at, ticket));
-        }
+        counted.then_some(())
     });
+    within(Duration::from_secs(10), begun.elapsed(), "all are counted");
     wait("them to have left", || {
         (live.ask(&["channel"])["audience"] == 0).then_some(())
     });
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg and Chromium"]
 async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_seat() {
-    let Some(mut live) = Live::on(crate::hosts::Host::this()) else {
-        return;
-    };
+    let mut live = Live::on(Host::this());
     let [plain, phone, radio] =
         ["plain.mp4", "phone.mp4", "radio.mp3"].map(|it| live.town.path(it).display().to_string());
     for words in [
@@ -182,7 +181,9 @@ async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_seat() {
 
     live.start(&[&phone, "--loop"]);
     let link = live.ask(&["link", "--viewers", "1"])["link"].take();
-    let mut viewer = Viewer::open(&live.chromium, link.as_str().unwrap(), SMALL).await;
+    let seat = "sessionStorage.getItem('hamlet-player')";
+    let early = format!("window.kept = {seat}; {SMALL}");
+    let mut viewer = Viewer::open(link.as_str().unwrap(), &early).await;
     viewer
         .until("video.videoWidth === 90 && video.videoHeight === 160")
         .await;
@@ -192,7 +193,17 @@ async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_seat() {
     let first = viewer
         .until("!window.old && player.state().first_picture_ms")
         .await;
-    assert!(first.as_u64() < Some(3000), "missed deadline: {first}");
+    let first = Duration::from_millis(first.as_u64().unwrap());
+    within(
+        Duration::from_secs(3),
+        first,
+        "a reloaded page's first frame",
+    );
+    // It has taken over the seat, and not waited until that was free.
+    let seats = format!("(dispatchEvent(new Event('pagehide')), [window.kept, {seat}])");
+    let seats = viewer.until(&seats).await;
+    assert!(seats[0].is_string() && seats[0] == seats[1], "{seats}");
+    viewer.until("!location.reload()").await;
 
     live.start(&[&phone, "--loop", "--qualities", "144p"]);
     let mut scaled = live.playing().await;

@@ -1,7 +1,9 @@
 //! The channel's public port, as players and reverse proxies use it.
 
-use super::live::Live;
-use crate::town::{text, wait};
+use crate::support::{
+    live::Live,
+    town::{text, wait},
+};
 use std::{
     io::{Read, Write},
     net::TcpStream,
@@ -32,10 +34,9 @@ fn values<'a>(text: &'a str, name: &str) -> Vec<&'a str> {
 }
 
 #[test]
+#[ignore = "needs ffmpeg"]
 fn the_public_playlist_has_sizes_peak_rates_and_one_numbering() {
-    let Some(live) = Live::new(&["--clip", "--qualities", "180p=2Mbit,144p"]) else {
-        return;
-    };
+    let live = Live::new(&["--clip", "--qualities", "180p=2Mbit,144p"]);
     assert!(get(&live, 1, "").contains(live.address("playlist")));
     let master = get(&live, 1, "hls/live.m3u8");
     assert_eq!(values(&master, "RESOLUTION="), ["320x180", "256x144"]);
@@ -71,9 +72,7 @@ fn the_public_playlist_has_sizes_peak_rates_and_one_numbering() {
 #[test]
 fn behind_a_trusted_proxy_viewers_count_by_their_own_addresses() {
     let site = "https://www.example.org/tv/";
-    let Some(live) = Live::new(&["--clip", "--site", site, "--trusted-proxy", "127.0.0.1"]) else {
-        return;
-    };
+    let live = Live::new(&["--clip", "--site", site, "--trusted-proxy", "127.0.0.1"]);
     assert_eq!(live.address("watch"), site);
     get(&live, 1, "");
     assert_eq!(live.ask(&["channel"])["reached_from_outside"], true);
@@ -93,9 +92,7 @@ fn behind_a_trusted_proxy_viewers_count_by_their_own_addresses() {
 
 #[test]
 fn the_pages_files_keep_to_the_upload_limit_and_are_cached() {
-    let Some(live) = Live::new(&["--upload-limit", "1Mbit"]) else {
-        return;
-    };
+    let live = Live::new(&["--upload-limit", "1Mbit"]);
     let begun = Instant::now();
     let file = forwarded(&live, 1, "tab/verifier.wasm", "Accept: */*");
     assert!(file.len() > 400_000 && begun.elapsed() > Duration::from_secs(2));

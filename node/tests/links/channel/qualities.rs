@@ -1,11 +1,13 @@
 //! Qualities, and lines that are too slow for the best.
 
-use super::live::Live;
-use crate::{
-    ask,
+use crate::links::ask;
+use crate::support::{
+    benchmark::{target, within},
     hosts::{Host, Internet},
+    live::Live,
     town::run,
     viewer::{PLAYS, Viewer},
+    wall_clock::window,
 };
 use std::time::{Duration, Instant};
 
@@ -33,21 +35,22 @@ fn film(live: &Live) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg and Chromium"]
 async fn a_tab_fetches_only_the_quality_that_it_plays_and_others_play_the_first() {
-    let Some(mut live) = Live::on(Host::this()) else {
-        return;
-    };
+    let mut live = Live::on(Host::this());
     live.start(&[&film(&live), "--loop", "--qualities", "240p=1Mbit,144p"]);
     let mut viewer = live.playing().await;
     viewer.until("video.videoHeight === 240").await;
     viewer.choose("quality", "144").await;
     viewer.until("video.videoHeight === 144").await;
+    let begun = Instant::now();
     let before = viewer.state().await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     let after = viewer.state().await;
     let [before, bytes] =
         [&before, &after].map(|it| it["sharing"]["from_node_bytes"].as_u64().unwrap());
-    assert!((bytes - before) * 8 / 3 < 500_000, "{after}");
+    let bits_per_s = (bytes - before) as f64 * 8.0 / begun.elapsed().as_secs_f64();
+    assert!(bits_per_s < 500e3, "{after}");
     assert!(after["verified"] == true && after["errors"] == 0, "{after}");
     viewer.choose("quality", "1").await;
     viewer
@@ -77,23 +80,25 @@ async fn a_tab_fetches_only_the_quality_that_it_plays_and_others_play_the_first(
     assert!(code == 0 && frames.contains("192x144"), "{error}");
 }
 
-/// The share of this time in which the video moves.
-async fn moving(viewer: &mut Viewer, seconds: u64) -> f64 {
+/// The target is that the video moves for this share of the next minute.
+async fn moves(viewer: &mut Viewer, least: f64, how: &str) {
+    let minute = window(0.0, 60.0);
     viewer.until("(seen.moving = 0, true)").await;
-    tokio::time::sleep(Duration::from_secs(seconds)).await;
-    viewer.until("[seen.moving]").await[0].as_f64().unwrap() / 1000.0 / seconds as f64
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    let share = viewer.until("[seen.moving]").await[0].as_f64().unwrap() / 60e3;
+    target(
+        &minute,
+        share >= least,
+        format!("{how} video moves for {share:.3} of the time (at least {least})"),
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes three minutes"]
 async fn video_moves_on_a_slow_line_and_returns_to_the_best_quality_with_it() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
+    let mut internet = Internet::new();
     let (source, home) = (internet.public(), internet.public());
-    let Some(mut live) = Live::on(source.clone()) else {
-        return;
-    };
+    let mut live = Live::on(source.clone());
     let line = |rate: &str| {
         source.sh(&format!(
             "tc qdisc replace dev wan root tbf rate {rate} burst 8k latency 300ms"
@@ -101,19 +106,19 @@ async fn video_moves_on_a_slow_line_and_returns_to_the_best_quality_with_it() {
     };
     let film = film(&live);
     live.start(&[&film, "--loop", "--qualities", "240p=900kbit,144p=300kbit"]);
-    let mut viewer = Viewer::on(&home, &live.chromium, live.address("watch"), MOVING).await;
+    let mut viewer = Viewer::on(&home, live.address("watch"), MOVING).await;
     viewer.until("video.videoHeight === 240").await;
     line("800kbit");
-    let share = moving(&mut viewer, 60).await;
-    let state = viewer.state().await;
+    moves(&mut viewer, 0.98, "with qualities").await;
+    viewer.until("video.videoHeight !== 240").await;
     line("20mbit");
     let recovered = Instant::now();
     viewer.until("video.videoHeight === 240").await;
-    let recovered = recovered.elapsed();
-    println!(
-        "with qualities it moves {share:.3} of the time, and has the best again after {recovered:.1?}\n{state}"
+    within(
+        Duration::from_secs(15),
+        recovered.elapsed(),
+        "the best quality is back",
     );
-    assert!(share >= 0.98 && recovered <= Duration::from_secs(15));
     assert_eq!(live.ask(&["channel"])["reached_from_outside"], true);
 
     live.start(&[&film, "--loop"]);
@@ -123,9 +128,7 @@ async fn video_moves_on_a_slow_line_and_returns_to_the_best_quality_with_it() {
         ))
         .await;
     line("800kbit");
-    let share = moving(&mut viewer, 60).await;
-    println!("with one quality it moves {share:.3} of the time");
+    moves(&mut viewer, 0.5, "with one quality").await;
     viewer.says("says", "slower than the stream").await;
     viewer.says("time", "slower than the stream").await;
-    assert!(share >= 0.5);
 }

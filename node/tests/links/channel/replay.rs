@@ -1,7 +1,6 @@
 //! Pausing, rewinding and replaying.
 
-use super::live::Live;
-use crate::{town::wait, viewer::Viewer};
+use crate::support::{benchmark::within, live::Live, town::wait, viewer::Viewer};
 use hamlet_consensus::wire;
 use hamlet_node::data::{Folder, SecretKey};
 use hamlet_overlay::base::{
@@ -74,10 +73,9 @@ async fn time(viewer: &mut Viewer, once: &str) -> f64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
 async fn a_viewer_pauses_returns_to_live_and_replays_an_hour_after_the_show() {
-    let Some(mut live) = Live::new(&["--clip", "--keep", "2h"]) else {
-        return;
-    };
+    let mut live = Live::new(&["--clip", "--keep", "2h"]);
     let mut viewer = live.playing().await;
     viewer.until(KEPT).await;
     viewer.click("play").await;
@@ -124,8 +122,11 @@ async fn a_viewer_pauses_returns_to_live_and_replays_an_hour_after_the_show() {
                 video.requestVideoFrameCallback(now => resolve(now - begun)) }})"
         );
         let ms = viewer.until(&seek).await.as_f64().unwrap();
-        println!("a frame after {ms:.0} ms");
-        assert!(ms < 1000.0, "missed deadline: {ms} ms");
+        within(
+            Duration::from_secs(1),
+            Duration::from_secs_f64(ms.max(0.0) / 1e3),
+            "a seek shows a frame",
+        );
         assert!((time(&mut viewer, REPLAYS).await - wanted).abs() < 2000.0);
     }
 

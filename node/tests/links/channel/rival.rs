@@ -1,7 +1,7 @@
 //! A channel beside the low-latency HLS of MediaMTX.
 
-use super::live::{DELAY_MS, Live};
-use crate::{
+use crate::support::{
+    live::{DELAY_MS, Live},
     tools::tool,
     town::{free_ports, wait},
     viewer::Viewer,
@@ -20,9 +20,9 @@ const FIRST_FRAME: &str = "addEventListener('loadstart', ({ target }) => {
 }, true)";
 
 /// The medians of five visits to a page: the time to the first frame, and from the camera to the screen, in milliseconds.
-async fn measure(live: &Live, page: &str) -> [u64; 2] {
+async fn measure(page: &str) -> [u64; 2] {
     let mut figures = [Vec::new(), Vec::new()];
-    let mut viewer = Viewer::open(&live.chromium, "about:blank", "").await;
+    let mut viewer = Viewer::open("about:blank", "").await;
     for _ in 0..5 {
         sleep(Duration::from_millis(1300)).await;
         viewer.page = viewer.browser.open(page, FIRST_FRAME).await.unwrap();
@@ -40,9 +40,8 @@ async fn measure(live: &Live, page: &str) -> [u64; 2] {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes three minutes"]
 async fn benchmark_of_first_frame_and_delay_beside_mediamtx() {
-    let (Some(mediamtx), Some(live)) = (tool("mediamtx"), Live::new(&[])) else {
-        return;
-    };
+    let mediamtx = tool("mediamtx");
+    let live = Live::new(&[]);
     let (rtmp, settings) = (free_ports(2), live.town.path("mediamtx.yml"));
     let hls = rtmp + 1;
     let text = format!(
@@ -62,8 +61,8 @@ async fn benchmark_of_first_frame_and_delay_beside_mediamtx() {
     let _obs = live.town.start("obs", obs);
     sleep(Duration::from_secs(12)).await;
 
-    let hamlet = measure(&live, live.address("watch")).await;
-    let rival = measure(&live, &format!("http://127.0.0.1:{hls}/live/show/")).await;
+    let hamlet = measure(live.address("watch")).await;
+    let rival = measure(&format!("http://127.0.0.1:{hls}/live/show/")).await;
     for (name, [first_ms, delay_ms]) in [("Hamlet", hamlet), ("MediaMTX", rival)] {
         println!(
             "{name}: first frame after {first_ms} ms; {delay_ms} ms from the camera to the screen"

@@ -1,7 +1,7 @@
 //! `hamlet shows`
 
-use super::live::Live;
-use crate::{
+use crate::support::{
+    live::Live,
     tools::tool,
     town::{run, wait},
 };
@@ -18,7 +18,7 @@ pub fn export(live: &Live, number: &str, name: &str) -> String {
 
 /// The time and one more entry of each frame that ffprobe decodes from this filter graph, without any complaint.
 fn probe(graph: &str, entry: &str) -> Vec<(f64, f64)> {
-    let mut ffprobe = Command::new(tool("ffprobe").unwrap());
+    let mut ffprobe = Command::new(tool("ffprobe"));
     ffprobe.args([
         "-v",
         "error",
@@ -53,7 +53,7 @@ fn onsets(values: &[(f64, f64)], level: f64) -> Vec<f64> {
 
 /// The width of each frame in a file.
 pub fn widths(file: &str) -> Vec<u32> {
-    let mut ffprobe = Command::new(tool("ffprobe").unwrap());
+    let mut ffprobe = Command::new(tool("ffprobe"));
     ffprobe.args([
         "-select_streams",
         "v",
@@ -71,10 +71,9 @@ pub fn widths(file: &str) -> Vec<u32> {
 }
 
 #[test]
+#[ignore = "needs ffmpeg"]
 fn an_export_has_every_frame_in_step_with_its_sound_after_a_crash_and_an_encoders_return() {
-    let Some(mut live) = Live::new(&["--keep-shows", "2", "--title", "Friday"]) else {
-        return;
-    };
+    let mut live = Live::new(&["--keep-shows", "2", "--title", "Friday"]);
     // It flashes and beeps once a second.
     let encoder = |live: &Live, size: &str, seconds: u32, hz: u32| {
         let now = "between(mod(t,1),0.48,0.63)";

@@ -1,10 +1,12 @@
 //! Going live from a browser.
 
-use super::live::{DELAY_MS, Live};
-use crate::{
-    ask,
+use crate::links::ask;
+use crate::support::{
+    benchmark::target,
     hosts::Internet,
+    live::{DELAY_MS, Live},
     viewer::{PLAYS, SMALL, Viewer},
+    wall_clock::{now, since},
 };
 use std::{fs, time::Duration};
 
@@ -39,11 +41,12 @@ async fn go_live(publisher: &mut Viewer) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_camera_reaches_a_browser_through_two_nodes_within_two_seconds() {
-    let Some(live) = Live::new(&[]) else { return };
+#[ignore = "needs ffmpeg and Chromium"]
+async fn a_camera_reaches_a_browser_through_two_nodes() {
+    let live = Live::new(&[]);
     let (studio, early) = (live.address("studio"), format!("{SMALL}; {CAMERA}"));
     let (_node, link) = live.join("viewer", &[]);
-    let mut publisher = Viewer::open(&live.chromium, &format!("{studio}0"), &early).await;
+    let mut publisher = Viewer::open(&format!("{studio}0"), &early).await;
     go_live(&mut publisher).await;
     publisher.says("says", "does not allow publishing").await;
     assert_eq!(live.ask(&["channel"])["live"], false);
@@ -56,13 +59,17 @@ async fn a_camera_reaches_a_browser_through_two_nodes_within_two_seconds() {
     publisher.page = publisher.browser.open(studio, &early).await.unwrap();
     go_live(&mut publisher).await;
     publisher.says("time", "Live").await;
-    let mut viewer = Viewer::open(&live.chromium, &link, SMALL).await;
+    let mut viewer = Viewer::open(&link, SMALL).await;
     viewer
         .until(&format!("{PLAYS} && player.state().behind_ms < 1400"))
         .await;
+    let begun = now();
     let delay_ms = viewer.until(DELAY_MS).await.as_u64().unwrap();
-    println!("from the camera to the screen: {delay_ms} ms");
-    assert!(delay_ms <= 2000, "missed deadline");
+    target(
+        &since(begun),
+        delay_ms <= 2000,
+        format!("{delay_ms} ms from the camera to the screen (at most 2000)"),
+    );
     assert!(
         viewer.state().await["codecs"]
             .as_str()
@@ -76,23 +83,18 @@ async fn a_camera_reaches_a_browser_through_two_nodes_within_two_seconds() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes a minute"]
 async fn another_host_needs_https_and_lowers_its_rate_on_a_slow_uplink() {
-    let Some(mut internet) = Internet::new() else {
-        return;
-    };
+    let mut internet = Internet::new();
     let (source, home) = (internet.public(), internet.public());
-    let Some(mut live) = Live::on(source.clone()) else {
-        return;
-    };
+    let mut live = Live::on(source.clone());
     live.start(&[]);
     let plain = live.address("studio").replace("localhost", &source.outside);
-    Viewer::on(&home, &live.chromium, &plain, "")
+    Viewer::on(&home, &plain, "")
         .await
         .says("says", "only to HTTPS pages")
         .await;
 
     let issued = rcgen::generate_simple_self_signed([source.outside.clone()]).unwrap();
-    let [certificate, key, chromium] =
-        ["cert.pem", "key.pem", "chromium"].map(|it| live.town.path(it));
+    let [certificate, key] = ["cert.pem", "key.pem"].map(|it| live.town.path(it));
     fs::write(&certificate, issued.cert.pem()).unwrap();
     fs::write(&key, issued.key_pair.serialize_pem()).unwrap();
     let words = [
@@ -102,32 +104,22 @@ async fn another_host_needs_https_and_lowers_its_rate_on_a_slow_uplink() {
         key.to_str().unwrap(),
     ];
     live.start(&words);
-    fs::write(
-        &chromium,
-        format!(
-            "#!/bin/sh\nexec {:?} --ignore-certificate-errors \"$@\"",
-            live.chromium
-        ),
-    )
-    .unwrap();
-    fs::set_permissions(
-        &chromium,
-        std::os::unix::fs::PermissionsExt::from_mode(0o755),
-    )
-    .unwrap();
+
     home.sh("tc qdisc add dev wan root tbf rate 600kbit burst 8k latency 300ms");
     let early = format!("window.noisy = true; {SMALL}; {CAMERA}");
-    let mut publisher = Viewer::on(&home, &chromium, live.address("studio"), &early).await;
+    let mut publisher = Viewer::trusting(&home, live.address("studio"), &early).await;
     go_live(&mut publisher).await;
     publisher.says("time", "your uplink is slow").await;
     tokio::time::sleep(Duration::from_secs(20)).await;
-    let mut viewer = Viewer::on(&source, &chromium, live.address("watch"), SMALL).await;
+    let mut viewer = Viewer::trusting(&source, live.address("watch"), SMALL).await;
     viewer.until(PLAYS).await;
+    let begun = now();
     tokio::time::sleep(Duration::from_secs(10)).await;
     let delay_ms = viewer.until(DELAY_MS).await.as_u64().unwrap();
-    println!(
-        "{delay_ms} ms at {}",
-        publisher.until("time.textContent").await
+    let rate = publisher.until("time.textContent").await;
+    target(
+        &since(begun),
+        delay_ms <= 3500,
+        format!("{delay_ms} ms (at most 3500) at {rate}"),
     );
-    assert!(delay_ms <= 3500);
 }

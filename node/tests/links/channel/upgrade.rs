@@ -1,45 +1,145 @@
-//! A channel's folder as a release wrote it; `tests/upgrade/record-channel` says how.
+//! The folders of channels as releases wrote them; `tests/upgrade/README.md` says how.
 
 use super::{
     CLIP,
-    live::Live,
     shows::{export, widths},
 };
-use crate::{
+use crate::support::{
     hosts::Host,
-    town::{Town, wait},
+    live::Live,
+    town::{Town, text, wait},
     viewer::PLAYS,
 };
 use flate2::read::GzDecoder;
-use serde_json::Value;
-use std::fs;
+use serde_json::{Value, json};
+use std::{
+    fs,
+    io::{Read, Write},
+    net::TcpStream,
+};
 use tar::Archive;
 
-/// Its genesis names the first of its ports.
-const PORTS: u16 = 9_790;
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_released_channel_keeps_its_addresses_title_roster_and_video() {
-    let Some(mut live) = Live::on(Host::this()) else {
-        return;
-    };
-    live.town = Town::at(PORTS, 1);
-    let packed = include_bytes!("../../upgrade/50a57a4/channel.tar.gz");
+/// Unpacks a channel whose genesis names the first of these ports. Returns it, and the JSON files of these names beside it.
+fn unpack<const N: usize>(packed: &[u8], ports: u16, names: [&str; N]) -> (Live, [Value; N]) {
+    let mut live = Live::on(Host::this());
+    live.town = Town::at(ports, 1);
     let folder = live.town.path("town");
-    Archive::new(GzDecoder::new(&packed[..]))
+    Archive::new(GzDecoder::new(packed))
         .unpack(&folder)
         .unwrap();
     fs::rename(folder.join("channel"), live.town.peer(0)).unwrap();
-    let [addresses, amended]: [Value; 2] = ["addresses.json", "amended.json"]
-        .map(|it| serde_json::from_slice(&fs::read(folder.join(it)).unwrap()).unwrap());
+    let read = |name| serde_json::from_slice(&fs::read(folder.join(name)).unwrap()).unwrap();
+    (live, names.map(read))
+}
+
+/// Checks that all of `before` is in `now`, where objects may have more fields.
+#[track_caller]
+fn assert_kept(now: &Value, before: &Value) {
+    match (now, before) {
+        (_, Value::Object(fields)) => fields
+            .iter()
+            .for_each(|(name, it)| assert_kept(&now[name], it)),
+        (Value::Array(now), Value::Array(before)) if now.len() == before.len() => {
+            now.iter()
+                .zip(before)
+                .for_each(|(now, it)| assert_kept(now, it));
+        }
+        _ => assert_eq!(now, before),
+    }
+}
+
+/// The body of the answer to a request with one more header.
+fn request(live: &Live, line: &str, header: &str, body: &str) -> Vec<u8> {
+    let mut socket = TcpStream::connect(live.at()).unwrap();
+    let length = body.len();
+    write!(
+        socket,
+        "{line} HTTP/1.0\r\n{header}\r\nContent-Length: {length}\r\n\r\n{body}"
+    )
+    .unwrap();
+    let mut answer = Vec::new();
+    socket.read_to_end(&mut answer).unwrap();
+    let head = answer.windows(4).position(|it| it == b"\r\n\r\n");
+    answer.split_off(head.unwrap() + 4)
+}
+
+#[test]
+fn a_released_channel_keeps_its_settings_shows_profile_and_bans() {
+    let packed = include_bytes!("../../upgrade/7cd4bc3/shows.tar.gz");
+    let (mut live, [addresses, admin, mut shows]) = unpack(
+        packed,
+        9_795,
+        ["addresses.json", "admin.json", "shows.json"],
+    );
+    // The release too hides the sound check once it is over.
+    shows[0]["public"] = false.into();
+    assert_kept(&live.ask(&["shows"]), &shows);
+    for show in shows.as_array().unwrap() {
+        let stored = fs::read(export(
+            &live,
+            &show["number"].to_string(),
+            &format!("{}.ts", show["number"]),
+        ))
+        .unwrap();
+        assert!(
+            stored.len() as u64 > show["bytes"].as_u64().unwrap() / 2,
+            "{show}"
+        );
+    }
+
+    // Chat and recording are on by `[live]`.
+    live.start(&["--trusted-proxy", "127.0.0.1"]);
+    assert_kept(&live.addresses, &addresses);
+    let key = format!(
+        "x-hamlet-key: {}",
+        live.address("admin").split_once('#').unwrap().1
+    );
+    let get = |path: &str| request(&live, &format!("GET /{path}"), &key, "");
+    let now: Value = serde_json::from_slice(&get("admin.json")).unwrap();
+    for part in [
+        "/title",
+        "/profile",
+        "/picture",
+        "/chat",
+        "/bans",
+        "/history/rules/slow_s",
+    ] {
+        assert_kept(now.pointer(part).unwrap(), admin.pointer(part).unwrap());
+    }
+    assert_kept(&now["shows"], &shows);
+    assert_eq!(
+        get("picture"),
+        fs::read(live.town.path("town/picture.png")).unwrap()
+    );
+    let about: Value = serde_json::from_slice(&get("about.json")).unwrap();
+    assert_kept(
+        &about["shows"],
+        &json!([{ "title": "Plain" }, { "title": "Pinned" }]),
+    );
+    for (token, host, is_banned) in [("troll", 1, true), ("new", 9, true), ("new", 1, false)] {
+        let post = json!({ "token": token, "name": "Ann", "text": "hello" }).to_string();
+        let from = format!("X-Forwarded-For: 203.0.113.{host}");
+        let answer = text(&request(&live, "POST /chat", &from, &post));
+        assert_eq!(
+            answer.contains("banned"),
+            is_banned,
+            "{token} at {host}: {answer}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg and Chromium"]
+async fn a_released_channel_keeps_its_addresses_title_roster_and_video() {
+    let packed = include_bytes!("../../upgrade/50a57a4/channel.tar.gz");
+    let (mut live, [addresses, amended]) =
+        unpack(packed, 9_790, ["addresses.json", "amended.json"]);
 
     let [mp4, ts] = ["old.mp4", "old.ts"].map(|it| widths(&export(&live, "1", it)));
     assert!(mp4.len() > 40 && mp4 == ts, "{mp4:?} {ts:?}");
 
     live.start(&["--keep", "1GB"]);
-    for (name, address) in addresses.as_object().unwrap() {
-        assert_eq!(live.addresses[name], *address);
-    }
+    assert_kept(&live.addresses, &addresses);
     let status = wait("its term", || {
         Some(live.ask(&["status"])).filter(|it| it["term"].is_object())
     });

@@ -1,10 +1,12 @@
 //! Firefox beside Chromium.
 
-use super::show::{Show, from_peers};
-use crate::{
+use super::show::{Show, from_peers, playing};
+use crate::support::{
+    benchmark::target,
     tools::tool,
     town::{free_ports, wait},
     viewer::{PLAYS, SMALL},
+    wall_clock::{now, since},
 };
 use serde_json::{Value, json};
 use std::{
@@ -50,9 +52,8 @@ impl Marionette {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes a minute"]
 async fn firefox_and_chromium_feed_each_other() {
-    let (Some(firefox), Some(show)) = (tool("firefox-esr"), Show::new()) else {
-        return;
-    };
+    let firefox = tool("firefox-esr");
+    let show = Show::new();
     let (link, profile, port) = (show.link(&[]), show.town.path("firefox"), free_ports(1));
     fs::create_dir(&profile).unwrap();
     let preferences = format!("user_pref('marionette.port', {port});");
@@ -69,16 +70,26 @@ async fn firefox_and_chromium_feed_each_other() {
     wait("video in Firefox", || {
         (firefox.evaluate(PLAYS) == true).then_some(())
     });
-    let mut chromium = show.playing(&link, SMALL).await;
+    let mut chromium = playing(&link, SMALL).await;
     chromium.until("player.state().sharing.relays >= 4").await;
 
+    let begun = now();
     let before = [chromium.state().await, firefox.evaluate("player.state()")];
     tokio::time::sleep(Duration::from_secs(30)).await;
     let after = [chromium.state().await, firefox.evaluate("player.state()")];
     for (before, after) in before.into_iter().zip(after) {
         println!("{after}");
         assert!(after["verified"] == true && after["errors"] == 0);
-        assert!(after["frames"].as_u64().unwrap() > before["frames"].as_u64().unwrap() + 400);
-        assert!(from_peers(&[before], &[after]) >= 0.3);
+        let [from, to] = [&before, &after].map(|it| it["frames"].as_u64().unwrap());
+        let (frames, share) = (to - from, from_peers(&[before], &[after]));
+        assert!(
+            frames > 0 && share > 0.0,
+            "{frames} frames, {share} from peers"
+        );
+        target(
+            &since(begun),
+            frames > 400 && share >= 0.3,
+            format!("{frames} frames (over 400), and {share:.2} from peers (at least 0.3)"),
+        );
     }
 }

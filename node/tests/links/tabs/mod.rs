@@ -5,20 +5,24 @@ mod homes;
 mod rival;
 mod show;
 
-use crate::{
+use crate::support::{
+    benchmark::{target, within},
     town::wait,
     viewer::{SMALL, Viewer},
+    wall_clock::{now, since},
 };
-use show::{FAULTS, Show, from_peers, states};
-use std::time::Duration;
+use show::{FAULTS, Show, from_peers, playing, states};
+
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg and Chromium"]
 async fn two_tabs_feed_each_other_until_one_pollutes_or_opts_out() {
-    let Some(show) = Show::new() else { return };
+    let show = Show::new();
     let link = show.link(&[]);
-    let mut honest = show.playing(&link, "").await;
-    let mut other = show.playing(&link, FAULTS).await;
+    let mut honest = playing(&link, "").await;
+    let mut other = playing(&link, FAULTS).await;
     wait("half from peers", || {
         (show.tabs()["from_peers_ratio"] == 0.5).then_some(())
     });
@@ -51,8 +55,9 @@ async fn two_tabs_feed_each_other_until_one_pollutes_or_opts_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg and Chromium"]
 async fn the_page_says_when_it_cannot_verify_and_shows_no_other_source() {
-    let Some(show) = Show::new() else { return };
+    let show = Show::new();
     let link = show.link(&[]);
     let (old_link, suffix) = link.rsplit_once('.').unwrap();
     let no_socket = "WebSocket = class extends WebSocket { constructor() { super(`ws://${location.host}/w`); } }";
@@ -75,11 +80,11 @@ async fn the_page_says_when_it_cannot_verify_and_shows_no_other_source() {
             "signature. It comes through the server only",
         ),
     ] {
-        show.playing(link, early).await.says("sharing", text).await;
+        playing(link, early).await.says("sharing", text).await;
     }
 
     let of_another_source = format!("{old_link}.{}AAAAAAAAAAAA{}", &suffix[..4], &suffix[16..]);
-    let mut viewer = show.open(&of_another_source, "").await;
+    let mut viewer = Viewer::open(&of_another_source, "").await;
     viewer.says("says", "has not signed").await;
     assert_eq!(viewer.state().await["frames"], 0);
 }
@@ -87,15 +92,16 @@ async fn the_page_says_when_it_cannot_verify_and_shows_no_other_source() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes two minutes"]
 async fn six_tabs_carry_the_stream_while_one_pollutes_one_falls_silent_and_one_closes() {
-    let Some(show) = Show::new() else { return };
+    let show = Show::new();
     let link = show.link(&[]);
     let mut viewers = Vec::new();
     for _ in 0..6 {
-        viewers.push(show.playing(&link, FAULTS).await);
+        viewers.push(playing(&link, FAULTS).await);
     }
     // Those who come first are the relays.
     let mut faulty: Vec<Viewer> = viewers.drain(..3).collect();
     let before = states(&mut viewers).await;
+    let begun = now();
     let quarter = || sleep(Duration::from_secs(30));
     for (viewer, fault) in faulty.iter_mut().zip(["pollute", "silent"]) {
         quarter().await;
@@ -106,38 +112,64 @@ async fn six_tabs_carry_the_stream_while_one_pollutes_one_falls_silent_and_one_c
     quarter().await;
     let after = states(&mut viewers).await;
     let share = from_peers(&before, &after);
-    println!("from peers: {share:.3}\n{}", serde_json::json!(after));
+    println!("{}", serde_json::json!(after));
     assert!(after.iter().any(|it| it["sharing"]["invalid_senders"] != 0));
+    let measured = since(begun);
     for (state, before) in after.iter().zip(before) {
-        assert!(state["stalls"] == before["stalls"] && state["errors"] == 0);
-        assert!(state["live_delay_ms"].as_u64().unwrap() <= 1700);
+        assert_eq!(state["errors"], 0);
+        assert_eq!(state["verified"], true);
+        let [before, after] = [&before, state].map(|it| it["stalls"].as_u64().unwrap());
+        let (stalls, delay_ms) = (after - before, state["live_delay_ms"].as_u64().unwrap());
+        target(
+            &measured,
+            stalls == 0 && delay_ms <= 1700,
+            format!("{stalls} stalls (none), and {delay_ms} ms behind live (at most 1700)"),
+        );
     }
-    assert!(share >= 0.65);
+    target(
+        &measured,
+        share >= 0.65,
+        format!("{share:.3} from peers (at least 0.65)"),
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes ten minutes"]
 async fn a_tab_that_is_hidden_for_ten_minutes_goes_on_relaying_and_plays_when_it_is_shown() {
-    let Some(show) = Show::new() else { return };
+    let show = Show::new();
     let link = show.link(&[]);
-    let mut hidden = show.playing(&link, SMALL).await;
-    let mut other = [show.playing(&link, SMALL).await];
+    let mut hidden = playing(&link, SMALL).await;
+    let mut other = [playing(&link, SMALL).await];
     // Browsers throttle silent tabs most.
     hidden.until("video.muted = true").await;
     hidden.browser.open("about:blank", "").await.unwrap();
     hidden.until("document.hidden").await;
-    let first = states(&mut other).await;
+    let (first, begun) = (states(&mut other).await, now());
     sleep(Duration::from_secs(540)).await;
     let before = states(&mut other).await;
     sleep(Duration::from_secs(60)).await;
     let after = states(&mut other).await;
-    assert!(from_peers(&before, &after) >= 0.4, "{after:?}");
-    assert_eq!(after[0]["stalls"], first[0]["stalls"]);
+    let (measured, share) = (since(begun), from_peers(&before, &after));
+    target(
+        &measured,
+        share >= 0.4,
+        format!("{share:.3} from the hidden tab (at least 0.4)"),
+    );
+    let [before, after] = [&first, &after].map(|it| it[0]["stalls"].as_u64().unwrap());
+    target(
+        &measured,
+        after == before,
+        format!("{} stalls (none)", after - before),
+    );
 
     hidden.browser.show(&hidden.page).await.unwrap();
-    sleep(Duration::from_secs(3)).await;
-    let state = hidden.state().await;
-    println!("{state}");
-    assert!(state["state"] == "playing" && state["verified"] == true);
-    assert!(state["live_delay_ms"].as_u64().unwrap() <= 2500);
+    let shown = Instant::now();
+    let is_live = "player.state().state === 'playing' && player.state().live_delay_ms <= 2500";
+    hidden.until(is_live).await;
+    within(
+        Duration::from_secs(3),
+        shown.elapsed(),
+        "it is at most 2.5 s behind live",
+    );
+    assert_eq!(hidden.state().await["verified"], true);
 }

@@ -1,10 +1,12 @@
 //! Hamlet's tabs beside those of p2p-media-loader with hls.js.
 
-use super::show::{Show, from_peers, states};
-use crate::{
+use super::show::{Show, from_peers, playing, states};
+use crate::support::{
+    benchmark::target,
     tools::{npm_packages, tool},
     town::{free_ports, wait},
     viewer::SMALL,
+    wall_clock::{now, since},
 };
 use axum::{Router, http::Uri, response::IntoResponse};
 use std::{fs, path::PathBuf, process::Command, time::Duration};
@@ -59,10 +61,10 @@ async fn serve(folders: [PathBuf; 2]) -> u16 {
 }
 
 /// Four tabs watch for a minute. Returns the share from peers, and their mean time behind live in milliseconds.
-async fn measure(show: &Show, link: &str) -> (f64, f64) {
+async fn measure(link: &str) -> (f64, f64) {
     let mut viewers = Vec::new();
     for _ in 0..4 {
-        viewers.push(show.playing(link, SMALL).await);
+        viewers.push(playing(link, SMALL).await);
     }
     sleep(Duration::from_secs(15)).await;
     let before = states(&mut viewers).await;
@@ -75,12 +77,11 @@ async fn measure(show: &Show, link: &str) -> (f64, f64) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes three minutes"]
 async fn benchmark_of_offload_and_delay_beside_p2p_media_loader() {
-    let (Some(packages), Some(node), Some(show)) =
-        (npm_packages(&PACKAGES), tool("node"), Show::new())
-    else {
-        return;
-    };
-    let hamlet = measure(&show, &show.link(&[])).await;
+    let packages = npm_packages(&PACKAGES);
+    let node = tool("node");
+    let show = Show::new();
+    let hamlet = measure(&show.link(&[])).await;
+    let minute = since(now() - 60.0);
 
     let (site, tracker_port) = (show.town.path("site"), free_ports(1).to_string());
     fs::create_dir(&site).unwrap();
@@ -88,7 +89,7 @@ async fn benchmark_of_offload_and_delay_beside_p2p_media_loader() {
     let mut tracker = Command::new(node);
     tracker.current_dir(&packages);
     tracker.args(["--input-type=module", "-e", TRACKER, &tracker_port]);
-    let mut encoder = Command::new(&show.ffmpeg);
+    let mut encoder = Command::new(tool("ffmpeg"));
     encoder.args("-nostdin -v error -re -stream_loop -1 -i".split(' '));
     encoder.arg(show.town.path("film.ts")).args(HLS.split(' '));
     encoder.arg(site.join("live.m3u8"));
@@ -99,13 +100,16 @@ async fn benchmark_of_offload_and_delay_beside_p2p_media_loader() {
     });
     let port = serve([site, packages]).await;
     let page = format!("http://127.0.0.1:{port}/index.html#ws://127.0.0.1:{tracker_port}");
-    let rival = measure(&show, &page).await;
+    let rival = measure(&page).await;
 
     for (name, (share, delay_ms)) in [("Hamlet", hamlet), ("p2p-media-loader", rival)] {
         println!("{name}: from peers: {share:.3}; {delay_ms:.0} ms behind live");
     }
     assert!(rival.0 > 0.0, "its tabs have not found each other");
     let (share, delay) = (hamlet.0 / rival.0, hamlet.1 / rival.1);
-    println!("Hamlet over p2p-media-loader: from peers {share:.2}, delay {delay:.2}");
-    assert!(share > 1.0);
+    target(
+        &minute,
+        share > 1.0,
+        format!("Hamlet over p2p-media-loader: from peers {share:.2} (over 1), delay {delay:.2}"),
+    );
 }

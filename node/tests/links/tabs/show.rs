@@ -1,13 +1,13 @@
 //! A node with a stream, and browsers that watch it.
 
-use crate::{
+use crate::support::{
     hosts::Host,
     tools::tool,
     town::{Process, Town, ask, free_ports, run, wait},
     viewer::{PLAYS, Viewer},
 };
 use serde_json::Value;
-use std::{path::PathBuf, process::Command};
+use std::process::Command;
 
 /// Keeps the video small, and lets a test make its tab Byzantine by setting `fault`.
 pub const FAULTS: &str = "{
@@ -24,19 +24,17 @@ const FILM: &str = "-v error -f lavfi -i testsrc2=size=160x90:rate=15:duration=8
 
 pub struct Show {
     _processes: [Process; 2],
-    pub chromium: PathBuf,
-    pub ffmpeg: PathBuf,
+
     host: Host,
     pub town: Town,
 }
 
 impl Show {
-    pub fn new() -> Option<Show> {
+    pub fn new() -> Show {
         Show::on(Host::this())
     }
 
-    pub fn on(host: Host) -> Option<Show> {
-        let (chromium, ffmpeg) = (tool("chromium")?, tool("ffmpeg")?);
+    pub fn on(host: Host) -> Show {
         let town = Town::at(free_ports(2), 1);
         let mut init = town.hamlet(&["network", "init", "--host", &host.outside]);
         init.args(["--port", &town.port.to_string()]);
@@ -44,21 +42,19 @@ impl Show {
         init.arg(town.peer(0));
         let (code, _, error) = run(host.runs(init));
         assert_eq!(code, 0, "{error}");
-        let (film, mut encoder) = (town.path("film.ts"), Command::new(&ffmpeg));
+        let (film, mut encoder) = (town.path("film.ts"), Command::new(tool("ffmpeg")));
         encoder.args(FILM.split(' ')).arg(&film);
         assert_eq!(run(encoder).0, 0);
         let http = format!("{}:{}", host.outside, town.http_port);
         let node = town.start("node", host.runs(town.on(0, &["node", "--http", &http])));
         wait("the node", || ask(host.runs(town.on(0, &["status"]))));
-        let publish = town.on(0, &["publish", film.to_str()?, "--loop"]);
+        let publish = town.on(0, &["publish", film.to_str().unwrap(), "--loop"]);
         let publish = town.start("publish", host.runs(publish));
-        Some(Show {
+        Show {
             _processes: [publish, node],
-            chromium,
-            ffmpeg,
             host,
             town,
-        })
+        }
     }
 
     fn ask(&self, words: &[&str]) -> Value {
@@ -71,19 +67,16 @@ impl Show {
         written["link"].as_str().unwrap().to_owned()
     }
 
-    pub async fn open(&self, link: &str, early: &str) -> Viewer {
-        Viewer::open(&self.chromium, link, early).await
-    }
-
-    pub async fn playing(&self, link: &str, early: &str) -> Viewer {
-        let mut viewer = self.open(link, early).await;
-        viewer.until(PLAYS).await;
-        viewer
-    }
-
     pub fn tabs(&self) -> Value {
         self.ask(&["status"])["tabs"].take()
     }
+}
+
+/// A browser that plays a link.
+pub async fn playing(link: &str, early: &str) -> Viewer {
+    let mut viewer = Viewer::open(link, early).await;
+    viewer.until(PLAYS).await;
+    viewer
 }
 
 pub async fn states(viewers: &mut [Viewer]) -> Vec<Value> {

@@ -1,0 +1,104 @@
+//! An invited peer joins a running network: it watches at once, gets a place, and has it again after a restart.
+
+use crate::support::town::{Peer, Process, Town, run, wait};
+use serde_json::Value;
+use std::{fs::File, io::Write};
+
+/// Founders; two clusters.
+const PEERS: usize = 8;
+
+fn count(status: &Value, what: &str) -> u64 {
+    status["streams"][0][what].as_u64().unwrap()
+}
+
+/// Waits until a peer was given this many segments of the stream.
+fn wait_for_segments(peer: &Peer, least: u64) -> Value {
+    wait("the stream at the newcomer", || {
+        let status = peer.ask(&["status"])?;
+        (count(&status, "delivered") >= least).then_some(status)
+    })
+}
+
+#[test]
+fn who_is_invited_watches_at_once_and_walks_to_a_place() {
+    let words = "--cluster-min 2 --cluster-max 4 --shards 8 --data-shards 3 --admit invited --epoch-ms 1000 --silence-seconds 5";
+    // Without an owner, whose terms would deal the places.
+    let town = Town::with(PEERS, &format!("{words} --rules 1"));
+    let mut founders: Vec<Option<Process>> = (0..PEERS).map(|peer| Some(town.node(peer))).collect();
+    (0..PEERS).for_each(|peer| town.wait_for_links(peer, 0));
+    let _publisher = town.start("publish", town.on(0, &["publish", "--clip"]));
+    let uri = town.uri(0);
+    let mut newcomer = Peer::new(&town, "newcomer");
+    newcomer.create(&[]);
+    let key = newcomer.key();
+
+    // Nobody else can invite, and without an invitation there is no way in.
+    let (code, _, error) = newcomer.run(&["node"]);
+    assert_ne!(code, 0);
+    assert!(error.contains("hamlet invite"), "{error}");
+    let (code, _, error) = run(town.on(1, &["invite", &key]));
+    assert_ne!(code, 0);
+    assert!(error.contains("may not invite"), "{error}");
+    let (code, invitation, error) = run(town.on(0, &["invite", &key]));
+    assert_eq!(code, 0, "{error}");
+    let config = newcomer.folder.join("hamlet.toml");
+    let mut config = File::options().append(true).open(config).unwrap();
+    writeln!(config, "invitation = \"{}\"", invitation.trim()).unwrap();
+
+    newcomer.start(&["--play", &uri]);
+    wait_for_segments(&newcomer, 4);
+    let place = |peer: &Peer| peer.wait_for_part("member", |_| true)["cluster"].clone();
+    let cluster = place(&newcomer);
+    // Ten seconds later it misses nothing any more.
+    let placed = count(&wait_for_segments(&newcomer, 4), "delivered");
+    let before = count(&wait_for_segments(&newcomer, placed + 40), "skipped");
+    let status = wait_for_segments(&newcomer, placed + 60);
+    assert_eq!(count(&status, "skipped"), before, "{status}");
+    // After it was killed it has the same place again.
+    newcomer.start(&["--play", &uri]);
+    assert_eq!(place(&newcomer), cluster);
+    wait_for_segments(&newcomer, 4);
+
+    let around = newcomer.ask(&["peers"]).unwrap();
+    let around = around.as_array().unwrap();
+    assert!(around.iter().all(|peer| peer["peer"] != key));
+    let fellows = around.iter().filter(|peer| peer["fellow"] == true);
+    let fellows: Vec<&Value> = fellows.collect();
+    assert!(fellows.iter().all(|peer| peer["cluster"] == cluster));
+    // A fellow that crashes is removed by the others.
+    let mut others = (1..PEERS).filter(|&peer| {
+        let key = town.key(peer);
+        fellows.iter().any(|fellow| fellow["peer"] == key)
+    });
+    let crashed = others.next().unwrap();
+    founders[crashed] = None;
+    let members = fellows.len();
+    newcomer.wait_for_part("member", |shown| {
+        shown["members"].as_array().unwrap().len() == members
+    });
+    let log = newcomer.ask(&["cluster", "log"]).unwrap();
+    let is_removal = |entry: &Value| entry["kind"] == "leaves" && entry["why"] == "silent";
+    assert!(log.as_array().unwrap().iter().any(is_removal), "{log}");
+    // It comes back, and gets a place.
+    founders[crashed] = Some(town.node(crashed));
+    wait("the crashed fellow to have a place again", || {
+        let shown = town.ask(crashed, &["cluster", "show"])?;
+        (shown["part"] == "member").then_some(())
+    });
+
+    let left = newcomer.ask(&["leave"]).unwrap();
+    assert_eq!(left["cluster"], cluster);
+    let status = newcomer.node.as_mut().unwrap().wait();
+    assert!(status.success(), "{status}");
+
+    // Without a place it can watch all the same; a publisher cannot do without one.
+    newcomer.start(&["--watch-only", "--play", &uri]);
+    wait_for_segments(&newcomer, 80);
+    let shown = newcomer.ask(&["cluster", "show"]).unwrap();
+    assert_eq!(shown["part"], "outside");
+    newcomer.node = None;
+    founders[0] = None;
+    let (code, _, error) = run(town.on(0, &["node", "--watch-only"]));
+    assert_eq!(code, 3);
+    assert!(error.contains("publisher"), "{error}");
+}

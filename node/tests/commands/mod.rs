@@ -1,0 +1,15 @@
+//! Commands on networks of real processes, and the demonstration.
+
+mod agreement;
+mod bad_input;
+mod begin;
+mod churn;
+mod demo;
+mod disks;
+mod everyday;
+mod join;
+mod learning;
+mod members;
+mod page;
+mod playback;
+mod processes;

@@ -1,0 +1,10 @@
+//! The node's parts inside the test's own process.
+//!
+//! They are apart from `program`: a process that is being spawned holds its parent's sockets and file locks for a moment.
+
+mod driver;
+mod fuzz;
+mod hostile;
+mod node;
+mod peers;
+mod transport;

@@ -1,0 +1,16 @@
+//! Shows over access lines with delay, loss and limited rates, measured at the players.
+
+#![cfg(target_os = "linux")]
+
+mod emulator;
+mod film;
+mod line;
+mod network;
+mod player;
+mod rivals;
+mod score;
+mod show;
+mod shows;
+mod simulated;
+mod tab;
+mod tcp;

@@ -1,0 +1,10 @@
+//! Topics on real nodes. Clients of other makers are tried by `clients/check`.
+
+mod commands;
+mod disks;
+mod faults;
+mod keepers;
+mod limits;
+mod pipes;
+mod streams;
+mod upgrade;
