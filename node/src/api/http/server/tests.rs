@@ -17,8 +17,7 @@ use tokio::{
 };
 
 const TIMEOUT: Duration = Duration::from_millis(500);
-/// Shorter than the usual timeout of a request.
-const DEADLINE: Duration = Duration::from_secs(20);
+const DEADLINE: Duration = Duration::from_secs(10);
 const LARGE_BYTES: usize = 16 << 20;
 
 /// The limits under `hamlet.service`, with 127.0.0.1 as the only local address.
