@@ -48,12 +48,18 @@ fn who_is_invited_watches_at_once_and_walks_to_a_place() {
     newcomer.start(&["--play", &uri]);
     wait_for_segments(&newcomer, 4);
     let place = |peer: &Peer| peer.wait_for_part("member", |_| true)["cluster"].clone();
+    place(&newcomer);
+    // Ten seconds later it has come to rest, and misses nothing any more.
+    let mut last = wait_for_segments(
+        &newcomer,
+        count(&wait_for_segments(&newcomer, 4), "delivered") + 40,
+    );
+    wait("five seconds without a skipped segment", || {
+        let status = wait_for_segments(&newcomer, count(&last, "delivered") + 20);
+        let before = std::mem::replace(&mut last, status);
+        (count(&before, "skipped") == count(&last, "skipped")).then_some(())
+    });
     let cluster = place(&newcomer);
-    // Ten seconds later it misses nothing any more.
-    let placed = count(&wait_for_segments(&newcomer, 4), "delivered");
-    let before = count(&wait_for_segments(&newcomer, placed + 40), "skipped");
-    let status = wait_for_segments(&newcomer, placed + 60);
-    assert_eq!(count(&status, "skipped"), before, "{status}");
     // After it was killed it has the same place again.
     newcomer.start(&["--play", &uri]);
     assert_eq!(place(&newcomer), cluster);

@@ -203,7 +203,13 @@ async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_seat() {
     let seats = format!("(dispatchEvent(new Event('pagehide')), [window.kept, {seat}])");
     let seats = viewer.until(&seats).await;
     assert!(seats[0].is_string() && seats[0] == seats[1], "{seats}");
-    viewer.until("!location.reload()").await;
+    viewer
+        .until("(window.old = true, !location.reload())")
+        .await;
+    // The page has to be loaded before its node stops.
+    viewer
+        .until("!window.old && player.state().first_picture_ms")
+        .await;
 
     live.start(&[&phone, "--loop", "--qualities", "144p"]);
     let mut scaled = live.playing().await;
