@@ -219,7 +219,9 @@ fn doctor_fails_while_the_stream_does_not_arrive() {
     let viewers = show.audience_on(std::slice::from_ref(&host));
     doctor_says(|words| viewers[0].on(words), 0, "video");
     host.nft("table ip lossy { chain in { type filter hook input priority filter; iifname wan meta length > 600 drop; }; }");
+    let lost = Instant::now();
     doctor_says(|words| viewers[0].on(words), 1, "!! video");
+    within(Duration::from_secs(4), lost.elapsed(), "doctor fails");
 }
 
 #[test]
