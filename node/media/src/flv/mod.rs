@@ -1,13 +1,16 @@
 //! FLV (Adobe's Video File Format Specification 10.1, annex E) with H.264 and AAC, remuxed to MPEG-TS.
 //!
-//! A track may begin at any time, and its configuration may change. Damaged tags are left out.
+//! A track may begin at any time, and its configuration may change. Damaged tags are left out, and so are the
+//! further tracks of Enhanced RTMP.
 
 mod aac;
 mod avc;
+mod clock;
 mod muxer;
 
 use crate::ts::packet::{PTS_HZ, PTS_WRAP, Timestamps};
 use bytes::Bytes;
+use clock::Clock;
 use muxer::{Muxer, Track};
 use std::time::Duration;
 
@@ -52,9 +55,19 @@ impl Tag {
         matches!(self.content(), Ok(Content::Aac(_) | Content::Avc { .. }))
     }
 
-    /// Whether it is audio or video.
+    /// Whether it is of the first audio or video track.
     pub(crate) fn is_media(&self) -> bool {
-        matches!(self.0[0], AUDIO | VIDEO)
+        // A `Multitrack` packet with one track, which follows the codec's name.
+        let is_further = match (self.0[0], self.body()) {
+            (AUDIO, [0x95, ..0x10, _, _, _, _, 1..=255, ..]) => true,
+            (VIDEO, [kind, ..0x10, _, _, _, _, 1..=255, ..]) => kind & 0x8f == 0x86,
+            _ => false,
+        };
+        matches!(self.0[0], AUDIO | VIDEO) && !is_further
+    }
+
+    fn body(&self) -> &[u8] {
+        &self.0[HEAD_BYTES..self.0.len() - TAIL_BYTES]
     }
 
     fn ms(&self) -> u32 {
@@ -62,8 +75,8 @@ impl Tag {
     }
 
     fn content(&self) -> Result<Content<'_>, OtherCodec> {
-        let body = &self.0[HEAD_BYTES..self.0.len() - TAIL_BYTES];
-        Ok(match (self.0[0], body) {
+        Ok(match (self.0[0], self.body()) {
+            _ if !self.is_media() => Content::Nothing,
             // ffmpeg sends an empty configuration until it has seen the first frame.
             (AUDIO, [0xa0..=0xaf, 0]) => Content::Nothing,
             (AUDIO, [0xa0..=0xaf, 0, config @ ..]) => Content::AacConfig(config),
@@ -112,9 +125,9 @@ pub enum OtherCodec {
 /// Makes MPEG-TS of one encoder's tags.
 #[derive(Default)]
 pub struct Remuxer {
-    /// The time of the first frame in the output, and in the input.
+    /// The time of the first frame in the output.
     start_ms: u32,
-    first_ms: Option<u32>,
+    clock: Clock,
     video: Option<(avc::Config, Tag)>,
     audio: Option<(aac::Config, Tag)>,
     recent: Vec<Tag>,
@@ -172,7 +185,7 @@ impl Remuxer {
             self.recent.clear();
         }
         self.recent.push(tag.clone());
-        let at = self.timestamps(tag.ms(), shown_after_ms);
+        let at = self.timestamps(track, tag.ms(), shown_after_ms);
         Ok(self.muxer.write(track, at, is_keyframe, &frame))
     }
 
@@ -187,9 +200,11 @@ impl Remuxer {
             .collect()
     }
 
-    fn timestamps(&mut self, ms: u32, shown_after_ms: i32) -> Timestamps {
-        let first_ms = *self.first_ms.get_or_insert(ms);
-        let ms = ms.wrapping_sub(first_ms).wrapping_add(self.start_ms);
+    fn timestamps(&mut self, track: Track, ms: u32, shown_after_ms: i32) -> Timestamps {
+        let (time, moved) = self.clock.time(track, ms);
+        let ms = self.start_ms.wrapping_add(time as u32);
+        // A frame that is decoded later is still shown in time, if it can be.
+        let shown_after_ms = (shown_after_ms - moved as i32).max(shown_after_ms.min(0));
         // 2^32 ms are a multiple of 2^33 ticks, so both clocks wrap together.
         let ticks = |ms: u32| u64::from(ms) * (PTS_HZ / 1_000) % PTS_WRAP;
         Timestamps {

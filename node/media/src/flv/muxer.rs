@@ -21,8 +21,6 @@ const DELAY: u64 = PTS_HZ / 5;
 const TABLES_EVERY: u64 = PTS_HZ / 2;
 /// If video pauses for this long, audio moves the clock on.
 const CLOCK_EVERY: u64 = PTS_HZ * 7 / 100;
-/// A longer step is a jump of the encoder's clock.
-const JUMP: u64 = 10 * PTS_HZ;
 
 /// Each is its PID. The first one that is listed carries the clock.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,9 +60,9 @@ impl Muxer {
             return Vec::new();
         };
         let before = self.clock.unwrap_or(at.dts);
-        let (ahead, behind) = (between(before, at.dts), between(at.dts, before));
-        let ticks = track == leader || (CLOCK_EVERY..JUMP).contains(&ahead);
-        let clock = *self.clock.insert(if ticks && behind > JUMP {
+        let ahead = Some(between(before, at.dts)).filter(|it| *it < PTS_WRAP / 2);
+        let ticks = track == leader || ahead >= Some(CLOCK_EVERY);
+        let clock = *self.clock.insert(if ticks && ahead.is_some() {
             at.dts
         } else {
             before
@@ -80,8 +78,7 @@ impl Muxer {
         if ticks && track != leader {
             self.packet(leader as u16, false, 0, Some(clock), &[]);
         }
-        let jumps = track == leader && ahead.min(behind) > JUMP;
-        let flags = (u8::from(is_keyframe) * RANDOM_ACCESS) | (u8::from(jumps) * DISCONTINUITY);
+        let flags = u8::from(is_keyframe) * RANDOM_ACCESS;
         let pes = pes(track, at, frame);
         let mut rest = self.packet(
             track as u16,

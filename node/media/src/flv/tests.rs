@@ -1,6 +1,5 @@
 use super::*;
 use crate::ts::{packet::Packet, program::Program};
-use proptest::prelude::*;
 
 const AAC_CONFIG: &[u8] = &[0xaf, 0, 0x11, 0x90];
 const AAC_FRAME: &[u8] = &[0xaf, 1, 42];
@@ -184,16 +183,12 @@ fn another_codec_is_handed_over_with_the_last_keyframe() {
     );
 }
 
-proptest! {
-    #[test]
-    fn tracks_stay_in_step_at_any_time(first: u32, later: u32) {
-        let mut rig = Rig::default();
-        for tag in [avc_config(1), tag(AUDIO, 0, AAC_CONFIG), frame(first, &[0x65])] {
-            rig.push(&tag);
-        }
-        let expected = (18_000 + 90 * u64::from(later.wrapping_sub(first))) % PTS_WRAP;
-        for tag in [frame(later, &[0x41]), tag(AUDIO, later, AAC_FRAME)] {
-            prop_assert_eq!(rig.push(&tag).0.unwrap().dts, expected);
-        }
+#[test]
+fn further_tracks_are_left_out() {
+    let mut remuxer = Remuxer::default();
+    for (kind, head) in [(AUDIO, b"\x95\x01mp4a"), (VIDEO, b"\x96\x01avc1")] {
+        let [first, second] = [0, 1].map(|track| tag(kind, 0, &[&head[..], &[track, 42]].concat()));
+        assert!(remuxer.push(&first).is_err());
+        assert_eq!(remuxer.push(&second), Ok(Vec::new()));
     }
 }

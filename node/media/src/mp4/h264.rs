@@ -4,7 +4,7 @@
 //! it (ETSI TS 101 154, 4.1.5). Delimiters and filler data are left out, and so are parameter sets: they are
 //! what the decoder is configured with.
 
-use super::units::Unit;
+use super::{still::Still, units::Unit};
 use crate::ts::packet::Timestamps;
 use h264_reader::{
     Context,
@@ -65,6 +65,7 @@ pub struct Pictures {
     pps: Vec<Vec<u8>>,
     /// With which pictures a browser can begin.
     pub starts: Starts,
+    still: Still,
 }
 
 impl Pictures {
@@ -96,7 +97,7 @@ impl Pictures {
                         self.starts.read_information(nal, &mut traits);
                     } else if matches!(kind.id(), 1..=5) && !std::mem::replace(&mut has_slice, true)
                     {
-                        self.starts.read_slice(nal, &mut traits);
+                        self.read_slice(nal, &mut traits);
                     }
                     traits.idr |= kind == UnitType::SliceLayerWithoutPartitioningIdr;
                     let length = nal.len() as u32;
@@ -134,6 +135,26 @@ impl Pictures {
                 sequence_parameter_sets_ext: Vec::new(),
             },
         })
+    }
+
+    /// A frame that repeats the last one, if the stream allows it.
+    pub fn still(&self) -> Option<Vec<u8>> {
+        self.still.sample(&self.sps.as_ref()?.1)
+    }
+
+    /// Notes what a slice says of its picture; the first one says it for all.
+    fn read_slice(&mut self, nal: &[u8], traits: &mut Traits) {
+        let nal = RefNal::new(nal, &[], true);
+        let Ok(header) = nal.header() else { return };
+        let read = SliceHeader::from_bits(&self.starts.context, &mut nal.rbsp_bits(), header, None);
+        if let Ok((slice, sps, pps)) = read {
+            traits.intra = slice.slice_type.family == SliceFamily::I;
+            traits.forgets = matches!(
+                slice.dec_ref_pic_marking,
+                Some(DecRefPicMarking::Adaptive(_))
+            );
+            self.still.note(&slice, sps, pps);
+        }
     }
 
     fn take_sps(&mut self, nal: &[u8]) {
@@ -254,20 +275,6 @@ impl Starts {
             {
                 traits.recovery = Some(point.recovery_frame_cnt);
             }
-        }
-    }
-
-    /// Adds what a slice says of its picture; the first one says it for all.
-    pub fn read_slice(&self, nal: &[u8], traits: &mut Traits) {
-        let nal = RefNal::new(nal, &[], true);
-        let Ok(header) = nal.header() else { return };
-        let read = SliceHeader::from_bits(&self.context, &mut nal.rbsp_bits(), header, None);
-        if let Ok((slice, ..)) = read {
-            traits.intra = slice.slice_type.family == SliceFamily::I;
-            traits.forgets = matches!(
-                slice.dec_ref_pic_marking,
-                Some(DecRefPicMarking::Adaptive(_))
-            );
         }
     }
 

@@ -8,6 +8,8 @@
 //! | `units` | PES payloads out of packets |
 //! | `h264`, `aac` | pictures and frames of sound out of these, and what configures a decoder |
 //! | `timeline` | one unbroken time, whatever the source's clock does |
+//! | `tracks` | the samples of video and audio, without holes or overlaps |
+//! | `still` | a frame that repeats the last one |
 //! | `boxes` | MP4 |
 //! | `remuxer` | segments in, fragments out |
 
@@ -15,7 +17,9 @@ mod aac;
 mod boxes;
 mod h264;
 mod remuxer;
+mod still;
 mod timeline;
+mod tracks;
 mod units;
 
 pub(crate) use h264::nal_units;

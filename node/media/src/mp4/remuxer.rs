@@ -1,12 +1,11 @@
 //! Segments in, fragments out.
 
 use super::{
-    Audio, Fragment, Init, Video,
-    aac::{self, FRAME_SAMPLES},
+    Audio, Fragment, Init, Video, aac,
     boxes::{self, Reference, Sample},
-    h264,
-    timeline::{self, Timeline},
-    units::{Assembler, Unit},
+    timeline::{self, APART_MAX, JITTER, Timeline},
+    tracks::{DURATION_MAX, PictureTrack, SoundTrack},
+    units::Unit,
 };
 use crate::ts::{
     packet::{PACKET_BYTES, PTS_HZ, Packet},
@@ -33,7 +32,7 @@ pub struct Remuxer {
     init: Option<Arc<Init>>,
     reference: Option<Reference>,
     number: u64,
-    keeps_last_frames: bool,
+    is_for_file: bool,
     /// Whether parts of the pictures were missing within the last segment, or between it and the one before.
     pub broken: bool,
 }
@@ -87,10 +86,11 @@ impl Remuxer {
         fragments
     }
 
-    /// One for a file: it also keeps the last frame before a break, which a live player would get too late.
+    /// One for a file: it also keeps the last frame before a break, which a live player would get too late, and it
+    /// repeats no frame while the video pauses.
     pub(crate) fn for_file() -> Remuxer {
         Remuxer {
-            keeps_last_frames: true,
+            is_for_file: true,
             ..Remuxer::default()
         }
     }
@@ -159,7 +159,7 @@ impl Remuxer {
         if same && self.unsupported == unsupported {
             return;
         }
-        if self.keeps_last_frames {
+        if self.is_for_file {
             fragments.extend(self.flush());
         }
         self.cut(fragments);
@@ -170,7 +170,7 @@ impl Remuxer {
     }
 
     fn picture_packet(&mut self, packet: &Packet, fragments: &mut Vec<Fragment>) {
-        if self.keeps_last_frames
+        if self.is_for_file
             && self
                 .pictures
                 .as_ref()
@@ -193,7 +193,13 @@ impl Remuxer {
     }
 
     fn picture(&mut self, unit: &Unit, fragments: &mut Vec<Fragment>) {
-        let Some(picture) = self.pictures.as_mut().and_then(|it| it.take(unit)) else {
+        let Some(track) = &mut self.pictures else {
+            return;
+        };
+        if let Some(time) = self.timeline.follow(unit.at.dts) {
+            track.resume_at(time);
+        }
+        let Some((picture, duration)) = track.take(unit) else {
             return;
         };
         if picture.sync {
@@ -204,14 +210,9 @@ impl Remuxer {
         let Some(track) = &mut self.pictures else {
             return;
         };
-        let time = self.timeline.lead(unit.at, track.duration);
-        track.ready.push(Sample {
-            time: time as u64,
-            duration: track.duration as u32,
-            offset: timeline::difference(unit.at.pts, unit.at.dts).clamp(0, DURATION_MAX) as i32,
-            sync: picture.sync,
-            payload: picture.payload,
-        });
+        let behind = if track.is_paused() { APART_MAX } else { JITTER };
+        let time = self.timeline.lead(unit.at.dts, duration, behind);
+        track.add(time, duration, picture);
         if let Some(sound) = &mut self.sound {
             sound.silence += track.duration;
             sound.keep_up(time);
@@ -224,16 +225,17 @@ impl Remuxer {
     fn sound_packet(&mut self, packet: &Packet, fragments: &mut Vec<Fragment>) {
         let Some(track) = &mut self.sound else { return };
         for frame in track.frames.push(packet) {
-            if self.pictures.is_none() {
-                let at = crate::ts::packet::Timestamps {
-                    pts: frame.at,
-                    dts: frame.at,
-                };
-                self.timeline.lead(at, 0);
+            self.notice_pause(frame.at, fragments);
+            if self.pictures.as_ref().is_none_or(PictureTrack::is_paused) {
+                self.timeline.lead(frame.at, 0, JITTER);
             }
             let Some(time) = self.timeline.follow(frame.at) else {
                 continue;
             };
+            if let Some(track) = &mut self.pictures {
+                let coming = track.assembler.coming_at();
+                track.keep_up(time, coming.and_then(|at| self.timeline.follow(at.dts)));
+            }
             let Some(track) = &mut self.sound else { return };
             if track.config != Some(frame.config) {
                 track.config = Some(frame.config);
@@ -249,9 +251,39 @@ impl Remuxer {
         }
     }
 
+    /// Lets the audio lead if the video is far behind a frame of it. The last video frame then waits for no other.
+    fn notice_pause(&mut self, audio_at: u64, fragments: &mut Vec<Fragment>) {
+        let Some(track) = &mut self.pictures else {
+            return;
+        };
+        let Some(coming) = track.assembler.coming_at() else {
+            let newest = self.timeline.now().zip(self.timeline.follow(audio_at));
+            if newest.is_some_and(|(video, audio)| audio - video > DURATION_MAX) {
+                track.pause(!self.is_for_file);
+            }
+            return;
+        };
+        let unit = match timeline::difference(audio_at, coming.dts) {
+            // The audio has another clock.
+            ahead if ahead > APART_MAX => None,
+            ahead if ahead > DURATION_MAX => track.assembler.finish(),
+            ahead if ahead > track.hold && !self.is_for_file && track.can_repeat() => {
+                track.assembler.flush()
+            }
+            _ => None,
+        };
+        if let Some(unit) = unit {
+            self.picture(&unit, fragments);
+            if let Some(track) = &mut self.pictures {
+                track.pause(!self.is_for_file);
+            }
+        }
+    }
+
     /// Notes when the newest of the leading track came in at its source.
     fn refer(&mut self, unix_ms: u64) {
         let media_time = match (&self.pictures, &self.sound) {
+            (Some(track), _) if track.is_paused() => self.timeline.now(),
             (Some(track), _) => track
                 .assembler
                 .coming_at()
@@ -371,143 +403,6 @@ impl Remuxer {
 /// The first frame of sound may still come.
 struct Undecided;
 
-/// How far a frame of sound may be from where the one before ended and still follow it without a hole, in
-/// 90 kHz ticks: timestamps are rounded, to milliseconds by some sources.
-const SOUND_JITTER: i64 = 20 * PTS_HZ as i64 / 1000;
-/// How far sound may stay behind the pictures before it is taken for a pause, in 90 kHz ticks. Where it comes
-/// later than that it is given more, up to the most.
-const PAUSE: i64 = PTS_HZ as i64;
-const PAUSE_MAX: i64 = 4 * PTS_HZ as i64;
-/// How long a picture lasts until another one has shown it, in 90 kHz ticks.
-const USUAL_DURATION: i64 = PTS_HZ as i64 / 25;
-/// A longer step between two pictures is a hole, not a picture that stays.
-const DURATION_MAX: i64 = 2 * PTS_HZ as i64;
-
-#[derive(Debug)]
-struct PictureTrack {
-    pid: u16,
-    assembler: Assembler,
-    pictures: h264::Pictures,
-    config: Option<h264::Config>,
-    /// Whether pictures are left out until one with which a decoder can start.
-    wants_sync: bool,
-    /// How long the last picture lasted, in 90 kHz ticks.
-    duration: i64,
-    ready: Vec<Sample>,
-}
-
-#[derive(Debug)]
-struct SoundTrack {
-    pid: u16,
-    frames: aac::Frames,
-    config: Option<aac::Config>,
-    /// The end of the last frame, in samples of the stream's own time.
-    end: Option<i64>,
-    /// How long the pictures have been that came before the first frame, in 90 kHz ticks.
-    silence: i64,
-    /// How far behind the pictures a pause begins, in 90 kHz ticks.
-    pause: i64,
-    ready: Vec<Sample>,
-}
-
-impl PictureTrack {
-    fn new(pid: u16) -> PictureTrack {
-        PictureTrack {
-            pid,
-            assembler: Assembler::default(),
-            pictures: h264::Pictures::default(),
-            config: None,
-            wants_sync: true,
-            duration: USUAL_DURATION,
-            ready: Vec::new(),
-        }
-    }
-
-    /// The picture of a unit, unless it is one that cannot be decoded.
-    fn take(&mut self, unit: &Unit) -> Option<h264::Picture> {
-        let picture = self.pictures.push(unit)?;
-        if picture.sync {
-            self.config = self.pictures.config();
-            self.wants_sync = false;
-        }
-        if self.wants_sync || self.config.is_none() {
-            return None;
-        }
-        // It lasts until the next one is decoded.
-        let next = self.assembler.coming_at();
-        let step = next.map(|next| timeline::difference(next.dts, unit.at.dts));
-        if let Some(step @ 1..=DURATION_MAX) = step {
-            self.duration = step;
-        }
-        Some(picture)
-    }
-}
-
-impl SoundTrack {
-    fn new(pid: u16) -> SoundTrack {
-        SoundTrack {
-            pid,
-            frames: aac::Frames::default(),
-            config: None,
-            end: None,
-            silence: 0,
-            pause: PAUSE,
-            ready: Vec::new(),
-        }
-    }
-
-    /// Adds a frame that is played at this time of the stream, in 90 kHz ticks.
-    fn add(&mut self, time: i64, frame: aac::Frame) {
-        let (rate, hz) = (i64::from(frame.config.sample_rate), PTS_HZ as i64);
-        self.fill(time);
-        let start = match self.end {
-            Some(end) if (time - end * hz / rate).abs() <= SOUND_JITTER => end,
-            // It would lie over what was played already.
-            Some(end) if time * rate / hz < end => {
-                self.pause = (self.pause + PAUSE / 4).min(PAUSE_MAX);
-                return;
-            }
-            _ => time * rate / hz,
-        };
-        self.push(start, frame.samples, frame.payload);
-    }
-
-    /// The pictures have come to this time. Players show none for which there is no sound, so where it pauses
-    /// it is silence.
-    fn keep_up(&mut self, time: i64) {
-        self.fill(time - self.pause);
-    }
-
-    /// Adds silence up to about this time.
-    fn fill(&mut self, time: i64) {
-        let Some((config, end)) = self.config.zip(self.end) else {
-            return;
-        };
-        let samples = time * i64::from(config.sample_rate) / PTS_HZ as i64 - end;
-        let block = i64::from(FRAME_SAMPLES);
-        if samples < block {
-            return;
-        }
-        let Some(silence) = aac::silence(config.channels) else {
-            return;
-        };
-        for number in 0..(samples + block / 2) / block {
-            self.push(end + number * block, FRAME_SAMPLES, silence.clone());
-        }
-    }
-
-    fn push(&mut self, start: i64, samples: u32, payload: Vec<u8>) {
-        self.end = Some(start + i64::from(samples));
-        self.ready.push(Sample {
-            time: start as u64,
-            duration: samples,
-            offset: 0,
-            sync: true,
-            payload,
-        });
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -521,7 +416,11 @@ mod tests {
     };
     use mp4_atom::{Any, Codec, DecodeMaybe, Moov, Traf};
     use proptest::prelude::*;
-    use std::time::Duration;
+    use std::{
+        io::Write,
+        process::{Command, Stdio},
+        time::Duration,
+    };
 
     /// A transport stream as segments of a quarter second.
     fn segments(bytes: &[u8]) -> Vec<Segment> {
@@ -580,6 +479,71 @@ mod tests {
 
     fn unbroken(runs: &[(u64, u64, usize)]) -> bool {
         runs.windows(2).all(|two| two[0].0 + two[0].1 == two[1].0)
+    }
+
+    #[test]
+    #[ignore = "needs ffmpeg"]
+
+    fn repeated_frames_decode_to_the_last_one_and_change_no_other() {
+        let ffmpeg = |words: &str, input: Vec<u8>| {
+            let mut command = Command::new("ffmpeg");
+            command.args(["-v", "error"]).args(words.split(' '));
+            let pipes = command
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped());
+            let mut child = pipes.spawn().expect("ffmpeg is installed");
+            let mut stdin = child.stdin.take().unwrap();
+            std::thread::spawn(move || stdin.write_all(&input));
+            let output = child.wait_with_output().unwrap();
+            assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{words}");
+            output.stdout
+        };
+        let hashes = |stream: Vec<u8>| -> Vec<String> {
+            let words = "-err_detect explode -i - -an -fps_mode passthrough -enc_time_base -1 -f framemd5 -";
+            let lines = String::from_utf8(ffmpeg(words, stream)).unwrap();
+            let frames = lines.lines().filter(|it| !it.starts_with('#'));
+            frames
+                .map(|it| it.rsplit(' ').next().unwrap().to_owned())
+                .collect()
+        };
+        for (size, options) in [
+            ("16x16", "-tune zerolatency"),
+            ("320x180", "-tune zerolatency -profile:v baseline"),
+            ("1280x720", "-tune zerolatency -preset veryfast"),
+            ("176x144", "-bf 3 -preset medium"),
+        ] {
+            let video = format!("testsrc2=s={size}:r=25,select='not(between(t,1.3,4))'");
+            let words = format!(
+                "-f lavfi -i sine -f lavfi -i {video} -fps_mode passthrough -t 5 -c:v libx264 -pix_fmt yuv420p {options} -c:a aac -f mpegts -"
+            );
+            let sent = ffmpeg(&words, Vec::new());
+            let fragments = remux(&mut Remuxer::default(), &segments(&sent));
+            let parts = std::iter::once(&fragments[0].init.bytes)
+                .chain(fragments.iter().map(|it| &it.bytes));
+            let (mut sent, mut played) = (
+                hashes(sent),
+                hashes(parts.flat_map(|it| it.to_vec()).collect()),
+            );
+            assert!(
+                played.len() > sent.len() + 50,
+                "{options}: {} frames",
+                played.len()
+            );
+            sent.dedup();
+            played.dedup();
+            // The last frame waits for the next one, and B-frames that span the pause may change places.
+            let whole = &sent[..sent.len() - 4];
+            assert!(
+                whole.iter().all(|it| played.contains(it))
+                    && played.iter().all(|it| sent.contains(it)),
+                "{options}"
+            );
+            assert!(
+                played.starts_with(whole) || options.contains("-bf"),
+                "{options}"
+            );
+        }
     }
 
     fn remux(remuxer: &mut Remuxer, segments: &[Segment]) -> Vec<Fragment> {
@@ -750,8 +714,36 @@ mod tests {
         }
     }
 
-    proptest! {
-        #![proptest_config(ProptestConfig::with_cases(24))]
+    #[test]
+    fn audio_goes_on_while_the_video_pauses_and_only_live_players_get_repeated_frames() {
+        let (mut bytes, mut frames) = (CLIP.to_vec(), 0);
+        let mut continuity = 0_u8;
+        for packet in bytes.as_chunks_mut::<PACKET_BYTES>().0 {
+            let mut read = Packet::new(*packet).unwrap();
+            if read.pid() == fixtures::VIDEO_PID {
+                frames += u32::from(read.starts_unit());
+                continuity =
+                    (continuity + u8::from(read.counts() && !(31..=210).contains(&frames))) & 0x0f;
+                read.set_continuity(continuity);
+                *packet = *if (31..=210).contains(&frames) {
+                    Packet::null()
+                } else {
+                    read
+                }
+                .bytes();
+            }
+        }
+        let segments = segments(&bytes);
+        let count = |runs: &[(u64, u64, usize)]| runs.iter().map(|run| run.2).sum::<usize>();
+        let file = remux(&mut Remuxer::for_file(), &segments);
+        assert_eq!((count(&runs(&file, 1)), count(&runs(&file, 2))), (59, 375));
+        let live = remux(&mut Remuxer::default(), &segments);
+        let (video, audio) = (runs(&live, 1), runs(&live, 2));
+        assert!(unbroken(&video) && unbroken(&audio), "{video:?}");
+        assert_eq!((count(&video), count(&audio)), (59 + 150, 375));
+    }
+
+    proptest! { #![proptest_config(ProptestConfig::with_cases(24))]
         #[test]
         fn damage_breaks_nothing(
             damage in prop::collection::vec((0..CLIP.len(), any::<u8>()), 1..400), from in 0usize..20,

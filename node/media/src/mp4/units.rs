@@ -139,6 +139,11 @@ impl Assembler {
         self.coming.take_if(|_| self.has_ended)
     }
 
+    /// The unit that is coming in, after a pause that shows it to be whole.
+    pub fn finish(&mut self) -> Option<Unit> {
+        self.coming.take()
+    }
+
     /// Whether this packet of the PID does not follow the last one.
     pub fn breaks_at(&self, packet: &Packet) -> bool {
         let last = self.pieces.last.as_ref().filter(|_| packet.counts());

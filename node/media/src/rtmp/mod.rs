@@ -3,19 +3,17 @@
 //! Until it has named the stream key, a client may send [`MAX_GREETING_BYTES`], and none of its media is passed on. After that,
 //! `rtmp-runtime` bounds a message to 8 MiB, and the number of unfinished ones.
 
+mod replies;
+
 use crate::flv::{HEADER, Tag};
 use bytes::Bytes;
 use hamlet_overlay::base::hash::Domain;
-use rtmp_runtime::{
-    amf0::{Amf0Value, Command},
-    chunk::{ChunkWriter, Message},
-    message::msg_type,
-    server::{DEFAULT_CHUNK_SIZE, ServerConfig, ServerEvent, ServerSession},
-};
+use replies::Replies;
+use rtmp_runtime::server::{ServerConfig, ServerEvent, ServerSession};
 
 /// The most that a client may send before it has named the stream key.
 pub const MAX_GREETING_BYTES: usize = 32 << 10;
-const COMMAND_CHUNK_STREAM: u32 = 3;
+
 /// The bytes between acknowledgements. One that reaches an encoder which has closed its socket resets the connection, and
 /// the end of its stream is lost.
 const WINDOW: u32 = 1 << 30;
@@ -50,6 +48,7 @@ pub struct Received {
 /// One connection.
 pub struct Session {
     server: ServerSession,
+    replies: Replies,
     key: Option<String>,
     is_admitted: bool,
     greeting_bytes: usize,
@@ -65,6 +64,7 @@ impl Session {
                     .with_window_ack_size(WINDOW)
                     .with_peer_bandwidth(WINDOW),
             ),
+            replies: Replies::default(),
             key: key.map(str::to_owned),
             is_admitted: false,
             greeting_bytes: 0,
@@ -85,6 +85,9 @@ impl Session {
             reply,
             ..Received::default()
         };
+        if !self.is_admitted {
+            received.reply.extend(self.replies.to(bytes));
+        }
         for event in events {
             match event {
                 ServerEvent::Publish {
@@ -119,29 +122,8 @@ impl Session {
 
     /// What to send instead of the last reply, so that the encoder shows why it may not publish.
     pub fn refusal(&self, why: &str) -> Vec<u8> {
-        let status = [
-            ("level", "error"),
-            ("code", "NetStream.Publish.BadName"),
-            ("description", why),
-        ];
-        let status = status.map(|(name, text)| (name.into(), Amf0Value::String(text.into())));
-        let command = Command {
-            name: "onStatus".into(),
-            transaction_id: 0.0,
-            arguments: vec![Amf0Value::Null, Amf0Value::Object(status.into())],
-        };
-        let mut writer = ChunkWriter::new();
-        writer.set_chunk_size(DEFAULT_CHUNK_SIZE);
-        let written = command.to_body().and_then(|payload| {
-            writer.write(&Message {
-                chunk_stream_id: COMMAND_CHUNK_STREAM,
-                timestamp: 0,
-                message_type_id: msg_type::COMMAND_AMF0,
-                message_stream_id: self.stream_id,
-                payload,
-            })
-        });
-        written.unwrap_or_default()
+        let status = replies::status("error", "NetStream.Publish.BadName", why);
+        replies::command(self.stream_id, "onStatus", 0.0, status)
     }
 
     /// The key is the last part of the path, wherever an encoder divides that into application and stream name.
@@ -203,6 +185,20 @@ mod tests {
                 send_frame(&mut session),
                 Ok(is_admitted.into()),
                 "{app} {name}"
+            );
+        }
+    }
+
+    #[test]
+    fn what_encoders_wait_for_is_answered() {
+        let mut session = Session::new(Some("key"));
+        greet(&mut session, "live", "key", 2).unwrap();
+        for (asked, answer) in [("FCPublish", "onFCPublish"), ("_checkbw", "_result")] {
+            let asked = replies::command(0, asked, 7.0, rtmp_runtime::amf0::Amf0Value::Null);
+            let reply = session.receive(&asked).unwrap().reply;
+            assert!(
+                String::from_utf8_lossy(&reply).contains(answer),
+                "{reply:?}"
             );
         }
     }
