@@ -10,7 +10,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = env::args().skip(1);
     let folder = arguments.next().ok_or("usage: publish FOLDER [FILE]")?;
     let builder = Node::builder(&folder);
-    let node = match Path::new(&folder).join("genesis.toml").exists() {
+    let node = match tokio::fs::try_exists(Path::new(&folder).join("genesis.toml")).await? {
         true => builder.open().await?,
         false => builder.create(NewNetwork::open()).await?,
     };

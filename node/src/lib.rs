@@ -98,15 +98,20 @@
 
 // Only the program opens a channel. The build with the program finds the code that is really unused.
 #![cfg_attr(not(feature = "app"), allow(dead_code))]
+// Modules with this exception block only at the start, in commands, or on threads of their own: see clippy.toml.
+#![cfg_attr(test, allow(clippy::disallowed_methods, unfulfilled_lint_expectations))]
 
 mod api;
 #[cfg(feature = "app")]
 #[doc(hidden)]
+#[allow(clippy::disallowed_methods)]
 pub mod app;
 mod chat;
 mod compat;
 #[doc(hidden)]
+#[allow(clippy::disallowed_methods)]
 pub mod config;
+mod diagnosis;
 #[doc(hidden)]
 pub mod driver;
 mod error;
@@ -114,15 +119,21 @@ mod error;
 pub mod learning;
 mod media;
 #[doc(hidden)]
+#[allow(clippy::disallowed_methods)]
 pub mod node;
+#[allow(clippy::disallowed_methods)]
 mod os;
+#[allow(clippy::disallowed_methods)]
 mod storage;
+mod tasks;
 #[doc(hidden)]
+#[allow(clippy::disallowed_methods)]
 pub mod text;
 #[doc(hidden)]
 pub mod tickets;
 mod tls;
 #[doc(hidden)]
+#[allow(clippy::disallowed_methods)]
 pub mod topics;
 #[doc(hidden)]
 pub mod transport;

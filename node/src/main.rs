@@ -2,7 +2,7 @@
 
 use clap::Parser;
 use hamlet_node::app::cli::Cli;
-use std::process::ExitCode;
+use std::{io::Write, process::ExitCode};
 
 /// Every packet and frame is allocated on one thread and freed on another, which the system's allocator does slowly.
 #[global_allocator]
@@ -26,7 +26,9 @@ fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            eprintln!("hamlet: {failure}");
+            // Nobody may be reading.
+            #[expect(clippy::disallowed_methods, reason = "the runtime has ended")]
+            let _ = writeln!(std::io::stderr(), "hamlet: {failure}");
             ExitCode::from(failure.kind.exit_code())
         }
     }

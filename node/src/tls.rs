@@ -3,6 +3,7 @@
 use crate::{
     config::CertificateFiles,
     error::{Failure, Kind},
+    tasks::blocking,
 };
 use std::{
     fs, io,
@@ -14,6 +15,8 @@ use std::{
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
+    sync::watch,
+    time::timeout,
 };
 use tokio_rustls::{
     TlsAcceptor,
@@ -64,6 +67,7 @@ fn read(files: &CertificateFiles) -> Result<TlsAcceptor, Failure> {
 }
 
 /// When the files were last changed.
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
 fn changed(files: &CertificateFiles) -> [Option<SystemTime>; 2] {
     [&files.certificate, &files.key].map(|path| fs::metadata(path).ok()?.modified().ok())
 }
@@ -74,49 +78,49 @@ pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
 /// The certificate in a pair of files, which may be replaced while the node runs.
-pub(crate) struct Certificate {
-    files: CertificateFiles,
-    acceptor: TlsAcceptor,
-    changed: [Option<SystemTime>; 2],
-    looked: Instant,
-}
+pub(crate) struct Certificate(watch::Receiver<TlsAcceptor>);
 
 impl Certificate {
     /// # Errors
     /// If the files are no certificate with its key.
+    #[expect(clippy::disallowed_methods, reason = "only at the start")]
     pub(crate) fn read(files: CertificateFiles) -> Result<Certificate, Failure> {
-        Ok(Certificate {
-            acceptor: read(&files)?,
-            changed: changed(&files),
-            files,
-            looked: Instant::now(),
-        })
+        let known = changed(&files);
+        let (sender, acceptor) = watch::channel(read(&files)?);
+        tokio::spawn(follow(files, known, sender));
+        Ok(Certificate(acceptor))
     }
 
     /// The acceptor for a new connection.
-    pub(crate) fn acceptor(&mut self) -> TlsAcceptor {
-        if self.looked.elapsed() > LOOK {
-            self.look();
-        }
-        self.acceptor.clone()
+    pub(crate) fn acceptor(&self) -> TlsAcceptor {
+        self.0.borrow().clone()
     }
+}
 
-    /// Reads the files again if they have changed.
-    fn look(&mut self) {
-        self.looked = Instant::now();
-        let changed = changed(&self.files);
-        if changed == self.changed {
-            return;
+/// Reads the files again whenever they have changed, for as long as the certificate is used.
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
+async fn follow(
+    files: CertificateFiles,
+    mut known: [Option<SystemTime>; 2],
+    acceptor: watch::Sender<TlsAcceptor>,
+) {
+    let mut failed: Option<(_, Instant)> = None;
+    while timeout(LOOK, acceptor.closed()).await.is_err() {
+        let (looked, again) = (files.clone(), files.clone());
+        let now = blocking(move || changed(&looked)).await;
+        if now == known || failed.is_some_and(|(then, at)| then == now && at.elapsed() < RETRY) {
+            continue;
         }
-        match read(&self.files) {
-            Ok(acceptor) => {
-                tracing::info!(certificate = %self.files.certificate.display(), "a new certificate");
-                (self.acceptor, self.changed) = (acceptor, changed);
+        match blocking(move || read(&again)).await {
+            Ok(new) => {
+                acceptor.send_replace(new);
+                known = now;
+                tracing::info!(certificate = %files.certificate.display(), "a new certificate");
             }
             // One of the two may still be written.
             Err(error) => {
                 tracing::warn!("the certificate before stays in use: {error}");
-                self.looked += RETRY;
+                failed = Some((now, Instant::now()));
             }
         }
     }
@@ -221,12 +225,11 @@ pub(crate) mod tests {
         assert_eq!(heard, "hello");
         // Half a certificate changes nothing, a whole one does.
         fs::write(&files.key, "half").unwrap();
-        secured.look();
+        tokio::time::sleep(2 * LOOK).await;
         let (heard, ()) = tokio::join!(hears(at, first), serve(&mut secured));
         assert_eq!(heard.unwrap(), "hello");
         let second = renew(&files);
-        secured.looked -= RETRY + 2 * LOOK;
-        secured.changed = [None; 2];
+        secured.0.changed().await.unwrap();
         let (heard, ()) = tokio::join!(hears(at, second), serve(&mut secured));
         assert_eq!(heard.unwrap(), "hello");
         let key = folder.path().join("nothing");

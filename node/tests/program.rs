@@ -2,6 +2,9 @@
 //!
 //! `HAMLET_PROGRAM` names another `hamlet` to run, such as a release build. `--nocapture` shows the figures.
 
+// Tests may block.
+#![allow(clippy::disallowed_methods)]
+
 mod audience;
 mod commands;
 mod lines;

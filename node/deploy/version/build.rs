@@ -1,5 +1,8 @@
 //! Finds the commit, unless `HAMLET_COMMIT` names it.
 
+// A build script may block.
+#![allow(clippy::disallowed_methods)]
+
 use std::{env, path::Path, process::Command};
 
 fn main() {

@@ -1,7 +1,7 @@
 //! Counts the viewers of channels: every node those that it serves, and a channel's own node all of them.
 
 use super::service::Service;
-use crate::media::ts::trailer::About;
+
 use std::{collections::BTreeMap, sync::Weak, time::Duration};
 use tokio::time::sleep;
 
@@ -39,7 +39,7 @@ async fn count_once(service: &Service) -> Option<()> {
         .map_or(0, |heard| heard.players);
     let audience = (here + tickets.audience_elsewhere(others)) as u32;
     channel.set_audience(audience);
-    let title = channel.status().title;
-    service.publisher()?.announce(About::new(title, audience));
+    channel.note_video(heard.get(&channel.stream()).and_then(|it| it.last));
+    service.publisher()?.announce(channel.about());
     Some(())
 }

@@ -4,6 +4,7 @@ use crate::{
     api::{channel::Channel, peer_numbers::PeerNumbers, tabs::Tabs},
     chat::Chats,
     config::uri::{self, StreamUri, WrongStream},
+    diagnosis::{Diagnoses, Diagnosis, Raised, Reason},
     driver::{PeerHandle, tally::Tally},
     error::{Failure, Kind},
     learning::Learning,
@@ -13,6 +14,7 @@ use crate::{
         playback::{Playback, UNWATCHED},
     },
     storage::data::Folder,
+    tasks::{blocking, vital},
     tickets::Tickets,
     topics::Topics,
 };
@@ -26,8 +28,17 @@ use std::{
     collections::BTreeMap,
     net::SocketAddr,
     sync::{Arc, OnceLock},
+    time::Duration,
 };
-use tokio::sync::{Notify, watch};
+use tokio::{
+    sync::{Mutex, Notify, watch},
+    task::JoinSet,
+    time::timeout,
+};
+use tracing::warn;
+
+/// How long a stop waits for recordings and the channel to be on disk.
+const STORE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// A running peer with its publisher, its players and its figures.
 #[derive(Debug)]
@@ -43,7 +54,10 @@ pub struct Service {
     tabs: Arc<Tabs>,
     chats: Chats,
     channel: OnceLock<Arc<Channel>>,
-    archives: OnceLock<BTreeMap<StreamNumber, Arc<Archive>>>,
+    /// For one that cannot be opened, the diagnosis.
+    archives: OnceLock<BTreeMap<StreamNumber, Result<Arc<Archive>, Raised>>>,
+    recorders: Mutex<JoinSet<()>>,
+    diagnoses: Diagnoses,
     topics: Topics,
     /// Why the numbers of its segments cannot be stored, if they cannot.
     store: Option<watch::Receiver<Option<String>>>,
@@ -64,6 +78,11 @@ impl Service {
             tally: Tally::follow(&handle),
             registry,
             handle,
+            diagnoses: publisher
+                .as_ref()
+                .map(|it| it.diagnoses().clone())
+                .unwrap_or_default(),
+            recorders: Mutex::default(),
             publisher,
             learning: None,
             tickets: None,
@@ -133,26 +152,50 @@ impl Service {
             .ok_or_else(|| Failure::new(Kind::Refused, text))
     }
 
-    /// Stores each of the network's present streams within these limits, if there are any.
+    /// Opens the stored shows of each of the network's present streams, and records within these limits if there are any. Without
+    /// its archive a stream is live all the same.
+    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
     pub(crate) async fn keep(&self, folder: &Folder, retention: &Retention) -> Result<(), Failure> {
         let (network, mut archives) = (self.handle.network(), BTreeMap::new());
-        for stream in uri::certified(&network).filter(|_| retention.is_set()) {
-            let archive = Arc::new(Archive::open(folder.video(network.id(), stream))?);
-            let player = self.playback.record(stream).await?;
-            tokio::spawn(
-                archive
-                    .clone()
-                    .record(retention.clone(), player, self.handle.clone()),
-            );
-            archives.insert(stream, archive);
+        for stream in uri::certified(&network) {
+            let (path, limits) = (folder.video(network.id(), stream), retention.clone());
+            let open =
+                move || (limits.is_set() || path.exists()).then(|| Archive::open(path, limits));
+            let Some(opened) = blocking(open).await else {
+                continue;
+            };
+            let opened = opened.map(Arc::new).map_err(|error| {
+                let says = format!("shows are neither recorded nor replayed: {error}");
+                self.diagnoses.raise(Diagnosis::new(
+                    Reason::NotRecording,
+                    says,
+                    "mend that, and start again",
+                ))
+            });
+            if let Some(archive) = opened.clone().ok().filter(|it| it.is_recording()) {
+                let recorder = archive.record(
+                    self.playback.record(stream).await?,
+                    self.handle.clone(),
+                    self.diagnoses.clone(),
+                );
+                self.recorders
+                    .lock()
+                    .await
+                    .spawn(vital("recording", recorder));
+            }
+            archives.insert(stream, opened);
         }
         self.archives.get_or_init(|| archives);
         Ok(())
     }
 
-    /// The stored segments of a stream.
+    /// The stored shows of a stream.
     pub(crate) fn archive(&self, stream: StreamNumber) -> Option<&Arc<Archive>> {
-        self.archives.get()?.get(&stream)
+        self.archives.get()?.get(&stream)?.as_ref().ok()
+    }
+
+    pub(crate) fn diagnoses(&self) -> &Diagnoses {
+        &self.diagnoses
     }
 
     /// A stream as tabs know it.
@@ -262,5 +305,15 @@ impl Service {
         }
         self.handle.shutdown().await;
         self.topics.stopped().await;
+        let stored = async {
+            if let Some(channel) = self.channel() {
+                channel.clone().save_changes().await;
+            }
+            let mut recorders = self.recorders.lock().await;
+            while recorders.join_next().await.is_some() {}
+        };
+        if timeout(STORE_TIMEOUT, stored).await.is_err() {
+            warn!("the disk does not respond, so the end of the show is not stored");
+        }
     }
 }

@@ -3,6 +3,7 @@
 
 use super::history::{History, LENGTH, Message, Rules};
 use crate::{
+    diagnosis::{Diagnoses, Raised},
     error::{Failure, Kind},
     storage::data::json,
     text::{one_line, printable},
@@ -123,6 +124,7 @@ pub(crate) struct Room {
     /// When each has caught up with its rate. Only messages that are taken add to it, which bounds it.
     busy_until: BTreeMap<Key, u64>,
     bytes: Bucket,
+    _damaged: Option<Raised>,
 }
 
 /// A line of this many characters at most, of which one at least is visible.
@@ -139,21 +141,26 @@ fn skeleton(name: &str) -> String {
 }
 
 impl Room {
-    /// Opens the chat of the channel at this site.
+    /// Opens the chat of the channel at this site; without bans, if its file is damaged.
+    #[expect(clippy::disallowed_methods, reason = "only at the start")]
     pub fn open(
         path: PathBuf,
         site: String,
         source: (Stream, Ed25519Signer),
         history: watch::Sender<History>,
-    ) -> Result<Room, Failure> {
-        let stored: Stored = json::read(&path, "lift all bans")?;
+        diagnoses: &Diagnoses,
+    ) -> Room {
+        let (stored, damaged) = match json::read(&path, Ok) {
+            Ok(stored) => (stored, None),
+            Err(why) => (Stored::default(), Some(diagnoses.raise(why))),
+        };
         history.send_modify(|it| {
             it.rules = Some(Rules {
                 site,
                 slow_s: stored.slow_s,
             })
         });
-        Ok(Room {
+        Room {
             path,
             stored,
             source,
@@ -162,7 +169,8 @@ impl Room {
             authors: BTreeMap::new(),
             busy_until: BTreeMap::new(),
             bytes: Bucket::new(BYTES_PER_S, BYTES_AT_ONCE),
-        })
+            _damaged: damaged,
+        }
     }
 
     /// Takes a viewer's message in the channel of the streamer with this name.
@@ -287,6 +295,7 @@ impl Room {
     }
 
     /// What writes its file. Viewers need not wait for that.
+    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
     pub fn saver(&self) -> impl FnOnce() -> Result<(), Failure> + use<> {
         let (path, stored) = (self.path.clone(), serde_json::json!(self.stored));
         move || json::write(&path, &stored)

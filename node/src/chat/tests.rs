@@ -19,8 +19,8 @@ fn open(folder: &TempDir) -> (Room, watch::Sender<History>) {
             String::new(),
             source,
             history.clone(),
-        )
-        .unwrap(),
+            &Default::default(),
+        ),
         history,
     )
 }

@@ -5,6 +5,10 @@
 //! that fall behind miss some.
 
 mod addresses;
+#[expect(
+    clippy::disallowed_methods,
+    reason = "at the start, or off the runtime"
+)]
 mod amendments;
 mod handle;
 mod outage;

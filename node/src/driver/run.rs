@@ -97,7 +97,7 @@ pub(super) fn spawn<T: Transport>(origin: Origin, made: Made, transport: T) -> P
         returned: None,
         started: clock.now(),
     };
-    tokio::spawn(driver.run(requests));
+    crate::tasks::spawn_vital("the peer", driver.run(requests));
     handle
 }
 

@@ -40,7 +40,7 @@ impl Tally {
     pub fn follow(handle: &PeerHandle) -> Tally {
         let tally = Tally::default();
         let (mut events, filled) = (handle.events(), tally.clone());
-        tokio::spawn(async move {
+        crate::tasks::spawn_vital("the tally", async move {
             loop {
                 match events.recv().await {
                     Ok((_, Event::Restored { stream, after, .. })) => filled.note(stream, after),

@@ -3,6 +3,7 @@
 //! [`Learning`] drives the [tasks](Tasks) of the node's peer, and keeps its models in [`store`]. Rows are read from the
 //! user's file and stay in memory; only models travel, behind everything that streams need.
 
+#[allow(clippy::disallowed_methods)]
 pub mod store;
 
 use crate::{
@@ -86,7 +87,7 @@ impl Learning {
             }
         }
         let frames = handle.learn().await?;
-        tokio::spawn(learning.clone().run(frames));
+        crate::tasks::spawn_vital("learning", learning.clone().run(frames));
         Ok(learning)
     }
 
@@ -145,6 +146,7 @@ impl Learning {
     ///
     /// # Errors
     /// As those of [`Learning::join`].
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
     pub fn carry(&self, text: &str, floor: Floor) -> Result<Progress, Failure> {
         let task = Task::read(text, self.network.id())?;
         if !task.terms.is_own() {
@@ -349,6 +351,7 @@ pub fn read_task(text: &[u8], network: Hash) -> Result<Task, Failure> {
 ///
 /// # Errors
 /// When the file cannot be read, or is no table.
+#[expect(clippy::disallowed_methods, reason = "at the start, or in `join`")]
 pub fn table(path: &Path) -> Result<Source, Failure> {
     let place = path.display();
     let file = File::open(path).map_err(|error| {

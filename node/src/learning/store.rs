@@ -161,7 +161,7 @@ impl Store {
         let written = File::create(&beside).and_then(|mut file| {
             file.write_all(bytes)?;
             file.sync_all()?;
-            fs::rename(&beside, &path)
+            crate::os::disk::rename(&beside, &path)
         });
         written.map_err(|error| failure(&path, &error))
     }

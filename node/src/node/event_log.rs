@@ -8,7 +8,7 @@ use tracing::{debug, error, info, warn};
 /// Logs what happens to the peer.
 pub(super) fn log_events(handle: &PeerHandle, closed: bool) {
     let (mut events, me) = (handle.events(), handle.id());
-    tokio::spawn(async move {
+    crate::tasks::spawn_vital("the log of events", async move {
         // The line about a term says whether the peer has a place in it.
         let mut has_term = false;
         let mut left_out = None;

@@ -24,6 +24,7 @@ use crate::{
     media::ingest,
     os::sockets,
     storage::data::{Folder, Reservation},
+    tasks::spawn_vital,
     tickets::{self, Room, Tickets},
     topics::Topics,
     transport::swarm::{explain, ip_towards},
@@ -139,7 +140,7 @@ impl Node {
         let handle = driver::start(config).await?;
         let mut guard = Guard::new(lock, handle.clone());
         let tickets = Arc::new(tickets.following(handle.terms()));
-        tokio::spawn(tickets.clone().talk(handle.clone()));
+        spawn_vital("tickets", tickets.clone().talk(handle.clone()));
         let publisher = ingest::Publisher::new(&network, handle.clone(), numbers);
         let publisher = Arc::new(publisher.signing(Ed25519Signer::from_secret(&key.secret())));
         guard.parts().publisher = Arc::downgrade(&publisher);
@@ -161,8 +162,8 @@ impl Node {
         }
         let service = Arc::new(service);
         guard.parts().service = Some(service.clone());
-        tokio::spawn(edges::talk(Arc::downgrade(&service)));
-        tokio::spawn(audience::count(Arc::downgrade(&service)));
+        spawn_vital("edges", edges::talk(Arc::downgrade(&service)));
+        spawn_vital("the audience", audience::count(Arc::downgrade(&service)));
         for uri in &settings.play {
             match uri.find(&service.handle().network()) {
                 Ok(stream) => service.playback().receive(stream).await?,

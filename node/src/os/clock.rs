@@ -1,6 +1,6 @@
 //! The system's clock.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Milliseconds since 1970; 0 for any time before.
 pub(crate) fn unix_ms(time: SystemTime) -> u64 {
@@ -10,4 +10,8 @@ pub(crate) fn unix_ms(time: SystemTime) -> u64 {
 
 pub(crate) fn now_unix_ms() -> u64 {
     unix_ms(SystemTime::now())
+}
+
+pub(crate) fn system_time(unix_ms: u64) -> SystemTime {
+    UNIX_EPOCH + Duration::from_millis(unix_ms)
 }

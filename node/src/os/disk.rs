@@ -1,9 +1,10 @@
 //! Disk space and durability.
 
 use std::{
-    fs::{File, Metadata},
+    fs::{self, File, Metadata},
     io::{self, Write},
     path::Path,
+    time::Duration,
 };
 
 pub(crate) use fs4::statvfs as space;
@@ -47,6 +48,39 @@ pub fn sync_folder(path: &Path) -> io::Result<()> {
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let beside = path.with_added_extension("new");
     write_synced(&beside, bytes)?;
-    std::fs::rename(beside, path)?;
+    rename(&beside, path)?;
     sync_folder(path)
+}
+
+pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    retry_while_open(|| fs::rename(from, to))
+}
+
+/// Removes a file, if it is there.
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
+    match retry_while_open(|| fs::remove_file(path)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+/// Tries for 2.5 s on Windows, which refuses while a virus scanner or an indexer has the file open.
+fn retry_while_open(act: impl Fn() -> io::Result<()>) -> io::Result<()> {
+    const ACCESS_DENIED: i32 = 5;
+    const SHARING_VIOLATION: i32 = 32;
+    for attempt in 0..8 {
+        match act() {
+            Err(error)
+                if cfg!(windows)
+                    && matches!(
+                        error.raw_os_error(),
+                        Some(ACCESS_DENIED | SHARING_VIOLATION)
+                    ) =>
+            {
+                std::thread::sleep(Duration::from_millis(10 << attempt));
+            }
+            done => return done,
+        }
+    }
+    act()
 }

@@ -6,6 +6,7 @@
 mod audience;
 mod budget;
 mod capacity;
+#[allow(clippy::disallowed_methods)]
 mod notices;
 mod rates;
 mod seats;
@@ -77,6 +78,8 @@ pub struct Tickets {
     terms: Option<driver::Terms>,
     state: Mutex<State>,
     taken_back: Notify,
+    /// Held while a notice is stored. Viewers need `state` meanwhile.
+    storing: Mutex<()>,
     /// `None` without an upload limit.
     pub(crate) budget: Option<Arc<Budget>>,
 }
@@ -180,6 +183,7 @@ impl Tickets {
                 ..State::default()
             }),
             taken_back: Notify::new(),
+            storing: Mutex::default(),
         })
     }
 
@@ -446,6 +450,7 @@ impl Tickets {
 
     /// Keeps the notice of a ticket's writer: on the disk first, if it concerns this node.
     fn keep(&self, notice: Notice, writer: PeerId) -> Result<(), Failure> {
+        let _storing = self.storing.lock();
         let (mut state, now, name) = (self.state(), unix_s(), notice.ticket.name());
         state
             .notices
@@ -469,11 +474,15 @@ impl Tickets {
             );
             return Err(Failure::new(Kind::Refused, text));
         }
+        let own: Vec<Notice> = others()
+            .filter(|kept| kept.is_signed_by(self.me()))
+            .cloned()
+            .collect();
+        drop(state);
         if notice.is_signed_by(self.me()) {
-            let own = others().filter(|kept| kept.is_signed_by(self.me()));
-            notices::write(&self.setup.path, own.chain([&notice]))?;
+            notices::write(&self.setup.path, own.iter().chain([&notice]))?;
         }
-        state.notices.insert(name, notice);
+        self.state().notices.insert(name, notice);
         Ok(())
     }
 

@@ -4,6 +4,7 @@ use super::{Offer, Tickets, USUAL_SEATS, notices::Notice};
 use crate::{
     config::Origin,
     driver::{PeerHandle, Stopped},
+    tasks::blocking,
 };
 use hamlet_consensus::wire;
 use hamlet_overlay::{
@@ -121,7 +122,7 @@ impl Tickets {
                     if muted.contains(&from) {
                         continue;
                     }
-                    match self.answer(from, &body, &linked) {
+                    match self.answer(from, &body, &linked).await {
                         Ok(Some((to, notice))) => send(to, Message::Notice(notice)).await?,
                         Ok(None) => {}
                         Err(wire::Malformed) => drop(muted.insert(from)),
@@ -132,8 +133,9 @@ impl Tickets {
     }
 
     /// Takes a message. News goes on to everybody, and a sender who knows less is told the rest.
-    fn answer(
-        &self,
+    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
+    async fn answer(
+        self: &Arc<Self>,
         from: PeerId,
         body: &[u8],
         linked: &[PeerId],
@@ -165,7 +167,10 @@ impl Tickets {
                 Ok(None)
             }
             Message::Notice(told) => {
-                let (known, is_news) = self.hear(&told).ok_or(wire::Malformed)?;
+                let (tickets, heard) = (self.clone(), told.clone());
+                let (known, is_news) = blocking(move || tickets.hear(&heard))
+                    .await
+                    .ok_or(wire::Malformed)?;
                 let mut to: Vec<PeerId> = linked
                     .iter()
                     .copied()

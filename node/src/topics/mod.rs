@@ -43,7 +43,14 @@ use hamlet_topics::{
     shelf::Shelf,
 };
 use names::Reserved;
-use std::{collections::BTreeMap, fmt, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 use thread::{FULL, Thread};
 use tokio::{
     sync::{Semaphore, mpsc, oneshot, watch},
@@ -110,7 +117,10 @@ impl Topics {
         let runtime = tokio::runtime::Handle::current();
         let spawned = std::thread::Builder::new()
             .name("topics".into())
-            .spawn(move || thread.run(&runtime));
+            .spawn(move || {
+                catch_unwind(AssertUnwindSafe(|| thread.run(&runtime)))
+                    .map_err(|_| crate::tasks::note_death("topics"))
+            });
         spawned.map_err(|error| Failure::new(Kind::Failed, error))?;
         // After a crash a large file takes longer, and streams do not wait for that.
         let _ = timeout(5 * TICK, seen.changed()).await;

@@ -94,11 +94,7 @@ fn an_input_that_is_not_mpeg_ts() {
     let result: serde_json::Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!((code, &result["source"]["truncated"]), (0, &true.into()));
     assert_eq!(result["source"]["bytes"], 188 * 100);
-    let log = node.log();
-    assert!(
-        log.contains("50 bytes into the packet at offset 18800"),
-        "{log}"
-    );
+    node.logs("50 bytes into the packet at offset 18800");
     fails(town.on(0, &["publish", "missing.ts"]), 5, &["missing.ts"]);
     let status = town.status(0).unwrap();
     assert_eq!(status["streams"][0]["published"], result["segments"]);

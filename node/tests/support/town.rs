@@ -133,11 +133,16 @@ impl Town {
             .append(true)
             .open(&log)
             .unwrap();
-        let child = command.stderr(file).stdout(Stdio::null()).spawn().unwrap();
+        command.stderr(file).stdout(Stdio::null());
+        self.start_as_it_is(name, command)
+    }
+
+    /// The same, but its output goes where the command says.
+    pub fn start_as_it_is(&self, name: &str, mut command: Command) -> Process {
         Process {
             name: name.into(),
-            child,
-            log,
+            child: command.spawn().unwrap(),
+            log: self.path(&format!("{name}.log")),
         }
     }
 

@@ -1,7 +1,7 @@
 // The streamer's page. Its key stands behind the # of its address.
 
 import { byId, field, onSubmit, report, request, write } from "../channel/dom.js";
-import { showAudience, showHealth } from "./health.js";
+import { showAudience, showDiagnoses, showHealth } from "./health.js";
 import { showChat, showRecordings } from "./lists.js";
 import { mountProfile, showProfile } from "./profile.js";
 
@@ -14,6 +14,8 @@ const ASK_EVERY_MS = 1500;
  * @property {[unixMs: number, viewers: number][]} audiences
  * @property {import("./health.js").Health} health
  * @property {Record<string, string | null>} advice
+ * @property {{ reason: string, says: string, remedy: string }[]} diagnoses
+ * @property {boolean} recording
  * @property {import("../chat/connection.js").Update} history
  * @property {{ id: number, name: string, until_unix_ms: number | null }[]} bans
  *
@@ -40,8 +42,10 @@ function refresh(hasActed) {
     const overview = await (await request("admin.json", { headers })).json();
     if (number !== asked && !hasActed) return "";
     byId("all").hidden = false;
-    write(byId("state"), overview.live ? "Live" : "Offline");
+    const state = overview.live ? "Live" : overview.phase === "interrupted" ? "Interrupted" : "Offline";
+    write(byId("state"), overview.diagnoses.length ? `${state}, needs attention` : state);
     byId("state").classList.toggle("live", overview.live);
+    showDiagnoses(overview);
     showHealth(overview);
     showAudience(overview);
     showRecordings(overview, change);

@@ -1,4 +1,4 @@
-// The figures of a show, and the chart of its audience.
+// What is wrong with a show, its figures, and the chart of its audience.
 
 import { byId, fill, make, write } from "../channel/dom.js";
 
@@ -23,6 +23,17 @@ function headroom({ upload_bits_per_s: used, uplink_bits_per_s: all, fitting_bit
   return all
     ? [percent(1 - used / all), `${rate(used)} of ${rate(all)} in use`]
     : ["No limit seen", `${rate(used)} in use`];
+}
+
+/** @param {Overview} overview */
+export function showDiagnoses({ diagnoses }) {
+  const sentence = (/** @type {string} */ text) => text.replace(/^./, (it) => it.toUpperCase()).replace(/\.?$/, ".");
+  const create = () => make("li", {}, make("strong", {}), " ", make("span", {}));
+  const key = (/** @type {Overview["diagnoses"][0]} */ it) => [it.reason, it.remedy];
+  for (const [row, { says, remedy }] of fill(byId("diagnoses"), diagnoses, key, create)) {
+    for (const [at, text] of [says, remedy].entries())
+      write(/** @type {HTMLElement} */ (row.children[at]), sentence(text));
+  }
 }
 
 /** @param {Overview} overview */

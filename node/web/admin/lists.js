@@ -13,11 +13,13 @@ import { size } from "./health.js";
  * @param {Overview} overview
  * @param {Change} change
  */
-export function showRecordings({ shows }, change) {
+export function showRecordings({ shows, recording }, change) {
   const hint = shows?.length
     ? `To save one: hamlet shows export ${shows[0].number} -o show.mp4 (with your --folder, if any)`
     : "None yet.";
-  write(byId("stored-hint"), shows ? hint : "To record your shows, start with --keep-shows 5.");
+  const off = "Recording is off. To record your shows, start with --keep-shows 5.";
+  const offered = `${off} Until then, viewers get only public shows that you have pinned or unhidden. ${hint}`;
+  write(byId("stored-hint"), recording ? hint : shows?.length ? offered : off);
   const create = () =>
     make(
       "li",
@@ -34,6 +36,9 @@ export function showRecordings({ shows }, change) {
       show.public ? "public" : "hidden",
       show.pinned && "pinned",
       show.sound_check && "sound check",
+      show.looped && "looped file",
+      show.trimmed && "without its beginning",
+      show.missing_ms > 0 && `${Math.ceil(show.missing_ms / 1000)} s not recorded`,
     ];
     row.children[0].replaceChildren(
       `${number}. `,

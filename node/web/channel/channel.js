@@ -11,6 +11,7 @@ const LATE_MS = 3_600_000;
 
 /**
  * @typedef {import("../tab/timeline.js").State} State
+ * @typedef {"live" | "interrupted" | "over" | null} Phase
  * @typedef {object} Recording
  * @property {number} number
  * @property {string} title
@@ -20,15 +21,19 @@ const LATE_MS = 3_600_000;
  * @property {boolean} public
  * @property {boolean} pinned
  * @property {boolean} sound_check
+ * @property {boolean} looped
+ * @property {boolean} trimmed
+ * @property {number} missing_ms
  *
  * @typedef {object} About The content of `about.json`.
  * @property {string} title
  * @property {boolean} live
+ * @property {Phase} phase
  * @property {number | null} ended_unix_ms
  * @property {{ name: string, description: string, links: string[], next_show_unix_ms: number | null }} profile
  * @property {string | null} picture
  * @property {boolean} chat
- * @property {Recording[] | null} shows Null if the node does not record.
+ * @property {Recording[] | null} shows Null if the node neither records nor offers any.
  */
 
 /**

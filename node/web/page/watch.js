@@ -149,13 +149,15 @@ function showChat({ about }) {
 function show(state) {
   const plays = state.state === 'playing' || state.state === 'paused';
   const between = betweenShows(state);
-  stage.classList.toggle('empty', Boolean(between) || !(video.src || state.replay));
-  stage.classList.toggle('between', Boolean(between));
-  byId('replay').hidden = !(timeline?.kept || channel?.lastShow) || !(between || state.state === 'ended');
+  // During a dropout the last frame stays.
+  const isOver = Boolean(between) && state.about.phase !== 'interrupted';
+  stage.classList.toggle('empty', isOver || !(video.src || state.replay));
+  stage.classList.toggle('between', isOver);
+  byId('replay').hidden = !(timeline?.kept || channel?.lastShow) || !(isOver || state.state === 'ended');
   if (Date.now() > noticeUntil) {
     const text = plays ? (video.readyState > 1 && !video.videoWidth ? 'Audio only' : '') : between || (STARVED.has(state.state) && state.note) || SENTENCES[state.state] || state.message || state.note || 'Waiting for the stream.';
     const sentence = text && text[0].toUpperCase() + text.slice(1) + (/[.…]$/.test(text) ? '' : '.');
-    write(says, between && channel?.nextShow ? `${channel.nextShow} It starts here by itself.` : sentence);
+    write(says, isOver && channel?.nextShow ? `${channel.nextShow} It starts here by itself.` : sentence);
   }
   const delay = plays && Number.isFinite(state.live_delay_ms) ? Math.max(0, state.live_delay_ms) / 1000 : null;
   const behind = delay === null ? '' : `${delay.toFixed(1)} s behind live`;

@@ -19,12 +19,13 @@ function ago(unixMs) {
 }
 
 /**
- * What a channel's page says between shows; otherwise empty.
+ * What a channel's page says during a dropout and between shows; otherwise empty.
  * @param {State} state
  */
 export function betweenShows({ state, replay, about }) {
   const isChannel = typeof about.title === "string";
   if (replay || !isChannel || !["waiting", "stalled", "silent"].includes(state)) return "";
+  if (about.phase === "interrupted") return "The show is interrupted. Please wait: it goes on here by itself.";
   const next = "starts here by itself.";
   if (about.ended_unix_ms) return `The last show ended ${ago(about.ended_unix_ms)}. The next one ${next}`;
   return about.state === "waiting_for_stream" ? `Nobody is live yet. The video ${next}` : "";

@@ -14,6 +14,7 @@ const STEP_MS = 10_000;
  * @property {string | null} [title]
  * @property {number | null} [audience]
  * @property {number | null} [ended_unix_ms]
+ * @property {import("../channel/channel.js").Phase} [phase]
  * @property {import("./qualities.js").Offered[]} [qualities]
  * @property {{ number?: number, title?: string, from_unix_ms: number, to_unix_ms: number } | null} [kept]
  * @property {number | null} [newest_unix_ms]

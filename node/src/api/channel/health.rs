@@ -1,5 +1,6 @@
 //! The figures on the streamer's page, with advice on those that are bad.
 
+use crate::diagnosis::{Diagnosis, Reason};
 use serde::{Deserialize, Serialize};
 use std::{collections::VecDeque, ops::Add};
 
@@ -102,6 +103,9 @@ pub(crate) struct Health {
     pub is_full: bool,
     pub tabs_relay: bool,
     pub unreached_stun_port: Option<u16>,
+    /// Why no segment numbers can be reserved.
+    #[serde(skip)]
+    pub store_trouble: Option<String>,
     #[serde(flatten)]
     pub delivery: Delivery,
 }
@@ -118,6 +122,37 @@ pub(crate) struct Advice {
 }
 
 impl Health {
+    /// The faults among its figures that no other part of the node diagnoses.
+    pub fn diagnoses(&self) -> Vec<Diagnosis> {
+        let advice = self.advice();
+        let found = [
+            (
+                Reason::HighRate,
+                "the bitrate is high",
+                advice
+                    .rate
+                    .as_deref()
+                    .filter(|_| self.fitting_bits_per_s.is_none()),
+            ),
+            (Reason::Full, "new viewers are refused", advice.audience),
+            (
+                Reason::Rebuffering,
+                "the video of many viewers stalls",
+                advice.rebuffering.filter(|_| self.delivery.rebuffering > 1),
+            ),
+        ];
+        let found = found
+            .into_iter()
+            .filter_map(|(reason, says, remedy)| reason.because(says, remedy?));
+        let numbers = self.store_trouble.iter().map(|why| {
+            Diagnosis::of(
+                Reason::NoNumbers,
+                format!("the stream will stop when its reserved segment numbers are used: {why}"),
+            )
+        });
+        found.chain(numbers).collect()
+    }
+
     pub fn advice(&self) -> Advice {
         let Delivery {
             tabs,

@@ -5,10 +5,16 @@ pub(crate) mod profile;
 
 use crate::{
     chat::{Moderation, Room},
+    diagnosis::Diagnoses,
     error::{Failure, Kind},
-    media::{ingest::Input, ts::trailer::MAX_TITLE_BYTES},
+    media::{
+        ingest::Input,
+        show::Phase,
+        ts::trailer::{About, MAX_TITLE_BYTES},
+    },
     os::clock,
     storage::data::{Folder, PrivateFileError, read_private, write_private},
+    tasks::blocking,
     text::one_line,
     transport::swarm::is_local,
 };
@@ -21,8 +27,8 @@ use std::{
     fmt, io,
     net::{IpAddr, UdpSocket},
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Instant,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
 };
 use tokio::sync::mpsc;
 use tracing::{info, warn};
@@ -48,7 +54,10 @@ struct Stored {
 pub(crate) struct ChannelStatus {
     pub title: String,
     pub live: bool,
-    /// When the last show ended; `None` during a show and before the first.
+    /// That of the last show, if there was one.
+    #[serde(default)]
+    pub phase: Option<Phase>,
+    /// When the last show stopped; `None` during a show and before the first.
     pub ended_unix_ms: Option<u64>,
     /// The estimate of its viewers at all nodes.
     pub audience: u32,
@@ -82,7 +91,11 @@ pub(crate) struct Channel {
 
 struct State {
     stored: Stored,
+    /// Whether the file has that.
+    is_saved: bool,
     live: bool,
+    /// When the last segment came.
+    heard: Option<Instant>,
     audience: u32,
     reached_from_outside: bool,
     /// The id of the tickets that its page gives out.
@@ -123,6 +136,7 @@ impl Stored {
     }
 
     /// Reads the file, or makes new keys if it is missing.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
     fn read(path: &Path) -> Result<Stored, Failure> {
         let text = match read_private(path) {
             Err(PrivateFileError::Io { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
@@ -170,20 +184,25 @@ impl Stored {
 
 impl Channel {
     /// Opens the channel of a stream in a folder, or creates it. Returns what browsers publish to it, too.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
     pub fn open(
         folder: &Folder,
         stream: StreamNumber,
         relays: bool,
         chat: Option<Room>,
+        diagnoses: &Diagnoses,
     ) -> Result<(Channel, mpsc::Receiver<Recording>), Failure> {
         let path = folder.channel();
         let mut stored = Stored::read(&path)?;
-        if stored.admin_key.is_empty() {
+        let is_saved = !stored.admin_key.is_empty();
+        if !is_saved {
             stored.admin_key = HEXLOWER.encode(&random::<16>()?);
         }
         let state = State {
             ticket_id: stored.first_ticket_id(),
             stored,
+            is_saved,
+            heard: None,
             live: false,
             audience: 0,
             reached_from_outside: false,
@@ -195,12 +214,12 @@ impl Channel {
             relays,
             recordings,
             state: state.into(),
-            identity: Identity::read(folder.path())?.into(),
+            identity: Identity::read(folder.path(), diagnoses).into(),
             samples: Mutex::default(),
             chat: chat.map(Mutex::new),
             opened: (Instant::now(), clock::now_unix_ms()),
         };
-        channel.store(|_| ())?;
+        channel.save()?;
         Ok((channel, published))
     }
 
@@ -210,7 +229,21 @@ impl Channel {
 
     pub fn status(&self) -> ChannelStatus {
         let state = self.state();
+        let since_end = state
+            .stored
+            .ended_unix_ms
+            .map(|it| Duration::from_millis(it.abs_diff(clock::now_unix_ms())));
+        let phase = state
+            .heard
+            .map(|it| it.elapsed())
+            .or(since_end)
+            .map(Phase::after);
         ChannelStatus {
+            phase: if state.live {
+                phase
+            } else {
+                phase.map(|it| it.max(Phase::Interrupted))
+            },
             title: state.stored.title.clone(),
             live: state.live,
             ended_unix_ms: state.stored.ended_unix_ms.filter(|_| !state.live),
@@ -220,9 +253,18 @@ impl Channel {
         }
     }
 
+    /// What its segments say of their show.
+    pub fn about(&self) -> About {
+        let state = self.state();
+        About::new(state.stored.title.clone(), state.audience)
+    }
+
+    /// It blocks.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
     pub fn set_title(&self, text: &str) -> Result<(), Failure> {
         let title = parse_title(text).map_err(|error| Failure::new(Kind::Input, error))?;
-        self.store(|stored| stored.title = title)
+        self.change(|stored| stored.title = title);
+        self.save()
     }
 
     pub fn set_audience(&self, audience: u32) {
@@ -231,10 +273,20 @@ impl Channel {
     }
 
     /// Notes that a show goes on now, or has just ended. After a crash, it has ended when this was last called.
-    pub fn set_live(&self, live: bool) {
+    pub fn set_live(self: &Arc<Self>, live: bool) {
         self.state().live = live;
-        let noted = self.store(|stored| stored.ended_unix_ms = Some(clock::now_unix_ms()));
-        if let (Err(error), false) = (noted, live) {
+        self.change(|stored| stored.ended_unix_ms = Some(clock::now_unix_ms()));
+        tokio::spawn(self.clone().save_changes());
+    }
+
+    pub fn note_video(&self, heard: Option<Instant>) {
+        self.state().heard = heard;
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
+    pub async fn save_changes(self: Arc<Self>) {
+        let is_live = self.state().live;
+        if let (Err(error), false) = (blocking(move || self.save()).await, is_live) {
             warn!("the end of the show is not stored: {error}");
         }
     }
@@ -325,13 +377,23 @@ impl Channel {
         chat.ok_or_else(|| Failure::new(Kind::Refused, "this channel runs without --chat"))
     }
 
-    /// Changes what is stored, also if the file cannot be written.
-    fn store(&self, change: impl FnOnce(&mut Stored)) -> Result<(), Failure> {
+    fn change(&self, change: impl FnOnce(&mut Stored)) {
+        let mut state = self.state();
+        change(&mut state.stored);
+        state.is_saved = false;
+    }
+
+    /// Writes the file, if anything has changed. It blocks.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+    fn save(&self) -> Result<(), Failure> {
         let path = lock(&self.path);
-        change(&mut self.state().stored);
+        if std::mem::replace(&mut self.state().is_saved, true) {
+            return Ok(());
+        }
         let text = serde_json::to_string_pretty(&self.state().stored)
             .map_err(|error| Failure::new(Kind::Failed, error))?;
-        Ok(write_private(&path, &(text + "\n"), true)?)
+        Ok(write_private(&path, &(text + "\n"), true)
+            .inspect_err(|_| self.state().is_saved = false)?)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -356,7 +418,9 @@ mod tests {
         let open = |name, relays| {
             let folder = Folder::at(folder.path().join(name));
             folder.create().unwrap();
-            Channel::open(&folder, 0, relays, None).unwrap().0
+            Channel::open(&folder, 0, relays, None, &Diagnoses::default())
+                .unwrap()
+                .0
         };
         let (before, after, other) = (open("a", true), open("a", false), open("b", true));
         let id = before.ticket_id();

@@ -1,6 +1,7 @@
 //! Who a channel is: what its page and the preview of its link say, and its picture.
 
 use crate::{
+    diagnosis::{Diagnoses, Raised},
     error::{Failure, Kind, kind_of},
     os::disk,
     storage::data::json,
@@ -128,35 +129,41 @@ pub(crate) struct Identity {
     folder: PathBuf,
     pub profile: Profile,
     pub picture: Option<Picture>,
+    /// Of each file that is damaged.
+    damaged: [Option<Raised>; 2],
 }
 
+#[expect(clippy::disallowed_methods, reason = "they are listed themselves")]
 impl Identity {
-    pub(super) fn read(folder: &Path) -> Result<Identity, Failure> {
-        let wrong = |file, error: String| {
-            Failure::new(
-                Kind::Configuration,
-                format!("{}: {error}", folder.join(file).display()),
-            )
-        };
-        let profile: Profile = json::read(&folder.join(PROFILE), "begin with an empty profile")?;
+    /// Does without a file that is damaged.
+    pub(super) fn read(folder: &Path, diagnoses: &Diagnoses) -> Identity {
+        let profile =
+            json::read(&folder.join(PROFILE), Profile::checked).map_err(|it| diagnoses.raise(it));
         let picture = match fs::read(folder.join(PICTURE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             bytes => bytes
                 .map_err(|error| error.to_string())
                 .and_then(|it| Picture::new(it.into())),
         };
-        Ok(Identity {
+        let picture =
+            picture.map_err(|why| diagnoses.raise(json::damaged(&folder.join(PICTURE), &why)));
+        Identity {
             folder: folder.to_owned(),
-            profile: profile.checked().map_err(|error| wrong(PROFILE, error))?,
-            picture: picture.map_err(|error| wrong(PICTURE, error))?,
-        })
+            damaged: [
+                profile.as_ref().err().cloned(),
+                picture.as_ref().err().cloned(),
+            ],
+            profile: profile.unwrap_or_default(),
+            picture: picture.unwrap_or_default(),
+        }
     }
 
     pub fn set_profile(&mut self, profile: Profile) -> Result<(), Failure> {
         let profile = profile
             .checked()
             .map_err(|error| Failure::new(Kind::Input, error))?;
-        json::write(&self.folder.join(PROFILE), &profile).map(|()| self.profile = profile)
+        json::write(&self.folder.join(PROFILE), &profile)
+            .map(|()| (self.profile, self.damaged[0]) = (profile, None))
     }
 
     /// No bytes remove it.
@@ -164,7 +171,8 @@ impl Identity {
         let picture =
             Picture::new(bytes.clone()).map_err(|error| Failure::new(Kind::Input, error))?;
         let path = self.folder.join(PICTURE);
-        let stored = disk::replace(&path, bytes).map(|()| self.picture = picture);
+        let stored =
+            disk::replace(&path, bytes).map(|()| (self.picture, self.damaged[1]) = (picture, None));
         stored.map_err(|error| {
             Failure::new(
                 kind_of(&error, Kind::Failed),

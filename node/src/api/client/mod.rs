@@ -183,6 +183,11 @@ impl Client {
         self.post("/api/v1/shows", json(change)).await
     }
 
+    #[cfg(feature = "app")]
+    pub(crate) async fn diagnoses(&self) -> Result<Vec<crate::diagnosis::Diagnosis>, Failure> {
+        self.get("/api/v1/diagnoses").await
+    }
+
     /// Takes a link back.
     ///
     /// # Errors
@@ -398,6 +403,7 @@ fn whole(body: Bytes) -> RequestBody {
     Full::new(body).map_err(|never| match never {}).boxed()
 }
 
+#[expect(clippy::disallowed_methods, reason = "only in commands")]
 fn not_running(folder: &Folder) -> Failure {
     let path = folder.path().display();
     let mut text = format!(

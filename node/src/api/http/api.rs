@@ -135,15 +135,6 @@ pub(super) fn read<T: DeserializeOwned>(body: Body) -> Result<T, Refused> {
     serde_json::from_slice(&body.map_err(bad_request)?).map_err(bad_request)
 }
 
-/// Does work that waits for the disk on a thread of its own.
-pub(super) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
-) -> Result<T, Failure> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|error| Failure::new(Kind::Failed, error))?
-}
-
 pub(super) async fn status(State(state): State<ApiState>) -> Result<Json<Status>, Failure> {
     Ok(Json(Status::of(&state.service, &state.base).await?))
 }

@@ -4,6 +4,7 @@ use super::api::{ApiState, Body, Refused, bad_request, read, require_token};
 use crate::{
     error::{Failure, Kind},
     learning::Learning,
+    tasks::blocking,
 };
 use axum::{Json, extract::State, http::HeaderMap};
 use hamlet_gossip_learning::peer::{Answer as Done, Request};
@@ -47,10 +48,19 @@ pub struct Steps {
     pub done: Option<Done>,
 }
 
+async fn on_disk(
+    state: &ApiState,
+    change: impl FnOnce(&Learning) -> Result<Progress, Failure> + Send + 'static,
+) -> Result<Progress, Failure> {
+    let learning = state.service.learning().cloned().ok_or_else(nobody)?;
+    blocking(move || change(&learning)).await
+}
+
 pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<Vec<Progress>>, Failure> {
     Ok(Json(learning(&state)?.progress()))
 }
 
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn join(
     State(state): State<ApiState>,
     headers: HeaderMap,
@@ -58,11 +68,7 @@ pub(super) async fn join(
 ) -> Result<Json<Progress>, Refused> {
     require_token(&state, &headers, "joining a learning task")?;
     let task = read::<About>(body)?.name()?;
-    let learning = state.service.learning().cloned().ok_or_else(nobody)?;
-    // Large files take a while to read.
-    let joined = tokio::task::spawn_blocking(move || learning.join(task)).await;
-    let joined = joined.map_err(|error| Failure::new(Kind::Failed, error))?;
-    Ok(Json(joined?))
+    Ok(Json(on_disk(&state, move |it| it.join(task)).await?))
 }
 
 /// Writes a task for a model of the user's own.
@@ -77,6 +83,7 @@ pub(super) async fn write(
 }
 
 /// Passes on the models of a task, while their owner learns beside the node.
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn carry(
     State(state): State<ApiState>,
     headers: HeaderMap,
@@ -84,7 +91,9 @@ pub(super) async fn carry(
 ) -> Result<Json<Progress>, Refused> {
     require_token(&state, &headers, "joining a learning task")?;
     let Carried { text, floor } = read(body)?;
-    Ok(Json(learning(&state)?.carry(&text, floor)?))
+    Ok(Json(
+        on_disk(&state, move |it| it.carry(&text, floor)).await?,
+    ))
 }
 
 /// Takes in the work of a model's owner, and answers with the next request to it; `null` if that takes long.
@@ -99,14 +108,15 @@ pub(super) async fn steps(
     Ok(Json(learning(&state)?.request(task, done).await?))
 }
 
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn leave(
     State(state): State<ApiState>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<Progress>, Refused> {
     require_token(&state, &headers, "leaving a learning task")?;
-    let about: About = read(body)?;
-    Ok(Json(learning(&state)?.leave(about.name()?)?))
+    let task = read::<About>(body)?.name()?;
+    Ok(Json(on_disk(&state, move |it| it.leave(task)).await?))
 }
 
 pub(super) async fn ask(

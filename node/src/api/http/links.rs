@@ -6,6 +6,7 @@ use crate::{
     config::{Origin, uri::StreamUri},
     error::{Failure, Kind},
     storage::data::Ticket,
+    tasks::blocking,
     tickets::{Tickets, Wanted},
 };
 use axum::{Json, extract::State, http::HeaderMap};
@@ -155,6 +156,7 @@ pub(super) async fn write(
     }))
 }
 
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn take_back(
     State(state): State<ApiState>,
     headers: HeaderMap,
@@ -164,7 +166,8 @@ pub(super) async fn take_back(
     let wish: TakeBack = read(body)?;
     let ticket: Ticket = wish.link.parse().map_err(bad_request)?;
     let (tickets, begun) = (tickets(&state.service)?, Instant::now());
-    tickets.take_back(&ticket)?;
+    let (store, revoked) = (tickets.clone(), ticket.clone());
+    blocking(move || store.take_back(&revoked)).await?;
     while !tickets.unconfirmed(&ticket).is_empty() && begun.elapsed() < CONFIRMING {
         sleep(CONFIRMING / 100).await;
     }

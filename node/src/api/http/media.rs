@@ -22,6 +22,7 @@ use crate::{
             master_playlist, ts_body,
         },
         quality::Quality,
+        show::Phase,
     },
     storage::data::Ticket,
     tickets::{Refusal, Viewer},
@@ -254,6 +255,7 @@ struct Description {
     title: Option<String>,
     audience: Option<u32>,
     ended_unix_ms: Option<u64>,
+    phase: Option<Phase>,
     /// The lowest first; empty if the stream has only one.
     qualities: Vec<Offered>,
     /// What this node stores of the last public show.
@@ -285,23 +287,39 @@ async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Re
     }
     let (show, qualities) = service.playback().show(chosen.stream).await;
     let channel = service.channel().filter(|it| it.stream() == chosen.stream);
-    let (show, ended_unix_ms) = match channel.map(|channel| channel.status()) {
-        Some(status) => (Some((status.title, status.audience)), status.ended_unix_ms),
+    let (show, ended_unix_ms, phase) = match channel.map(|channel| channel.status()) {
+        Some(status) => (
+            Some((status.title, status.audience)),
+            status.ended_unix_ms,
+            status.phase,
+        ),
         None => {
             let has_ended = show.is_some() && about.state == browser::State::Silent;
+            let heard = service
+                .playback()
+                .heard()
+                .await
+                .get(&chosen.stream)
+                .and_then(|it| it.last);
             (
                 show.map(|it| (it.title, it.audience)),
                 browser.newest_unix_ms().filter(|_| has_ended),
+                heard.map(|it| Phase::after(it.elapsed())),
             )
         }
     };
+    // A page takes what is kept for the show that it plays.
+    let archive = service
+        .archive(chosen.stream)
+        .filter(|it| it.is_recording() || about.state != browser::State::Playing);
     let (title, audience) = show.unzip();
     let description = Description {
         title,
         audience,
         ended_unix_ms,
+        phase,
         qualities,
-        kept: service.archive(chosen.stream).and_then(|it| it.kept()),
+        kept: archive.and_then(|it| it.kept()),
         chat: service.chats().of(chosen.stream).borrow().is_open(),
         about,
         newest_unix_ms: browser.newest_unix_ms(),

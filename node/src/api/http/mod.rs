@@ -3,12 +3,17 @@
 //! [`guard`] refuses requests from other web pages. Changes need the token, which is in a
 //! file that only the node's owner can read; on an address other than loopback, everything needs it.
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "only at the start and at the end"
+)]
 pub(super) mod access;
 pub mod amendments;
 mod api;
 pub(crate) mod channel;
 mod chat;
 pub mod cluster;
+mod diagnoses;
 mod downloads;
 mod durable;
 pub mod events;
@@ -56,6 +61,7 @@ pub fn routes(service: Arc<Service>, base: String, token: Option<Token>) -> Rout
     };
     Router::new()
         .route("/api/v1/status", get(api::status))
+        .route("/api/v1/diagnoses", get(diagnoses::list))
         .route("/api/v1/network", get(api::network))
         .route("/api/v1/events", get(api::events))
         .route("/api/v1/peers", get(peers::list))

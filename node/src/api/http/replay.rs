@@ -10,6 +10,7 @@ use crate::{
         archive::{Action, Position},
         quality::{self, Quality, Rendition},
     },
+    tasks::blocking,
     tickets::{Refusal, Visitor},
 };
 use axum::{
@@ -39,6 +40,7 @@ pub(super) struct Request {
     show: Option<u64>,
 }
 
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn read(
     State(service): State<Arc<Service>>,
     from: Option<Extension<Visitor>>,
@@ -82,7 +84,7 @@ pub(super) async fn read(
             .map_err(refused)
     };
     admit(0)?;
-    let stored = api::blocking(move || Ok(archive.read(position))).await?;
+    let stored = blocking(move || archive.read(position)).await;
     let Some(place) = stored.last().map(|(claim, _)| claim.signed.header.segment) else {
         return Ok((StatusCode::NO_CONTENT, [NO_STORE]).into_response());
     };
@@ -131,6 +133,7 @@ pub(crate) struct Change {
 
 impl Change {
     /// It blocks.
+    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
     pub(super) fn apply(self, service: &Service) -> Result<(), Failure> {
         service
             .archive(self.stream)
@@ -146,7 +149,5 @@ pub(super) async fn change(
 ) -> Result<Json<()>, Refused> {
     require_token(&state, &headers, "changing a show")?;
     let change: Change = api::read(body)?;
-    Ok(Json(
-        api::blocking(move || change.apply(&state.service)).await?,
-    ))
+    Ok(Json(blocking(move || change.apply(&state.service)).await?))
 }

@@ -5,9 +5,12 @@ pub(super) mod diagnosis;
 pub(super) mod standstill;
 pub(super) mod term;
 
-pub use crate::api::tabs::TabsStatus;
+pub use crate::{
+    api::tabs::TabsStatus,
+    diagnosis::{Diagnosis, Reason},
+};
 pub use connectivity::Connectivity;
-pub use diagnosis::{Diagnosis, Reason, Reception};
+pub use diagnosis::Reception;
 pub use standstill::{Halted, Standstill};
 pub use term::TermStatus;
 

@@ -113,7 +113,7 @@ pub(crate) async fn serve(
         warnings: Warnings::default(),
     };
     Ok(JoinSet::from_iter([
-        Arc::new(gateway).accept(listener).boxed(),
+        crate::tasks::vital("Kafka", Arc::new(gateway).accept(listener)).boxed(),
         brokers.watch().boxed(),
     ]))
 }

@@ -5,6 +5,7 @@ use crate::{
     api::channel::{ChannelStatus, parse_title},
     config::LogSettings,
     error::Failure,
+    media::show::Phase,
 };
 use clap::Args;
 
@@ -40,6 +41,9 @@ fn text(status: &ChannelStatus) -> String {
     };
     let show = match (status.live, status.ended_unix_ms) {
         (true, _) => "live".to_owned(),
+        _ if status.phase == Some(Phase::Interrupted) => {
+            "interrupted; it goes on if its source returns".to_owned()
+        }
         (false, Some(unix_ms)) => format!("the last one ended at {}", output::utc(unix_ms)),
         (false, None) => "none yet".to_owned(),
     };

@@ -10,6 +10,7 @@ use crate::{
         tabs::TabsStatus,
     },
     config::LogSettings,
+    diagnosis::Diagnosis,
     error::{Failure, Kind},
     media::ingest::ffmpeg,
     transport::require_files_for,
@@ -85,6 +86,8 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let (tabs_relay, is_between_shows) = channel
         .map(|it| (it.tabs_relay, !it.live))
         .unwrap_or_default();
+    // A node of an earlier release has no such list.
+    let diagnoses = node.diagnoses().await.unwrap_or_default();
     let findings: Vec<Finding> = [links(&status)]
         .into_iter()
         .chain(seen.findings())
@@ -94,6 +97,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             (tabs_relay && !is_between_shows && status.tabs.watching >= 2)
                 .then(|| tabs(&status.tabs)),
         )
+        .chain(others(&diagnoses, &status))
         .chain(troubles(&status, is_between_shows))
         .chain(clock())
         .chain([ffmpeg().await])
@@ -175,6 +179,24 @@ fn video(stream: &StreamStatus) -> Finding {
         true => Finding::fine("video", &diagnosis.says),
         false => Finding::wrong("video", &diagnosis.says, &diagnosis.remedy),
     }
+}
+
+/// A finding for each diagnosis that the status does not have.
+fn others(diagnoses: &[Diagnosis], status: &Status) -> Vec<Finding> {
+    let about = |reason| match reason {
+        _ if Reason::ALL.contains(&reason) => None,
+        Reason::NoNumbers if status.standstill.iter().any(|it| it.what == Halted::Stream) => None,
+        Reason::NotRecording | Reason::SlowDisk | Reason::NoNumbers | Reason::DamagedFile => {
+            Some("disk")
+        }
+        Reason::Full | Reason::Rebuffering | Reason::EdgeAway => Some("viewers"),
+        Reason::Certificate => Some("HTTPS"),
+        _ => Some("encoder"),
+    };
+    diagnoses
+        .iter()
+        .filter_map(|it| Some(Finding::wrong(about(it.reason)?, &it.says, &it.remedy)))
+        .collect()
 }
 
 fn links(status: &Status) -> Finding {

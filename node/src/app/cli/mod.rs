@@ -15,6 +15,7 @@ mod keygen;
 mod learn;
 mod leave;
 mod link;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod live;
 mod logs;
 mod member;
@@ -33,7 +34,8 @@ mod watch;
 
 use crate::{
     config::{LogSettings, printable},
-    error::{EXIT_CODES, Failure},
+    error::{EXIT_CODES, Failure, Kind},
+    tasks,
 };
 use clap::{Parser, Subcommand};
 use futures::future::LocalBoxFuture;
@@ -138,7 +140,14 @@ impl Cli {
     /// An async body is compiled in every crate that awaits it; behind this function it is compiled once.
     #[inline(never)]
     fn run_boxed(&self) -> LocalBoxFuture<'_, Result<(), Failure>> {
-        Box::pin(self.command.run(&self.log))
+        Box::pin(async {
+            let ended = tokio::select! {
+                ended = self.command.run(&self.log) => ended,
+                name = tasks::died() => Err(Failure::new(Kind::Failed, format!("the task for {name} has panicked, which is a bug; start again"))),
+            };
+            logs::flush();
+            ended
+        })
     }
 }
 

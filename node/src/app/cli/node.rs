@@ -67,6 +67,10 @@ impl ServingArguments {
         service.keep(folder, &retention).await?;
         if retention.is_set() {
             info!("recording is on; `hamlet shows` lists the recordings");
+        } else if service.channel().is_some() {
+            info!(
+                "recording is off; --keep-shows 5 turns it on. Of stored shows, viewers get only those that you have pinned or unhidden"
+            );
         }
         Ok(())
     }

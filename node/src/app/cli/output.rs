@@ -17,6 +17,7 @@ use std::{
 
 /// Writes a result for people to standard output.
 pub(super) fn print(text: &str) -> Result<(), Failure> {
+    super::logs::flush();
     written(Path::new("-"), to_stdout(&shown(text)))
 }
 

@@ -70,12 +70,17 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     // Where an owner sets the rates, only the running node knows the one for which the input is to be encoded.
     let opened = match folder.network() {
         Ok(network) if network.owner().is_some() => None,
-        _ => Some(arguments.source.open(certified_by_genesis(&folder)).await?),
+        _ => Some(
+            arguments
+                .source
+                .open(certified_by_genesis(&folder), &Default::default())
+                .await?,
+        ),
     };
     let open = async |allowed| {
         let opened = match opened {
             Some(opened) => opened,
-            None => arguments.source.open(allowed).await?,
+            None => arguments.source.open(allowed, &Default::default()).await?,
         };
         arguments.share(&folder).await.map(|()| opened)
     };

@@ -2,6 +2,7 @@
 
 use crate::{
     config::Rate,
+    diagnosis::Diagnoses,
     error::{Failure, Kind},
     media::ingest::{
         Format, Input,
@@ -42,13 +43,24 @@ pub(super) struct SourceArguments {
 
 impl SourceArguments {
     /// Opens the input of a peer that may publish at this rate.
-    pub(super) async fn open(&self, allowed: Option<Rate>) -> Result<(Input, Format), Failure> {
+    pub(super) async fn open(
+        &self,
+        allowed: Option<Rate>,
+        diagnoses: &Diagnoses,
+    ) -> Result<(Input, Format), Failure> {
         self.check(allowed).await?;
         let (input, format) = self.open_as_it_is(allowed).await?;
         Ok(match &self.qualities {
-            Some(ladder) => (ladder.encode(&self.ffmpeg, input, format), format),
+            Some(ladder) => (
+                ladder.encode(&self.ffmpeg, input, format, diagnoses),
+                format,
+            ),
             None => (input, format),
         })
+    }
+
+    pub(super) fn is_looped(&self) -> bool {
+        self.clip || self.repeat
     }
 
     /// Checks that the qualities can be encoded, and published at this rate.
@@ -65,9 +77,16 @@ impl SourceArguments {
     }
 
     /// The live stream of one sender in the qualities that are wanted.
-    pub(super) fn in_qualities(&self, input: Input, frame_rate: FrameRate) -> Input {
+    pub(super) fn in_qualities(
+        &self,
+        input: Input,
+        frame_rate: FrameRate,
+        diagnoses: &Diagnoses,
+    ) -> Input {
         match &self.qualities {
-            Some(ladder) => ladder.encode_one(&self.ffmpeg, input, Format::LiveTs, frame_rate),
+            Some(ladder) => {
+                ladder.encode_one(&self.ffmpeg, input, Format::LiveTs, frame_rate, diagnoses)
+            }
             None => input,
         }
     }

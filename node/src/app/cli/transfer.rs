@@ -3,20 +3,26 @@
 use super::{folder::FolderArguments, output};
 use crate::{
     error::{Failure, Kind, kind_of},
-    os::permissions::{copy_owner, open_private},
+    os::{
+        disk,
+        permissions::{copy_owner, create_private_folder, open_private},
+    },
     storage::data::{Folder, SecretKey, sync_folder},
 };
 use clap::{Args, Subcommand};
 use std::{
-    ffi::{OsStr, OsString},
     fs::{self, File, OpenOptions},
-    io::{self, ErrorKind},
+    io::{self, ErrorKind, Write},
     path::{Component, Path, PathBuf},
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 use tar::{Archive, Builder, EntryType};
 
 /// Files that belong to the running node, not to the peer.
 const OF_THE_PROCESS: [&str; 2] = ["lock", "control.json"];
+/// The folders within a peer's folder. Others are not Hamlet's.
+const FOLDERS: [&str; 3] = ["acme", "learning", "video"];
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 /// No peer runs without it, so it leaves the old folder first and enters the new one last.
 const KEY: &str = "key";
 /// The name of the key until all other files are there.
@@ -30,7 +36,7 @@ Example:
 
 /// Move a peer to another folder, user or machine
 ///
-/// A peer must never run in two places, nor from an old copy of its folder. So move it: `export` puts the whole data folder into one file
+/// A peer must never run in two places, nor from an old copy of its folder. So move it: `export` puts the whole data folder, with its recordings, into one file
 /// and deletes the folder, `import` does the reverse. The file contains the secret key: send it over a secure channel, and keep no copy.
 #[derive(Subcommand, Debug)]
 #[command(after_help = EXAMPLE)]
@@ -61,8 +67,12 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 fn export(folder: &Folder, to: &Path) -> Result<(), Failure> {
     let lock = folder.lock()?;
     let peer = lock.key()?.id();
-    let names = names(folder).map_err(at(folder.path()))?;
-    if names.last().is_none_or(|name| name != KEY) {
+    let Content {
+        names,
+        folders,
+        others,
+    } = Content::of(folder).map_err(at(folder.path()))?;
+    if names.last().is_none_or(|name| name != Path::new(KEY)) {
         let path = folder.key().display().to_string();
         let text = format!("{path} is a link; move the key itself into the folder");
         return Err(Failure::new(Kind::Configuration, text));
@@ -82,41 +92,87 @@ fn export(folder: &Folder, to: &Path) -> Result<(), Failure> {
     }
     // Not even a power cut brings it back.
     sync_folder(&key).map_err(at(&key))?;
-    for name in names.iter().filter(|name| *name != KEY) {
+    for name in names.iter().filter(|name| *name != Path::new(KEY)) {
         let path = folder.path().join(name);
-        fs::remove_file(&path).map_err(at(&path))?;
+        disk::remove(&path).map_err(at(&path))?;
+    }
+    for name in folders.iter().rev() {
+        let _ = fs::remove_dir(folder.path().join(name));
     }
     // Other files in the folder stay there.
     let _ =
         fs::remove_file(folder.path().join("lock")).and_then(|()| fs::remove_dir(folder.path()));
     let file = to.display();
+    let left: String = others
+        .iter()
+        .map(|it| {
+            format!(
+                "left     {}: it is a link, or not Hamlet's; move it yourself\n",
+                folder.path().join(it).display()
+            )
+        })
+        .collect();
     output::print(&format!(
-        "peer     {peer}\nmoved to {file}\nnext     hamlet folder import {file} --folder FOLDER\n"
+        "peer     {peer}\nmoved to {file}\n{left}next     hamlet folder import {file} --folder FOLDER\n"
     ))
 }
 
-/// The files to move; the key comes last.
-fn names(folder: &Folder) -> io::Result<Vec<OsString>> {
-    let mut names = Vec::new();
-    for entry in fs::read_dir(folder.path())? {
-        let entry = entry?;
-        let name = entry.file_name();
-        if entry.file_type()?.is_file() && OF_THE_PROCESS.iter().all(|one| name != *one) {
-            names.push(name);
-        }
-    }
-    names.sort_by_key(|name| (name == KEY, name.clone()));
-    Ok(names)
+/// What is in a data folder, relative to it.
+#[derive(Default)]
+struct Content {
+    /// The files to move; the key comes last.
+    names: Vec<PathBuf>,
+    /// Their folders, each before those in it.
+    folders: Vec<PathBuf>,
+    others: Vec<PathBuf>,
 }
 
-fn pack(folder: &Folder, names: &[OsString], to: &Path) -> io::Result<()> {
+impl Content {
+    fn of(folder: &Folder) -> io::Result<Content> {
+        let (mut content, mut unread) = (Content::default(), vec![PathBuf::new()]);
+        while let Some(within) = unread.pop() {
+            for entry in fs::read_dir(folder.path().join(&within))? {
+                let entry = entry?;
+                let (name, kind) = (within.join(entry.file_name()), entry.file_type()?);
+                if kind.is_dir() && is_in_own_folder(&name) {
+                    unread.push(name.clone());
+                    content.folders.push(name);
+                } else if !kind.is_file() {
+                    content.others.push(name);
+                } else if OF_THE_PROCESS.iter().all(|it| name != Path::new(it)) {
+                    content.names.push(name);
+                }
+            }
+        }
+        content
+            .names
+            .sort_by_key(|name| (name == Path::new(KEY), name.clone()));
+        Ok(content)
+    }
+}
+
+fn is_in_own_folder(name: &Path) -> bool {
+    FOLDERS.iter().any(|it| name.starts_with(it))
+}
+
+/// Says now and then how much of a large folder is done.
+fn progress(done: u64, all: u64, told: &mut Instant) {
+    if told.elapsed() > PROGRESS_EVERY {
+        *told = Instant::now();
+        let _ = writeln!(io::stderr(), "{} % moved", 100 * done / all.max(1));
+    }
+}
+
+fn pack(folder: &Folder, names: &[PathBuf], to: &Path) -> io::Result<()> {
     let mut archive = Builder::new(open_private(
         OpenOptions::new().write(true).create_new(true),
         to,
     )?);
     // Databases have holes, which would make entries of a kind of their own.
     archive.sparse(false);
-    for name in names {
+    let mut told = Instant::now();
+    for (done, name) in (0..).zip(names) {
+        progress(done, names.len() as u64, &mut told);
         archive.append_path_with_name(folder.path().join(name), name)?;
     }
     archive.into_inner()?.sync_all()?;
@@ -166,31 +222,40 @@ fn import(from: &Path, folder: &Folder) -> Result<(), Failure> {
 
 fn unpack(archive: File, folder: &Folder) -> io::Result<()> {
     let wrong = |what: &str| io::Error::new(ErrorKind::InvalidData, what);
+    let (bytes, mut told) = (archive.metadata()?.len(), Instant::now());
     let mut archive = Archive::new(archive);
     let mut has_key = false;
     for entry in archive.entries()? {
         let mut entry = entry?;
-        let path = entry.path()?.into_owned();
-        let parts: Vec<Component<'_>> = path.components().collect();
-        let [Component::Normal(name)] = parts[..] else {
-            return Err(wrong("it contains subfolders"));
-        };
+        progress(entry.raw_file_position(), bytes, &mut told);
+        let name = entry.path()?.into_owned();
+        let is_plain = name
+            .components()
+            .all(|it| matches!(it, Component::Normal(_)));
+        if !is_plain || name.components().count() != 1 && !is_in_own_folder(&name) {
+            return Err(wrong("it contains other subfolders than those of a peer"));
+        }
         if entry.header().entry_type() != EntryType::Regular || has_key {
             return Err(wrong("it contains other things than the files of a peer"));
         }
-        has_key = name == KEY;
-        let name = if has_key {
-            OsStr::new(UNNAMED_KEY)
+        has_key = name == Path::new(KEY);
+        let path = folder.path().join(if has_key {
+            Path::new(UNNAMED_KEY)
         } else {
-            name
-        };
-        let path = folder.path().join(name);
+            &name
+        });
+        path.parent().map_or(Ok(()), create_private_folder)?;
         let mut file = open_private(
             OpenOptions::new().write(true).create(true).truncate(true),
             &path,
         )?;
         io::copy(&mut entry, &mut file)?;
+        // The age of a recording is that of its files.
+        if let Some(time) = UNIX_EPOCH.checked_add(Duration::from_secs(entry.header().mtime()?)) {
+            file.set_modified(time)?;
+        }
         file.sync_all()?;
+        sync_folder(&path)?;
     }
     if !has_key {
         return Err(wrong("it contains no key"));
@@ -202,7 +267,14 @@ fn unpack(archive: File, folder: &Folder) -> io::Result<()> {
 
 /// Gives the files of a folder to its owner.
 fn own(folder: &Folder) -> io::Result<()> {
-    fs::read_dir(folder.path())?.try_for_each(|entry| copy_owner(folder.path(), &entry?.path()))
+    let content = Content::of(folder)?;
+    let names = content
+        .names
+        .iter()
+        .chain(&content.folders)
+        .map(PathBuf::as_path);
+    let mut names = names.chain([Path::new("lock")]);
+    names.try_for_each(|name| copy_owner(folder.path(), &folder.path().join(name)))
 }
 
 fn at(path: &Path) -> impl Fn(io::Error) -> Failure {

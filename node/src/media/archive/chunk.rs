@@ -7,7 +7,7 @@ use crate::os::clock;
 use bytes::Bytes;
 use hamlet_consensus::wire;
 use hamlet_overlay::base::{
-    digest::{Claim, SegmentNumber},
+    digest::{Claim, Header, SegmentNumber},
     hash::Domain,
 };
 use std::{
@@ -73,11 +73,12 @@ impl Reader {
         Ok(Reader { file, segments })
     }
 
-    /// The last segment that is not damaged.
-    pub fn last(mut self) -> Option<(Claim, Bytes)> {
-        (0..self.segments.len())
-            .rev()
-            .find_map(|place| self.read(place))
+    /// The last of the wanted segments that is not damaged.
+    pub fn last(mut self, is_wanted: fn(&Header) -> bool) -> Option<(Claim, Bytes)> {
+        let mut places = (0..self.segments.len()).rev();
+        places.find_map(|place| {
+            is_wanted(&self.segments[place].0.signed.header).then(|| self.read(place))?
+        })
     }
 
     /// The segment at this place; `None` if it is damaged.

@@ -3,15 +3,21 @@
 //! Releases up to 0.1.0 do not write that file, and list only their last show. So their earlier shows are hidden.
 
 use super::{
-    chunk::{Chunk, Reader},
-    show::{Kept, Show},
+    chunk::Chunk,
+    machine::Moment,
+    show::{Kept, SPLIT_MS, Show},
 };
-use crate::{media::ts::trailer::About, text::read_text};
-use hamlet_overlay::base::digest::SegmentNumber;
+use crate::{media::show::Marks, text::read_text};
+use hamlet_overlay::base::digest::{Header, SegmentNumber};
 use serde::{Deserialize, Serialize};
-use std::{fs, io, path::Path};
+use std::{
+    fs, io,
+    path::Path,
+    time::{Duration, Instant},
+};
 
 pub(super) const FILE: &str = "shows.json";
+const SPLIT: Duration = Duration::from_millis(SPLIT_MS);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Index {
@@ -21,6 +27,12 @@ pub(super) struct Index {
     pub shows: Vec<Show>,
     #[serde(skip)]
     pub newest: Option<SegmentNumber>,
+    /// Whether the file says all this.
+    #[serde(skip)]
+    pub is_saved: bool,
+    /// When the last segment came of the shows that were removed, or dropped while they were hidden.
+    #[serde(skip)]
+    pub withdrawn: Option<Instant>,
 }
 
 impl Index {
@@ -41,25 +53,12 @@ impl Index {
         let known = index.count;
         index.assign(chunks);
         for show in &mut index.shows {
-            show.measure(folder);
-            let last = |chunk: &Chunk| Reader::open(&chunk.path(folder)).ok()?.last();
-            if let Some((claim, payload)) = show.chunks.iter().rev().find_map(last) {
-                (show.to_unix_ms, index.newest) = (
-                    claim.signed.header.cut_unix_ms,
-                    Some(claim.signed.header.segment),
-                );
-                show.title = About::of(&payload).unwrap_or_default().title;
-            }
+            index.newest = show.inspect(folder).map(|it| it.segment).or(index.newest);
         }
-        for show in index
-            .shows
-            .iter_mut()
-            .rev()
-            .skip(1)
+        let earlier = index.shows.iter_mut().rev().skip(1);
+        earlier
             .filter(|it| it.number > known)
-        {
-            show.public = Some(false);
-        }
+            .for_each(|it| it.public = Some(false));
         Ok(index)
     }
 
@@ -67,54 +66,90 @@ impl Index {
     fn assign(&mut self, chunks: Vec<Chunk>) {
         let mut listed = std::mem::take(&mut self.shows).into_iter().peekable();
         for chunk in chunks {
-            if let Some(mut show) =
-                std::iter::from_fn(|| listed.next_if(|it| it.first <= chunk.first)).last()
-            {
-                show.to_unix_ms = chunk.cut_unix_ms;
-                self.shows.push(show);
+            self.shows
+                .extend(std::iter::from_fn(|| listed.next_if(|it| it.first <= chunk.first)).last());
+            if !self.shows.last().is_some_and(|it| it.owns(&chunk)) {
+                self.count += 1;
+                self.shows
+                    .push(Show::new(self.count, chunk.first, chunk.cut_unix_ms));
             }
-            self.show_for(&chunk).push(chunk);
+            self.current().push(chunk);
         }
     }
 
-    /// The show that goes on with a chunk, or a new one.
-    pub fn show_for(&mut self, chunk: &Chunk) -> &mut Show {
-        if !self.goes_on_at(chunk.cut_unix_ms) {
-            self.shows.retain(|it| !it.chunks.is_empty());
-            self.count += 1;
-            self.shows.push(Show::new(self.count, chunk));
-        }
+    /// The show of the last segment. There has to be one.
+    pub fn current(&mut self) -> &mut Show {
         let last = self.shows.len() - 1;
         &mut self.shows[last]
     }
 
-    pub fn goes_on_at(&self, cut_unix_ms: u64) -> bool {
-        self.shows
-            .last()
-            .is_some_and(|it| it.goes_on_at(cut_unix_ms))
-    }
-
-    /// The shows, the oldest first. Unless somebody has decided otherwise, a sound check is public only if it is the newest, and
-    /// may still go on or is all that there is.
-    pub fn kept(&self, now_unix_ms: u64) -> impl DoubleEndedIterator<Item = (Kept, &Show)> {
-        let is_listed = |show: &Show| show.public.unwrap_or(!show.is_sound_check());
-        let stand_in = self.shows.last().filter(|it| {
-            it.public.is_none() && (it.is_recent(now_unix_ms) || !self.shows.iter().any(is_listed))
-        });
-        self.shows.iter().filter_map(move |show| {
-            let is_public = is_listed(show) || stand_in.is_some_and(|it| it.number == show.number);
-            Some((show.kept(is_public)?, show))
+    /// Whether the last show goes on with a segment.
+    pub fn goes_on(&self, header: &Header, marks: &Marks, came: Instant) -> bool {
+        self.shows.last().is_some_and(|show| {
+            let pauses = show.pauses(header.cut_unix_ms, came);
+            pauses.is_some_and(|[pause, wall]| show.marks.go_on_with(marks, pause, wall))
         })
     }
 
-    /// Takes the oldest chunk of the show at this place out. The newest show stays listed without any, since it may go on.
-    pub fn pop(&mut self, place: usize) -> Option<Chunk> {
-        let show = self.shows.get_mut(place)?;
-        let chunk = show.chunks.pop_front()?;
-        show.bytes -= chunk.bytes;
-        if show.chunks.is_empty() && place + 1 < self.shows.len() {
-            self.shows.remove(place);
+    /// Begins a show with a segment. It inherits from those that it was split from, but a looped file is not pinned with a show.
+    pub fn begin(&mut self, header: &Header, marks: &Marks, now: Moment) {
+        self.count += 1;
+        let mut show = Show::new(self.count, header.segment, header.cut_unix_ms);
+        let pause = |it: &Show| Some(it.pauses(header.cut_unix_ms, now.steady)?[0]);
+        let last_of = |is_loop| self.shows.iter().rfind(|it| it.marks.is_loop() == is_loop);
+        for earlier in [true, false].into_iter().filter_map(last_of) {
+            let (is_split, is_alike) = (
+                pause(earlier).is_some_and(|it| it < SPLIT),
+                earlier.marks.is_loop() == marks.is_loop(),
+            );
+            // In doubt it stays hidden: the clock has gone back, or the last segments were not stored.
+            if earlier.public == Some(false)
+                && (is_split || pause(earlier).is_none() || earlier.untouched(now) < SPLIT)
+            {
+                show.public = Some(false);
+            }
+            show.pinned |= is_split && earlier.pinned && (is_alike || !marks.is_loop());
+            if is_split && is_alike {
+                show.split_from(earlier);
+            }
         }
-        Some(chunk)
+        // A show without video is needed for as long as another can inherit from it.
+        let is_done = |it: &mut Show| {
+            it.chunks.is_empty() && (it.idle(now) >= SPLIT || it.marks.is_loop() == marks.is_loop())
+        };
+        let hidden = self
+            .shows
+            .extract_if(.., is_done)
+            .filter(|it| it.public == Some(false));
+        self.withdrawn = hidden.filter_map(|it| it.came).max().max(self.withdrawn);
+        self.shows.push(show);
+        self.is_saved = false;
+    }
+
+    /// The shows, the oldest first, and whether each is public. Unless somebody has decided otherwise, a sound check is public only if it is the
+    /// newest, and may still become a show or is all that there is.
+    pub fn visibility(&self, now: Moment) -> impl DoubleEndedIterator<Item = (&Show, bool)> {
+        let is_listed = |show: &Show| show.public.unwrap_or(!show.is_sound_check());
+        let stand_in = self.shows.last().filter(|it| {
+            it.public.is_none()
+                && it.number == self.count
+                && (it.idle(now) < SPLIT
+                    || !self
+                        .shows
+                        .iter()
+                        .any(|it| is_listed(it) && !it.chunks.is_empty()))
+        });
+        self.shows.iter().map(move |show| {
+            (
+                show,
+                is_listed(show) || stand_in.is_some_and(|it| it.number == show.number),
+            )
+        })
+    }
+
+    /// The shows that have video, the oldest first.
+    pub fn kept(&self, now: Moment) -> impl DoubleEndedIterator<Item = (Kept, &Show)> {
+        self.visibility(now)
+            .filter_map(|(show, is_public)| Some((show.kept(is_public)?, show)))
     }
 }

@@ -1,38 +1,48 @@
 //! The stored shows of a stream: their segments, with their signed headers.
 //!
 //! Video is deleted only when a segment is stored, so a show stays until the next one. Viewers read only public shows.
+//! Methods that say so block; all others use only memory.
 
+#[allow(clippy::disallowed_methods)]
 mod chunk;
+#[allow(clippy::disallowed_methods)]
 mod index;
+mod machine;
 mod recorder;
+mod report;
 mod retention;
 mod show;
 #[cfg(test)]
 mod tests;
+#[allow(clippy::disallowed_methods)]
+mod writer;
 
 pub(crate) use {retention::Retention, show::Kept};
 
 use crate::{
     error::{Failure, Kind, kind_of},
-    os::{clock::now_unix_ms, disk},
+    media::show::Phase,
+    os::disk,
 };
 use bytes::Bytes;
 use chunk::{Chunk, Reader};
 use hamlet_overlay::base::digest::{Claim, Header, SegmentNumber};
 use index::Index;
+use machine::Machine;
+use retention::Rule;
 use serde::{Deserialize, Serialize};
 use show::Show;
 use std::{
-    fs::{self, File},
-    io,
+    fs, io,
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard, PoisonError},
+    time::Instant,
 };
+use tokio::sync::Notify;
+use writer::Writer;
 
 /// The most segments that are read at once.
 const READ_SEGMENTS: usize = 4;
-/// A show counts as being recorded for this long after a segment.
-const RECORDING_MS: u64 = 3_000;
 
 /// Where to read.
 #[derive(Clone, Copy, Debug)]
@@ -60,42 +70,106 @@ pub(crate) struct Archive {
     folder: PathBuf,
     /// Never held while the disk works.
     index: Mutex<Index>,
-    /// Held during every change: the open chunk, and when it was last written.
-    writer: Mutex<Option<(File, u64)>>,
+    /// Held during every change.
+    writer: Mutex<Writer>,
+    retention: Retention,
+    machine: Box<dyn Machine>,
+    changed: Notify,
+}
+
+/// What an export lacks.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Hole {
+    Beginning,
+    /// Segments that were never stored or are damaged, so long after the first one.
+    Within {
+        at_ms: u64,
+        ms: u64,
+    },
+    End,
 }
 
 impl Archive {
-    /// Opens the archive in a folder, which is created if it is missing.
-    pub fn open(folder: PathBuf) -> Result<Archive, Failure> {
+    /// Opens the archive in a folder, which is created if it is missing. It blocks.
+    pub fn open(folder: PathBuf, retention: Retention) -> Result<Archive, Failure> {
+        Archive::open_on(Box::new(machine::This), folder, retention)
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+    fn open_on(
+        machine: Box<dyn Machine>,
+        folder: PathBuf,
+        retention: Retention,
+    ) -> Result<Archive, Failure> {
         let index = fs::create_dir_all(&folder).and_then(|()| Index::read(&folder));
         Ok(Archive {
             index: index.map_err(|error| failed(&folder, &error))?.into(),
             writer: Mutex::default(),
             folder,
+            retention,
+            machine,
+            changed: Notify::new(),
         })
+    }
+
+    pub fn is_recording(&self) -> bool {
+        self.retention.is_set()
     }
 
     /// All shows, the newest first.
     pub fn shows(&self) -> Vec<Kept> {
         self.index()
-            .kept(now_unix_ms())
+            .kept(self.machine.now())
             .rev()
             .map(|(kept, _)| kept)
             .collect()
     }
 
-    /// The newest public show, unless a hidden one may be live.
+    /// Those that viewers get.
+    pub fn offered(&self) -> Vec<Kept> {
+        self.offered_in(&self.index())
+            .map(|(kept, _)| kept)
+            .collect()
+    }
+
+    /// A node that does not record offers only what somebody has chosen to keep or to publish.
+    fn offered_in<'a>(&'a self, index: &'a Index) -> impl Iterator<Item = (Kept, &'a Show)> {
+        let is_chosen =
+            |show: &Show| self.is_recording() || show.pinned || show.public == Some(true);
+        index
+            .kept(self.machine.now())
+            .rev()
+            .filter(move |(kept, show)| kept.public && is_chosen(show))
+    }
+
+    /// The newest show that viewers get, unless another one may be live.
     pub fn kept(&self) -> Option<Kept> {
-        let (index, now) = (self.index(), now_unix_ms());
-        let (kept, _) = index
-            .kept(now)
-            .rfind(|(kept, show)| kept.public || show.is_recent(now))?;
-        kept.public.then_some(kept)
+        let index = self.index();
+        let running = index
+            .shows
+            .last()
+            .filter(|it| Phase::after(it.idle(self.machine.now())) != Phase::Over);
+        let (kept, _) = self.offered_in(&index).next()?;
+        running
+            .is_none_or(|it| it.number == kept.number)
+            .then_some(kept)
+    }
+
+    /// Up to when segments are to be served no more: the end of the last show that is hidden or removed, and has stopped.
+    fn withheld(&self) -> Option<Instant> {
+        let (index, now) = (self.index(), self.machine.now());
+        let hidden = index
+            .visibility(now)
+            .filter(|(show, is_public)| !is_public && !show.is_live(now));
+        hidden
+            .filter_map(|(show, _)| show.came)
+            .max()
+            .max(index.withdrawn)
     }
 
     /// The show that [`Archive::read`] would read.
     pub fn show_at(&self, position: Position) -> Option<Kept> {
-        Some(public_show(&self.index(), position)?.0)
+        Some(self.offered_at(&self.index(), position)?.0)
     }
 
     /// The next few segments of a public show; none at its end. It blocks.
@@ -104,15 +178,17 @@ impl Archive {
             Position::At { unix_ms } => chunk.cut_unix_ms <= unix_ms,
             Position::After(number) => chunk.first <= number,
         };
-        let chunks = public_show(&self.index(), position).map_or_else(Vec::new, |(_, show)| {
-            let first = show
-                .chunks
-                .iter()
-                .rposition(begins_before)
-                .unwrap_or_default();
-            // The later ones stand in for a chunk that has ended or is damaged.
-            show.chunks.range(first..).take(8).copied().collect()
-        });
+        let chunks = self
+            .offered_at(&self.index(), position)
+            .map_or_else(Vec::new, |(_, show)| {
+                let first = show
+                    .chunks
+                    .iter()
+                    .rposition(begins_before)
+                    .unwrap_or_default();
+                // The later ones stand in for a chunk that has ended or is damaged.
+                show.chunks.range(first..).take(8).copied().collect()
+            });
         let read = |chunk: Chunk| {
             let mut reader = Reader::open(&chunk.path(&self.folder)).ok()?;
             let mut headers = reader.segments.iter().map(|(claim, _)| claim.signed.header);
@@ -129,17 +205,22 @@ impl Archive {
         chunks.into_iter().find_map(read).unwrap_or_default()
     }
 
-    /// Passes on all segments of any show, and returns how many were left out as damaged. It blocks.
+    /// Passes on all segments of any show, and returns what is missing. It blocks.
     pub fn read_show(
         &self,
         number: u64,
         mut take: impl FnMut(Header, Bytes) -> Result<(), Failure>,
-    ) -> Result<usize, Failure> {
-        let chunks = {
+    ) -> Result<Vec<Hole>, Failure> {
+        let Show {
+            chunks,
+            first,
+            last_missing,
+            ..
+        } = {
             let index = self.index();
-            index.shows[place(&index, number)?].chunks.clone()
+            index.shows[place(&index, number)?].clone()
         };
-        let mut damaged = 0;
+        let (mut holes, mut last, mut last_stored) = (Vec::new(), None::<Header>, None);
         for path in chunks.iter().map(|it| it.path(&self.folder)) {
             let mut reader = Reader::open(&path).map_err(|error| match error.kind() {
                 io::ErrorKind::NotFound => Failure::new(
@@ -149,28 +230,38 @@ impl Archive {
                 _ => failed(&path, &error),
             })?;
             for place in 0..reader.segments.len() {
-                match reader.read(place) {
-                    Some((claim, payload)) => take(claim.signed.header, payload)?,
-                    None => damaged += 1,
-                }
+                last_stored = Some(reader.segments[place].0.signed.header.segment);
+                let Some((claim, payload)) = reader.read(place) else {
+                    continue;
+                };
+                let next = claim.signed.header;
+                holes.extend(match last.replace(next) {
+                    None => (next.segment > first).then_some(Hole::Beginning),
+                    Some(last) => (next.segment > last.segment + 1).then(|| Hole::Within {
+                        at_ms: last.cut_unix_ms.saturating_sub(chunks[0].cut_unix_ms),
+                        ms: next.cut_unix_ms.saturating_sub(last.cut_unix_ms),
+                    }),
+                });
+                take(next, payload)?;
             }
         }
-        Ok(damaged)
+        holes.extend(
+            (last_missing.max(last_stored) > last.map(|it| it.segment)).then_some(Hole::End),
+        );
+        Ok(holes)
     }
 
     /// Changes the show with this number. It blocks.
     pub fn change(&self, number: u64, action: Action) -> Result<(), Failure> {
         let (mut writer, mut index) = (self.writer(), self.index());
         let place = place(&index, number)?;
-        let is_recorded = place + 1 == index.shows.len()
-            && writer
-                .as_ref()
-                .is_some_and(|(_, at)| at.abs_diff(now_unix_ms()) < RECORDING_MS);
+        let now = self.machine.now();
         // A sound check that is hidden must not become the only public show.
         let is_hidden = index
-            .kept(now_unix_ms())
+            .visibility(now)
             .next_back()
-            .is_some_and(|(it, _)| !it.public);
+            .is_some_and(|(_, is_public)| !is_public);
+        let is_recorded = place + 1 == index.shows.len() && index.shows[place].is_live(now);
         if let Some(last) = index.shows.last_mut().filter(|_| is_hidden) {
             last.public = Some(false);
         }
@@ -187,60 +278,76 @@ impl Archive {
                 show.public = Some(action == Action::Unhide)
             }
         }
-        drop(index);
-        self.save().map_err(|error| failed(&self.folder, &error))?;
         if action == Action::Remove {
-            let removed = self.index().shows.remove(place);
-            *writer = None;
-            drop(writer);
-            for chunk in &removed.chunks {
-                self.delete(chunk)
-                    .map_err(|error| failed(&self.folder, &error))?;
+            index.withdrawn = index.shows[place].came.max(index.withdrawn);
+        }
+        drop(index);
+        self.changed.notify_one();
+        let saved = self.save();
+        if action != Action::Remove {
+            return saved.map_err(|error| {
+                let Failure { kind, error } = failed(&self.folder, &error);
+                Failure::new(
+                    kind,
+                    format!("{error}; the change is not stored, so make room and repeat it"),
+                )
+            });
+        }
+        // On a full disk the list can be written only afterwards.
+        let mut remove = || {
+            while !self.index().shows[place].chunks.is_empty() {
+                self.delete_oldest(&mut writer, place, Rule::Removed)?;
             }
+            self.index().shows.remove(place);
+            io::Result::Ok(())
+        };
+        remove().map_err(|error| failed(&self.folder, &error))?;
+        if let Err(error) = saved.or_else(|_| self.save()) {
+            tracing::warn!("{}: {error}", self.folder.join(index::FILE).display());
         }
         Ok(())
     }
 
-    /// Returns the bytes that are free now.
-    fn delete(&self, chunk: &Chunk) -> io::Result<u64> {
-        match fs::remove_file(chunk.path(&self.folder)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),
-            removed => removed.map(|()| chunk.bytes),
+    /// The offered show with this segment, or the one that is nearest to this time.
+    fn offered_at<'a>(&'a self, index: &'a Index, position: Position) -> Option<(Kept, &'a Show)> {
+        let mut offered = self.offered_in(index);
+        match position {
+            Position::After(number) => offered.find(|(_, show)| show.first <= number),
+            Position::At { unix_ms } => offered.min_by_key(|(it, _)| {
+                it.from_unix_ms
+                    .saturating_sub(unix_ms)
+                    .max(unix_ms.saturating_sub(it.to_unix_ms))
+            }),
         }
     }
 
+    fn save_changes(&self) -> io::Result<()> {
+        let is_saved = self.index().is_saved;
+        if is_saved { Ok(()) } else { self.save() }
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
     fn save(&self) -> io::Result<()> {
         let text = serde_json::to_vec_pretty(&*self.index())?;
-        disk::replace(&self.folder.join(index::FILE), &text)
+        let saved = disk::replace(&self.folder.join(index::FILE), &text);
+        self.index().is_saved = saved.is_ok();
+        saved
     }
 
     fn index(&self) -> MutexGuard<'_, Index> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn writer(&self) -> MutexGuard<'_, Option<(File, u64)>> {
+    fn writer(&self) -> MutexGuard<'_, Writer> {
         self.writer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The public show with this segment, or the one that is nearest to this time.
-fn public_show(index: &Index, position: Position) -> Option<(Kept, &Show)> {
-    let mut public = index
-        .kept(now_unix_ms())
-        .rev()
-        .filter(|(kept, _)| kept.public);
-    match position {
-        Position::After(number) => public.find(|(_, show)| show.first <= number),
-        Position::At { unix_ms } => public.min_by_key(|(it, _)| {
-            it.from_unix_ms
-                .saturating_sub(unix_ms)
-                .max(unix_ms.saturating_sub(it.to_unix_ms))
-        }),
-    }
-}
-
 fn place(index: &Index, number: u64) -> Result<usize, Failure> {
-    let place = index.shows.iter().position(|it| it.number == number);
+    let place = index
+        .shows
+        .iter()
+        .position(|it| it.number == number && !it.chunks.is_empty());
     place.ok_or_else(|| {
         Failure::new(
             Kind::Input,

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     config::Rate,
+    diagnosis::Diagnoses,
     error::{Failure, Kind},
     media::{
         quality::{AUDIO, MAX_QUALITIES, Quality, TRANSPORT_STREAM_ID},
@@ -81,11 +82,18 @@ impl Ladder {
     }
 
     /// A transport stream in all qualities. Each sender of a live source gets an ffmpeg of its own.
-    pub fn encode(&self, program: &Path, input: Input, format: Format) -> Input {
-        let (ladder, program) = (self.clone(), program.to_owned());
-        let encode = move |input| ladder.encode_one(&program, input, format, FrameRate::Constant);
+    pub fn encode(
+        &self,
+        program: &Path,
+        input: Input,
+        format: Format,
+        diagnoses: &Diagnoses,
+    ) -> Input {
+        let (ladder, program, raised) = (self.clone(), program.to_owned(), diagnoses.clone());
+        let encode =
+            move |input| ladder.encode_one(&program, input, format, FrameRate::Constant, &raised);
         match format {
-            Format::LiveTs => senders::join(senders(input).map(encode)),
+            Format::LiveTs => senders::join(senders(input).map(encode), diagnoses.clone()),
             _ => encode(input),
         }
     }
@@ -97,6 +105,7 @@ impl Ladder {
         input: Input,
         format: Format,
         frame_rate: FrameRate,
+        diagnoses: &Diagnoses,
     ) -> Input {
         let ladder = self.clone();
         transcode(
@@ -105,6 +114,7 @@ impl Ladder {
             format,
             frame_rate,
             Duration::ZERO,
+            diagnoses,
             move |layout| ladder.output(layout),
         )
     }

@@ -14,7 +14,8 @@
 //! | [`looping`] | how a stream's end is joined to its beginning |
 //! | `transcoder` | an ffmpeg that encodes MPEG-TS anew, and is restarted when it has to be |
 //! | `ladder` | a stream encoded in several qualities |
-//! | `trailers` | the title, and the signed headers of the qualities |
+//! | `numbers` | segment numbers, reserved ahead |
+//! | `trailers` | the title, the source, and the signed headers of the qualities |
 //! | [`padding`] | how a stream is filled up to a rate |
 
 mod address;
@@ -25,6 +26,7 @@ pub mod ffmpeg;
 pub(crate) mod ladder;
 pub mod live;
 pub mod looping;
+mod numbers;
 pub mod padding;
 mod preview;
 pub mod raw;
@@ -42,8 +44,12 @@ pub use {
 
 use crate::{
     config::Rate,
+    diagnosis::Diagnoses,
     driver::{PeerHandle, PublishError, Stopped},
-    media::ts::{packet::FramingError, trailer::About},
+    media::{
+        show::{Origin, Source},
+        ts::{packet::FramingError, trailer::About},
+    },
     storage::data::{Reservation, StoreError},
 };
 use bytes::Bytes;
@@ -57,6 +63,7 @@ use hamlet_overlay::{
         view::SegmentNumber,
     },
 };
+use numbers::Numbers;
 use serde::{Deserialize, Serialize};
 use std::{
     fmt, io,
@@ -127,12 +134,15 @@ pub struct Publisher {
     handle: PeerHandle,
     parameters: Parameters,
     /// Locked while somebody publishes.
-    numbers: Mutex<Reservation>,
+    numbers: Mutex<Numbers>,
     /// Becomes true when publishing has to end.
     closed: watch::Sender<bool>,
     /// Signs the headers of qualities.
     signer: Option<Ed25519Signer>,
     about: watch::Sender<Option<About>>,
+    /// Of the next source.
+    origin: watch::Sender<Option<Origin>>,
+    diagnoses: Diagnoses,
 }
 
 impl fmt::Debug for Publisher {
@@ -194,10 +204,12 @@ impl Publisher {
         Publisher {
             parameters: *network.parameters(),
             handle,
-            numbers: Mutex::new(numbers),
+            numbers: Mutex::new(Numbers::new(numbers)),
             closed: watch::Sender::new(false),
             signer: None,
             about: watch::Sender::new(None),
+            origin: watch::Sender::new(None),
+            diagnoses: Diagnoses::default(),
         }
     }
 
@@ -210,6 +222,26 @@ impl Publisher {
     /// Has the segments from now on say this of their show.
     pub(crate) fn announce(&self, about: About) {
         self.about.send_replace(Some(about));
+    }
+
+    /// Has the segments of the next source name its kind.
+    pub(crate) fn introduce(&self, source: Source) {
+        self.origin.send_replace(Some(Origin::new(
+            source,
+            getrandom::u32().unwrap_or_default(),
+        )));
+    }
+
+    /// Where it raises what is wrong with its sources.
+    pub(crate) fn diagnoses(&self) -> &Diagnoses {
+        &self.diagnoses
+    }
+
+    /// Reserves numbers before the first source needs them.
+    pub(crate) fn prepare(&self) {
+        if let Ok(mut numbers) = self.numbers.try_lock() {
+            numbers.reserve();
+        }
     }
 
     /// Whether somebody is publishing.
@@ -255,11 +287,11 @@ impl Publisher {
         };
         info!(?format, "publishing begins");
         let (sender, mut cuts) = mpsc::channel(WAITING);
-        let mut full = false;
+        let (mut full, origin) = (false, self.origin.send_replace(None));
         let passing_on = async {
             while let Some(mut cut) = cuts.recv().await {
                 // The number is taken first: whatever happens then, it is never used again.
-                let number = match numbers.take() {
+                let number = match numbers.take().await {
                     Ok(number) => number,
                     Err(error) => {
                         published.unnumbered_segments += 1;
@@ -272,7 +304,7 @@ impl Publisher {
                     }
                 };
                 if let Some(trailers) = &mut trailers {
-                    trailers.add(&mut cut, number, self.about.borrow().as_ref());
+                    trailers.add(&mut cut, number, self.about.borrow().as_ref(), origin);
                 }
                 if std::mem::take(&mut full) {
                     info!(
@@ -303,7 +335,7 @@ impl Publisher {
         };
         let mut closed = self.closed.subscribe();
         let (read, passed_on) = tokio::select! {
-            both = async { tokio::join!(run(input, options, sender), passing_on) } => both,
+            both = async { tokio::join!(cut(input, options, sender, self.diagnoses.clone()), passing_on) } => both,
             // A source that is silent must not hold up the node's end.
             _ = closed.wait_for(|closed| *closed) => {
                 return Err(PublishError::Stopped(Stopped).into());
@@ -337,7 +369,7 @@ impl Publisher {
     /// Ends publishing for good, and gives back the numbers that were reserved and not used.
     pub async fn close(&self) {
         self.closed.send_replace(true);
-        if let Err(error) = self.numbers.lock().await.release() {
+        if let Err(error) = self.numbers.lock().await.release().await {
             warn!("{error}");
         }
     }
@@ -425,7 +457,17 @@ pub async fn run(
     options: Options,
     cuts: mpsc::Sender<Cut>,
 ) -> Result<Summary, IngestError> {
+    cut(input, options, cuts, Diagnoses::default()).await
+}
+
+async fn cut(
+    input: Input,
+    options: Options,
+    cuts: mpsc::Sender<Cut>,
+    diagnoses: Diagnoses,
+) -> Result<Summary, IngestError> {
     let outlet = Outlet {
+        diagnoses,
         cuts,
         summary: Summary::default(),
         clock: CutClock::default(),
@@ -438,6 +480,7 @@ pub async fn run(
 
 /// Sends segments on, and counts them.
 struct Outlet {
+    diagnoses: Diagnoses,
     cuts: mpsc::Sender<Cut>,
     summary: Summary,
     clock: CutClock,

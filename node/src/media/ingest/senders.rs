@@ -1,16 +1,22 @@
 //! Splits a live source by who sends.
 
 use super::{Input, address::Address};
+use crate::{
+    diagnosis::{Diagnoses, Diagnosis, Reason},
+    tasks::vital,
+};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, future::ready, stream};
 use std::{io, task::Poll, time::Duration};
 use tokio::{sync::mpsc, task::JoinSet, time::timeout};
-use tracing::{info, warn};
+use tracing::info;
 
 /// In a live source, this empty piece says that its sender has left.
 pub(super) const LEFT: Bytes = Bytes::new();
 /// A sender that is silent for this long has left too. Slides, and an encoder that stalls, are silent for seconds.
 const SILENCE: Duration = Duration::from_secs(5);
+/// How long a sender that was refused counts as a fault, unless another one comes.
+pub(crate) const REFUSED_FOR: Duration = Duration::from_secs(60);
 /// The most pieces that wait for their reader.
 const WAITING: usize = 16;
 
@@ -25,7 +31,7 @@ pub(crate) fn pipe() -> (mpsc::Sender<io::Result<Bytes>>, Input) {
 pub(crate) fn senders(mut input: Input) -> impl Stream<Item = Input> + Send + Unpin {
     let (senders, mut next) = mpsc::channel(1);
     let mut task = JoinSet::new();
-    task.spawn(async move {
+    task.spawn(vital("a live source", async move {
         while let Some(mut piece) = input.next().await {
             if has_left(&piece) {
                 continue;
@@ -43,7 +49,7 @@ pub(crate) fn senders(mut input: Input) -> impl Stream<Item = Input> + Send + Un
                 }
             }
         }
-    });
+    }));
     stream::poll_fn(move |context| {
         let _owned = &task;
         next.poll_recv(context)
@@ -51,10 +57,17 @@ pub(crate) fn senders(mut input: Input) -> impl Stream<Item = Input> + Send + Un
 }
 
 /// One live source of these senders' inputs. An error ends only its sender's part.
-pub(super) fn join(senders: impl Stream<Item = Input> + Send + 'static) -> Input {
-    Box::pin(senders.flat_map(|input| {
-        let pieces =
-            input.inspect_err(|error| warn!("the publisher's stream cannot be used: {error}"));
+pub(super) fn join(
+    senders: impl Stream<Item = Input> + Send + 'static,
+    diagnoses: Diagnoses,
+) -> Input {
+    Box::pin(senders.flat_map(move |input| {
+        let diagnoses = diagnoses.clone();
+        diagnoses.withdraw(Reason::EncoderRefused);
+        let pieces = input.inspect_err(move |error| {
+            let error = format!("the publisher's stream cannot be used: {error}");
+            diagnoses.raise_for(REFUSED_FOR, Diagnosis::of(Reason::EncoderRefused, error));
+        });
         pieces
             .take_while(|it| ready(it.is_ok()))
             .chain(stream::iter([Ok(LEFT)]))

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     config::Rate,
+    diagnosis::Diagnoses,
     media::ts::{
         packet::{Framer, Item},
         program::Program,
@@ -115,6 +116,7 @@ pub async fn raw(name: &Path) -> Result<Input, SourceError> {
 }
 
 /// Whether this is standard input, or the name of something else that can be read only once.
+#[expect(clippy::disallowed_methods, reason = "only at the start")]
 pub fn is_pipe(name: &Path) -> bool {
     name.as_os_str() == STDIN || std::fs::metadata(name).is_ok_and(|found| !found.is_file())
 }
@@ -142,7 +144,10 @@ impl Opening {
             };
             return Ok((input, Format::Ts));
         };
-        Ok((self.listen(address?, None).await?, Format::LiveTs))
+        Ok((
+            self.listen(address?, None, Diagnoses::default()).await?,
+            Format::LiveTs,
+        ))
     }
 
     /// Listens for live sources. The certificate is for RTMPS.
@@ -150,6 +155,7 @@ impl Opening {
         &self,
         address: Address,
         certificate: Option<Certificate>,
+        diagnoses: Diagnoses,
     ) -> Result<Input, SourceError> {
         let encoding = self.transcode.then_some(self.encoding);
         Ok(match address.protocol {
@@ -162,16 +168,27 @@ impl Opening {
                     })?;
                 match self.transcode {
                     true => {
-                        live::ffmpeg::encode(&self.ffmpeg, address, input, self.encoding).await?
+                        live::ffmpeg::encode_as_node(
+                            &self.ffmpeg,
+                            address,
+                            input,
+                            self.encoding,
+                            diagnoses,
+                        )
+                        .await?
                     }
                     false => input,
                 }
             }
-            Protocol::Srt => {
-                live::ffmpeg::listen_and_encode(&self.ffmpeg, &address, encoding).await?
-            }
-            Protocol::Rtmp => {
-                live::ffmpeg::listen_for_rtmp(&self.ffmpeg, &address, encoding, certificate).await?
+            Protocol::Srt | Protocol::Rtmp => {
+                live::ffmpeg::listen_as_node(
+                    &self.ffmpeg,
+                    &address,
+                    encoding,
+                    certificate,
+                    diagnoses,
+                )
+                .await?
             }
         })
     }

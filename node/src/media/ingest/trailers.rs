@@ -1,7 +1,8 @@
-//! Adds to each segment of a transport stream what its source has to say: its title, and the signed headers of its qualities.
+//! Adds to each segment of a transport stream what its source has to say: its title, its origin, and the signed headers of its qualities.
 
 use crate::media::{
     quality::{MAX_QUALITIES, Program, Rendition},
+    show::Origin,
     ts::{
         packet::{PACKET_BYTES, Packet},
         program::Tables,
@@ -21,7 +22,7 @@ use hamlet_overlay::{
 use hamlet_tabs::stream::Stream;
 
 /// The most that is added to a segment.
-pub(super) const MAX_BYTES: usize = (1 + MAX_QUALITIES) * PACKET_BYTES;
+pub(super) const MAX_BYTES: usize = (2 + MAX_QUALITIES) * PACKET_BYTES;
 
 pub(super) struct Trailers<'a> {
     signer: &'a (dyn Signer + Sync),
@@ -49,7 +50,13 @@ impl<'a> Trailers<'a> {
     }
 
     /// Adds the trailer to a cut. Its renditions are signed under a number that the source has never used.
-    pub fn add(&mut self, cut: &mut Cut, number: SegmentNumber, about: Option<&About>) {
+    pub fn add(
+        &mut self,
+        cut: &mut Cut,
+        number: SegmentNumber,
+        about: Option<&About>,
+        origin: Option<Origin>,
+    ) {
         let packets = cut.payload.as_chunks().0.iter();
         for packet in packets.filter_map(|bytes| Packet::new(*bytes)) {
             self.tables.observe(&packet);
@@ -60,6 +67,7 @@ impl<'a> Trailers<'a> {
         }
         let mut payload = cut.payload.to_vec();
         if let Some(about) = about {
+            payload.extend(origin.into_iter().flat_map(|it| it.packet(self.count(0))));
             payload.extend(about.packet(self.count(0)));
         }
         for program in programs {

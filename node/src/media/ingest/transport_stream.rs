@@ -5,9 +5,10 @@ pub use crate::media::ts::segmenter::{Limits, Piece, SEGMENT_MAX, Segmenter};
 use super::{
     Format, IngestError, Input, Options, Outlet, Summary, padding::Padding, preview::Preview,
 };
+use crate::diagnosis::{Diagnosis, Raised, Reason};
 use crate::media::ts::{
     packet::{Framer, Item, NULL_PID, Packet},
-    program::{Program, Step},
+    program::{Elementary, Program, Step},
     trailer,
 };
 use futures::StreamExt;
@@ -19,6 +20,8 @@ use tracing::warn;
 const CLOCK_WAIT: u64 = 20_000;
 /// Points where a decoder can start should not be farther apart than this.
 const RARE_ACCESS: Duration = Duration::from_millis(2_500);
+/// How long that counts as a fault.
+const RARE_FOR: Duration = Duration::from_secs(30);
 /// How far a stream may be ahead of the rate that it is padded to before a warning is given.
 const EXCESS_MAX: Duration = Duration::from_secs(2);
 
@@ -62,7 +65,13 @@ struct TransportStream {
     preview: Preview,
     /// When, in the stream's time, a decoder could last start.
     accessible: Option<Duration>,
-    warned_of_rare_access: bool,
+    /// When the last video frame began.
+    last_frame: Duration,
+    /// What is wrong with it.
+    unplayable: Option<Raised>,
+    rare_access: Option<Raised>,
+    /// When points of access were last far apart.
+    rare_at: Duration,
     /// The pace that is kept, unless the source keeps one itself.
     pace: Option<Pace>,
     padding: Option<Padding>,
@@ -80,7 +89,10 @@ impl TransportStream {
             program: Program::default(),
             preview: Preview::new(),
             accessible: None,
-            warned_of_rare_access: false,
+            last_frame: Duration::ZERO,
+            unplayable: None,
+            rare_access: None,
+            rare_at: Duration::ZERO,
             pace: (options.format != Format::LiveTs).then(Pace::default),
             padding: options.bits_per_s.map(Padding::new),
             segmenter: Segmenter::new(options.limits),
@@ -126,7 +138,11 @@ impl TransportStream {
         self.packets += 1;
         let passed = self.program.observe(&packet);
         if let Some(unplayable) = self.preview.observe(&packet, &self.program) {
-            warn!("{unplayable}");
+            self.unplayable = Some(
+                self.outlet
+                    .diagnoses
+                    .raise(Diagnosis::of(Reason::Unplayable, unplayable)),
+            );
         }
         if passed.is_some() {
             if let Some(pace) = &mut self.pace {
@@ -157,21 +173,35 @@ impl TransportStream {
 
     /// Warns if newcomers wait long for a point where a decoder can start.
     fn warn_of_rare_access(&mut self, packet: &Packet) {
-        let now = self.program.elapsed();
-        if !self.program.tables().random_access(packet) {
+        let (now, tables) = (self.program.elapsed(), self.program.tables());
+        let is_video = |it: &Elementary| it.pid == packet.pid() && it.is_pictures();
+        // No setting of the encoder helps against a pause of the video.
+        if packet.starts_unit()
+            && tables.streams().iter().any(is_video)
+            && std::mem::replace(&mut self.last_frame, now) + RARE_ACCESS < now
+        {
+            self.accessible = None;
+        }
+        if !tables.random_access(packet) {
             return;
         }
         let apart = self
             .accessible
             .replace(now)
             .map(|last| now.saturating_sub(last));
-        if let Some(apart) = apart.filter(|&apart| apart > RARE_ACCESS)
-            && !std::mem::replace(&mut self.warned_of_rare_access, true)
-        {
-            warn!(
-                "key frames are {:.1} s apart, and newcomers wait that long for their first frame; have the encoder make one every second (OBS: Settings, Output, Keyframe interval 1 s; x264: -g 30 at 30 frames per second)",
+        if let Some(apart) = apart.filter(|&apart| apart > RARE_ACCESS) {
+            let says = format!(
+                "key frames are {:.1} s apart, and newcomers wait that long for their first frame",
                 apart.as_secs_f64()
             );
+            let remedy = "have the encoder make one every second (OBS: Settings, Output, Keyframe interval 1 s; x264: -g 30 at 30 frames per second)";
+            let raised =
+                self.outlet
+                    .diagnoses
+                    .raise(Diagnosis::new(Reason::RareKeyframes, says, remedy));
+            (self.rare_access, self.rare_at) = (Some(raised), now);
+        } else if now > self.rare_at + RARE_FOR {
+            self.rare_access = None;
         }
     }
 

@@ -6,7 +6,7 @@ use super::{
     since,
     wanted::Viewers,
 };
-use crate::config::Rate;
+use crate::{config::Rate, media::show::SILENT};
 use bytes::{Bytes, BytesMut};
 use futures::{FutureExt, Stream, stream};
 use hamlet_overlay::io::Segment;
@@ -20,9 +20,6 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 use tokio::{sync::watch, time::timeout};
-
-/// How long after its last segment a source counts as silent.
-const SILENT: Duration = Duration::from_secs(3);
 
 /// How long a request for the next part waits: browsers keep few connections to a host, and each tab wants one.
 const PART_WAIT: Duration = Duration::from_millis(500);
@@ -184,12 +181,15 @@ impl Browser {
         });
         // From the oldest on, so that the sound is known before the first player asks.
         let player = Player::new(segments, Duration::MAX, None);
-        tokio::spawn(remux(
-            player,
-            browser.fragments.clone(),
-            browser.known.clone(),
-        ));
+        crate::tasks::spawn_vital(
+            "MP4",
+            remux(player, browser.fragments.clone(), browser.known.clone()),
+        );
         browser
+    }
+
+    pub(super) fn withdraw(&self, until: Instant) {
+        self.fragments.send_modify(|it| it.withdraw(until));
     }
 
     /// When its source cut the newest segment, in milliseconds since 1970.

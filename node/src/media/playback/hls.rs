@@ -11,10 +11,11 @@
 //! 4. Players begin three target durations before the end (6.3.3), so a playlist is as long before it is shown.
 //! 5. All qualities share one playlist, and so its numbers (6.2.4). They are cut out of a media segment at the
 //!    first request.
-//! 6. After `ENDED` without a segment the playlist ends. The next show's playlist has nothing of this one.
+//! 6. The playlist ends when its show is over. The next show's playlist has nothing of this one.
 
 use super::player::{self, Channel, Played, Player};
 use crate::media::quality::{Quality, Rendition};
+use crate::media::show::OVER;
 use crate::media::ts::{
     packet::{PACKET_BYTES, PTS_HZ, PTS_WRAP, Packet},
     program::{Elementary, Tables},
@@ -50,8 +51,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const LISTED: Duration = Duration::from_secs(10);
 /// How much is kept: players may ask for everything in a playlist that has just been replaced (6.2.2).
 const KEPT: Duration = Duration::from_secs(24);
-/// A source that is away for this long has ended its show. Players wait for an encoder or a node that returns sooner.
-const ENDED: Duration = Duration::from_secs(20);
+
 /// The most bytes kept, and the most in one media segment: a source need never send a key frame.
 const BYTES: usize = 48 << 20;
 /// Some players keep the number of a discontinuity in 31 bits.
@@ -68,7 +68,7 @@ impl Hls {
     pub(super) fn begin(segments: &Channel<Segment>) -> Arc<Hls> {
         let hls = Arc::new(Hls::default());
         let (filled, mut player) = (hls.clone(), Player::new(segments, Duration::MAX, None));
-        tokio::spawn(async move {
+        crate::tasks::spawn_vital("HLS", async move {
             while let Some(played) = player.next_decodable().await {
                 if filled.shelf().push(&played) {
                     filled.changes.send_replace(());
@@ -111,6 +111,10 @@ impl Hls {
         Some(rendition.map_or_else(|| media.bytes.clone(), |it| vec![it]))
     }
 
+    pub(super) fn withdraw(&self, until: std::time::Instant) {
+        self.shelf().withdraw(until);
+    }
+
     fn shelf(&self) -> MutexGuard<'_, Shelf> {
         // Nothing that holds the lock can leave the shelf half changed.
         self.shelf.lock().unwrap_or_else(PoisonError::into_inner)
@@ -139,6 +143,8 @@ struct Shelf {
 #[derive(Debug)]
 struct Media {
     sequence: u64,
+    /// When the first of our segments in it came.
+    came: std::time::Instant,
     duration: Duration,
     bytes: Vec<Bytes>,
     /// Whether clock, counters or codecs change before it.
@@ -165,6 +171,7 @@ impl Media {
 struct Filling {
     /// The number of the first of our segments in it.
     number: u64,
+    came: std::time::Instant,
     bytes: Vec<Bytes>,
     times: Times,
     /// The streams in its tables.
@@ -215,12 +222,20 @@ fn ticks(from: u64, to: u64) -> u64 {
 impl Shelf {
     /// Ends the playlist if its show has ended by this time.
     fn expire(&mut self, now: std::time::Instant) {
-        if self.came.take_if(|came| now > *came + ENDED).is_some() {
+        if self.came.take_if(|came| now > *came + OVER).is_some() {
             if let Some(filling) = self.filling.take() {
                 self.complete(filling, None);
             }
             (self.has_ended, self.shown, self.discontinuity) = (true, true, true);
         }
+    }
+
+    /// Drops what has segments that came up to this time.
+    fn withdraw(&mut self, until: std::time::Instant) {
+        while let Some(old) = self.media.pop_front_if(|it| it.came <= until) {
+            self.discontinuities += u64::from(old.discontinuity);
+        }
+        self.discontinuity |= self.filling.take_if(|it| it.came <= until).is_some();
     }
 
     /// Takes the next segment; whether it completes a media segment.
@@ -264,6 +279,7 @@ impl Shelf {
         {
             self.filling = Some(Filling {
                 number: played.piece.number,
+                came: played.came,
                 bytes: player::pieces(played),
                 times,
                 streams: self.tables.streams().to_vec(),
@@ -285,6 +301,7 @@ impl Shelf {
             sequence,
             // One of our segments alone may be a picture longer.
             duration: lasts.min(MEDIA_MAX),
+            came: filling.came,
             bytes: filling.bytes,
             renditions: None,
             discontinuity: std::mem::take(&mut self.discontinuity),
@@ -308,7 +325,9 @@ impl Shelf {
     fn playlist(&mut self, late: bool, query: &str) -> Option<String> {
         let listed = (0..self.media.len()).rfind(|&from| self.lasts(from) >= LISTED);
         let listed = listed.unwrap_or_default();
-        let first = self.media.get(listed)?;
+        // One that has ended says so even if all of it was withdrawn.
+        let first = self.media.get(listed).map(|it| it.sequence);
+        let first = first.or(self.sequence.filter(|_| self.has_ended))?;
         self.shown |= late || self.lasts(listed) >= BEGINNING;
         if !self.shown {
             return None;
@@ -318,7 +337,7 @@ impl Shelf {
         let mut text = format!(
             "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-TARGETDURATION:{}\n#EXT-X-MEDIA-SEQUENCE:{}\n#EXT-X-DISCONTINUITY-SEQUENCE:{}\n",
             TARGET.as_secs(),
-            first.sequence,
+            first,
             self.discontinuities + discontinuities as u64,
         );
         for media in self.media.range(listed..) {
@@ -514,9 +533,9 @@ mod tests {
     #[test]
     fn a_playlist_ends_with_its_show_and_the_next_show_has_its_own() {
         let (mut shelf, now) = (shelf(10), std::time::Instant::now());
-        shelf.expire(now + ENDED / 2);
+        shelf.expire(now + OVER / 2);
         assert!(shelf.playlist(true, "").unwrap().ends_with("\n1.ts\n"));
-        shelf.expire(now + ENDED * 2);
+        shelf.expire(now + OVER * 2);
         assert!(
             shelf
                 .playlist(false, "")
@@ -527,6 +546,19 @@ mod tests {
         let playlist = shelf.playlist(true, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-MEDIA-SEQUENCE"), 3);
         assert!(playlist.ends_with("\n3.ts\n"));
+    }
+
+    #[test]
+    fn what_is_withdrawn_is_neither_listed_nor_kept() {
+        let (mut shelf, now) = (shelf(10), std::time::Instant::now());
+        shelf.withdraw(now);
+        assert_eq!(shelf.playlist(true, ""), None);
+        shelf.expire(now + OVER * 2);
+        let playlist = shelf.playlist(true, "").unwrap();
+        assert!(
+            playlist.ends_with("SEQUENCE:0\n#EXT-X-ENDLIST\n") && shelf.media.is_empty(),
+            "{playlist}"
+        );
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub mod ts_body {
 
 use crate::{
     driver::{PeerHandle, Stopped},
-    media::{quality::Quality, ts::trailer::About},
+    media::{quality::Quality, show::Phase, ts::trailer::About},
 };
 use browser::Browser;
 use hamlet_overlay::{io::Segment, network::view::StreamNumber};
@@ -75,6 +75,29 @@ struct Stream {
     browser: OnceLock<Arc<Browser>>,
     hls: OnceLock<Arc<Hls>>,
     show: std::sync::Mutex<Show>,
+}
+
+/// A stream for its recorder, who counts as no viewer.
+pub(crate) struct Recording {
+    pub player: Player,
+    pub live: Live,
+}
+
+/// What players get of a stream.
+#[derive(Clone)]
+pub(crate) struct Live(Arc<Stream>);
+
+impl Live {
+    /// Serves no segment any more that came up to this time, in any shape.
+    pub fn withdraw(&self, until: Instant) {
+        let Live(stream) = self;
+        stream.segments.send_modify(|it| it.withdraw(until));
+        stream.browser.get().inspect(|it| it.withdraw(until));
+        stream.hls.get().inspect(|it| it.withdraw(until));
+        for proven in stream.show().proven.values() {
+            proven.send_modify(|it| it.withdraw(until));
+        }
+    }
 }
 
 /// What the trailers of a stream say, and the shapes that end when its qualities change.
@@ -151,11 +174,15 @@ impl Playback {
         Ok((Player::new(proven, behind, viewer), quality))
     }
 
-    /// A player that counts as no viewer, and keeps the stream received for good.
-    pub(crate) async fn record(&self, stream: StreamNumber) -> Result<Player, Stopped> {
+    /// A stream for its recorder. It is received for good.
+    pub(crate) async fn record(&self, stream: StreamNumber) -> Result<Recording, Stopped> {
         let stream = self.stream(stream).await?;
         stream.wanted.always();
-        Ok(Player::new(&stream.segments, Duration::MAX, None))
+        let player = Player::new(&stream.segments, Duration::MAX, None);
+        Ok(Recording {
+            player,
+            live: Live(stream),
+        })
     }
 
     /// Receives this stream, and waits until it has had a keyframe.
@@ -237,14 +264,21 @@ impl Playback {
             show: Default::default(),
         });
         streams.insert(number, stream.clone());
+        let is_own = self
+            .handle
+            .network()
+            .publishers()
+            .get(usize::from(number))
+            .is_some_and(|it| it.stream == self.handle.id());
         let filling = fill(
             number,
             stream.clone(),
             segments,
             self.streams.clone(),
             self.unwatched,
+            is_own,
         );
-        tokio::spawn(filling);
+        crate::tasks::spawn_vital("playback", filling);
         Ok(stream)
     }
 }
@@ -257,6 +291,7 @@ async fn fill(
     mut segments: broadcast::Receiver<Arc<Segment>>,
     streams: Arc<Streams>,
     unwatched: Duration,
+    is_own: bool,
 ) {
     let mut looks = interval(unwatched / 4);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -274,6 +309,12 @@ async fn fill(
                 Err(RecvError::Closed) => break,
             },
             _ = looks.tick() => {
+                // Only a channel's own node knows whether its last show is hidden.
+                let last = stream.heard().last;
+                let is_channel = stream.show().about.is_some();
+                if is_channel && !is_own && last.is_some_and(|it| Phase::after(it.elapsed()) == Phase::Over) {
+                    Live(stream.clone()).withdraw(Instant::now());
+                }
                 // A request that comes now waits for the lock, and begins the stream anew.
                 let mut streams = streams.lock().await;
                 if stream.wanted.is_over(Instant::now(), unwatched) {

@@ -132,6 +132,14 @@ impl<T: Piece> Window<T> {
         }
     }
 
+    /// Drops the pieces that came up to this time.
+    pub(super) fn withdraw(&mut self, until: Instant) {
+        while let Some(old) = self.pieces.pop_front_if(|it| it.came <= until) {
+            self.bytes -= old.piece.len();
+            self.dropped = Some(old.piece.number());
+        }
+    }
+
     /// Marks the end of the stream.
     pub(super) fn end(&mut self) {
         self.ended = true;

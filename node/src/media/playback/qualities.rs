@@ -90,7 +90,7 @@ where
 {
     let (pieces, begun) = (Channel::default(), Instant::now());
     let (channel, mut player) = (pieces.clone(), Player::new(segments, Duration::MAX, None));
-    tokio::spawn(async move {
+    crate::tasks::spawn_vital("tabs", async move {
         // What is there at first appears at once, or a player would begin with the oldest.
         let (mut ready, mut next) = (Vec::new(), player.next().await);
         while let Some(played) = next {

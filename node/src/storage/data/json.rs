@@ -1,27 +1,39 @@
 //! Files of JSON that a node can do without.
 
 use crate::{
+    diagnosis::{Diagnosis, Reason},
     error::{Failure, Kind, kind_of},
     os::disk,
     text::read_text,
 };
 use serde::{Serialize, de::DeserializeOwned};
-use std::{io, path::Path};
+use std::{fs, io, path::Path};
 
-/// The content of a file, or the default if it is missing. `loss` says what deleting a damaged one does.
-pub(crate) fn read<T: Default + DeserializeOwned>(path: &Path, loss: &str) -> Result<T, Failure> {
-    match read_text(path).and_then(|text| Ok(serde_json::from_str(&text)?)) {
+/// The checked content of a file, or the default if it is missing.
+pub(crate) fn read<T: Default + DeserializeOwned>(
+    path: &Path,
+    check: impl FnOnce(T) -> Result<T, String>,
+) -> Result<T, Diagnosis> {
+    let read = match read_text(path).and_then(|text| Ok(serde_json::from_str(&text)?)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
-        read => read.map_err(|error| {
-            Failure::new(
-                Kind::Configuration,
-                format!(
-                    "{}: {error}; correct the file, or delete it to {loss}",
-                    path.display()
-                ),
-            )
-        }),
-    }
+        read => read.map_err(|error| error.to_string()).and_then(check),
+    };
+    read.map_err(|error| {
+        // The next change replaces the file.
+        let _ = fs::copy(path, path.with_added_extension("damaged"));
+        damaged(path, &error)
+    })
+}
+
+/// Says that a channel does without a file.
+pub(crate) fn damaged(path: &Path, why: &str) -> Diagnosis {
+    let name = path.file_name().unwrap_or_default().display();
+    let says = format!("the channel runs without {}: {why}", path.display());
+    Diagnosis::new(
+        Reason::DamagedFile,
+        says,
+        format!("correct or delete {name}, and start again"),
+    )
 }
 
 pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Failure> {

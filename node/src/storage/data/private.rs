@@ -1,6 +1,9 @@
 //! Files that only their owner may read.
 
-use crate::os::{disk::sync_folder, permissions};
+use crate::os::{
+    disk::{rename, sync_folder},
+    permissions,
+};
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, Read, Write},
@@ -53,7 +56,7 @@ pub fn write_private(path: &Path, text: &str, replace: bool) -> Result<(), Priva
         let beside = PathBuf::from(beside);
         let _ = fs::remove_file(&beside);
         write_new(&beside, text)
-            .and_then(|()| fs::rename(&beside, path))
+            .and_then(|()| rename(&beside, path))
             .map_err(failed)?;
     } else {
         write_new(path, text).map_err(failed)?;

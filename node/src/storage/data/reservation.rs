@@ -5,8 +5,7 @@
 //! unused. One that lost its disk goes on from the number of milliseconds since 1970, which is above all that it can have
 //! used: no segment is shorter than 50 ms.
 //!
-//! The next numbers are reserved while half of the last are left. So a disk that is full for a moment delays nothing, and one
-//! that stays full is reported before the stream has to wait for it.
+//! [`Reservation::take`] waits for the disk. A node reserves in the background instead, and much further ahead.
 
 use super::database::{self, Unusable};
 use hamlet_overlay::{base::hash::Hash, network::view::SegmentNumber};
@@ -195,6 +194,11 @@ impl Reservation {
     /// The next number, which was never used.
     pub fn next(&self) -> SegmentNumber {
         self.next
+    }
+
+    /// Its store, its network, and the end of what is reserved.
+    pub(crate) fn into_parts(self) -> (Store, Hash, SegmentNumber) {
+        (self.store, self.network, self.end)
     }
 
     /// Takes the next number; that it may have been used is on disk when this returns.

@@ -192,7 +192,7 @@ impl Swarm {
             shape,
             listening,
             silence,
-            task: tokio::spawn(task.run()).abort_handle(),
+            task: crate::tasks::spawn_vital("the transport", task.run()).abort_handle(),
         })
     }
 

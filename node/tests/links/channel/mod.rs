@@ -4,6 +4,7 @@ mod chat;
 mod crowd;
 mod guests;
 mod home;
+mod mishaps;
 mod port;
 mod qualities;
 mod replay;

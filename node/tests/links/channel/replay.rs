@@ -12,7 +12,7 @@ use std::{fs, path::PathBuf, time::Duration};
 const REPLAYS: &str = "player.state().replay && player.state().state === 'playing'";
 const KEPT: &str = "player.state().about.kept";
 
-fn archive(live: &Live) -> PathBuf {
+pub(super) fn archive(live: &Live) -> PathBuf {
     let mut streams = fs::read_dir(live.town.peer(0).join("video")).unwrap();
     streams.next().unwrap().unwrap().path()
 }

@@ -22,6 +22,7 @@ pub(super) fn describe(channel: &Channel) -> Value {
     json!({
         "title": status.title,
         "live": status.live,
+        "phase": status.phase,
         "ended_unix_ms": status.ended_unix_ms,
         "profile": identity.profile,
         "picture": identity.picture.as_ref().map(|it| &it.address),
@@ -31,10 +32,11 @@ pub(super) fn describe(channel: &Channel) -> Value {
 
 pub(super) async fn about(State(service): State<Arc<Service>>) -> Result<Response, Failure> {
     let channel = service.own_channel()?;
-    let shows = service.archive(channel.stream()).map(|it| it.shows());
+    let archive = service.archive(channel.stream());
     let mut about = describe(channel);
-    about["shows"] =
-        json!(shows.map(|all| all.into_iter().filter(|it| it.public).collect::<Vec<_>>()));
+    about["shows"] = json!(archive.and_then(|it| {
+        Some(it.offered()).filter(|shows| it.is_recording() || !shows.is_empty())
+    }));
     Ok(([(header::CACHE_CONTROL, "no-cache")], Json(about)).into_response())
 }
 

@@ -10,13 +10,14 @@ use crate::{
         },
         http::{
             api::{self, NO_STORE, Refused, with_status},
-            links, replay,
+            diagnoses, links, replay,
         },
         service::Service,
     },
     chat::{Cursor, Moderation},
     error::{Failure, Kind},
     media::archive::Action,
+    tasks::blocking,
 };
 use axum::{
     Json,
@@ -71,6 +72,11 @@ pub(super) async fn show(
     let mut all = about::describe(&channel);
     all["site"] = links::tickets(&service)?.site()?.to_string().into();
     all["advice"] = json!(health.advice());
+    all["diagnoses"] = json!(diagnoses::all(&service).await?);
+    all["recording"] = service
+        .archive(stream)
+        .is_some_and(|it| it.is_recording())
+        .into();
     all["health"] = json!(health);
     all["audience"] = channel.status().audience.into();
     all["audiences"] = json!(channel.samples().audience);
@@ -88,7 +94,7 @@ pub(super) async fn show(
     Ok(([NO_STORE], Json(all)).into_response())
 }
 
-async fn health(service: &Service, channel: &Channel) -> Result<Health, Failure> {
+pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Health, Failure> {
     let (tickets, peer) = (links::tickets(service)?, service.handle().status().await?);
     let encoder = service
         .playback()
@@ -124,6 +130,7 @@ async fn health(service: &Service, channel: &Channel) -> Result<Health, Failure>
         uplink_bits_per_s: uplinks.chain(tickets.upload_limit()).min(),
         fitting_bits_per_s,
         was_short,
+        store_trouble: service.store_trouble(),
         is_full: tickets
             .spare(channel.stream())
             .is_some_and(|it| it.bits_per_s == 0),
@@ -133,13 +140,14 @@ async fn health(service: &Service, channel: &Channel) -> Result<Health, Failure>
     })
 }
 
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn change(
     State(service): State<Arc<Service>>,
     Streamer(channel): Streamer,
     body: api::Body,
 ) -> Result<StatusCode, Refused> {
     let change = api::read(body)?;
-    api::blocking(move || match change {
+    blocking(move || match change {
         Change::Title(title) => channel.set_title(&title),
         Change::Profile(profile) => channel.change_identity(|it| it.set_profile(profile)),
         Change::Show { number, action } => replay::Change {
@@ -154,6 +162,7 @@ pub(super) async fn change(
     Ok(StatusCode::NO_CONTENT)
 }
 
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn set_picture(
     Streamer(channel): Streamer,
     body: Body,
@@ -166,6 +175,6 @@ pub(super) async fn set_picture(
         )
     };
     let bytes = to_bytes(body, MAX_PICTURE_BYTES).await.map_err(too_long)?;
-    api::blocking(move || channel.change_identity(|it| it.set_picture(&bytes))).await?;
+    blocking(move || channel.change_identity(|it| it.set_picture(&bytes))).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -4,6 +4,8 @@ mod about;
 mod admin;
 mod studio;
 
+pub(crate) use admin::health;
+
 use super::{
     api::{ApiState, Body, NO_STORE, Refused, read, require_token},
     chat, downloads,
@@ -14,6 +16,7 @@ use crate::{
     api::{channel::ChannelStatus, service::Service},
     error::Failure,
     storage::data::Ticket,
+    tasks::blocking,
     tickets::{LONGEST, Refusal, Wanted},
 };
 use axum::{
@@ -130,6 +133,7 @@ pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<ChannelSt
     Ok(Json(state.service.own_channel()?.status()))
 }
 
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn change(
     State(state): State<ApiState>,
     headers: HeaderMap,
@@ -137,7 +141,8 @@ pub(super) async fn change(
 ) -> Result<Json<ChannelStatus>, Refused> {
     require_token(&state, &headers, "changing the title")?;
     let Change { title } = read(body)?;
-    let channel = state.service.own_channel()?;
-    channel.set_title(&title)?;
-    Ok(Json(channel.status()))
+    let channel = state.service.own_channel()?.clone();
+    Ok(Json(
+        blocking(move || channel.set_title(&title).map(|()| channel.status())).await?,
+    ))
 }

@@ -155,7 +155,10 @@ impl Server {
     ) -> Server {
         let (stop, stopped) = watch::channel(());
         let mut task = JoinSet::new();
-        task.spawn(accept(listener, certificate, limits, routes, stopped));
+        task.spawn(crate::tasks::vital(
+            "HTTP",
+            accept(listener, certificate, limits, routes, stopped),
+        ));
         Server {
             address,
             url,
@@ -200,7 +203,7 @@ fn https_url(address: SocketAddr, name: Option<&HostName>) -> String {
 /// Accepts connections until `stopped` changes, then waits for them to end. Dropping the future closes them all.
 async fn accept(
     listener: TcpListener,
-    mut certificate: Option<Certificate>,
+    certificate: Option<Certificate>,
     limits: Limits,
     routes: Router,
     mut stopped: watch::Receiver<()>,
@@ -236,7 +239,7 @@ async fn accept(
             routes: routes.clone(),
             stopped: unstopped.clone(),
         };
-        let tls = certificate.as_mut().map(Certificate::acceptor);
+        let tls = certificate.as_ref().map(Certificate::acceptor);
         connections.spawn(connection.serve(socket, tls));
         // In a burst, requests that are there are read before their connections count as silent, and evicted ones close.
         yield_now().await;

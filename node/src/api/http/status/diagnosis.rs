@@ -1,10 +1,16 @@
 //! Why there is no video: the one diagnosis that `doctor`, `status`, `publish`, `watch`, the log and the pages all show.
 
 use super::term::banned;
-use crate::{api::service::Service, config::Rate, driver::PeerStatus, media::ingest::certificate};
+use crate::{
+    api::service::Service,
+    config::Rate,
+    diagnosis::{Diagnosis, Reason},
+    driver::PeerStatus,
+    media::ingest::certificate,
+};
 use hamlet_overlay::network::view::StreamNumber;
 use serde::{Deserialize, Serialize};
-use std::{fmt, time::Duration};
+use std::time::Duration;
 
 /// A stream without a segment for this long has stalled.
 pub(super) const STALLED: Duration = Duration::from_millis(2_500);
@@ -12,84 +18,6 @@ pub(super) const STALLED: Duration = Duration::from_millis(2_500);
 const LATELY: Duration = Duration::from_secs(5);
 /// A new member has its first digest within this time: with default parameters, its first epoch governs a stream after 3 s.
 const FIRST_DIGEST: Duration = Duration::from_secs(5);
-
-/// Why a stream does not play, or not in full.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Diagnosis {
-    /// The reason, for programs.
-    pub reason: Reason,
-    /// The reason, for people.
-    pub says: String,
-    /// What to do about it.
-    pub remedy: String,
-}
-
-/// The reasons for no video.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Reason {
-    /// No peer is reachable.
-    NoPeer,
-    /// The source should be connected, and is not.
-    SourceAway,
-    /// The source does not publish, or is away without this peer knowing it.
-    NotPublishing,
-    /// The stream exceeds its certified rate, so its source drops segments.
-    OverRate,
-    /// Peers have the stream, but no upload to spare; or the source has none for viewers that depend on it.
-    NoUpload,
-    /// Segments are announced, but too few of their shards arrive.
-    TooFewShards,
-    /// At the source: its uplink is too slow for the stream.
-    SlowUplink,
-    /// At the source: no peer is connected.
-    NobodyConnected,
-    /// Segments are announced, but none yet where a decoder can start.
-    NoKeyframe,
-    /// The source broke the rules, which ends its stream for good.
-    Ended,
-    /// The network's owner has removed the stream's publisher.
-    Removed,
-    /// The network's owner has banned this peer's key.
-    Banned,
-    /// One that only a newer version knows.
-    #[serde(other)]
-    Other,
-}
-
-impl Reason {
-    /// All that this version gives.
-    pub(in crate::api::http) const ALL: [Reason; 12] = [
-        Reason::NoPeer,
-        Reason::SourceAway,
-        Reason::NotPublishing,
-        Reason::OverRate,
-        Reason::NoUpload,
-        Reason::TooFewShards,
-        Reason::SlowUplink,
-        Reason::NobodyConnected,
-        Reason::NoKeyframe,
-        Reason::Ended,
-        Reason::Removed,
-        Reason::Banned,
-    ];
-
-    fn because(self, says: impl Into<String>, remedy: &str) -> Option<Diagnosis> {
-        Some(Diagnosis {
-            reason: self,
-            says: says.into(),
-            remedy: remedy.to_owned(),
-        })
-    }
-}
-
-impl fmt::Display for Diagnosis {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}; {}", self.says, self.remedy)
-    }
-}
 
 /// How a peer receives a stream, and what it gives of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

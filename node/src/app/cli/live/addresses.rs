@@ -136,6 +136,7 @@ impl Addresses {
         })
     }
 
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
     pub fn print(&self) -> Result<(), Failure> {
         let Addresses {
             watch,

@@ -2,6 +2,8 @@
 
 mod acme;
 mod addresses;
+mod checkup;
+#[allow(clippy::disallowed_methods)]
 pub(super) mod file;
 mod host;
 mod router;
@@ -17,7 +19,7 @@ use crate::{
         http::{
             Server, channel,
             proxy::{TrustedProxies, parse_network},
-            status::{Reason, Status, StreamStatus},
+            status::{Status, StreamStatus},
         },
         service::Service,
     },
@@ -28,6 +30,7 @@ use crate::{
     os::signals,
     os::sockets::listen_everywhere,
     storage::data::{Folder, FolderError, SecretKey},
+    tasks::blocking,
     tickets::most_viewers,
     tls::Certificate,
     transport::swarm::explain,
@@ -43,20 +46,16 @@ use router::Router;
 use shows::Shows;
 use std::{
     collections::BTreeMap,
-    convert::Infallible,
     future::pending,
     io,
     net::{Ipv4Addr, SocketAddr, UdpSocket},
     path::PathBuf,
-    time::Duration,
 };
-use tokio::{net::TcpListener, time::sleep};
+use tokio::net::TcpListener;
 use tracing::{info, warn};
 
 /// A lower upload limit, in bits per second, has most likely lost its unit.
 const LEAST_UPLOAD: u64 = 100_000;
-/// How often to look at the nodes of `--with`.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -146,6 +145,7 @@ pub(super) struct Arguments {
     overrides: Overrides,
 }
 
+#[expect(clippy::disallowed_methods, reason = "only at the start")]
 pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<(), Failure> {
     let arguments = given.resolve()?;
     logs::begin(log, &arguments.folder.config()?);
@@ -167,7 +167,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
         let (node, settings) = running.insert(arguments.start(address, acme.as_ref()).await?);
         let renewal = async {
             match &acme {
-                Some(acme) => acme.renew().await,
+                Some(acme) => acme.renew(node.service().diagnoses()).await,
                 None => pending().await,
             }
         };
@@ -254,6 +254,7 @@ impl Arguments {
     }
 
     /// Creates the network if the folder has none, and starts its node. Viewers are served at this address.
+    #[expect(clippy::disallowed_methods, reason = "only at the start")]
     async fn start(
         &self,
         address: SocketAddr,
@@ -321,16 +322,20 @@ impl Arguments {
             return Ok(None);
         };
         let signer = Ed25519Signer::from_secret(&SecretKey::read(&folder.key())?.secret());
-        Room::open(
+        Ok(Some(Room::open(
             folder.chat(),
             site.to_string(),
             (stream, signer),
             service.chats().of(number),
-        )
-        .map(Some)
+            service.diagnoses(),
+        )))
     }
 
     /// Runs the channel until a source that was named fails.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "at the start, or off the runtime"
+    )]
     async fn serve(
         &self,
         node: &Node,
@@ -345,6 +350,7 @@ impl Arguments {
             stream,
             !self.server_only,
             self.chat(service, settings)?,
+            service.diagnoses(),
         )?;
         let channel = service.open_channel(channel);
         if let Some(tickets) = service.tickets() {
@@ -359,6 +365,7 @@ impl Arguments {
         self.serving.apply(service, &folder).await?;
         // The first viewer need not wait for it.
         service.playback().receive(stream).await?;
+        service.publisher().inspect(|it| it.prepare());
         let certificate = settings.certificate()?.map(Certificate::read).transpose()?;
         let shows = Shows::open(self, node, channel, recordings, certificate).await?;
         let (routes, sites) = (channel::routes(service.clone()), &settings.visitors.origins);
@@ -366,45 +373,31 @@ impl Arguments {
         let _server =
             Server::open_for_viewers(listener, settings.certificate()?, sites, proxies, routes)?;
         let addresses = Addresses::of(self, service, settings, router, shows.encoder())?;
-        match &self.json {
-            Some(path) => output::private_json(path, &addresses)?,
-            None => addresses.print()?,
-        }
+        let json = self.json.clone();
+        // A terminal that is paused holds up no show.
+        let printed = blocking(move || match json {
+            Some(path) => output::private_json(&path, &addresses),
+            None => addresses.print(),
+        });
         let port = addresses::peer_port(&folder, None)?;
         let status = async || Status::of(service, "").await.ok();
         tokio::select! {
-            failure = shows.publish() => Err(failure),
-            never = diagnoses::log(status, matters) => match never {},
-            never = router.log_changes(port, settings.tls_cert.is_some()) => match never {},
-            never = log_chosen(service) => match never {},
-        }
+                    Err(failure) = printed => Err(failure),
+        failure = shows.publish() => Err(failure),
+                    never = diagnoses::log(status, matters) => match never {},
+                    never = router.log_changes(port, settings.tls_cert.is_some()) => match never {},
+                    never = checkup::run(service, channel) => match never {},
+                }
     }
 }
 
-/// Logs whether each node of `--with` serves the channel, whenever that changes.
-async fn log_chosen(service: &Service) -> Infallible {
-    let mut logged = Vec::new();
-    loop {
-        sleep(LOOK_EVERY).await;
-        let chosen = service.tickets().map(|it| it.chosen()).unwrap_or_default();
-        for (node, site) in chosen.iter().filter(|it| !logged.contains(*it)) {
-            match site {
-                Ok(site) => info!("{node} serves the channel too, at {site}"),
-                Err(why) => warn!("{node} does not serve the channel: {why}"),
-            }
-        }
-        logged = chosen;
-    }
-}
-
-/// Whether a stream's diagnosis is logged: a channel may well be without a show or viewers.
+/// Whether a stream's diagnosis is logged.
 fn matters(stream: &StreamStatus) -> bool {
-    let reason = stream.diagnosis.as_ref().map(|found| found.reason);
     stream.own
-        && !matches!(
-            reason,
-            Some(Reason::NotPublishing | Reason::NobodyConnected)
-        )
+        && !stream
+            .diagnosis
+            .as_ref()
+            .is_some_and(|it| it.reason.is_idle())
 }
 
 fn refuse_running(folder: &Folder) -> Result<(), Failure> {

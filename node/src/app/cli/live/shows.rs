@@ -4,13 +4,15 @@
 use super::{Arguments, host::Host};
 use crate::{
     api::channel::{Channel, Recording},
+    diagnosis::{Diagnosis, Reason},
     error::{Failure, Kind},
     media::ingest::{
         Format, SharedInput,
         ffmpeg::{Encoding, FrameRate},
         live::{Address, Protocol, recorder},
-        senders::senders,
+        senders::{REFUSED_FOR, senders},
     },
+    media::show::Source,
     node::running::Node,
     tls::Certificate,
 };
@@ -22,6 +24,7 @@ use std::{
     convert::Infallible,
     future::{pending, ready},
     path::Path,
+    sync::Arc,
     time::Duration,
 };
 use tokio::{sync::mpsc, time::sleep};
@@ -33,20 +36,11 @@ const NOTE_EVERY: Duration = Duration::from_secs(60);
 /// How long a source has to be gone until the one before goes on. A browser is back sooner when it changes its rate.
 const RETURN_AFTER: Duration = Duration::from_secs(2);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Source {
-    Input,
-    Encoder,
-    Browser,
-}
-
-impl Source {
-    fn name(self) -> &'static str {
-        match self {
-            Source::Input => "the input",
-            Source::Encoder => "the encoder",
-            Source::Browser => "a browser",
-        }
+fn name(source: Source) -> &'static str {
+    match source {
+        Source::Input | Source::Loop => "the input",
+        Source::Encoder => "the encoder",
+        Source::Browser => "a browser",
     }
 }
 
@@ -60,7 +54,7 @@ struct Show {
 pub(super) struct Shows<'a> {
     arguments: &'a Arguments,
     node: &'a Node,
-    channel: &'a Channel,
+    channel: &'a Arc<Channel>,
     /// Where an encoder sends.
     encoder: Option<Address>,
     next: BoxStream<'a, Show>,
@@ -71,22 +65,26 @@ impl<'a> Shows<'a> {
     pub async fn open(
         arguments: &'a Arguments,
         node: &'a Node,
-        channel: &'a Channel,
+        channel: &'a Arc<Channel>,
         mut recordings: mpsc::Receiver<Recording>,
         certificate: Option<Certificate>,
     ) -> Result<Shows<'a>, Failure> {
-        let source = &arguments.source;
+        let (source, diagnoses) = (&arguments.source, node.service().diagnoses());
         let allowed = node.publisher().allowed_rate(source.rate).await?;
         source.check(allowed).await?;
         let name = source.input.as_deref().and_then(Path::to_str);
         let named = name.and_then(Address::read).and_then(Result::ok);
         let mut first = None;
         if named.is_none() && (source.clip || source.input.is_some()) {
-            let (input, format) = source.open(allowed).await?;
+            let (input, format) = source.open(allowed, diagnoses).await?;
             first = Some(Show {
                 input: input.into(),
                 format,
-                from: Source::Input,
+                from: if source.is_looped() {
+                    Source::Loop
+                } else {
+                    Source::Input
+                },
             });
         }
 
@@ -111,7 +109,10 @@ impl<'a> Shows<'a> {
             ),
         };
         let opening = source.opening(allowed, false);
-        let (encoder, sent) = match opening.listen(address.clone(), certificate).await {
+        let (encoder, sent) = match opening
+            .listen(address.clone(), certificate, diagnoses.clone())
+            .await
+        {
             Ok(input) => (Some(address), senders(input).boxed()),
             Err(error) if first.is_none() => {
                 let failure = Failure::from(error);
@@ -126,7 +127,11 @@ impl<'a> Shows<'a> {
             }
         };
         let live = move |input, from, frame_rate| Show {
-            input: source.in_qualities(input, frame_rate).fuse().boxed().into(),
+            input: source
+                .in_qualities(input, frame_rate, diagnoses)
+                .fuse()
+                .boxed()
+                .into(),
             format: Format::LiveTs,
             from,
         };
@@ -134,8 +139,15 @@ impl<'a> Shows<'a> {
         let recorded = recorded.filter_map(async move |Recording { input, is_h264 }| {
             let encoding = (!is_h264).then(Encoding::default);
             let converted = recorder::convert(&source.ffmpeg, input, encoding);
+            let refused = |error| {
+                Diagnosis::new(
+                    Reason::EncoderRefused,
+                    format!("a browser cannot publish without ffmpeg: {error}"),
+                    "install it, or name it with --ffmpeg",
+                )
+            };
             converted
-                .inspect_err(|error| warn!("a browser cannot publish without ffmpeg: {error}"))
+                .map_err(|error| diagnoses.raise_for(REFUSED_FOR, refused(error)))
                 .ok()
         });
         let live = stream::select(
@@ -181,7 +193,11 @@ impl<'a> Shows<'a> {
                 next = self.next.next().await;
                 continue;
             };
-            info!("live from {}", from.name());
+            info!("live from {}", name(from));
+            if let Some(publisher) = self.node.service().publisher() {
+                publisher.announce(self.channel.about());
+                publisher.introduce(from);
+            }
             let on_air = OnAir(self.channel);
             let published = tokio::select! {
                 published = publisher.publish_at(Box::pin(input.clone()), format, self.arguments.source.rate) => published,
@@ -197,10 +213,10 @@ impl<'a> Shows<'a> {
             match (published, from) {
                 (Ok(_), _) => info!(
                     "{} has ended; the channel stays open until Ctrl-C",
-                    from.name()
+                    name(from)
                 ),
-                (Err(failure), Source::Input) => return failure,
-                (Err(failure), _) => warn!("{} has ended: {failure}", from.name()),
+                (Err(failure), Source::Input | Source::Loop) => return failure,
+                (Err(failure), _) => warn!("{} has ended: {failure}", name(from)),
             }
             next = tokio::select! {
                 another = self.next.next() => another,
@@ -225,7 +241,7 @@ async fn discard(shows: &[Show]) -> Infallible {
 }
 
 /// A show, which ends when this is dropped.
-struct OnAir<'a>(&'a Channel);
+struct OnAir<'a>(&'a Arc<Channel>);
 
 impl OnAir<'_> {
     async fn note(&self) -> Infallible {

@@ -1,10 +1,11 @@
 //! `hamlet shows export`
 
+use super::hours;
 use crate::{
     app::cli::output,
     error::{Failure, Kind, kind_of},
-    media::archive::Archive,
-    os::signals,
+    media::archive::{Archive, Hole},
+    os::{disk, signals},
 };
 use hamlet_media::export::{Error, Mp4File};
 use hamlet_overlay::io::Segment;
@@ -48,7 +49,7 @@ pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<
         _ = interrupted => Err(Failure::new(Kind::Failed, "interrupted; no file was written")),
     };
     let renamed = written
-        .and_then(|()| fs::rename(&partial, &path).map_err(|error| cannot_write(&path, &error)));
+        .and_then(|()| disk::rename(&partial, &path).map_err(|error| cannot_write(&path, &error)));
     renamed.inspect_err(|_| drop(fs::remove_file(&partial)))?;
     output::print(&format!("show {number} is in {}\n", path.display()))
 }
@@ -73,7 +74,7 @@ fn write(
         .find(|it| it.number == number)
         .map_or(1, |it| it.bytes);
     let (mut last, mut bytes, mut told) = (None, 0, Instant::now());
-    let damaged = archive.read_show(number, |header, payload| {
+    let holes = archive.read_show(number, |header, payload| {
         bytes += payload.len() as u64;
         if told.elapsed() > PROGRESS_EVERY {
             info!("{} % exported", 100 * bytes / total.max(bytes));
@@ -95,8 +96,20 @@ fn write(
         file.write_all(&mp4.push(&segment).map_err(unfit)?)
             .map_err(failed)
     })?;
-    if damaged > 0 {
-        warn!("{damaged} segments are damaged on the disk, and were left out");
+    for hole in holes {
+        match hole {
+            Hole::Beginning => warn!(
+                "the beginning of show {number} is missing: it was deleted, damaged or not recorded"
+            ),
+            Hole::Within { at_ms, ms } => warn!(
+                "{:.1} s of show {number} are missing at {}: they were damaged or not recorded",
+                ms as f64 / 1e3,
+                hours(at_ms)
+            ),
+            Hole::End => {
+                warn!("the end of show {number} is missing: it was damaged or not recorded")
+            }
+        }
     }
     if let Some(mp4) = mp4 {
         if mp4.has_several_audio_formats() {

@@ -10,7 +10,7 @@ use crate::{
     },
     config::LogSettings,
     error::{Failure, Kind},
-    media::archive::{Action, Archive, Kept},
+    media::archive::{Action, Archive, Kept, Retention},
     storage::data::{Folder, FolderError},
 };
 use clap::{Args, Subcommand};
@@ -86,7 +86,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let (&Show { number }, action, done) = match &arguments.command {
         None | Some(Command::List) => {
             let shows = if path.exists() {
-                Archive::open(path)?.shows()
+                Archive::open(path, Retention::default())?.shows()
             } else {
                 Vec::new()
             };
@@ -94,7 +94,12 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         }
         Some(_) if !path.exists() => return Err(Failure::new(Kind::Input, NONE)),
         Some(Command::Export { show, output }) => {
-            return export::run(Archive::open(path)?, show.number, output.clone()).await;
+            return export::run(
+                Archive::open(path, Retention::default())?,
+                show.number,
+                output.clone(),
+            )
+            .await;
         }
         Some(Command::Pin(show)) => (show, Action::Pin, "pinned"),
         Some(Command::Unpin(show)) => (show, Action::Unpin, "not pinned"),
@@ -115,7 +120,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     output::print(&format!("show {number} is {done}\n"))
 }
 
-/// Leaves a change to the folder's node, if that runs and records.
+/// Leaves a change to the folder's node, if that runs and has the archive open.
 async fn apply(folder: &Folder, archive: PathBuf, change: Change) -> Result<(), Failure> {
     let _lock = match folder.lock() {
         Err(FolderError::InUse(_)) => match Client::of_starting(folder)
@@ -134,7 +139,7 @@ async fn apply(folder: &Folder, archive: PathBuf, change: Change) -> Result<(), 
         },
         lock => Some(lock?),
     };
-    Archive::open(archive)?.change(change.number, change.action)
+    Archive::open(archive, Retention::default())?.change(change.number, change.action)
 }
 
 fn table(shows: &[Kept]) -> String {
@@ -148,24 +153,35 @@ fn table(shows: &[Kept]) -> String {
             + "\n"
     };
     let rows = shows.iter().map(|show| {
-        let s = show.to_unix_ms.saturating_sub(show.from_unix_ms) / 1000;
         let state = [
             if show.public { "public" } else { "hidden" },
             if show.pinned { ", pinned" } else { "" },
         ];
-        let remark = if show.sound_check {
-            "(sound check)"
-        } else {
-            ""
-        };
+        let remarks = [
+            show.sound_check.then(|| "sound check".to_owned()),
+            show.looped.then(|| "looped file".to_owned()),
+            show.trimmed.then(|| "without its beginning".to_owned()),
+            (show.missing_ms > 0)
+                .then(|| format!("{} s not recorded", show.missing_ms.div_ceil(1000))),
+        ];
+        let remarks: String = remarks
+            .iter()
+            .flatten()
+            .map(|it| format!(" ({it})"))
+            .collect();
         row([
             &show.number.to_string(),
             &output::utc(show.from_unix_ms),
-            &format!("{}:{:02}:{:02}", s / 3600, s / 60 % 60, s % 60),
+            &hours(show.to_unix_ms.saturating_sub(show.from_unix_ms)),
             &format!("{:.1} MB", show.bytes as f64 / 1e6),
             &state.concat(),
-            format!("{} {remark}", show.title).trim(),
+            format!("{}{remarks}", show.title).trim(),
         ])
     });
     row(["show", "began", "length", "size", "state", "title"]) + &rows.collect::<String>()
+}
+
+fn hours(ms: u64) -> String {
+    let s = ms / 1000;
+    format!("{}:{:02}:{:02}", s / 3600, s / 60 % 60, s % 60)
 }

@@ -7,6 +7,7 @@ pub use crate::media::ingest::ffmpeg::FfmpegError;
 
 use super::{Address, Protocol, rtmp};
 use crate::{
+    diagnosis::Diagnoses,
     media::ingest::{
         Input,
         ffmpeg::{self, Encoding, Feed, Job, Origin},
@@ -45,8 +46,19 @@ pub async fn listen_and_encode(
     address: &Address,
     encoding: Option<Encoding>,
 ) -> Result<Input, FfmpegError> {
+    listen_as_node(program, address, encoding, None, Diagnoses::default()).await
+}
+
+/// The same with a certificate for RTMPS, and a place for what goes wrong.
+pub(crate) async fn listen_as_node(
+    program: &Path,
+    address: &Address,
+    encoding: Option<Encoding>,
+    certificate: Option<Certificate>,
+    diagnoses: Diagnoses,
+) -> Result<Input, FfmpegError> {
     if address.protocol == Protocol::Rtmp {
-        return listen_for_rtmp(program, address, encoding, None).await;
+        return listen_for_rtmp(program, address, encoding, certificate, diagnoses).await;
     }
     let protocol = address.protocol.name();
     let known = ffmpeg::check(program, &format!("{protocol}://")).await?;
@@ -78,17 +90,22 @@ pub async fn listen_and_encode(
     let Some(encoding) = encoding else {
         return Ok(listener.input());
     };
-    let program = program.to_owned();
-    let encode = move |input| transcoder::encode(&program, input, encoding, began.elapsed());
-    Ok(senders::join(senders(listener.input()).map(encode)))
+    let (program, raised) = (program.to_owned(), diagnoses.clone());
+    let encode =
+        move |input| transcoder::encode(&program, input, encoding, began.elapsed(), &raised);
+    Ok(senders::join(
+        senders(listener.input()).map(encode),
+        diagnoses,
+    ))
 }
 
 /// Listens for RTMP, and with a certificate for RTMPS on the same port.
-pub(crate) async fn listen_for_rtmp(
+async fn listen_for_rtmp(
     program: &Path,
     address: &Address,
     encoding: Option<Encoding>,
     certificate: Option<Certificate>,
+    diagnoses: Diagnoses,
 ) -> Result<Input, FfmpegError> {
     if encoding.is_some() {
         ffmpeg::check(program, "--transcode").await?;
@@ -106,6 +123,7 @@ pub(crate) async fn listen_for_rtmp(
         program,
         encoding,
         certificate,
+        diagnoses,
     ))
 }
 
@@ -116,15 +134,25 @@ pub async fn encode(
     received: Input,
     encoding: Encoding,
 ) -> Result<Input, FfmpegError> {
+    encode_as_node(program, address, received, encoding, Diagnoses::default()).await
+}
+
+pub(crate) async fn encode_as_node(
+    program: &Path,
+    address: Address,
+    received: Input,
+    encoding: Encoding,
+    diagnoses: Diagnoses,
+) -> Result<Input, FfmpegError> {
     ffmpeg::check(program, "--transcode").await?;
-    let (program, began) = (program.to_owned(), Instant::now());
+    let (program, began, raised) = (program.to_owned(), Instant::now(), diagnoses.clone());
     let encode = move |input| {
         logged(
             &address,
-            transcoder::encode(&program, input, encoding, began.elapsed()),
+            transcoder::encode(&program, input, encoding, began.elapsed(), &raised),
         )
     };
-    Ok(senders::join(senders(received).map(encode)))
+    Ok(senders::join(senders(received).map(encode), diagnoses))
 }
 
 /// Binds a socket to an address, and waits a moment if that is in use.

@@ -15,6 +15,7 @@ use super::{
     ffmpeg::{Encoding, Feed, FrameRate, Words},
     senders::pipe,
 };
+use crate::diagnosis::{Diagnoses, Diagnosis, Reason};
 use bytes::Bytes;
 use futures::{TryStreamExt, stream};
 use runs::Runs;
@@ -28,10 +29,11 @@ use tokio::{
     sync::mpsc,
     time::{Instant, sleep, timeout},
 };
-use tracing::warn;
 
 /// An ffmpeg that neither reads nor writes for this long hangs.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a failure counts as a fault.
+const FAILED_FOR: Duration = Duration::from_secs(30);
 const RESTART_AFTER: Duration = Duration::from_millis(500);
 
 /// The stream of one sender, encoded by the options that `output` gives for its layout. Its timestamps begin at `start`.
@@ -41,6 +43,7 @@ pub(super) fn transcode(
     format: Format,
     frame_rate: FrameRate,
     start: Duration,
+    diagnoses: &Diagnoses,
     output: impl Fn(&Layout) -> Words + Send + 'static,
 ) -> Input {
     let transcoder = Transcoder {
@@ -50,7 +53,7 @@ pub(super) fn transcode(
         runs: Runs::new(input, frame_rate),
         start,
         running: None,
-        failures: 0,
+        diagnoses: diagnoses.clone(),
     };
     Box::pin(stream::try_unfold(transcoder, async |mut it| {
         Ok(it.next().await?.map(|bytes| (bytes, it)))
@@ -58,13 +61,20 @@ pub(super) fn transcode(
 }
 
 /// The live stream of one sender in one encoding.
-pub(super) fn encode(program: &Path, input: Input, encoding: Encoding, start: Duration) -> Input {
+pub(super) fn encode(
+    program: &Path,
+    input: Input,
+    encoding: Encoding,
+    start: Duration,
+    diagnoses: &Diagnoses,
+) -> Input {
     transcode(
         program,
         input,
         Format::LiveTs,
         FrameRate::Constant,
         start,
+        diagnoses,
         move |layout| {
             let mut words = Words::default();
             words.add("-map 0:V:0?");
@@ -84,7 +94,7 @@ struct Transcoder {
     runs: Runs,
     start: Duration,
     running: Option<Running>,
-    failures: u64,
+    diagnoses: Diagnoses,
 }
 
 impl Transcoder {
@@ -116,7 +126,7 @@ impl Transcoder {
             output: feed.input(),
             writer: Some(writer),
             pending: Some(head),
-            speed: Speed::default(),
+            speed: Speed::new(self.diagnoses.clone()),
         });
         Ok(())
     }
@@ -125,13 +135,14 @@ impl Transcoder {
         if !self.is_live {
             return Err(error);
         }
-        (self.running, self.failures) = (None, self.failures + 1);
-        if self.failures.is_power_of_two() {
-            warn!(
-                failures = self.failures,
-                "transcoding has failed, and starts again at the next keyframe: {error}"
-            );
-        }
+        self.running = None;
+        let says =
+            format!("transcoding has failed, and starts again at the next keyframe: {error}");
+        let remedy = "if it fails again, set the encoder to H.264 and AAC, or try another ffmpeg";
+        self.diagnoses.raise_for(
+            FAILED_FOR,
+            Diagnosis::new(Reason::Transcoding, says, remedy),
+        );
         sleep(RESTART_AFTER).await;
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Warns if ffmpeg is slower than real time.
 
+use crate::diagnosis::{Diagnoses, Diagnosis, Raised, Reason};
 use crate::media::{
     ingest::Input,
     ts::{
@@ -10,7 +11,6 @@ use crate::media::{
 use futures::{TryStreamExt, stream};
 use std::time::Duration;
 use tokio::time::Instant;
-use tracing::warn;
 
 /// Its speed is judged once the node has waited for it this long in all.
 const JUDGED_AFTER: Duration = Duration::from_secs(8);
@@ -48,10 +48,18 @@ pub(in crate::media::ingest) fn warn_if_slow(output: Input) -> Input {
 pub(super) struct Speed {
     waited: Duration,
     since: Duration,
-    is_slow: bool,
+    diagnoses: Diagnoses,
+    slow: Option<Raised>,
 }
 
 impl Speed {
+    pub fn new(diagnoses: Diagnoses) -> Speed {
+        Speed {
+            diagnoses,
+            ..Speed::default()
+        }
+    }
+
     pub fn note(&mut self, waited: Duration, position: Duration) {
         self.waited += waited.min(LONGEST_WAIT);
         let taken = position - self.since;
@@ -59,13 +67,16 @@ impl Speed {
             return;
         }
         let speed = taken.div_duration_f64(self.waited);
-        let is_slow = speed < LEAST_SPEED;
-        if is_slow && !self.is_slow {
-            warn!(
-                "transcoding is too slow: it runs at {:.0} % of real time, so the video falls behind; choose fewer or lower --qualities, or send smaller video or fewer frames",
-                100.0 * speed
-            );
-        }
-        (self.waited, self.since, self.is_slow) = (Duration::ZERO, position, is_slow);
+        let says = format!(
+            "transcoding is too slow: it runs at {:.0} % of real time, so the video falls behind",
+            100.0 * speed
+        );
+        let remedy = "choose fewer or lower --qualities, or send smaller video or fewer frames";
+        let slow = (speed < LEAST_SPEED).then(|| {
+            self.diagnoses
+                .raise(Diagnosis::new(Reason::Transcoding, says, remedy))
+        });
+        (self.waited, self.since) = (Duration::ZERO, position);
+        drop(std::mem::replace(&mut self.slow, slow));
     }
 }

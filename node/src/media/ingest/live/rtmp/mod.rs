@@ -5,6 +5,7 @@ mod server;
 
 use super::Address;
 use crate::{
+    diagnosis::Diagnoses,
     media::ingest::{
         Input,
         ffmpeg::{self, Encoding, Feed, Job, Origin},
@@ -42,6 +43,7 @@ pub(super) fn listen(
     ffmpeg: &Path,
     encoding: Option<Encoding>,
     certificate: Option<Certificate>,
+    diagnoses: Diagnoses,
 ) -> Input {
     let (address, key) = (address.clone(), address.secret().map(str::to_owned));
     if key.is_none() {
@@ -51,14 +53,21 @@ pub(super) fn listen(
     }
     info!("waiting for a publisher at {address}");
     let (admitted, mut publishers) = mpsc::channel(1);
-    tokio::spawn(server::serve(listener, key, certificate, admitted));
+    crate::tasks::spawn_vital(
+        "RTMP",
+        server::serve(listener, key, certificate, diagnoses.clone(), admitted),
+    );
     let conversion = Conversion {
         ffmpeg: ffmpeg.to_owned(),
         encoding,
         began: Instant::now(),
+        diagnoses: diagnoses.clone(),
     };
     let publishers = stream::poll_fn(move |context| publishers.poll_recv(context));
-    senders::join(publishers.map(move |tags| logged(&address, conversion.clone().convert(tags))))
+    senders::join(
+        publishers.map(move |tags| logged(&address, conversion.clone().convert(tags))),
+        diagnoses,
+    )
 }
 
 /// A codec that needs ffmpeg, and the rest of its publisher's stream as FLV.
@@ -70,6 +79,7 @@ struct Conversion {
     encoding: Option<Encoding>,
     /// The timestamps of all publishers count from here.
     began: Instant,
+    diagnoses: Diagnoses,
 }
 
 impl Conversion {
@@ -78,7 +88,13 @@ impl Conversion {
         let tags = stream::once(configs_first(tags)).flatten().boxed();
         let mut remuxed = remux(tags, Remuxer::new(self.began.elapsed()), hand_over);
         if let Some(encoding) = self.encoding {
-            remuxed = transcoder::encode(&self.ffmpeg, remuxed, encoding, self.began.elapsed());
+            remuxed = transcoder::encode(
+                &self.ffmpeg,
+                remuxed,
+                encoding,
+                self.began.elapsed(),
+                &self.diagnoses,
+            );
         }
         let handover = stream::once(handover).flat_map(stream::iter);
         let rest = handover.then(move |it| self.clone().through_ffmpeg(it));

@@ -5,7 +5,12 @@
 //! * **other clients** never hold it up. If they are too many, the address that has most loses its oldest.
 
 use super::connection::Connection;
-use crate::{tls::Certificate, transport::swarm::host};
+use crate::{
+    diagnosis::{Diagnoses, Diagnosis, Reason},
+    media::ingest::senders::REFUSED_FOR,
+    tls::Certificate,
+    transport::swarm::host,
+};
 use hamlet_media::{flv::Tag, rtmp::Error};
 use std::{io::ErrorKind, net::IpAddr, time::Duration};
 use tokio::{
@@ -22,8 +27,6 @@ const STALLED: Duration = Duration::from_secs(2);
 const WAITING: usize = 8;
 /// How long to wait when the system gives no more connections.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Refusals are logged at most this often.
-const WARN_EVERY: Duration = Duration::from_secs(1);
 
 /// A client that has asked to publish, or has to be refused.
 type Greeted = Option<Result<(Connection, Result<(), Error>), TlsError>>;
@@ -35,30 +38,34 @@ struct Server {
     /// Those that do not publish, the oldest first.
     clients: Vec<(Option<IpAddr>, AbortHandle)>,
     publisher: Option<(AbortHandle, watch::Receiver<Instant>)>,
-    warned: Option<Instant>,
+    diagnoses: Diagnoses,
 }
 
 /// Sends the tags of each publisher with this key, until nobody takes them.
 pub(super) async fn serve(
     listener: TcpListener,
     key: Option<String>,
-    mut certificate: Option<Certificate>,
+    certificate: Option<Certificate>,
+    diagnoses: Diagnoses,
     publishers: mpsc::Sender<mpsc::Receiver<Tag>>,
 ) {
-    let mut server = Server::default();
+    let mut server = Server {
+        diagnoses,
+        ..Server::default()
+    };
     loop {
         tokio::select! {
             () = publishers.closed() => return,
             Some(greeted) = server.tasks.join_next() => match greeted {
                 Ok(Some(Ok((client, Ok(()))))) => server.admit(client, &publishers),
                 Ok(Some(Ok((client, Err(Error::Protocol(error)))))) => debug!(from = %client.from, error, "no RTMP client"),
-                Ok(Some(Ok((client, Err(error))))) => server.refuse(client, format!("{error} (OBS: Settings, Stream, Stream key)")),
+                Ok(Some(Ok((client, Err(error))))) => server.refuse(client, format!("{error}; enter the one that the node prints (OBS: Settings, Stream, Stream key)")),
                 Ok(Some(Err((from, error)))) => server.warn(from, &format!("RTMPS failed: {error}; use the server that `hamlet live` prints")),
                 Ok(None) | Err(_) => {}
             },
             accepted = listener.accept() => match accepted {
                 Ok((socket, from)) => {
-                    let (key, tls) = (key.clone(), certificate.as_mut().map(Certificate::acceptor));
+                    let (key, tls) = (key.clone(), certificate.as_ref().map(Certificate::acceptor));
                     server.spawn(from.ip(), async move {
                         match Connection::accept(socket, from.ip(), key.as_deref(), tls).await {
                             Ok(mut client) => client.greet().await.map(|it| Ok((client, it))),
@@ -115,11 +122,10 @@ impl Server {
         }
     }
 
-    fn warn(&mut self, from: IpAddr, why: &str) {
-        if self.warned.is_none_or(|at| at.elapsed() > WARN_EVERY) {
-            self.warned = Some(Instant::now());
-            warn!(%from, "a publisher was refused: {why}");
-        }
+    fn warn(&self, from: IpAddr, why: &str) {
+        let mut diagnosis = Diagnosis::of(Reason::EncoderRefused, why);
+        diagnosis.says = format!("a publisher was refused: {} (from {from})", diagnosis.says);
+        self.diagnoses.raise_for(REFUSED_FOR, diagnosis);
     }
 
     fn refuse(&mut self, client: Connection, why: String) {

@@ -88,13 +88,13 @@ impl PortMappings {
                 outside,
                 timing,
             };
-            task.spawn(async move {
+            task.spawn(crate::tasks::vital("port mapping", async move {
                 tokio::select! {
                     () = mapper.follow_route(&ports, find_route) => {}
                     Ok(()) = stopped => {}
                 }
                 join_all(mapper.entries.into_iter().map(Entry::delete)).await;
-            });
+            }));
         }
         PortMappings { stop, task, first }
     }

@@ -1,11 +1,17 @@
 //! Gets and renews a channel's certificate by ACME (RFC 8555), with the HTTP-01 challenge.
+//!
+//! All orders share one back-off, which honours `Retry-After`. A certificate that was issued is fetched and stored, not ordered again.
+
+mod client;
 
 use crate::{
     api::http::Server,
     config::Origin,
+    diagnosis::{Diagnoses, Diagnosis, Reason},
     error::{Failure, Kind, kind_of},
     os::{permissions::create_private_folder, sockets::listen_everywhere},
     storage::data::{Folder, read_private, write_private},
+    tasks::blocking,
 };
 use axum::{
     Router,
@@ -14,9 +20,10 @@ use axum::{
     response::Redirect,
     routing::get,
 };
+use client::Client;
 use instant_acme::{
-    Account, AuthorizationStatus, ChallengeType, Identifier, NewAccount, NewOrder, OrderStatus,
-    RetryPolicy,
+    Account, AuthorizationStatus, ChallengeType, Identifier, NewAccount, NewOrder, Order,
+    OrderStatus, RetryPolicy,
 };
 use std::{
     convert::Infallible,
@@ -29,8 +36,8 @@ use tokio::{
     sync::watch,
     time::{sleep, timeout},
 };
-use tokio_rustls::rustls::crypto::ring;
-use tracing::{info, warn};
+
+use tracing::info;
 
 pub(super) const LETS_ENCRYPT: &str = instant_acme::LetsEncrypt::Production.url();
 pub(super) const CHALLENGE_PORT: u16 = 80;
@@ -61,6 +68,15 @@ pub(super) struct Acme {
     _server: Server,
 }
 
+/// How far an order has come.
+enum Progress {
+    None,
+    /// With the certificate's key.
+    Finalized(Box<Order>, String),
+    /// The chain and the key.
+    Issued(String),
+}
+
 impl Acme {
     pub fn start(
         folder: &Folder,
@@ -68,8 +84,6 @@ impl Acme {
         directory: &Uri,
         site: Origin,
     ) -> Result<Acme, Failure> {
-        // The client needs a default, and libp2p brings a second provider. One that is set stays.
-        let _ = ring::default_provider().install_default();
         let directory = directory.to_string();
         let plain =
             directory["https://".len()..].replace(|it: char| !it.is_ascii_alphanumeric(), "-");
@@ -100,31 +114,40 @@ impl Acme {
         })
     }
 
-    /// The file with the certificate and its key. Orders one unless it is there.
+    /// The file with the certificate and its key. Orders one unless it is there, and gives up if the authority refuses or cannot be reached.
     pub async fn certificate(&self) -> Result<PathBuf, Failure> {
-        if self.renewal_time().is_none() {
-            self.order().await?;
+        if self.validity().await?.is_none() {
+            let is_final = |failure: &Failure, was_answered: bool| {
+                failure.kind == Kind::Configuration || !was_answered
+            };
+            self.obtain(&Diagnoses::default(), is_final).await?;
         }
         Ok(self.file())
     }
 
-    /// Replaces that file in time. Servers read it again for new connections.
-    pub async fn renew(&self) -> Infallible {
-        let mut pause = FIRST_PAUSE;
+    /// Replaces that file after two thirds of its lifetime. Servers read it again for new connections.
+    pub async fn renew(&self, diagnoses: &Diagnoses) -> Infallible {
+        let mut is_new = false;
         loop {
-            if let Some(Ok(left)) = self
-                .renewal_time()
-                .map(|at| at.duration_since(SystemTime::now()))
-            {
-                sleep(left.min(LONGEST_PAUSE)).await;
-                pause = FIRST_PAUSE;
-                continue;
+            let pause = match self.validity().await {
+                Ok(Some((from, lifetime))) => {
+                    match (from + lifetime / 3 * 2).duration_since(SystemTime::now()) {
+                        Ok(left) => Some(left.min(LONGEST_PAUSE)),
+                        // This machine's clock is ahead.
+                        Err(_) => is_new.then_some(lifetime / 3 * 2),
+                    }
+                }
+                Ok(None) => is_new.then_some(LONGEST_PAUSE),
+                Err(failure) => {
+                    diagnoses.raise_for(LONGEST_PAUSE, Diagnosis::of(Reason::Certificate, failure));
+                    Some(LONGEST_PAUSE)
+                }
+            };
+            is_new = pause.is_none();
+            if is_new && let Err(failure) = self.obtain(diagnoses, |_, _| false).await {
+                diagnoses.raise_for(LONGEST_PAUSE, Diagnosis::of(Reason::Certificate, failure));
             }
-            if let Err(failure) = self.order().await {
-                warn!("{failure}. The old one stays in use; trying again in {pause:?}");
-            }
-            sleep(pause).await;
-            pause = (6 * pause).min(LONGEST_PAUSE);
+            sleep(pause.unwrap_or(FIRST_PAUSE)).await;
         }
     }
 
@@ -132,32 +155,98 @@ impl Acme {
         self.folder.join(format!("{}.pem", self.name))
     }
 
-    /// When two thirds of the stored certificate's lifetime have passed.
-    fn renewal_time(&self) -> Option<SystemTime> {
-        let (_, pem) = x509_parser::pem::parse_x509_pem(&fs::read(self.file()).ok()?).ok()?;
-        let validity = pem.parse_x509().ok()?.validity().clone();
-        let [from, until] = [validity.not_before, validity.not_after].map(|it| it.to_datetime());
-        Some((until - (until - from) / 3_u8).into())
+    /// From when and how long the stored certificate is valid; `None` if it is missing or damaged.
+    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
+    async fn validity(&self) -> Result<Option<(SystemTime, Duration)>, Failure> {
+        let path = self.file();
+        let bytes = match blocking(move || fs::read(path)).await {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            read => read.map_err(|error| {
+                let text = format!(
+                    "{}: {error}; let the node read it, or delete it",
+                    self.file().display()
+                );
+                Failure::new(kind_of(&error, Kind::Configuration), text)
+            })?,
+        };
+        let read = || {
+            let (_, pem) = x509_parser::pem::parse_x509_pem(&bytes).ok()?;
+            let validity = pem.parse_x509().ok()?.validity().clone();
+            let [from, until] =
+                [validity.not_before, validity.not_after].map(|it| it.to_datetime());
+            Some((from.into(), (until - from).try_into().ok()?))
+        };
+        Ok(read())
     }
 
-    async fn order(&self) -> Result<(), Failure> {
-        info!(
-            "ordering a certificate for {} from {}",
-            self.name, self.directory
-        );
-        let order = async {
-            self.issue(&self.account().await?)
-                .await
-                .map_err(|error| self.explain(&error))
-        };
-        let issued = timeout(ORDER_TIMEOUT, order).await;
-        let pem = issued.map_err(|_| self.explain(&instant_acme::Error::Timeout(None)))??;
-        write_private(&self.file(), &pem, true)?;
+    /// Tries until a new certificate is stored, or until an order fails for good. `is_final` learns whether the authority has ever answered.
+    async fn obtain(
+        &self,
+        diagnoses: &Diagnoses,
+        is_final: impl Fn(&Failure, bool) -> bool,
+    ) -> Result<(), Failure> {
+        let client = blocking(Client::new)
+            .await
+            .map_err(|error| self.explain(&error))?;
+        let (mut progress, mut backoff, mut was_answered, mut raised) =
+            (Progress::None, FIRST_PAUSE, false, None);
+        while let Err(failure) = self.advance(&client, &mut progress).await {
+            let asked = client.take_wait();
+            was_answered |= asked.is_some();
+            if matches!(progress, Progress::None) && is_final(&failure, was_answered) {
+                return Err(failure);
+            }
+            let pause = backoff.max(asked.unwrap_or_default());
+            drop(raised.replace(diagnoses.raise(Diagnosis::of(Reason::Certificate, failure))));
+            info!("trying again for a certificate in {} s", pause.as_secs());
+            sleep(pause).await;
+            backoff = (6 * backoff).min(LONGEST_PAUSE);
+        }
         info!("the certificate for {} is stored", self.name);
         Ok(())
     }
 
-    async fn account(&self) -> Result<Account, Failure> {
+    /// Does the steps that remain.
+    async fn advance(&self, client: &Client, progress: &mut Progress) -> Result<(), Failure> {
+        let timed_out = |_| self.explain(&instant_acme::Error::Timeout(None));
+        loop {
+            *progress = match progress {
+                Progress::None => {
+                    info!(
+                        "ordering a certificate for {} from {}",
+                        self.name, self.directory
+                    );
+                    let order = async {
+                        self.order(&self.account(client).await?)
+                            .await
+                            .map_err(|error| self.explain(&error))
+                    };
+                    timeout(ORDER_TIMEOUT, order).await.map_err(timed_out)??
+                }
+                Progress::Finalized(order, key) => {
+                    match timeout(ORDER_TIMEOUT, order.poll_certificate(&POLLING))
+                        .await
+                        .map_err(timed_out)?
+                    {
+                        Ok(chain) => Progress::Issued(format!("{chain}\n{key}")),
+                        Err(error) => {
+                            let failure = self.explain(&error);
+                            if failure.kind == Kind::Configuration
+                                || order.state().status == OrderStatus::Invalid
+                            {
+                                *progress = Progress::None;
+                            }
+                            return Err(failure);
+                        }
+                    }
+                }
+                Progress::Issued(pem) => return store(self.file(), pem.clone()).await,
+            };
+        }
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
+    async fn account(&self, client: &Client) -> Result<Account, Failure> {
         let (path, explain) = (self.folder.join("account.json"), |error| {
             self.explain(&error)
         });
@@ -170,9 +259,12 @@ impl Acme {
                 ),
             )
         };
-        let builder = Account::builder().map_err(explain)?;
-        if path.exists() {
-            let credentials = serde_json::from_str(&read_private(&path)?).map_err(damaged)?;
+        let (builder, stored) = (
+            Account::builder_with_http(Box::new(client.clone())),
+            path.clone(),
+        );
+        if let Some(text) = blocking(move || stored.exists().then(|| read_private(&stored))).await {
+            let credentials = serde_json::from_str(&text?).map_err(damaged)?;
             return builder.from_credentials(credentials).await.map_err(explain);
         }
         let new = NewAccount {
@@ -184,16 +276,16 @@ impl Acme {
             .create(&new, self.directory.clone(), None)
             .await
             .map_err(explain)?;
-        write_private(
-            &path,
-            &serde_json::to_string(&credentials).map_err(damaged)?,
-            true,
-        )?;
+        store(
+            path.clone(),
+            serde_json::to_string(&credentials).map_err(damaged)?,
+        )
+        .await?;
         Ok(account)
     }
 
-    /// A new certificate chain and its key, as PEM.
-    async fn issue(&self, account: &Account) -> Result<String, instant_acme::Error> {
+    /// Orders a certificate, and answers its challenge.
+    async fn order(&self, account: &Account) -> Result<Progress, instant_acme::Error> {
         let mut order = account
             .new_order(&NewOrder::new(&[Identifier::Dns(self.name.clone())]))
             .await?;
@@ -223,10 +315,7 @@ impl Acme {
             return Err(problem.ok_or("the order is invalid")?.into());
         }
         let key = order.finalize().await?;
-        Ok(format!(
-            "{}\n{key}",
-            order.poll_certificate(&POLLING).await?
-        ))
+        Ok(Progress::Finalized(order.into(), key))
     }
 
     /// A refusal is a failure of the configuration, so that a service does not restart into the authority's rate limits.
@@ -250,9 +339,10 @@ impl Acme {
                     "check that this machine reaches and trusts {directory}; SSL_CERT_FILE names other root certificates"
                 ),
             ),
-            Some("serverInternal" | "badNonce") => {
-                (Kind::Unreachable, "try again later".to_owned())
-            }
+            Some("serverInternal" | "badNonce" | "rateLimited") => (
+                Kind::Unreachable,
+                "the node waits, and tries again".to_owned(),
+            ),
             Some("accountDoesNotExist") => (
                 Kind::Configuration,
                 format!("delete account.json in {}", self.folder.display()),
@@ -273,6 +363,11 @@ impl Acme {
             format!("no new certificate for {name}: {causes}; {remedy}"),
         )
     }
+}
+
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
+async fn store(path: PathBuf, text: String) -> Result<(), Failure> {
+    Ok(blocking(move || write_private(&path, &text, true)).await?)
 }
 
 fn cannot_listen(error: io::Error) -> Failure {

@@ -1,11 +1,16 @@
 //! Log lines on standard error.
 
+mod queue;
+
 use crate::{
     config::{ConfigFile, DEFAULT_LOG, LogFormat, LogSettings, printable},
     os::terminal::has_colours,
 };
-use std::io;
+use queue::Queue;
+use std::{io, sync::LazyLock};
 use tracing_subscriber::{EnvFilter, field::MakeExt, fmt::format};
+
+static QUEUE: LazyLock<Queue> = LazyLock::new(Queue::default);
 
 /// Begins to log as command line, environment and configuration file say, in this order.
 pub(super) fn begin(settings: &LogSettings, file: &ConfigFile) {
@@ -15,7 +20,7 @@ pub(super) fn begin(settings: &LogSettings, file: &ConfigFile) {
     let logs = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(has_colours(&io::stderr()))
-        .with_writer(io::stderr);
+        .with_writer(|| &*QUEUE);
     // Names and reasons may come from other peers.
     let fields = format::debug_fn(|writer, field, value| {
         let value = printable(&format!("{value:?}"));
@@ -25,10 +30,24 @@ pub(super) fn begin(settings: &LogSettings, file: &ConfigFile) {
         }
     });
     // It is begun once per process; a second time would change nothing.
-    let _ = match format {
+    let begun = match format {
         LogFormat::Text => logs.fmt_fields(fields.delimited(" ")).try_init(),
         LogFormat::Json => logs.json().flatten_event(true).try_init(),
     };
+    if begun.is_ok() {
+        let tell = |dropped| {
+            tracing::warn!(
+                dropped,
+                "lines of this log were dropped while nobody read it"
+            )
+        };
+        std::thread::spawn(move || QUEUE.write_to(io::stderr(), tell));
+    }
+}
+
+/// Waits until what was logged is written, unless nobody reads it.
+pub(super) fn flush() {
+    QUEUE.drain();
 }
 
 /// A level alone is about Hamlet; libraries speak up when something is wrong.

@@ -1,0 +1,45 @@
+//! Raises the diagnoses of a channel that come from its figures.
+
+use crate::{
+    api::{channel::Channel, http::channel::health, service::Service},
+    diagnosis::{Diagnosis, Raised, Reason},
+};
+use std::{convert::Infallible, time::Duration};
+use tokio::time::sleep;
+use tracing::info;
+
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+
+pub(super) async fn run(service: &Service, channel: &Channel) -> Infallible {
+    let (mut serving, mut raised) = (Vec::new(), Vec::<Raised>::new());
+    loop {
+        sleep(LOOK_EVERY).await;
+        let mut found = health(service, channel)
+            .await
+            .map(|it| it.diagnoses())
+            .unwrap_or_default();
+        let before = std::mem::take(&mut serving);
+        for (node, site) in service.tickets().map(|it| it.chosen()).unwrap_or_default() {
+            match site {
+                Ok(site) if !before.contains(&node) => {
+                    info!("{node} serves the channel too, at {site}")
+                }
+                Ok(_) => {}
+                Err(why) => {
+                    found.push(Diagnosis::new(
+                        Reason::EdgeAway,
+                        format!("{node} does not serve the channel: {why}"),
+                        format!("check the node {node:.8}, or leave it out of --with"),
+                    ));
+                    continue;
+                }
+            }
+            serving.push(node);
+        }
+        let now = found
+            .into_iter()
+            .map(|it| service.diagnoses().raise(it))
+            .collect();
+        drop(std::mem::replace(&mut raised, now));
+    }
+}

@@ -1,0 +1,145 @@
+//! A channel whose folder, terminal or encoder misbehaves.
+
+use super::{CLIP, ask, replay::archive};
+use crate::support::{
+    hosts::Host,
+    live::Live,
+    town::{run, wait},
+};
+use serde_json::Value;
+use std::{fs, io::Write, process::Stdio, thread};
+
+fn about(live: &Live) -> Value {
+    let answer = ask(live.at(), "GET", "/about.json").1;
+    serde_json::from_str(answer.split_once("\r\n\r\n").unwrap().1).unwrap()
+}
+
+fn has_video(live: &Live) -> bool {
+    let master = ask(live.at(), "GET", "/hls/live.m3u8").1;
+    let playlist = master.lines().find(|it| it.contains(".m3u8"));
+    playlist.is_some_and(|it| {
+        ask(live.at(), "GET", &format!("/hls/{it}"))
+            .1
+            .contains("#EXTINF")
+    })
+}
+
+#[test]
+fn recordings_move_with_the_folder_and_only_chosen_ones_are_offered_without_an_option() {
+    let mut live = Live::new(&["--clip", "--keep-shows", "2"]);
+    wait("a recording", || live.ask(&["shows"]).get(0).map(drop));
+    live.stop();
+    let stored = live.ask(&["shows"]);
+
+    let file = live.town.path("peer.tar").display().to_string();
+    for verb in ["export", "import"] {
+        let (code, _, error) = run(live.town.on(0, &["folder", verb, &file]));
+        assert_eq!(code, 0, "{error}");
+        assert_eq!(live.town.peer(0).exists(), verb == "import");
+    }
+    live.start(&[]);
+    assert_eq!(live.ask(&["shows"]), stored);
+    assert_eq!(about(&live)["shows"], Value::Null);
+    assert_eq!(run(live.town.on(0, &["shows", "pin", "1"])).0, 0);
+    assert_eq!(about(&live)["shows"][0]["number"], 1);
+}
+
+#[test]
+fn damaged_files_are_diagnosed_and_the_channel_is_live() {
+    let mut live = Live::new(&["--keep-shows", "2"]);
+    live.stop();
+    let (folder, names) = (
+        live.town.peer(0),
+        ["picture", "profile.json", "chat.json", "shows.json"],
+    );
+    for name in names {
+        let folder = if name == "shows.json" {
+            archive(&live)
+        } else {
+            folder.clone()
+        };
+        fs::write(folder.join(name), "{ cut off").unwrap();
+    }
+    live.start(&["--clip", "--chat"]);
+    wait("video", || has_video(&live).then_some(()));
+    let (code, found, _) = run(live.town.on(0, &["doctor"]));
+    assert_ne!(code, 0);
+    for name in names {
+        assert!(found.contains(name), "{name}: {found}");
+        live.process.as_ref().unwrap().logs(name);
+    }
+}
+
+#[test]
+fn a_log_that_nobody_reads_stops_neither_video_nor_the_process() {
+    let live = Live::on(Host::this());
+    let [port, web_port, rtmp_port] = [0, 1, 2].map(|it| (live.town.port + it).to_string());
+    let mut command = live.town.on(0, &["live", "--clip", "--log", "debug"]);
+    command.args(["--host", "127.0.0.1", "--http", "127.0.0.1:0"]);
+    command.args(["--port", &port, "--web-port", &web_port]);
+    command.args(["--rtmp-port", &rtmp_port]);
+    let (reader, writer) = std::io::pipe().unwrap();
+    let mut filler = writer.try_clone().unwrap();
+    thread::spawn(move || filler.write_all(&vec![0; 1 << 20]));
+    command.stdout(Stdio::null()).stderr(writer);
+    let process = live.town.start_as_it_is("live", command);
+    let published = || live.town.ask(0, &["status"])?["streams"][0]["published"].as_u64();
+    let before = wait("video", || published().filter(|it| *it > 10));
+    drop(reader);
+    wait("more", || published().filter(|it| *it > before + 10));
+    process.stop();
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn a_hidden_show_is_not_served_once_it_has_stopped() {
+    let live = Live::new(&["--keep-shows", "2"]);
+    let words = format!(
+        "-re -stream_loop -1 -i {CLIP} -c copy -f flv {}",
+        live.rtmp()
+    );
+    let obs = live.town.start("obs", live.encoder(&words));
+    wait("a recording", || live.ask(&["shows"]).get(0).map(drop));
+    assert_eq!(run(live.town.on(0, &["shows", "hide", "1"])).0, 0);
+    wait("live video", || has_video(&live).then_some(()));
+    let link = live.ask(&["link"])["link"].take();
+    let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
+    let part = format!("/live.mp4?after=&player=1&ticket={ticket}");
+    assert!(ask(live.at(), "GET", &part).1.contains("moov"));
+
+    drop(obs);
+    wait("its end", || (!has_video(&live)).then_some(()));
+    assert!(!ask(live.at(), "GET", &part).1.contains("moov"));
+    assert_eq!(about(&live)["shows"], Value::Array(Vec::new()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg and Chromium"]
+async fn the_page_plays_audio_while_the_video_pauses_and_asks_to_wait_during_a_dropout() {
+    let live = Live::new(&[]);
+    // Two seconds of video in every twenty.
+    let file = live.town.path("talk.flv").display().to_string();
+    let video = "-f lavfi -i testsrc2=s=160x90:r=25,select='lt(mod(t,20),2)' -fps_mode passthrough";
+    let codecs = "-c:v libx264 -tune zerolatency -pix_fmt yuv420p -g 25 -c:a aac -b:a 160k";
+    let (code, _, error) = run(live.encoder(&format!(
+        "-f lavfi -i anoisesrc {video} -t 182 {codecs} {file}"
+    )));
+    assert_eq!(code, 0, "{error}");
+    let mut viewer = live.open().await;
+    let words = format!(
+        "-re -i {file} -c copy -max_interleave_delta 50000 -f flv {}",
+        live.rtmp()
+    );
+    let obs = live.town.start("obs", live.encoder(&words));
+    // It has played longer without a jump than any video lasts.
+    let ranges = "[...Array(video.played.length).keys()]";
+    viewer
+        .until(&format!(
+            "{ranges}.some(it => video.played.end(it) - video.played.start(it) > 8)"
+        ))
+        .await;
+    viewer.until("!video.error").await;
+
+    drop(obs);
+    viewer.says("says", "The show is interrupted").await;
+}
