@@ -146,12 +146,13 @@ impl NewNetwork {
     }
 }
 
-/// A port that is free for both UDP and TCP.
+/// A port that is free for both UDP and TCP. A node keeps it, so it is above those that Linux gives to outgoing connections.
 pub(super) fn free_port(host: IpAddr) -> io::Result<u16> {
+    const FIRST: u16 = 61_000;
     for _ in 0..ATTEMPTS {
-        let socket = UdpSocket::bind((host, 0))?;
-        let port = socket.local_addr()?.port();
-        if TcpListener::bind((host, port)).is_ok() {
+        let random = UdpSocket::bind((host, 0))?.local_addr()?.port();
+        let port = FIRST + random % (u16::MAX - FIRST);
+        if UdpSocket::bind((host, port)).is_ok() && TcpListener::bind((host, port)).is_ok() {
             return Ok(port);
         }
     }
