@@ -101,6 +101,11 @@ impl Marks {
         }
     }
 
+    /// Whether they are of a channel that tells its shows apart, which earlier releases did not.
+    pub fn has_origin(&self) -> bool {
+        self.origin.is_some()
+    }
+
     pub fn is_loop(&self) -> bool {
         self.origin.is_some_and(|it| it.kind == Source::Loop as u8)
     }

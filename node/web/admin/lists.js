@@ -35,7 +35,7 @@ export function showRecordings({ shows, recording }, change) {
       size(show.bytes),
       show.public ? "public" : "hidden",
       show.pinned && "pinned",
-      show.sound_check && "sound check",
+      show.sound_check && !show.looped && "sound check",
       show.looped && "looped file",
       show.trimmed && "without its beginning",
       show.missing_ms > 0 && `${Math.ceil(show.missing_ms / 1000)} s not recorded`,

@@ -10,7 +10,7 @@ import { AUDIO } from "./qualities.js";
 
 /** @param {number} unixMs */
 function ago(unixMs) {
-  const minutes = Math.round((Date.now() - unixMs) / 60_000);
+  const minutes = Math.floor((Date.now() - unixMs) / 60_000);
   const format = new Intl.RelativeTimeFormat("en");
   if (minutes < 1) return "just now";
   if (minutes < 90) return format.format(-minutes, "minute");

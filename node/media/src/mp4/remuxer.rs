@@ -483,7 +483,6 @@ mod tests {
 
     #[test]
     #[ignore = "needs ffmpeg"]
-
     fn repeated_frames_decode_to_the_last_one_and_change_no_other() {
         let ffmpeg = |words: &str, input: Vec<u8>| {
             let mut command = Command::new("ffmpeg");

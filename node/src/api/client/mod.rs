@@ -407,7 +407,8 @@ fn whole(body: Bytes) -> RequestBody {
 fn not_running(folder: &Folder) -> Failure {
     let path = folder.path().display();
     let mut text = format!(
-        "no node runs in {path}, or none that serves HTTP; start one with `hamlet node --folder {path}`, or name another folder with --folder"
+        "no node runs in {path}, or none that serves HTTP; start one with `{}`, or name another folder with --folder",
+        folder.command()
     );
     if !folder.genesis().exists() {
         text += ". This folder has joined no network yet: if a command waits to join one, the source's node or its port is not reachable, \

@@ -65,6 +65,10 @@ impl ServingArguments {
             shows: self.keep_shows,
         };
         service.keep(folder, &retention).await?;
+        let mut diagnoses = service.diagnoses().list().into_iter();
+        if diagnoses.any(|it| it.reason == Reason::NotRecording) {
+            return Ok(());
+        }
         if retention.is_set() {
             info!("recording is on; `hamlet shows` lists the recordings");
         } else if service.channel().is_some() {

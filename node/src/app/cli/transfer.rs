@@ -214,10 +214,7 @@ fn import(from: &Path, folder: &Folder) -> Result<(), Failure> {
         );
         Failure::new(Kind::Failed, text)
     })?;
-    let path = folder.path().display();
-    output::print(&format!(
-        "peer     {peer}\nrun      hamlet node --folder {path}\n"
-    ))
+    output::print(&format!("peer     {peer}\nrun      {}\n", folder.command()))
 }
 
 fn unpack(archive: File, folder: &Folder) -> io::Result<()> {

@@ -1,6 +1,7 @@
 //! The shows of an archive. `shows.json` says where each begins; the names of the chunks say the rest.
 //!
-//! Releases up to 0.1.0 do not write that file, and list only their last show. So their earlier shows are hidden.
+//! Releases up to 0.1.0 do not write that file, and list only their last show. So their earlier shows are hidden. If the file of a later
+//! release is lost, all are.
 
 use super::{
     chunk::Chunk,
@@ -47,7 +48,7 @@ impl Index {
         let mut index: Index = match read_text(&folder.join(FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Index::default(),
             text => serde_json::from_str(&text?).map_err(|error| {
-                io::Error::other(format!("{FILE} is damaged: {error}; if you delete it, no show is pinned and only the last is public"))
+                io::Error::other(format!("{FILE} is damaged: {error}; if you delete it, no show is pinned, shows within two minutes merge, and `hamlet shows` says which are public"))
             })?,
         };
         let known = index.count;
@@ -55,10 +56,11 @@ impl Index {
         for show in &mut index.shows {
             index.newest = show.inspect(folder).map(|it| it.segment).or(index.newest);
         }
-        let earlier = index.shows.iter_mut().rev().skip(1);
-        earlier
-            .filter(|it| it.number > known)
-            .for_each(|it| it.public = Some(false));
+        for (age, show) in index.shows.iter_mut().rev().enumerate() {
+            if show.number > known && (age > 0 || show.marks.has_origin()) {
+                show.public = Some(false);
+            }
+        }
         Ok(index)
     }
 

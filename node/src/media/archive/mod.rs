@@ -29,7 +29,7 @@ use chunk::{Chunk, Reader};
 use hamlet_overlay::base::digest::{Claim, Header, SegmentNumber};
 use index::Index;
 use machine::Machine;
-use retention::Rule;
+use report::Rule;
 use serde::{Deserialize, Serialize};
 use show::Show;
 use std::{
@@ -289,7 +289,7 @@ impl Archive {
                 let Failure { kind, error } = failed(&self.folder, &error);
                 Failure::new(
                     kind,
-                    format!("{error}; the change is not stored, so make room and repeat it"),
+                    format!("{error}; the change is not stored and lasts only while the node runs, so make room and repeat it"),
                 )
             });
         }

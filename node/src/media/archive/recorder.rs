@@ -1,6 +1,9 @@
 //! Records a stream. Segments wait in memory for the disk, so one that hangs or is full holds up no viewer.
 
-use super::{Archive, writer::Refusal};
+use super::{
+    Archive,
+    writer::{RESERVE, Refusal},
+};
 use crate::{
     diagnosis::{Diagnoses, Diagnosis, Reason},
     driver::PeerHandle,
@@ -14,7 +17,7 @@ use hamlet_overlay::base::digest::Claim;
 use std::{io, pin::pin, sync::Arc, time::Duration};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 /// The most that waits, in bytes: over five minutes at 6 Mbit/s.
@@ -80,7 +83,7 @@ impl Archive {
         mut waiting: mpsc::UnboundedReceiver<Waiting>,
         diagnoses: &Diagnoses,
     ) {
-        let (mut next, mut trouble) = (waiting.recv().await, None);
+        let (mut next, mut trouble) = (self.await_show(&mut waiting, diagnoses).await, None);
         while let Some((claim, played, _room)) = next {
             let archive = self.clone();
             let mut appending = pin!(blocking(move || archive.append(
@@ -112,8 +115,42 @@ impl Archive {
                     tracing::warn!("{}: {error}", self.folder.display());
                 }
                 trouble = None;
-                next = waiting.recv().await;
+                next = self.await_show(&mut waiting, diagnoses).await;
             }
+        }
+    }
+
+    /// Waits for the next segment, and warns meanwhile if the disk has no room for it.
+    async fn await_show(
+        self: &Arc<Self>,
+        waiting: &mut mpsc::UnboundedReceiver<Waiting>,
+        diagnoses: &Diagnoses,
+    ) -> Option<Waiting> {
+        let warn = async {
+            let mut warning = None;
+            loop {
+                let archive = self.clone();
+                let free = blocking(move || archive.machine.free_bytes(&archive.folder)).await;
+                let says = format!(
+                    "the next show may not be recorded: {}: {}",
+                    self.folder.display(),
+                    Refusal::Disk
+                );
+                let full = Diagnosis::new(
+                    Reason::NotRecording,
+                    says,
+                    "make room there, for example with `hamlet shows remove`",
+                );
+                let now = free
+                    .is_ok_and(|it| it < RESERVE)
+                    .then(|| diagnoses.raise(full));
+                drop(std::mem::replace(&mut warning, now));
+                sleep(SLOW).await;
+            }
+        };
+        tokio::select! {
+            next = waiting.recv() => next,
+            never = warn => never,
         }
     }
 

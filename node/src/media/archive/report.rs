@@ -1,7 +1,16 @@
 //! What an archive tells its user.
 
-use super::retention::Rule;
 use std::fmt;
+
+/// Why video is deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rule {
+    Count,
+    Age,
+    Size,
+    Disk,
+    Removed,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Report {
@@ -36,7 +45,12 @@ impl fmt::Display for Report {
             ),
             Report::Deleting { show, rule } => {
                 let why = match rule {
-                    Rule::Count => "--keep-shows allows no more",
+                    Rule::Count => {
+                        return write!(
+                            f,
+                            "deleting show {show}, since --keep-shows allows no more"
+                        );
+                    }
                     Rule::Age => "it is older than --keep allows",
                     Rule::Size => "--keep allows no more bytes",
                     Rule::Disk => "the disk is nearly full",

@@ -16,16 +16,6 @@ pub(crate) struct Retention {
     pub shows: Option<u16>,
 }
 
-/// Why video is deleted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rule {
-    Count,
-    Age,
-    Size,
-    Disk,
-    Removed,
-}
-
 /// All take the shows, of which the last is being recorded. Most return the place of one whose first chunk is to go.
 impl Retention {
     /// Whether video is stored at all.

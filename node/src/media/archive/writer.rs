@@ -4,8 +4,8 @@ use super::{
     Archive,
     chunk::{self, Chunk},
     machine::Moment,
-    report::Report,
-    retention::{Retention, Rule},
+    report::{Report, Rule},
+    retention::Retention,
 };
 use crate::{
     media::show::Marks,

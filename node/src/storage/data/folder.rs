@@ -151,6 +151,16 @@ impl Folder {
         self.0.join("channel.json")
     }
 
+    /// The command that runs its peer.
+    pub(crate) fn command(&self) -> String {
+        let verb = if self.channel().exists() {
+            "live"
+        } else {
+            "node"
+        };
+        format!("hamlet {verb} --folder {}", self.0.display())
+    }
+
     /// The bans and the slow mode of its chat.
     pub(crate) fn chat(&self) -> PathBuf {
         self.0.join("chat.json")

@@ -158,7 +158,7 @@ fn table(shows: &[Kept]) -> String {
             if show.pinned { ", pinned" } else { "" },
         ];
         let remarks = [
-            show.sound_check.then(|| "sound check".to_owned()),
+            (show.sound_check && !show.looped).then(|| "sound check".to_owned()),
             show.looped.then(|| "looped file".to_owned()),
             show.trimmed.then(|| "without its beginning".to_owned()),
             (show.missing_ms > 0)

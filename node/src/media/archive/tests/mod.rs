@@ -250,14 +250,17 @@ fn a_removed_show_leaves_its_number_unused() {
 }
 
 #[test]
-fn without_a_list_all_shows_are_found_and_only_the_last_is_public() {
+fn without_a_list_all_shows_are_found_and_hidden() {
     let mut rig = Rig::new(shows(9));
     (0..3).for_each(|_| perform(&mut rig, 61));
     fs::remove_file(rig.archive.folder.join(index::FILE)).unwrap();
     rig.restart();
     perform(&mut rig, 61);
     rig.restart();
-    assert_eq!(listed(&rig), [(1, false), (2, false), (3, true), (4, true)]);
+    assert_eq!(
+        listed(&rig),
+        [(1, false), (2, false), (3, false), (4, true)]
+    );
     assert!(
         rig.archive
             .shows()
