@@ -146,6 +146,31 @@ async fn a_remote_encoder_feeds_an_https_link_and_a_renewal_interrupts_nobody() 
 
 #[test]
 #[ignore = "is run by `.ci/long server`, with Pebble"]
+fn a_certificate_that_cannot_be_stored_is_not_ordered_again() {
+    let server = Server::new();
+    let _pebble = server.pebble(80);
+    let town = &server.live.town;
+    let obstacle = town
+        .peer(0)
+        .join("acme/localhost-14000-dir/localhost.pem.new");
+    fs::create_dir_all(&obstacle).unwrap();
+    let words = [
+        "live",
+        "--host",
+        "localhost",
+        "--acme",
+        "--acme-directory",
+        DIRECTORY,
+    ];
+    let live = town.start("live", server.host.runs(town.on(0, &words)));
+    live.logs("trying again for a certificate in 30 s");
+    fs::remove_dir(obstacle).unwrap();
+    live.logs("is stored");
+    assert_eq!(live.log().matches("ordering a certificate").count(), 1);
+}
+
+#[test]
+#[ignore = "is run by `.ci/long server`, with Pebble"]
 fn a_failed_order_names_its_cause() {
     let server = Server::new();
     let fails = |host: &str, code: i32, cause: &str| {
