@@ -8,7 +8,8 @@ const BURST: Duration = Duration::from_millis(100);
 const PACED_BURST: Duration = Duration::from_millis(10);
 
 /// A sender waits until the bucket is not in debt, and then takes what it sends, even into debt. So a frame larger than the bucket
-/// passes, and the long-run rate holds. Times count from any moment.
+/// passes, and the long-run rate holds. A sender that returns late, because it lacked the processor, keeps up to [`BURST`] of what it
+/// could have sent meanwhile. Times count from any moment.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct TokenBucket {
@@ -18,6 +19,8 @@ pub struct TokenBucket {
     /// Negative when in debt.
     bytes: f64,
     at: Duration,
+    /// When the first sender that waits is to return.
+    due: Option<Duration>,
 }
 
 impl TokenBucket {
@@ -31,6 +34,7 @@ impl TokenBucket {
             burst,
             bytes: burst,
             at: Duration::ZERO,
+            due: None,
         }
     }
 
@@ -53,7 +57,10 @@ impl TokenBucket {
         match wanted - self.bytes {
             missing if missing > 0.0 => {
                 // A little longer, so that rounding does not make anybody come back for nothing.
-                Duration::from_secs_f64(missing / self.bytes_per_s) + Duration::from_micros(100)
+                let wait = Duration::from_secs_f64(missing / self.bytes_per_s)
+                    + Duration::from_micros(100);
+                self.due = self.due.into_iter().chain([now + wait]).min();
+                wait
             }
             _ => Duration::ZERO,
         }
@@ -62,7 +69,13 @@ impl TokenBucket {
     /// Takes what is sent out of the bucket.
     pub fn spend(&mut self, bytes: usize, now: Duration) {
         let grown = now.saturating_sub(self.at).as_secs_f64() * self.bytes_per_s;
-        self.bytes = (self.bytes + grown).min(self.burst) - bytes as f64;
+        let late = self
+            .due
+            .take_if(|due| *due <= now)
+            .map_or(Duration::ZERO, |due| BURST.min(now - due));
+        let most = self.burst.max(late.as_secs_f64() * self.bytes_per_s);
+        let kept = self.bytes.min(BURST.as_secs_f64() * self.bytes_per_s);
+        self.bytes = (self.bytes + grown).min(most).max(kept) - bytes as f64;
         self.at = now;
     }
 }
@@ -83,6 +96,26 @@ mod tests {
         // A million bytes at 100,000 a second, less the burst and the last one's debt.
         let took = (now - start).as_secs_f64();
         assert!((9.75..10.0).contains(&took), "{took}");
+    }
+
+    #[test]
+    fn a_sender_that_runs_half_of_the_time_keeps_its_rate() {
+        let (mut now, mut sent) = (Duration::ZERO, 0);
+        let mut level = TokenBucket::new(u64::MAX);
+        level.pace(Some(8_000_000), now);
+        while now.as_secs() < 10 {
+            match level.wait(false, now) {
+                Duration::ZERO => {
+                    level.spend(10_000, now);
+                    sent += 10_000;
+                }
+                wait => now += wait,
+            }
+            if now.as_millis() % 200 >= 100 {
+                now = Duration::from_millis(now.as_millis().next_multiple_of(200) as u64);
+            }
+        }
+        assert!((9_700_000..10_200_000).contains(&sent), "{sent}");
     }
 
     #[test]

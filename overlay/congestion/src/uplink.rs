@@ -1,12 +1,15 @@
 //! What a peer concludes about its own line from the samples of all connections.
 
-use super::{Sample, pacer::Pacer};
+use super::{SAMPLES, Sample, pacer::Pacer};
 use std::time::Duration;
 
 /// The peer is told of a rate that has changed by one part in this many.
 const NOTABLE: u64 = 16;
 /// The own line is congested if a queue this long stood in three of the last eight samples.
 const QUEUED: Duration = Duration::from_millis(30);
+
+/// A timer that is late by less than this shows only the resolution of the system's timers.
+const LATE: Duration = Duration::from_millis(20);
 
 /// The estimate of an uplink. Rates are in bits per second, and `None` while the uplink limits nothing.
 #[derive(Debug, Default)]
@@ -17,6 +20,8 @@ pub struct Uplink {
     pacer: Pacer,
     /// One bit for each sample, the last one first: whether the connections shared a queue.
     queued: u8,
+    /// The longest time without the processor in this sample and in the last ones.
+    stalls: [Duration; SAMPLES],
     rate: Option<u64>,
     told: Option<u64>,
 }
@@ -29,7 +34,13 @@ impl Uplink {
         connections: usize,
         floor: Option<u64>,
     ) -> Option<u64> {
-        let sample = Sample::common(samples);
+        let mut sample = Sample::common(samples);
+        // Acknowledgements have waited for this peer, and not in a queue.
+        let stall = self.stalls.into_iter().max().unwrap_or_default();
+        sample.delay = sample.delay.saturating_sub(stall);
+        sample.standing = sample.standing.saturating_sub(stall);
+        self.stalls.rotate_right(1);
+        self.stalls[0] = Duration::ZERO;
         // One connection of several says nothing about the own line.
         if samples.len() >= connections.min(2) {
             self.queued = self.queued << 1 | u8::from(sample.standing > QUEUED);
@@ -39,6 +50,13 @@ impl Uplink {
             self.forget_rate();
         }
         self.rate
+    }
+
+    /// A timer has fired this much too late, so the peer has lacked the processor for that long.
+    pub fn on_late_timer(&mut self, late: Duration) {
+        if late >= LATE {
+            self.stalls[0] = self.stalls[0].max(late);
+        }
     }
 
     /// Whether the rate has changed notably since this last returned true.
@@ -61,5 +79,39 @@ impl Uplink {
     /// Begins anew, as on another line.
     pub fn forget_rate(&mut self) {
         self.pacer = Pacer::default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_delay_beyond_a_stall_is_a_queue() {
+        let ms = Duration::from_millis;
+        for (delay, stall, is_queue) in [
+            (80, 0, true),
+            (80, 15, true),
+            (80, 100, false),
+            (200, 100, true),
+        ] {
+            let sample = Sample {
+                delay: ms(delay),
+                standing: ms(delay),
+                loss: 0.0,
+                bytes: 300_000,
+            };
+            let mut uplink = Uplink::default();
+            let mut rate = None;
+            for _ in 0..8 {
+                uplink.on_late_timer(ms(stall));
+                rate = uplink.sample(&[sample], 1, Some(12_000_000));
+            }
+            assert_eq!(
+                [rate.is_some(), uplink.is_congested()],
+                [is_queue; 2],
+                "{delay} {stall}"
+            );
+        }
     }
 }

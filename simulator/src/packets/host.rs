@@ -166,6 +166,7 @@ impl<M: Clone> Host<M> {
         if now < self.armed {
             return;
         }
+        self.estimate.on_late_timer(now.since(self.armed));
         while let Some((_, from, packet)) = self.arriving.pop_front_if(|(at, ..)| *at <= now) {
             if let Some(connection) = self.connections.get_mut(&from) {
                 connection.receive(now, *packet, |it| {

@@ -33,7 +33,7 @@ use crate::transport::{
     link::{FramingError, Gates, Inbox, Outbox},
 };
 use futures::StreamExt;
-use hamlet_congestion::SAMPLE_EVERY;
+
 use hamlet_overlay::{base::identity::PeerId, message::Version};
 use libp2p::{Multiaddr, Stream, Swarm, metrics::Metrics};
 use libp2p_stream::{Control, IncomingStreams};
@@ -268,8 +268,7 @@ impl Task {
 
     /// Runs until it is told to close, or the driver is gone.
     pub async fn run(mut self) {
-        let [mut sample, mut look] = [SAMPLE_EVERY, LOOK_EVERY].map(interval);
-        sample.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut look = interval(LOOK_EVERY);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let due = self.neighbours.values().filter_map(Neighbour::due);
@@ -313,7 +312,7 @@ impl Task {
                 Some(found) = self.found.recv() => self.found(found),
                 Some(heard) = self.heard.recv() => self.hear(heard),
                 Some(event) = self.circuit_events.recv() => self.circuit_event(event),
-                _ = sample.tick() => self.pace().await,
+                () = sleep_until(self.pacing.due) => self.pace().await,
                 _ = look.tick() => self.follow_address().await,
                 Some(forwarded) = self.forwarded.recv() => {
                     let addresses = forwarded.into_iter().map(|(kind, at)| build::address(kind, at));

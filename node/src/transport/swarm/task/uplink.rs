@@ -2,13 +2,23 @@
 
 use super::Task;
 use crate::transport::{TransportEvent, cap::Bucket, swarm::nat::outside::Outside};
-use hamlet_congestion::Uplink;
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use hamlet_congestion::{SAMPLE_EVERY, Uplink};
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
+use tokio::time::Instant;
+
+/// While video is live, a timer fires this often. How late it is shows for how long the process has lacked the processor.
+const TICK: Duration = Duration::from_millis(25);
 
 /// Keeps the upload under the rate of the uplink.
 pub(super) struct Pacing {
     cap: Arc<Bucket>,
     pub uplink: Uplink,
+    /// When to call [`Task::pace`], and when that takes the next sample.
+    pub due: Instant,
+    sample_at: Instant,
 }
 
 impl Pacing {
@@ -16,14 +26,31 @@ impl Pacing {
         Pacing {
             cap,
             uplink: Uplink::default(),
+            due: Instant::now(),
+            sample_at: Instant::now(),
         }
     }
 }
 
 impl Task {
     pub(super) async fn pace(&mut self) {
-        let (samples, floor) = (self.endpoints.samples(), self.endpoints.floor());
-        let Pacing { cap, uplink } = &mut self.pacing;
+        let (now, floor) = (Instant::now(), self.endpoints.floor());
+        let Pacing {
+            cap,
+            uplink,
+            due,
+            sample_at,
+        } = &mut self.pacing;
+        uplink.on_late_timer(now - *due);
+        let is_sample = *sample_at <= now;
+        if is_sample {
+            *sample_at = now + SAMPLE_EVERY;
+        }
+        *due = floor.map_or(*sample_at, |_| (now + TICK).min(*sample_at));
+        if !is_sample {
+            return;
+        }
+        let samples = self.endpoints.samples();
         let rate = uplink.sample(&samples, self.connected.load(Relaxed), floor);
         // TCP is not sampled, and loss slows it down without any queue.
         let is_congested = uplink.is_congested() || !self.endpoints.has_connections();
