@@ -23,11 +23,14 @@ impl World {
     /// Per peer, the median of what its fellow members say that it gave them, were all to say so now. Byzantine members say the
     /// worst: that honest ones gave nothing, and Byzantine ones everything. Absent peers report nothing, so that all gave.
     pub fn medians(&self) -> Vec<u8> {
-        let actors = self.by_index();
+        let (actors, clusters) = (self.by_index(), self.clusters());
         let median = |peer: usize| {
             let id = self.truth.directory.id(peer);
-            let cluster = self.truth.last_membership().cluster(peer);
-            let fellows = cluster.members().iter().filter(|fellow| **fellow != id);
+            let cluster = clusters.iter().find(|it| it.members().contains(&id));
+            let fellows = cluster
+                .into_iter()
+                .flat_map(|it| it.members())
+                .filter(|fellow| **fellow != id);
             let fellows = fellows.filter_map(|fellow| self.truth.directory.index(*fellow));
             let says = |fellow: usize| match actors.get(fellow) {
                 Some(actor) if self.truth.byzantine[fellow] => match self.truth.byzantine[peer] {
