@@ -87,6 +87,24 @@ fn guests_become_roots_where_all_members_are_byzantine() {
 }
 
 #[test]
+fn an_audience_with_too_little_upload_gets_whole_segments() {
+    let world = "peers = 32\nseconds = 20\nlinks.upload = '2.2Mbit'";
+    assert_holds(world, |figure| figure("/course/1/on_time_ratio") >= 0.5);
+}
+
+#[test]
+fn peers_that_get_the_processor_half_of_the_time_keep_their_upload() {
+    let world = "peers = 16\nseconds = 20\nlink_model = 'packets'\nlinks.upload = '100Mbit'
+        machines = [{ of = 'all', fault = { kind = 'pause', every_s = 0.1, for_ms = 100 } }]";
+    assert_holds(world, |figure| figure("/course/1/on_time_ratio") >= 0.99);
+}
+
+#[test]
+fn free_riding_runs_while_peers_come_and_go() {
+    Lab::new().run("free-riding --preset claim --peers 20 --seconds 3");
+}
+
+#[test]
 fn supply_and_demand_count_honest_peers_only() {
     assert_holds(
         "peers = 10\nseconds = 1\nbyzantine = 0.3\nlinks.upload = '5Mbit'",

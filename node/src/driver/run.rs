@@ -305,6 +305,8 @@ impl<T: Transport> Driver<T> {
     fn pace(&mut self) {
         let (all, own) = self.stream_rates();
         self.transport.set_publishing(own > 0);
+        self.transport
+            .expect_uplink(self.made.peer.uplink_estimate());
         self.transport.pace(hamlet_congestion::floor(all));
         let is_congested = self.transport.is_line_congested();
         self.made.peer.set_line_congested(is_congested);

@@ -217,6 +217,9 @@ pub trait Transport: Send + 'static {
     /// carries them; with `None` it does neither.
     fn pace(&mut self, _floor: Option<u64>) {}
 
+    /// Tells what the peer expects its uplink to carry, in bits per second.
+    fn expect_uplink(&mut self, _bits_per_s: Option<u64>) {}
+
     /// Tells whether this peer publishes a stream. One that only relays gives up the defended rate sooner.
     fn set_publishing(&mut self, _is_source: bool) {}
 

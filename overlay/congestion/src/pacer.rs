@@ -60,6 +60,16 @@ pub(crate) struct Pacer {
 }
 
 impl Pacer {
+    /// One for a line that carries this rate.
+    pub fn at(carried: u64, floor: u64) -> Pacer {
+        Pacer {
+            rate: Some(CUT * carried as f64),
+            carried: carried.min(floor) as f64,
+            was_overloaded: carried < floor,
+            ..Pacer::default()
+        }
+    }
+
     /// Takes the next sample, and returns the rate.
     pub fn sample(&mut self, mut sample: Sample, floor: u64, is_source: bool) -> Option<u64> {
         let (floor, rate) = (floor as f64, self.rate.unwrap_or(f64::INFINITY));

@@ -17,6 +17,10 @@ const LATE: Duration = Duration::from_millis(20);
 pub struct Uplink {
     /// Whether the peer publishes a stream. One that only relays gives up the floor sooner.
     pub is_source: bool,
+    /// What the peer expects the uplink to carry. If that is less than twice the floor, a relay begins each show at that
+    /// rate, and not by overloading the line.
+    pub expected: Option<u64>,
+    is_seeded: bool,
     pacer: Pacer,
     /// One bit for each sample, the last one first: whether the connections shared a queue.
     queued: u8,
@@ -44,6 +48,13 @@ impl Uplink {
         // One connection of several says nothing about the own line.
         if samples.len() >= connections.min(2) {
             self.queued = self.queued << 1 | u8::from(sample.standing > QUEUED);
+        }
+        let known = self.expected.zip(floor).filter(|_| !self.is_source);
+        if !std::mem::replace(&mut self.is_seeded, known.is_some())
+            && let Some((expected, floor)) = known
+            && expected < (2 * floor).min(self.rate.unwrap_or(u64::MAX))
+        {
+            self.pacer = Pacer::at(expected, floor);
         }
         self.rate = floor.and_then(|floor| self.pacer.sample(sample, floor, self.is_source));
         if floor.is_none() {
@@ -85,6 +96,28 @@ impl Uplink {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_relay_begins_each_show_at_the_rate_that_it_expects() {
+        for (is_source, expected, rate) in
+            [(false, 5, Some(4)), (false, 100, None), (true, 5, None)]
+        {
+            let mut uplink = Uplink {
+                is_source,
+                expected: Some(expected * 1_000_000),
+                ..Uplink::default()
+            };
+            for _ in 0..2 {
+                assert_eq!(
+                    uplink
+                        .sample(&[], 8, Some(12_000_000))
+                        .map(|it| it / 1_000_000),
+                    rate
+                );
+                assert_eq!(uplink.sample(&[], 8, None), None);
+            }
+        }
+    }
 
     #[test]
     fn only_the_delay_beyond_a_stall_is_a_queue() {

@@ -7,6 +7,7 @@ mod places;
 pub mod report;
 pub mod segment_ops;
 pub(crate) mod slot_table;
+mod speed_test;
 mod upload;
 
 use crate::{
@@ -72,6 +73,7 @@ pub(crate) struct PeerContext {
     /// Whether this peer only watches.
     pub watches: bool,
     pub upload: Upload,
+    pub speed_test: speed_test::SpeedTest,
     /// Whether the driver sees a queue in this peer's own line.
     pub is_line_congested: bool,
     /// Peers without a place that this peer's cluster serves.
@@ -115,6 +117,7 @@ impl PeerContext {
             needed: Vec::new(),
             watches: false,
             upload: Upload::default(),
+            speed_test: Default::default(),
             is_line_congested: false,
             guests: Vec::new(),
             guests_changed: false,

@@ -1,6 +1,6 @@
 //! The messages from version 8 on. [`Message`](super::Message) is exhaustive, so it cannot grow.
 
-use super::{EXTENSIONS, Version};
+use super::{EXTENSIONS, SPEED_TESTS, Version};
 use crate::{
     base::wire::{self, Frame, Malformed},
     base::{identity::PeerId, set::SlotSet},
@@ -40,6 +40,24 @@ pub enum Extension {
         /// What it has seen.
         report: RootReport,
     },
+    /// Asks for a [`Extension::Pong`] with this number.
+    Ping(u8),
+    /// Answers a [`Extension::Ping`].
+    Pong {
+        /// That of the ping.
+        number: u8,
+        /// When that arrived, by a clock that begins anywhere and wraps around.
+        micros: u32,
+    },
+    /// Has a body of so many bytes, by which the sender measures its uplink.
+    Padding(u16),
+    /// A root tells the source that its parents have no upload to spare.
+    Shortage {
+        /// The stream.
+        stream: StreamNumber,
+        /// Whether it has to wait for that.
+        waits: bool,
+    },
 }
 
 /// What a root has seen of the others.
@@ -61,18 +79,32 @@ impl Extension {
             Extension::Pause { .. } | Extension::Roots { .. } | Extension::RootReport { .. } => {
                 EXTENSIONS
             }
+            Extension::Ping(_)
+            | Extension::Pong { .. }
+            | Extension::Padding(_)
+            | Extension::Shortage { .. } => SPEED_TESTS,
         }
     }
 
     /// Its frame.
     pub fn frame(&self) -> Frame {
-        Frame::received(wire::encode_head(&(TAG, self)))
+        Frame {
+            head: wire::encode_head(&(TAG, self)),
+            body: vec![0; self.body_bytes()].into(),
+        }
+    }
+
+    fn body_bytes(&self) -> usize {
+        match self {
+            Extension::Padding(bytes) => usize::from(*bytes),
+            _ => 0,
+        }
     }
 
     /// Decodes a frame.
     pub fn decode(frame: &Frame) -> Result<Extension, Malformed> {
         match wire::decode::<(u8, Extension)>(frame)? {
-            ((TAG, extension), body) if body.is_empty() => Ok(extension),
+            ((TAG, extension), body) if body.len() == extension.body_bytes() => Ok(extension),
             _ => Err(Malformed),
         }
     }
@@ -116,9 +148,29 @@ mod tests {
         );
     }
 
+    #[test]
+    fn the_messages_of_version_9_keep_their_bytes() {
+        let messages = [
+            Extension::Ping(1),
+            Extension::Pong {
+                number: 1,
+                micros: 7,
+            },
+            Extension::Padding(2),
+            Extension::Shortage {
+                stream: 1,
+                waits: true,
+            },
+        ];
+        let bytes: [&[u8]; 4] = [&[128, 3, 1], &[128, 4, 1, 7], &[128, 5, 2], &[128, 6, 1, 1]];
+        assert_eq!(messages.map(|it| it.frame().head.to_vec()), bytes);
+        let padding = Extension::Padding(u16::MAX);
+        assert_eq!(Extension::decode(&padding.frame()), Ok(padding));
+    }
+
     proptest! {
         #[test]
-        fn no_bytes_decode_to_more_than_they_hold(variant in 0..4u8, rest: Vec<u8>) {
+        fn no_bytes_decode_to_more_than_they_hold(variant in 0..8u8, rest: Vec<u8>) {
             let frame = Frame::received([vec![TAG, variant], rest].concat().into());
             if let Ok(extension) = Extension::decode(&frame) {
                 prop_assert!(extension.frame().len() <= frame.len());

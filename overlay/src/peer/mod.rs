@@ -126,7 +126,12 @@ impl Peer {
     /// The driver has seen the queue of the uplink grow at this rate, in bits per second; `None` if it has not for long.
     /// The peer keeps within it as within a limit, but takes it for no permission to give more than it usually does.
     pub fn measure_uplink(&mut self, bits_per_s: Option<u64>) {
-        self.context.upload.measured = bits_per_s;
+        self.context.upload.measure(bits_per_s);
+    }
+
+    /// What it expects its uplink to carry, in bits per second, once it has measured that. The driver's pacer begins a show there.
+    pub fn uplink_estimate(&self) -> Option<u64> {
+        self.context.upload.estimate
     }
 
     /// Tells the peer whether its own line has had a queue in the last seconds. Only then does it blame late shards on its

@@ -68,6 +68,27 @@ impl Peer {
                     .on_root_report(&self.context, link, report);
                 Ok(())
             }
+            Extension::Shortage { stream, waits } => {
+                self.streams
+                    .trusting(stream, link)?
+                    .on_shortage(&self.context, link, waits);
+                Ok(())
+            }
+            Extension::Ping(number) => {
+                let pong = self.context.speed_test.on_ping(self.context.now, number);
+                self.context
+                    .send_extension([link], &pong.ok_or(Refusal::TooManyRequests)?);
+                Ok(())
+            }
+            Extension::Pong { number, micros } => {
+                let context = &mut self.context;
+                let result = context
+                    .speed_test
+                    .on_pong(context.now, link, number, micros);
+                context.upload.estimate = result.or(context.upload.estimate);
+                Ok(())
+            }
+            Extension::Padding(_) => Ok(()),
         }
     }
 

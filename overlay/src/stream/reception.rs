@@ -27,6 +27,9 @@ pub struct Reception {
     pub granted_shards: usize,
     /// At the source: how long ago its upload did not suffice for a viewer that has too few other providers.
     pub last_denied: Option<Duration>,
+    /// At the source: the rate that its audience could carry, while some of it has to wait.
+    pub fitting_bits_per_s: Option<u64>,
+
     /// Whether it leaves out parts of the stream because shards queue up on their way here.
     pub is_downlink_short: bool,
     /// Whether it is the source, or connected with it.

@@ -125,6 +125,11 @@ impl<M: Clone> Host<M> {
         self.estimate.is_source = is_source;
     }
 
+    /// Takes what the peer expects its uplink to carry.
+    pub fn expect(&mut self, bits_per_s: Option<u64>) {
+        self.estimate.expected = bits_per_s;
+    }
+
     pub fn send(&mut self, now: Time, parcel: Parcel<M>) {
         let peer = parcel.to;
         if let Some(connection) = self.connections.get_mut(&peer) {

@@ -46,7 +46,9 @@ impl Region {
                 Output::Uplink(bits_per_s) => self.actor(peer).set_uplink(bits_per_s),
                 Output::Report(is_congested) => {
                     let bits_per_s = self.actor(peer).exchange_reports(is_congested);
+                    let expected = self.actor(peer).peer().uplink_estimate();
                     self.with_host(peer, |host, _| {
+                        host.expect(expected);
                         host.set_streams(bits_per_s, truth.stream_of(peer).is_some())
                     });
                 }

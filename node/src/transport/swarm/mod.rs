@@ -274,6 +274,10 @@ impl Transport for Swarm {
         self.command(Command::Publishing(is_source));
     }
 
+    fn expect_uplink(&mut self, bits_per_s: Option<u64>) {
+        self.command(Command::Expect(bits_per_s));
+    }
+
     fn pace(&mut self, floor: Option<u64>) {
         self.command(Command::Pace(floor));
     }

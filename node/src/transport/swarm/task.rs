@@ -96,6 +96,8 @@ pub enum Command {
     Punish(PeerId),
     Pace(Option<u64>),
     Publishing(bool),
+    /// What the peer expects its uplink to carry.
+    Expect(Option<u64>),
     Close(oneshot::Sender<()>),
 }
 
@@ -295,6 +297,7 @@ impl Task {
                     }
                     Some(Command::Release(peer)) => self.release(peer),
                     Some(Command::Punish(peer)) => self.punish(peer).await,
+                    Some(Command::Expect(bits_per_s)) => self.pacing.uplink.expected = bits_per_s,
                     Some(Command::Pace(floor)) => self.endpoints.set_floor(floor),
                     Some(Command::Publishing(is_source)) => self.pacing.uplink.is_source = is_source,
                     Some(Command::Close(done)) => {

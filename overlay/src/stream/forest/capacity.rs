@@ -1,7 +1,6 @@
 //! How many shards of each segment a peer gives.
 //!
-//! A viewer gives at most [`MOST_STREAMS`], and 70 % of its uplink. An uplink shows only when it is loaded, so the capacity
-//! begins at [`FIRST_BITS_PER_S`], and grows while it is used.
+//! A viewer gives at most [`MOST_STREAMS`], and 70 % of its upload limit or of the estimate of its uplink.
 
 use super::Shared;
 use crate::base::{
@@ -10,21 +9,17 @@ use crate::base::{
 };
 
 const MOST_STREAMS: usize = 8;
-const FIRST_BITS_PER_S: u64 = 8_000_000;
-/// The source has its roots to feed, and serves others only as a last resort.
-const FIRST_AT_SOURCE: u64 = 1_000_000;
-/// When a show begins everybody lacks shards, and serving them would delay those for the roots.
+/// When a show begins everybody lacks shards, and serving them would delay those for the roots. For that long the source gives only this rate.
 const SOURCE_WAITS: Duration = Duration::from_secs(5);
+const FIRST_AT_SOURCE: u64 = 1_000_000;
 const MOST_STREAMS_AT_SOURCE: usize = 2;
-const GROW_EVERY: Duration = Duration::from_millis(250);
 /// A transport drops what waits for longer.
 const QUEUE: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Capacity {
-    /// The rate that it dares to give.
-    bits_per_s: u64,
-    grow_at: Time,
+    /// When the stream last had no rate.
+    idle_at: Option<Time>,
     pub shards: usize,
     /// The rate at which it expects its uplink to send, and when all shards so far will have left then.
     line: u64,
@@ -34,39 +29,25 @@ pub(super) struct Capacity {
 
 impl Capacity {
     /// Follows the uplink, while this many shards are granted and that many go to roots.
-    pub fn update(&mut self, shared: &Shared, granted: usize, roots: usize) {
+    pub fn update(&mut self, shared: &mut Shared, granted: usize, roots: usize) {
         let (now, k, upload) = (shared.now(), usize::from(shared.k), &shared.context.upload);
         // All streams get the same number of shards.
         let streams = upload.streams.max(shared.rate.bits_per_s(now));
         let (slot, roots) = (streams / k as u64, roots as u64);
         // Proofs and the transport's headers add an eighth.
-        let most = upload
-            .ceiling()
-            .map_or(u64::MAX, |it| it / 100 * 62)
-            .saturating_sub(roots * slot);
-        if self.grow_at == Time::ZERO || slot == 0 {
-            self.bits_per_s = most.min(if shared.is_source() {
-                FIRST_AT_SOURCE
-            } else {
-                upload.urgent.rate.max(FIRST_BITS_PER_S)
-            });
-            if shared.is_source() {
-                self.grow_at = now + SOURCE_WAITS;
-            }
-        }
-        if self.grow_at <= now {
-            self.grow_at = now + GROW_EVERY;
-            let used = slot * (granted as u64 + 2);
-            let step = if most > 2 * used { used / 2 } else { 0 };
-            self.bits_per_s = self.bits_per_s.max(most.min(used + step));
-        }
-        // The measured uplink varies all the time, and is no reason to take slots away.
-        self.bits_per_s = self.bits_per_s.min(most.saturating_add(most / 8));
+        let most = (upload.usable() / 100 * 62).saturating_sub(roots * slot);
+        self.idle_at = self.idle_at.filter(|_| slot > 0).or(Some(now));
+        let waits = shared.is_source() && self.idle_at.is_some_and(|at| now < at + SOURCE_WAITS);
+        let bits_per_s = if waits {
+            most.min(FIRST_AT_SOURCE)
+        } else {
+            most
+        };
         let line = upload
             .ceiling()
             .map_or(u64::MAX, |it| (it / 8 * 7).saturating_sub(roots * slot));
-        self.line = line.min(self.bits_per_s.max(slot * 2) / 2 * 3).max(1);
-        self.shards = match self.bits_per_s.checked_div(slot) {
+        self.line = line.min(bits_per_s.max(slot * 2) / 2 * 3).max(1);
+        self.shards = match bits_per_s.checked_div(slot) {
             _ if shared.is_downlink_short || shared.context.watches => 0,
             Some(shards) => (shards as usize).min(
                 k * if shared.is_source() {
@@ -77,6 +58,9 @@ impl Capacity {
             ),
             None => 0,
         };
+        if slot * (granted as u64 + 2) > most {
+            shared.context.upload.raise_estimate(now);
+        }
     }
 
     /// Takes a shard from what newcomers may request. They all ask the source first, so it gives them half a segment in a second.

@@ -72,12 +72,14 @@ impl Forest {
             self.receiver.review(shared, &self.root);
             self.provider
                 .review(shared, self.root.slots, self.roots.len());
+            let waits = self.receiver.waits();
+            let shortage = (waits || self.receiver.finds_no_spare(now)).then_some(waits);
             self.root
-                .report(shared, |it| self.receiver.is_served_by(it));
+                .report(shared, |it| self.receiver.is_served_by(it), shortage);
             let is_live = shared.is_live() || self.receiver.offers(now).next().is_some();
             self.review_at = now + if is_live { REVIEW_EVERY } else { IDLE_REVIEW };
         }
-        self.review_at
+        self.review_at.min(shared.test_speed())
     }
 
     /// Moves the next review forward to this time.
@@ -128,6 +130,10 @@ impl Forest {
 
     pub fn describe(&self, now: Time, reception: &mut Reception) {
         reception.cluster_shards = self.root.slots.len();
+        reception.fitting_bits_per_s = self
+            .roots
+            .playing_percent(now)
+            .map(|it| reception.bits_per_s / 100 * it / 10 * 9);
         self.receiver.describe(now, reception);
         self.provider.describe(now, reception);
     }
@@ -194,6 +200,15 @@ impl Stream {
             forest.review_by(&mut shared, now);
         }
         Ok(())
+    }
+
+    /// A link reports that its parents have no upload to spare.
+    pub fn on_shortage(&mut self, context: &PeerContext, from: LinkId, waits: bool) {
+        if let Some(forest) = &mut self.forest {
+            forest
+                .roots
+                .on_shortage(context.now, context.links.peer(from), waits);
+        }
     }
 
     /// A link reports on the roots.

@@ -34,7 +34,8 @@ impl Forest {
         }
         let segment = shared.window.get(&number)?;
         let (rotation, is_late) = (segment.rotation, segment.late_at <= now || segment.backlog);
-        if self.receiver.is_short(now) && segment.first_seen + FUTILE < now {
+        if self.receiver.waits() || self.receiver.is_short(now) && segment.first_seen + FUTILE < now
+        {
             return Some(now + timeout);
         }
         let subscribed = rotation.shards(self.supply());

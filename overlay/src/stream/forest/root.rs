@@ -53,7 +53,13 @@ impl Root {
         self.all.iter().copied().chain(self.source)
     }
 
-    pub(super) fn report(&mut self, shared: &mut Shared, serves: impl Fn(LinkId) -> bool) {
+    /// During a `shortage`, that says whether this peer waits.
+    pub(super) fn report(
+        &mut self,
+        shared: &mut Shared,
+        serves: impl Fn(LinkId) -> bool,
+        shortage: Option<bool>,
+    ) {
         let (now, links) = (shared.now(), &shared.context.links);
         if self.slots.is_empty() || now < self.report_at {
             return;
@@ -90,5 +96,11 @@ impl Root {
                 report,
             },
         );
+        if let Some(waits) = shortage {
+            let stream = shared.stream;
+            shared
+                .context
+                .send_extension([source], &Extension::Shortage { stream, waits });
+        }
     }
 }

@@ -7,7 +7,7 @@ use crate::{
         links::{LinkId, LinkSet},
     },
     io::Class,
-    message::{Message, Notice, SUBSCRIPTIONS},
+    message::{Message, Notice, SPEED_TESTS, SUBSCRIPTIONS},
     network::view::{SegmentNumber, StreamNumber},
     stream::{link::LinkState, rate::Rate, window::Window},
 };
@@ -70,6 +70,21 @@ impl Shared<'_> {
     /// The most slots that a receiver takes from one parent while it has a choice.
     pub fn share(&self) -> u8 {
         self.k.div_ceil(4)
+    }
+
+    /// Goes on measuring the uplink. Returns when to call it again.
+    pub fn test_speed(&mut self) -> Time {
+        let context = &mut *self.context;
+        loop {
+            let links = &context.links;
+            let candidates = links
+                .admitted()
+                .filter(|it| links.carries_shards(*it) && links.understands(*it, SPEED_TESTS));
+            match context.speed_test.step(context.now, candidates) {
+                Ok((message, to)) => context.send_extension(to, &message),
+                Err(due) => return due,
+            }
+        }
     }
 
     pub fn tell(&mut self, link: LinkId, message: &Message) {

@@ -55,6 +55,8 @@ struct Seat {
     since: Time,
     reported: Time,
     report: Option<RootReport>,
+    /// When it last reported a shortage, and whether it waited.
+    shortage: Option<(Time, bool)>,
 }
 
 impl Seat {
@@ -76,6 +78,24 @@ impl Roots {
         for seat in self.all.iter_mut().filter(|it| it.peer == from) {
             (seat.reported, seat.report) = (now, Some(report));
         }
+    }
+
+    pub fn on_shortage(&mut self, now: Time, from: PeerId, waits: bool) {
+        for seat in self.all.iter_mut().filter(|it| it.peer == from) {
+            seat.shortage = Some((now, waits));
+        }
+    }
+
+    /// How many of the roots play, if most report a shortage and some wait. They are a sample of the audience.
+    pub fn playing_percent(&self, now: Time) -> Option<u64> {
+        let reports = self
+            .all
+            .iter()
+            .filter_map(|it| it.shortage)
+            .filter(|it| now < it.0 + TRIAL);
+        let (short, waiting) = (reports.clone().count(), reports.filter(|it| it.1).count());
+        (2 * short > self.len() && waiting > 0)
+            .then(|| (100 - 100 * waiting / self.len()).max(10) as u64)
     }
 
     /// Sends at most `budget` shards of a new segment to their roots, and returns how many.
@@ -159,6 +179,7 @@ impl Roots {
                 since: now,
                 reported: now,
                 report: None,
+                shortage: None,
             };
             match self.all.get_mut(slot) {
                 Some(old) => *old = seat,
@@ -303,5 +324,35 @@ impl Roots {
             roots: self.peers().collect(),
         };
         shared.context.send_extension(links, &roots);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_most_roots_together_can_report_a_shortage() {
+        let playing = |short: u8, waiting: u8, age: Duration| {
+            let seat = |number| Seat {
+                peer: PeerId([number; 32]),
+                since: Time::ZERO,
+                reported: Time::ZERO,
+                report: None,
+                shortage: None,
+            };
+            let mut roots = Roots {
+                all: (0..20).map(seat).collect(),
+                ..Roots::default()
+            };
+            for number in (0..short).chain(20..40) {
+                roots.on_shortage(Time::ZERO, PeerId([number; 32]), number < waiting);
+            }
+            roots.playing_percent(Time::ZERO + age)
+        };
+        assert_eq!(playing(10, 10, TIMEOUT), None);
+        assert_eq!(playing(20, 0, TIMEOUT), None);
+        assert_eq!(playing(11, 5, TIMEOUT), Some(75));
+        assert_eq!(playing(11, 5, TRIAL), None);
     }
 }

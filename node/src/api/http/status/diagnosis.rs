@@ -118,6 +118,8 @@ struct Symptoms {
     fitting: Option<u64>,
     /// At the source: whether viewers that depend on it were denied shards lately.
     denies: bool,
+    /// At the source, if its audience has too little upload: the rate that would fit.
+    audience_carries: Option<u64>,
 }
 
 /// Why a stream does not play at this node, or does not leave it; `None` if nothing is wrong.
@@ -180,6 +182,7 @@ pub(in crate::api::http) async fn diagnose(
         .flatten()
         .min(),
         is_downlink_short: (status.receptions.get(&stream)).is_some_and(|it| it.is_downlink_short),
+        audience_carries: (status.receptions.get(&stream)).and_then(|it| it.fitting_bits_per_s),
         denies: (status.receptions.get(&stream))
             .is_some_and(|known| known.last_denied.is_some_and(|ago| ago < STALLED)),
     };
@@ -203,6 +206,11 @@ impl Symptoms {
             )
         } else if let Some(fitting) = self.fitting {
             self.slow_uplink(fitting)
+        } else if let Some(fitting) = self.audience_carries {
+            Reason::NoUpload.because(
+                "the viewers' uplinks do not carry the stream, so some viewers wait",
+                &format!("encode at {}/s or less", rounded(fitting)),
+            )
         } else if self.denies {
             Reason::NoUpload.because(
                 "some viewers can get the stream only from this node, whose upload does not suffice for them",
@@ -407,6 +415,9 @@ mod tests {
         let mut it = healthy();
         let reason = |it: &Symptoms| it.at_source().map(|found| found.reason);
         assert_eq!(reason(&it), None);
+        it.audience_carries = Some(3_300_000);
+        assert!(it.at_source().unwrap().remedy.contains("3.3Mbit/s"));
+        assert_eq!(reason(&it), Some(NoUpload));
         it.fitting = Some(2_468_000);
         assert!(it.at_source().unwrap().remedy.contains("2.4Mbit/s"));
         assert_eq!(reason(&it), Some(SlowUplink));

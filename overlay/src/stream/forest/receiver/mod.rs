@@ -4,6 +4,7 @@
 //! * **failure**: a parent sends nothing while others do → it is avoided for a time that doubles with each failure.
 
 mod choice;
+mod waiting;
 
 pub(super) use choice::UNPROVEN;
 
@@ -52,6 +53,7 @@ pub(in crate::stream) struct Receiver {
     replace_at: Time,
     improve_at: Time,
     join_at: Time,
+    admission: waiting::Admission,
 }
 
 impl Receiver {
@@ -130,7 +132,7 @@ impl Receiver {
             self.parents
                 .values_mut()
                 .for_each(|it| it.keep(SlotSet::EMPTY));
-            (self.short_since, self.has_few_offers) = (None, false);
+            (self.short_since, self.has_few_offers, self.admission) = Default::default();
         }
         for (&link, parent) in &mut self.parents {
             parent.tell(shared, link, self.has_few_offers);
@@ -143,8 +145,9 @@ impl Receiver {
         self.note_scarcity(shared.now());
         self.measure(shared);
         self.drop_silent(shared);
-        let wanted = (shared.k + self.reserve(shared))
-            .min(shared.n)
+        let wanted = (shared.k + self.reserve(shared)).min(shared.n);
+        let wanted = self
+            .admit(shared, wanted, root.slots.len())
             .saturating_sub(root.slots.len());
         let open = SlotSet::below(shared.n).without(root.slots);
         self.trim(shared, open, wanted);
@@ -155,8 +158,7 @@ impl Receiver {
     fn note_scarcity(&mut self, now: Time) {
         let offers = self.offers(now).count();
         let are_few = (1..PARENTS - if self.has_few_offers { 1 } else { 4 }).contains(&offers);
-        let spare: usize = self.offers(now).map(|it| usize::from(it.1.spare)).sum();
-        let is_scarce = are_few || offers > 0 && spare < offers;
+        let is_scarce = are_few || self.spare(now) < offers;
         if is_scarce && (self.has_few_offers || self.short_since.is_some()) {
             self.scarce_until = now + UNUSED;
         }

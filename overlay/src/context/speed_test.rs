@@ -1,0 +1,139 @@
+//! Measures the uplink once, by a packet train.
+//!
+//! The peer pings a few others, sends them padding, and pings them again. The second pings wait behind the padding in its uplink, so the
+//! time between the two arrivals shows how long that takes. A Byzantine peer can lie only about its own, and the median counts.
+
+use super::links::LinkId;
+use crate::{
+    base::{
+        bucket::Bucket,
+        time::{Duration, Time},
+    },
+    message::Extension,
+};
+
+/// So many peers are asked at least, and at most.
+const LEAST_PEERS: usize = 4;
+const MOST_PEERS: usize = 8;
+/// The padding for all of them. It fits into their initial congestion windows, and into the queue of a modem.
+const PADDING_BYTES: u16 = 48_000;
+/// The time from one step to the next, in which the transport sends what it was given.
+const STEP: Duration = Duration::from_millis(5);
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// How soon it looks again for enough peers.
+const RETRY: Duration = Duration::from_millis(250);
+/// A lower result is taken for a disturbance.
+const LEAST_BITS_PER_S: u64 = 1_000_000;
+/// How many pings of all others it answers: in a second, and at once.
+const PONGS: u64 = 128;
+
+pub(crate) struct SpeedTest {
+    /// When it sent the first pings, the padding and the second pings.
+    steps: Vec<Time>,
+    /// The peers, and when each ping arrived there, in microseconds of their clocks.
+    peers: Vec<(LinkId, [Option<u32>; 2])>,
+    pongs: Bucket,
+}
+
+impl Default for SpeedTest {
+    fn default() -> SpeedTest {
+        SpeedTest {
+            steps: Vec::new(),
+            peers: Vec::new(),
+            pongs: Bucket::new(PONGS, PONGS),
+        }
+    }
+}
+
+impl SpeedTest {
+    /// The message of the next step with its receivers, or else when to ask again.
+    pub fn step(
+        &mut self,
+        now: Time,
+        candidates: impl Iterator<Item = LinkId>,
+    ) -> Result<(Extension, Vec<LinkId>), Time> {
+        let message = match self.steps[..] {
+            [] => {
+                self.peers = candidates
+                    .take(MOST_PEERS)
+                    .map(|it| (it, [None; 2]))
+                    .collect();
+                if self.peers.len() < LEAST_PEERS {
+                    return Err(now + RETRY);
+                }
+                Extension::Ping(0)
+            }
+            [last] | [_, last] if now < last + STEP => return Err(last + STEP),
+            [_] => Extension::Padding(PADDING_BYTES / self.peers.len() as u16),
+            [_, _] => Extension::Ping(1),
+            _ => return Err(Time::NEVER),
+        };
+        self.steps.push(now);
+        Ok((message, self.peers.iter().map(|it| it.0).collect()))
+    }
+
+    /// The answer to a ping, unless there are too many.
+    pub fn on_ping(&mut self, now: Time, number: u8) -> Option<Extension> {
+        let micros = now.as_micros() as u32;
+        self.pongs
+            .take(1, now)
+            .then_some(Extension::Pong { number, micros })
+    }
+
+    /// Takes an answer. Returns the uplink's rate in bits per second, once more than half of the peers have answered.
+    pub fn on_pong(&mut self, now: Time, link: LinkId, number: u8, micros: u32) -> Option<u64> {
+        let (_, arrivals) = self.peers.iter_mut().find(|it| it.0 == link)?;
+        *arrivals
+            .get_mut(usize::from(number))
+            .filter(|it| it.is_none())? = Some(micros);
+        let &[first, padding, second] = &self.steps[..] else {
+            return None;
+        };
+        let took = |(_, arrivals): &(LinkId, [Option<u32>; 2])| {
+            let apart = Duration::from_micros(arrivals[1]?.wrapping_sub(arrivals[0]?).into());
+            Some(
+                apart
+                    .saturating_sub(padding.since(first))
+                    .max(second.since(padding)),
+            )
+        };
+        let mut times: Vec<Duration> = self.peers.iter().filter_map(took).collect();
+        times.sort_unstable();
+        (2 * times.len() > self.peers.len() && now < second + TIMEOUT).then(|| {
+            // The transport's headers add a sixteenth.
+            let bits = u64::from(PADDING_BYTES) * 8_500_000;
+            LEAST_BITS_PER_S.max(bits / times[times.len() / 2].as_micros() as u64)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The result if the padding takes 40 ms, and so many of eight peers report another time.
+    fn result(byzantine: usize, lie_ms: u32, answered_ms: u64) -> Option<u64> {
+        let (mut test, mut now) = (SpeedTest::default(), Time::ZERO);
+        assert_eq!(test.step(now, 0..3).err(), Some(now + RETRY));
+        while now < Time::NEVER {
+            now = test.step(now, 0..20).err().unwrap_or(now);
+        }
+        let now = Time::ZERO + Duration::from_millis(answered_ms);
+        let results = (0..8).filter_map(|link| {
+            let apart_ms = if link < byzantine { lie_ms } else { 45 };
+            test.on_pong(now, link, 0, u32::MAX);
+            test.on_pong(now, link, 1, apart_ms * 1_000 - 1)
+        });
+        results.last()
+    }
+
+    #[test]
+    fn a_minority_cannot_move_the_result_and_late_answers_give_none() {
+        for lie_ms in [1, 45, 4_000_000] {
+            assert_eq!(result(3, lie_ms, 300), Some(10_200_000), "{lie_ms}");
+        }
+        assert_eq!(result(8, 1, 300), Some(81_600_000));
+        assert_eq!(result(8, 4_000_000, 300), Some(LEAST_BITS_PER_S));
+        assert_eq!(result(0, 45, 3_000), None);
+    }
+}
