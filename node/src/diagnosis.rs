@@ -1,6 +1,6 @@
 //! What is wrong at a node, and what to do about it.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::value::StringDeserializer};
 use std::{
     fmt,
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
@@ -22,7 +22,7 @@ pub struct Diagnosis {
 
 /// The reasons for no video, and for other faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(remote = "Self", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Reason {
     /// No peer is reachable.
@@ -49,6 +49,8 @@ pub enum Reason {
     Removed,
     /// The network's owner has banned this peer's key.
     Banned,
+    /// One that only a newer version knows.
+    Other,
 
     /// Browsers cannot play the stream, or its audio.
     Unplayable,
@@ -76,9 +78,20 @@ pub enum Reason {
     DamagedFile,
     /// The certificate for HTTPS is not renewed.
     Certificate,
-    /// One that only a newer version knows.
-    #[serde(other)]
-    Other,
+}
+
+impl Serialize for Reason {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        Reason::serialize(self, to)
+    }
+}
+
+/// `#[serde(other)]` works only on the last variant, and released variants keep their places.
+impl<'de> Deserialize<'de> for Reason {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Reason, D::Error> {
+        let name = StringDeserializer::<D::Error>::new(String::deserialize(from)?);
+        Ok(Reason::deserialize(name).unwrap_or(Reason::Other))
+    }
 }
 
 impl Reason {
@@ -211,6 +224,16 @@ impl Diagnoses {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn reasons_keep_their_names_and_unknown_ones_are_read() {
+        let read: Vec<Reason> = serde_json::from_str(r#"["no_peer","slow_disk","newer"]"#).unwrap();
+        assert_eq!(read, [Reason::NoPeer, Reason::SlowDisk, Reason::Other]);
+        assert_eq!(
+            serde_json::to_string(&read).unwrap(),
+            r#"["no_peer","slow_disk","other"]"#
+        );
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_diagnosis_is_listed_once_for_as_long_as_it_holds() {
