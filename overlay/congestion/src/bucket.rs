@@ -8,7 +8,7 @@ const BURST: Duration = Duration::from_millis(100);
 const PACED_BURST: Duration = Duration::from_millis(10);
 
 /// A sender waits until the bucket is not in debt, and then takes what it sends, even into debt. So a frame larger than the bucket
-/// passes, and the long-run rate holds. A sender that returns late, because it lacked the processor, keeps up to [`BURST`] of what it
+/// passes, and the long-run rate holds. A sender that returns late, because it lacked the processor, keeps up to 100 ms of what it
 /// could have sent meanwhile. Times count from any moment.
 #[derive(Debug)]
 #[non_exhaustive]
