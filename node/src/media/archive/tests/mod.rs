@@ -250,6 +250,16 @@ fn a_removed_show_leaves_its_number_unused() {
 }
 
 #[test]
+fn of_a_release_that_wrote_no_list_only_the_last_show_is_public() {
+    let mut rig = Rig::new(shows(9));
+    rig.has_origin = false;
+    (0..3).for_each(|_| perform(&mut rig, 61));
+    fs::remove_file(rig.archive.folder.join(index::FILE)).unwrap();
+    rig.restart();
+    assert_eq!(listed(&rig), [(1, false), (2, false), (3, true)]);
+}
+
+#[test]
 fn without_a_list_all_shows_are_found_and_hidden() {
     let mut rig = Rig::new(shows(9));
     (0..3).for_each(|_| perform(&mut rig, 61));

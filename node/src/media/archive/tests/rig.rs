@@ -93,6 +93,8 @@ pub struct Rig {
     pub next: u64,
     pub segment_ms: u64,
     pub title: String,
+    /// Whether segments name their origin, as those of 0.1.0 did not.
+    pub has_origin: bool,
     source: (Source, u32),
     machine: Arc<Mutex<State>>,
     _folder: tempfile::TempDir,
@@ -124,6 +126,7 @@ impl Rig {
             next: 0,
             segment_ms: 250,
             title: String::new(),
+            has_origin: true,
             source: (Source::Encoder, 0),
             machine,
             _folder: folder,
@@ -142,7 +145,12 @@ impl Rig {
 
     /// Sends so many segments, every fourth with a keyframe. Returns how many are not stored.
     pub fn send(&mut self, count: u64) -> usize {
-        let payload = payload(Origin::new(self.source.0, self.source.1), &self.title, 0x0f);
+        let origin = Origin::new(self.source.0, self.source.1);
+        let mut payload = payload(origin, &self.title, 0x0f);
+        if !self.has_origin {
+            // Only the tables.
+            payload.truncate(2 * origin.packet(0).len());
+        }
         let refused = (0..count).filter(|_| {
             self.pass(self.segment_ms);
             let (now, mut claim) = (self.machine.now(), *CLAIM);
