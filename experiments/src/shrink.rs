@@ -15,7 +15,7 @@ use std::{error::Error, fs, path::PathBuf, process::ExitCode};
 /// still fails, and prints what is left. Ctrl-C prints what there is so far.
 #[derive(Args)]
 #[command(after_help = "Example:\n  \
-    hamlet-lab hunt --peers 320 --seconds 8 --save worst.toml\n  hamlet-lab shrink worst.toml --save small.toml")]
+    hamlet-lab hunt --save worst.toml\n  hamlet-lab shrink worst.toml --save small.toml")]
 pub struct Arguments {
     /// The world
     #[command(flatten)]

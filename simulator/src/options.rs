@@ -1,6 +1,7 @@
 //! What a world may have beyond its [`Settings`](crate::Settings).
 
 use crate::{behaviour::Attack, packets::Packets};
+use std::time::Duration;
 
 /// The options of a world. By default it has none.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -10,4 +11,6 @@ pub struct Options {
     pub packets: Option<Packets>,
     /// What all Byzantine peers do from the start, whatever their behaviour.
     pub attack: Option<Attack>,
+    /// For how much of their time the sources are there without publishing, while the audience waits for the show.
+    pub wait: Duration,
 }

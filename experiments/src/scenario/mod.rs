@@ -66,6 +66,9 @@ pub struct Scenario {
     /// What all Byzantine peers do from the start, whatever their behaviour.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub attack: Option<Attack>,
+    /// For how many of the `seconds` the audience waits for the show.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wait_s: Option<u32>,
     /// The settings for packets.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub packets: Option<Packets>,
@@ -168,6 +171,7 @@ impl Default for Scenario {
             rules: None,
             link_model: None,
             attack: None,
+            wait_s: None,
             packets: None,
             parameters: Wishes::default(),
             source: SourceSettings::default(),
@@ -237,6 +241,15 @@ impl Overrides {
             .as_ref()
             .map_or(Ok(()), |it| it.check(&settings));
         packets.map_err(|problem| source.place(&problem.into()))?;
+        if let Some(wait_s) = scenario
+            .wait_s
+            .filter(|it| f64::from(*it) >= scenario.seconds)
+        {
+            let remedy = "it is a part of `seconds`, which has to be longer";
+            return Err(
+                format!("`wait_s = {wait_s}` leaves no time for the show: {remedy}").into(),
+            );
+        }
         if scenario.packets.is_some() && !scenario.has_packets() {
             warn("the table `packets` has no effect with --link-model messages");
         }
@@ -395,6 +408,7 @@ impl Scenario {
             .has_packets()
             .then(|| self.packets.clone().unwrap_or_default());
         options.attack = self.attack;
+        options.wait = Duration::from_secs(self.wait_s.unwrap_or(0).into());
         options
     }
 

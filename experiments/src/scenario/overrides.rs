@@ -56,7 +56,7 @@ pub struct Overrides {
     /// @ON/EVERY in seconds after them, as in late:200+slander@4/8 [default: silent]
     #[arg(long, value_name = "BEHAVIOR")]
     behavior: Option<AdversarySpec>,
-    /// What the Byzantine peers also do, from the start: overstate or understate (their uplinks), or eclipse (by referrals); or none
+    /// What the Byzantine peers also do, from the start: overstate or understate (their uplinks), eclipse (by referrals) or subscribe-everywhere; or none
     #[arg(long, value_parser = attack)]
     attack: Option<MaybeAttack>,
     /// The share of the peers that leave in a minute; each comes back after 10 seconds in the mean [default: 0]
@@ -148,7 +148,7 @@ fn attack(text: &str) -> Result<MaybeAttack, &'static str> {
     let attack = (text != "none").then(|| text.parse());
     attack
         .transpose()
-        .map_err(|_| "choose overstate, understate, eclipse or none")
+        .map_err(|_| "choose overstate, understate, subscribe-everywhere, eclipse or none")
 }
 
 fn origin(text: &str) -> Result<Origin, String> {
@@ -178,6 +178,15 @@ fn mechanism(text: &str) -> Result<hamlet_simulator::Mechanism, String> {
 }
 
 impl Overrides {
+    /// These options over a preset that lasts for so long, unless they name a scenario or a preset.
+    pub fn or_preset(mut self, preset: &str, seconds: Duration) -> Overrides {
+        if self.scenario.is_none() && self.preset.is_none() {
+            self.preset = Some(preset.to_owned());
+            self.seconds.get_or_insert(seconds);
+        }
+        self
+    }
+
     /// The same over others that go before: a share and a behaviour stand for adversaries together only, so one must not
     /// be lost for want of the other.
     pub(super) fn above(&self, others: &Overrides) -> Overrides {

@@ -24,6 +24,9 @@ pub struct Run {
     pub honest_supply_bits_per_s: Option<f64>,
     /// One copy of each stream for each honest viewer.
     pub honest_demand_bits_per_s: f64,
+    /// Of the shards that honest members received, those from a verified partner, in a network that has an owner.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub drawn_shards_ratio: Option<f64>,
     /// How long the run took, in seconds.
     pub wall_seconds: f64,
     /// The processor time that it took, in seconds; less than `wall_seconds` on a busy machine.
@@ -37,7 +40,7 @@ pub struct Run {
 
 /// Figures of which more is better.
 const BETTER: &str = "delivered_ratio on_time_ratio on_time_ratio_worst_peer placed_ratio epochs_per_min_min \
-    on_time_ratio_from_3s on_time_ratio_worst_period deciding_place_ratio \
+    on_time_ratio_from_3s on_time_ratio_worst_period deciding_place_ratio drawn_shards_ratio \
     sim_seconds_per_wall_second";
 
 /// Figures of which more is worse.

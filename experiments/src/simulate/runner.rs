@@ -95,6 +95,7 @@ pub fn run_one(
     Ok(Run {
         honest_supply_bits_per_s,
         honest_demand_bits_per_s,
+        drawn_shards_ratio: world.drawn_shards_ratio(),
         figures,
         learning: class.map(|class| class.learned(&world, seed)),
         behavior,

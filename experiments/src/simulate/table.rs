@@ -15,7 +15,7 @@ macro_rules! table {
 /// A line: its name, the digits behind the point, whether a higher value is the worse one, and the value, if the run has one.
 type Line = (&'static str, usize, bool, fn(&Run) -> Option<f64>);
 
-const LINES: [Line; 27] = table! {
+const LINES: [Line; 28] = table! {
     ("delivered", 5, false, |run| Some(run.figures.delivered_ratio)),
     ("on time", 5, false, |run| Some(run.figures.on_time_ratio)),
     ("  from 3 s after arrival", 5, false, |run| Some(run.figures.on_time_ratio_from_3s)),
@@ -32,6 +32,7 @@ const LINES: [Line; 27] = table! {
     ("  pulled", 3, true, |run| Some(run.figures.pull_ratio + run.figures.backlog_ratio)),
     ("  control", 3, true, |run| Some(run.figures.control_ratio)),
     ("upload of the busiest", 3, true, |run| Some(run.figures.upload_ratio_max)),
+    ("shards from partners", 3, false, |run| run.drawn_shards_ratio),
     ("captured clusters", 3, true, |run| Some(run.figures.captured_cluster_share)),
     ("clusters over bound", 3, true, |run| Some(run.figures.over_bound_cluster_share)),
     ("stalled clusters", 3, true, |run| run.figures.stalled_cluster_share),

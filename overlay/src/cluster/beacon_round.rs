@@ -57,8 +57,8 @@ impl Agreement {
         let Some(state) = self.state() else { return };
         let (epoch, registered) = (state.epoch(), state.is_registered(self.me));
         let turn = state.beacon_turn(self.me);
-        if !registered && now < self.quiet_until() {
-            self.beacon.due = self.quiet_until();
+        if !registered && now < self.stall.keys_from {
+            self.beacon.due = self.stall.keys_from;
         } else if !registered {
             if self.beacon.shown.again_at(height) <= now {
                 self.beacon.shown = Ordered::new(height, now + AGAIN);

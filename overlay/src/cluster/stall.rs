@@ -36,6 +36,8 @@ pub(super) struct Stall {
     owner_up_until: Time,
     /// Until when the term is so young that the next one may well come before an epoch could.
     quiet_until: Time,
+    /// When members register their keys for the beacon.
+    pub keys_from: Time,
 }
 
 impl Default for Stall {
@@ -48,6 +50,7 @@ impl Default for Stall {
             asked: 0,
             owner_up_until: Time::ZERO,
             quiet_until: Time::ZERO,
+            keys_from: Time::ZERO,
         }
     }
 }
@@ -100,12 +103,13 @@ impl Agreement {
     }
 
     /// Until `up_until` a standstill is no reason to walk: the network's owner is up, and will begin a term. Until
-    /// `quiet_until` nothing is done for the next epoch either.
-    pub fn count_on_owner(&mut self, up_until: Time, quiet_until: Time) {
+    /// `quiet_until` nobody is taken in or reported, and until `keys_from` no beacon is prepared.
+    pub fn count_on_owner(&mut self, up_until: Time, quiet_until: Time, keys_from: Time) {
+        self.stall.keys_from = keys_from;
         (self.stall.owner_up_until, self.stall.quiet_until) = (up_until, quiet_until);
     }
 
-    /// Until when members register no keys for the beacon, report no free riders and submit no walk requests.
+    /// Until when members report no free riders and submit no walk requests.
     pub fn quiet_until(&self) -> Time {
         self.stall.quiet_until
     }

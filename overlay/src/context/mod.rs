@@ -3,6 +3,7 @@
 pub mod ablation;
 pub(crate) mod free_riders;
 pub(crate) mod links;
+mod partners;
 mod places;
 pub mod report;
 pub mod segment_ops;
@@ -23,6 +24,7 @@ use crate::{
         ablation::Ablated,
         free_riders::FreeRiders,
         links::{LinkId, Links},
+        partners::Partners,
         places::Places,
         report::Report,
         segment_ops::SegmentOps,
@@ -64,6 +66,7 @@ pub(crate) struct PeerContext {
     /// The slot tables of the epochs held, the newest last.
     tables: Vec<Arc<SlotTable>>,
     places: Places,
+    pub partners: Partners,
     /// Peers that agreement needs a link to, whatever the view says.
     pub contacts: Vec<PeerId>,
     /// Peers that subscriptions need a link to, in ascending order.
@@ -112,6 +115,7 @@ impl PeerContext {
             ablated: Ablated::default(),
             tables: Vec::new(),
             places: Places::default(),
+            partners: Partners::default(),
             contacts: Vec::new(),
             mesh: Vec::new(),
             needed: Vec::new(),
@@ -227,8 +231,11 @@ impl PeerContext {
         let quarantine = self.view.kept() * 2;
         let change = self.links.want(&wanted, self.now, quarantine);
         let new = change.connect.iter();
-        let new = new.filter_map(|&peer| self.links.find(peer));
-        self.places.follow(&self.view, &self.links, new);
+        let new: Vec<LinkId> = new.filter_map(|&peer| self.links.find(peer)).collect();
+        self.places
+            .follow(&self.view, &self.links, new.iter().copied());
+        self.partners
+            .follow(&self.view, self.me, self.now, &self.links, &new);
         self.reused.extend(change.reused);
         self.released.extend(&change.release);
         self.outputs

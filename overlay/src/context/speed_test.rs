@@ -11,6 +11,7 @@ use crate::{
     },
     message::Extension,
 };
+use std::collections::BTreeMap;
 
 /// So many peers are asked at least, and at most.
 const LEAST_PEERS: usize = 4;
@@ -24,25 +25,16 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY: Duration = Duration::from_millis(250);
 /// A lower result is taken for a disturbance.
 const LEAST_BITS_PER_S: u64 = 1_000_000;
-/// How many pings of all others it answers: in a second, and at once.
-const PONGS: u64 = 128;
+/// How many pings of a link it answers: in a second, and at once.
+const PONGS: u64 = 2;
 
+#[derive(Default)]
 pub(crate) struct SpeedTest {
     /// When it sent the first pings, the padding and the second pings.
     steps: Vec<Time>,
     /// The peers, and when each ping arrived there, in microseconds of their clocks.
     peers: Vec<(LinkId, [Option<u32>; 2])>,
-    pongs: Bucket,
-}
-
-impl Default for SpeedTest {
-    fn default() -> SpeedTest {
-        SpeedTest {
-            steps: Vec::new(),
-            peers: Vec::new(),
-            pongs: Bucket::new(PONGS, PONGS),
-        }
-    }
+    pongs: BTreeMap<LinkId, Bucket>,
 }
 
 impl SpeedTest {
@@ -73,9 +65,11 @@ impl SpeedTest {
     }
 
     /// The answer to a ping, unless there are too many.
-    pub fn on_ping(&mut self, now: Time, number: u8) -> Option<Extension> {
+    pub fn on_ping(&mut self, now: Time, link: LinkId, number: u8) -> Option<Extension> {
         let micros = now.as_micros() as u32;
         self.pongs
+            .entry(link)
+            .or_insert_with(|| Bucket::new(PONGS, PONGS))
             .take(1, now)
             .then_some(Extension::Pong { number, micros })
     }
@@ -125,6 +119,17 @@ mod tests {
             test.on_pong(now, link, 1, apart_ms * 1_000 - 1)
         });
         results.last()
+    }
+
+    #[test]
+    fn a_flood_of_pings_costs_no_other_peer_its_answers() {
+        let mut test = SpeedTest::default();
+        let mut answers = |link| {
+            (0..200)
+                .filter_map(|_| test.on_ping(Time::ZERO, link, 0))
+                .count()
+        };
+        assert_eq!((answers(0), answers(1)), (2, 2));
     }
 
     #[test]

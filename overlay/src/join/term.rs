@@ -15,6 +15,9 @@ use hamlet_consensus::reconfiguration::Stored;
 /// A guest that has waited for this long does not count on a walk any more.
 const LONG_WAIT: Duration = Duration::from_secs(45);
 
+/// A walk takes up to this long, and cannot begin during the quiet start.
+const WALK: Duration = Duration::from_secs(15);
+
 /// Whether this news is that a walk begins or ends in the cluster.
 pub(super) fn is_walk(news: &Agreed) -> bool {
     matches!(news, Agreed::Entry(entry) if matches!(entry.act, Act::Asked { .. } | Act::Arrived { .. }))
@@ -107,7 +110,7 @@ impl Join {
             }
             Part::Member if home.stalls_at() <= now => Status::Stalled,
             Part::Member => Status::Member,
-            _ if since + LONG_WAIT <= now => Status::Stalled,
+            _ if (since + LONG_WAIT).max(home.quiet_until() + WALK) <= now => Status::Stalled,
             _ => Status::Guest,
         };
         Some((status, self.start.as_ref()?.loss()))

@@ -58,6 +58,8 @@ pub enum Extension {
         /// Whether it has to wait for that.
         waits: bool,
     },
+    /// A peer tells its partners which peers it reaches only through a relay.
+    Relayed(Vec<PeerId>),
 }
 
 /// What a root has seen of the others.
@@ -82,7 +84,8 @@ impl Extension {
             Extension::Ping(_)
             | Extension::Pong { .. }
             | Extension::Padding(_)
-            | Extension::Shortage { .. } => SPEED_TESTS,
+            | Extension::Shortage { .. }
+            | Extension::Relayed(_) => SPEED_TESTS,
         }
     }
 
@@ -161,8 +164,15 @@ mod tests {
                 stream: 1,
                 waits: true,
             },
+            Extension::Relayed(Vec::new()),
         ];
-        let bytes: [&[u8]; 4] = [&[128, 3, 1], &[128, 4, 1, 7], &[128, 5, 2], &[128, 6, 1, 1]];
+        let bytes: [&[u8]; 5] = [
+            &[128, 3, 1],
+            &[128, 4, 1, 7],
+            &[128, 5, 2],
+            &[128, 6, 1, 1],
+            &[128, 7, 0],
+        ];
         assert_eq!(messages.map(|it| it.frame().head.to_vec()), bytes);
         let padding = Extension::Padding(u16::MAX);
         assert_eq!(Extension::decode(&padding.frame()), Ok(padding));
@@ -170,7 +180,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_decode_to_more_than_they_hold(variant in 0..8u8, rest: Vec<u8>) {
+        fn no_bytes_decode_to_more_than_they_hold(variant in 0..9u8, rest: Vec<u8>) {
             let frame = Frame::received([vec![TAG, variant], rest].concat().into());
             if let Ok(extension) = Extension::decode(&frame) {
                 prop_assert!(extension.frame().len() <= frame.len());

@@ -17,6 +17,7 @@ pub mod address_record;
 pub mod admission;
 pub mod card;
 pub mod cycle;
+pub mod draw;
 pub mod ends;
 pub mod evidence;
 pub mod genesis;

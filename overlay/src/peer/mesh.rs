@@ -3,6 +3,8 @@
 //! - **hello**: a link begins, in a network that peers may join → each side shows its credential and its addresses.
 //! - **referral**: a receiver needs providers → it asks a linked peer for others. That peer names some of its own links,
 //!   half of them peers that give, and tells each of these of the receiver. So both sides dial, and NAT is no obstacle.
+//! - **partners**: a stream has a forest → a peer connects to all its [partners](crate::network::draw). Members do not know their
+//!   guests, so referrals name a guest's partners first.
 //! - **last resort**: a receiver decodes nothing → it connects to the source, and asks there. In a large network most members
 //!   wait with that: they would all come at once whenever a show begins or ends.
 //! - **mesh links**: a link is kept for as long as either side wants offers over it.
@@ -18,7 +20,11 @@ use crate::{
     context::links::LinkId,
     io::{Output, Refusal},
     message::{MAX_REFERRED, Message},
-    network::{address_record::AddressRecord, admission::Credential},
+    network::{
+        address_record::AddressRecord,
+        admission::Credential,
+        draw::{self, Partnership},
+    },
     stream::Appetite,
 };
 use bytes::Bytes;
@@ -49,6 +55,9 @@ const AT_SOURCE: usize = 4;
 /// How many addresses a link may ask for or bring in a second, and at once.
 const RATE_PER_S: u64 = 8;
 const BURST: u64 = 48;
+
+/// The most guests with which a member keeps a link only because they are its partners.
+const MAX_GUESTS: usize = 32;
 
 /// A peer's links outside the clusters.
 #[derive(Default)]
@@ -223,6 +232,10 @@ impl Peer {
         others.retain(|peer| !self.streams.only_takes(&self.context, *peer));
         // Everybody knows the sources, and they have enough to do.
         others.retain(|peer| *peer != from && self.context.view.stream(*peer).is_none());
+        if self.streams.have_forest() {
+            let partners = draw::by_roster(&self.context.view.founding, from);
+            others.sort_by_key(|peer| partners.get(peer) != Some(&Partnership::Guest));
+        }
         let gives = |&&peer: &&PeerId| {
             self.context.is_active(peer) && self.streams.gives(&self.context, peer)
         };
@@ -301,6 +314,9 @@ impl Peer {
             .is_some_and(|since| now < since + self.wait_for_source())
         {
             sources.clear();
+        }
+        if self.streams.have_forest() {
+            self.review_cut_off();
         }
         self.dial_sources(&sources);
         self.ask_for_peers(appetite, &sources);
@@ -381,7 +397,20 @@ impl Peer {
             .tell(&[asked], &Message::FindPeers { count }, Bytes::new());
     }
 
-    /// Wants links with the peers on trial and with those that subscriptions use.
+    /// The partners of this term, while a stream has a forest.
+    fn partners(&self) -> Vec<PeerId> {
+        let (links, partners) = (&self.context.links, &self.context.partners);
+        if !self.streams.have_forest() {
+            return Vec::new();
+        }
+        let guests = links
+            .admitted()
+            .filter(|it| links.connected(*it) && partners.of(*it) == Some(Partnership::Guest));
+        let guests = guests.take(MAX_GUESTS).map(|it| links.peer(it));
+        partners.members().chain(guests).collect()
+    }
+
+    /// Wants links with partners, with the peers on trial and with those that subscriptions use.
     fn keep_mesh_links(&mut self) {
         let used = self.streams.mesh_links();
         let used = used.filter(|&link| self.context.links.connected(link));
@@ -389,6 +418,7 @@ impl Peer {
         let mut peers: Vec<PeerId> = used
             .chain(self.mesh.dials.keys().copied())
             .chain(self.streams.contacts())
+            .chain(self.partners())
             .collect();
         peers.sort_unstable();
         peers.dedup();

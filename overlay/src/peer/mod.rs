@@ -1,6 +1,7 @@
 //! One participant of a network, as a state machine.
 
 mod addresses;
+mod cut_off;
 mod evidence;
 mod locations;
 mod mesh;
@@ -26,10 +27,11 @@ use crate::{
     message::{Message, TERMS, Version},
     network::{
         admission::Admission,
+        draw::Partnership,
         evidence::pool::Pool,
         view::{Change, SegmentNumber, StreamNumber, View},
     },
-    stream::{Reception, Streams},
+    stream::{Reception, Relation, Streams},
     topic::Standing,
 };
 use addresses::Addresses;
@@ -65,6 +67,7 @@ pub struct Peer {
     locations: Locations,
     addresses: Addresses,
     mesh: Mesh,
+    reports: cut_off::Reports,
     terms: Terms,
     wake_at: Time,
     wake_wanted: bool,
@@ -91,6 +94,7 @@ impl Peer {
             locations: Locations::default(),
             addresses: Addresses::default(),
             mesh: Mesh::default(),
+            reports: cut_off::Reports::default(),
             terms: Terms::default(),
             wake_at: Time::NEVER,
             wake_wanted: false,
@@ -143,6 +147,20 @@ impl Peer {
     /// How it receives a stream and passes it on; `None` if there is no such stream.
     pub fn reception(&self, stream: StreamNumber) -> Option<Reception> {
         self.streams.reception(&self.context, stream)
+    }
+
+    /// What it has to do with each connected peer in the forests.
+    pub fn relations(&self) -> impl Iterator<Item = Relation> {
+        let links = &self.context.links;
+        let connected = (0..links.len()).filter(|it| links.connected(*it));
+        connected.map(|it| self.streams.relation(&self.context, it))
+    }
+
+    /// Why a linked peer is a partner, if it is one.
+    pub fn partnership(&self, peer: PeerId) -> Option<Partnership> {
+        let link = self.context.links.find(peer)?;
+        let drawn = self.context.partners.of(link);
+        drawn.or_else(|| self.streams.relation(&self.context, link).partnership)
     }
 
     /// The signed header and Merkle root of a recent segment.
@@ -335,10 +353,11 @@ impl Peer {
 
     /// Does what agreement in the own cluster, and the way to a place, need now.
     fn act(&mut self) {
-        let (owner_up_until, quiet_until) = (self.owner_up_until(), self.quiet_until());
+        let (owner_up_until, (keys_from, quiet_until)) =
+            (self.owner_up_until(), self.quiet_until());
         let (context, streams, join) = (&mut self.context, &mut self.streams, &mut self.join);
         let Some(home) = &mut join.home else { return };
-        home.count_on_owner(owner_up_until, quiet_until);
+        home.count_on_owner(owner_up_until, quiet_until, keys_from);
         join.go_on_departing(context, streams);
         streams.follow_view(context);
         join.follow_calls(context);
@@ -369,6 +388,7 @@ impl Peer {
         self.locations.disconnected(peer);
         self.addresses.disconnected(peer);
         self.mesh.disconnected(peer);
+        self.reports.disconnected(peer);
         self.terms.disconnected(peer);
         self.context.links.dismiss(peer);
         self.join.forget(peer);

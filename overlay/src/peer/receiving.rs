@@ -75,7 +75,10 @@ impl Peer {
                 Ok(())
             }
             Extension::Ping(number) => {
-                let pong = self.context.speed_test.on_ping(self.context.now, number);
+                let pong = self
+                    .context
+                    .speed_test
+                    .on_ping(self.context.now, link, number);
                 self.context
                     .send_extension([link], &pong.ok_or(Refusal::TooManyRequests)?);
                 Ok(())
@@ -89,6 +92,7 @@ impl Peer {
                 Ok(())
             }
             Extension::Padding(_) => Ok(()),
+            Extension::Relayed(peers) => self.on_relayed(link, peers),
         }
     }
 

@@ -7,7 +7,7 @@ use crate::{
         time::{Duration, Time},
     },
     context::{PeerContext, links::LinkId},
-    network::view::SegmentNumber,
+    network::{draw::Partnership, view::SegmentNumber},
 };
 
 /// Shards of slots that were given up are accepted for at least this long.
@@ -18,6 +18,9 @@ const GIVES: Duration = Duration::from_secs(30);
 pub const JOIN_EVERY: Duration = Duration::from_secs(1);
 /// A delivery counts in a relay's favour for this long.
 pub const MEMORY: Duration = Duration::from_secs(90);
+
+/// What a link has earned is a moving average over about this many segments.
+const EARNED_OVER: u16 = 16;
 
 /// The state of a link in one stream.
 #[derive(Clone, Copy, Default)]
@@ -49,9 +52,34 @@ pub(super) struct LinkState {
     /// How often it failed as a provider, and until when it is avoided for that.
     pub failures: u8,
     pub avoid_until: Time,
+    /// Its shards that came first and before their segment was decoded, each of which counts [`EARNED_OVER`] and fades.
+    useful: u16,
+    /// Until when it counts as a fellow root, or as the source of this root.
+    pub root_until: Time,
 }
 
 impl LinkState {
+    /// Why it is a partner in this stream, given what the draw says.
+    pub fn partnership(&self, drawn: Option<Partnership>, now: Time) -> Option<Partnership> {
+        let root = (now < self.root_until).then_some(Partnership::Root);
+        drawn.into_iter().chain(root).min()
+    }
+
+    /// It has sent a shard that was lacking.
+    pub fn earn(&mut self) {
+        self.useful = self.useful.saturating_add(EARNED_OVER);
+    }
+
+    /// A new segment begins.
+    pub fn fade(&mut self) {
+        self.useful -= self.useful.div_ceil(EARNED_OVER);
+    }
+
+    /// How many lacking shards of each segment it has sent lately.
+    pub fn earned(&self) -> u8 {
+        (self.useful / EARNED_OVER).div_ceil(EARNED_OVER) as u8
+    }
+
     /// Accepts the shards of these slots, beside those that may still be on their way.
     pub fn subscribe(&mut self, now: Time, slots: SlotSet) {
         if self.subscribed.1 + IN_FLIGHT <= now {

@@ -35,6 +35,7 @@ mod push;
 mod rate;
 mod receive;
 mod reception;
+mod relation;
 mod segment;
 mod source;
 mod state;
@@ -46,6 +47,7 @@ mod window;
 pub use crate::{cluster::order::REMEMBERED, network::view::WINDOW};
 pub(crate) use push::subscription::Appetite;
 pub use reception::Reception;
+pub use relation::Relation;
 pub(crate) use streams::Streams;
 
 use crate::{

@@ -3,6 +3,7 @@
 
 use super::{
     Stream, WINDOW,
+    link::LinkState,
     push::slot_now,
     segment::{Exchange, Segment, Taken},
 };
@@ -134,6 +135,7 @@ impl Stream {
         let listed = tree.is_some_and(|tree| segment.list(tree));
         segment.take_proven(shard, bytes, proof);
         self.state.link(from).gave = Some(context.now);
+        self.state.link(from).earn();
         if listed {
             self.on_list(context, number);
         }
@@ -343,6 +345,7 @@ impl Stream {
         if newest.is_none_or(|newest| number > newest) {
             self.state.newest = Some(number);
             self.state.parity = header.parity;
+            self.state.links.iter_mut().for_each(LinkState::fade);
             self.state.rate.note_segment(&header, context.now);
             self.push
                 .members

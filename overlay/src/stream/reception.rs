@@ -29,7 +29,8 @@ pub struct Reception {
     pub last_denied: Option<Duration>,
     /// At the source: the rate that its audience could carry, while some of it has to wait.
     pub fitting_bits_per_s: Option<u64>,
-
+    /// Whether a forest carries it, and not the coded push.
+    pub has_forest: bool,
     /// Whether it leaves out parts of the stream because shards queue up on their way here.
     pub is_downlink_short: bool,
     /// Whether it is the source, or connected with it.
@@ -47,6 +48,7 @@ impl Stream {
             is_downlink_short: self.state.downlink.is_short(now),
             source_connected: self.state.is_source(context)
                 || source.is_some_and(|link| context.links.connected(link)),
+            has_forest: self.forest.is_some(),
             ..Reception::default()
         };
         match &self.forest {

@@ -1,6 +1,6 @@
 //! All streams of a network, as one peer relays and receives them.
 
-use super::{Appetite, REMEMBERED, Reception, Sizes, Stream};
+use super::{Appetite, REMEMBERED, Reception, Relation, Sizes, Stream};
 use crate::{
     base::{
         digest::Claim,
@@ -217,6 +217,15 @@ impl Streams {
             .iter()
             .flat_map(|it| &it.forest)
             .flat_map(|it| it.contacts())
+    }
+
+    /// Whether any stream has a forest, live or not.
+    pub fn have_forest(&self) -> bool {
+        self.all.iter().any(|it| it.forest.is_some())
+    }
+
+    pub fn relation(&self, context: &PeerContext, link: LinkId) -> Relation {
+        Relation::of(&self.all, context, link)
     }
 
     /// Whether a peer takes shards of a forest and returns none.

@@ -1,6 +1,6 @@
 //! Attacks on how peers choose their parents.
 
-use super::{Behaviour, Place};
+use super::{Behaviour, Place, everywhere::Everywhere};
 use hamlet_consensus::wire;
 use hamlet_overlay::{
     base::{identity::PeerId, set::SlotSet},
@@ -30,6 +30,8 @@ pub enum Attack {
     Understate,
     /// They refer every peer to each other, and to nobody else.
     Eclipse,
+    /// They subscribe to a whole stream at everybody in the roster, and answer probes.
+    SubscribeEverywhere,
 }
 
 impl Attack {
@@ -38,6 +40,7 @@ impl Attack {
             Attack::Overstate => Box::<Overstate>::default(),
             Attack::Understate => Box::new(Understate),
             Attack::Eclipse => Box::<Eclipse>::default(),
+            Attack::SubscribeEverywhere => Box::<Everywhere>::default(),
         }
     }
 }

@@ -8,6 +8,7 @@ mod attack;
 mod claims;
 mod collusion;
 mod equivocate;
+mod everywhere;
 mod flood;
 mod giving;
 mod satiate;

@@ -62,6 +62,9 @@ pub(super) struct Audience {
 impl Audience {
     pub fn draw(settings: &Settings, options: &Options) -> Result<Audience, SettingsError> {
         check(settings)?;
+        if !options.wait.is_zero() {
+            return Err(Wrong::new("wait_s", NOT_MODELLED).into());
+        }
         options
             .packets
             .iter()
@@ -132,6 +135,8 @@ fn conduct(behavior: &AdversarySpec) -> Option<Conduct> {
     }
 }
 
+const NOT_MODELLED: &str = "the rivals' driver does not model this: leave it out";
+
 /// Checks that all protocols can share the world of these settings.
 ///
 /// # Errors
@@ -173,10 +178,7 @@ pub fn check(settings: &Settings) -> Result<(), SettingsError> {
         ("links.faults", !settings.links.faults.is_empty()),
     ];
     match unshared.into_iter().find(|(_, is_set)| *is_set) {
-        Some((field, _)) => refuse(
-            field,
-            "the rivals' driver does not model this: leave it out",
-        ),
+        Some((field, _)) => refuse(field, NOT_MODELLED),
         None => Ok(()),
     }
 }

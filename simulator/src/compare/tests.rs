@@ -215,7 +215,7 @@ fn packets_are_sent_again_and_cost_their_headers() {
         (Duration::from_secs(40), Loss::Random { share: 0.05 });
     let options = Options {
         packets: Some(Default::default()),
-        attack: None,
+        ..Options::default()
     };
     let [messages, packets] = [Options::default(), options]
         .map(|it| run_with::<Star<true>>(&settings, &it, &(), &mut |_| true).unwrap());
@@ -269,8 +269,8 @@ fn overstated_uplinks_buy_the_relays_of_rotor_and_silence_can_begin_later() {
         let measures = contenders()[4].variants[0].run_with(
             settings,
             &Options {
-                packets: None,
                 attack,
+                ..Options::default()
             },
             &mut |_| true,
         );

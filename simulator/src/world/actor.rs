@@ -1,5 +1,6 @@
 //! A peer in the world: the real state machine, what stands in front of it, and its next wake-up.
 
+use super::draw::Referee;
 use crate::{
     behaviour::{Behaviour, Collusion, Place},
     downlink::Downlink,
@@ -38,6 +39,7 @@ pub struct Agreeing {
     pub farewell: Option<u32>,
     /// The neighbourhood that it was last found to know.
     pub known: Option<Arc<Epoch>>,
+    referee: Referee,
 }
 
 impl Agreeing {
@@ -175,6 +177,11 @@ impl Actor {
     /// The peer behind it.
     pub fn peer(&self) -> &Peer {
         &self.peer
+    }
+
+    /// The same, with the referee of its draws if it has any.
+    pub(super) fn refereed(&mut self) -> (&Peer, Option<&mut Referee>) {
+        (&self.peer, self.agreeing.as_mut().map(|it| &mut it.referee))
     }
 
     /// How often the peer has started.

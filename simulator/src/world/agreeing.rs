@@ -72,6 +72,10 @@ impl Region {
         if truth.byzantine[peer] || actor.is_away() {
             return;
         }
+        if truth.network.owner().is_some() {
+            self.check_draw(truth, peer);
+        }
+        let actor = self.actor(peer);
         let newest = actor.view().newest();
         let known = actor.agreeing.as_ref().and_then(|one| one.known.as_ref());
         if known.is_some_and(|known| Arc::ptr_eq(known, newest)) {

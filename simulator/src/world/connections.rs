@@ -269,6 +269,9 @@ impl Region {
             class: message.class,
         };
         self.check(truth, peer, came);
+        if truth.network.owner().is_some() && !truth.byzantine[peer] {
+            self.count_shard(truth, peer, from, &message);
+        }
         let region = message.region;
         let mut frame = match Arc::try_unwrap(message) {
             Ok(message) => message.frame,

@@ -22,7 +22,6 @@ use crate::{
     ledger::Ledger,
     links::{Lines, LinkSettings},
     machines, moves,
-    packets::Packets,
     presence::{self, Crowd},
     random::{Purpose, Randomness},
     settings::{Adversaries, Settings, SettingsError},
@@ -108,7 +107,7 @@ impl World {
             .step_by(each)
             .map(|first| {
                 let factory = PeerFactory::new(&settings, &keys, &sources);
-                region(&settings, packets, factory, &lines, &seats, (first, peers))
+                region(&settings, options, factory, &lines, &seats, (first, peers))
             })
             .collect();
         let mut actors = Vec::with_capacity(peers);
@@ -243,7 +242,7 @@ impl World {
 /// The region whose first seat this is, without its peers.
 fn region(
     settings: &Arc<Settings>,
-    packets: Option<&Packets>,
+    options: &Options,
     factory: PeerFactory,
     lines: &Arc<Lines>,
     seats: &Arc<Vec<u32>>,
@@ -251,7 +250,8 @@ fn region(
 ) -> Region {
     Region {
         settings: settings.clone(),
-        packets: packets.cloned(),
+        packets: options.packets.clone(),
+        wait: options.wait,
         seats: seats.clone(),
         first,
         actors: Vec::new(),

@@ -5,6 +5,7 @@ mod actor;
 mod agreeing;
 mod census;
 mod connections;
+mod draw;
 mod founding;
 mod giving;
 mod learning;
@@ -340,6 +341,15 @@ impl World {
             demand += presence * streams as f64 * self.settings.bits_per_s as f64;
         }
         (supply, demand)
+    }
+
+    /// Of the shards that honest members have received, the share that came from a verified partner; `None` without an owner.
+    pub fn drawn_shards_ratio(&self) -> Option<f64> {
+        let ledgers = self.regions.iter().map(|it| &it.ledger);
+        let (all, drawn) = ledgers.fold((0, 0), |sum, it| {
+            (sum.0 + it.shards, sum.1 + it.drawn_shards)
+        });
+        (all > 0).then(|| drawn as f64 / all as f64)
     }
 
     /// The figures of the run so far.

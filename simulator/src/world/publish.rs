@@ -27,10 +27,10 @@ impl Region {
         let Some(stream) = truth.stream_of(source) else {
             return;
         };
-        if self.actor(source).is_away() {
+        let since_first = self.now.since(self.settings.first_cut(stream.into()));
+        if self.actor(source).is_away() || since_first < self.wait {
             return;
         }
-        let since_first = self.now.since(self.settings.first_cut(stream.into()));
         let at_once = match stream {
             0 => self.settings.source.at_once(since_first),
             _ => 1,

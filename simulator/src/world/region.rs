@@ -79,6 +79,8 @@ impl Publishing {
 pub(super) struct Region {
     pub settings: Arc<Settings>,
     pub packets: Option<Packets>,
+    /// How long the sources cut nothing.
+    pub wait: Duration,
     /// Where peers sit in memory: per peer, its seat among all. Fellow members sit side by side, since what one
     /// of them touches the next one touches too, and most messages stay within a region.
     pub seats: Arc<Vec<u32>>,

@@ -1,5 +1,6 @@
 //! Whole worlds, small enough for every test run.
 
+mod draw;
 mod dynamic;
 mod health;
 mod sources;

@@ -48,6 +48,8 @@ pub enum Mutant {
     UnlimitedTerms,
     /// A term may last for ten minutes, however short the one before was.
     LongTerms,
+    /// Every peer counts as a drawn partner. Only a world with a forest notices that.
+    UnverifiedDraw,
 }
 
 #[cfg(feature = "test-kit")]
@@ -55,7 +57,7 @@ thread_local!(static BROKEN: std::cell::Cell<Option<Mutant>> = const { std::cell
 
 #[cfg(feature = "test-kit")]
 impl Mutant {
-    /// All of them.
+    /// All that the schedules of terms have to notice.
     pub const ALL: &[Mutant] = &[
         Mutant::UnsignedRoster,
         Mutant::UncheckedMembers,

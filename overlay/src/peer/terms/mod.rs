@@ -3,8 +3,8 @@
 //! - **term start**: a roster of a greater term arrives → store it, stop voting in the old cluster, and begin in the new
 //!   one. Connect to the new cluster members and neighbours at once, but relay as before until the segments that the
 //!   roster names. Old links stay for as long as those of any replaced epoch.
-//! - **quiet start**: a term of several clusters is under 30 s old (75 s in a forest), and the owner is up → nobody asks for a walk, and
-//!   members prepare no epoch. Under heavy churn the next term comes first, and that work would be lost.
+//! - **quiet start**: a term of several clusters is under 30 s old, and the owner is up → members prepare no beacon, and nobody asks for a
+//!   walk (for 75 s in a forest). Under heavy churn the next term comes first, and that work would be lost.
 //! - **term fencing**: a linked peer is in another term → ignore what it says about clusters.
 //!
 //! | module | question |
@@ -40,7 +40,7 @@ const LEAD: Duration = Duration::from_secs(5);
 const TELL_AHEAD: u64 = 4;
 /// The quiet start of a term.
 const QUIET: Duration = Duration::from_secs(30);
-/// The same while forests carry the streams, and terms are longer.
+/// The same for walks while forests carry the streams: guests relay there, and a walk ends the term.
 const QUIET_IN_FOREST: Duration = Duration::from_secs(75);
 /// A peer's own address record counts as newer than the roster if it came after this long before that.
 const ROLL_AND_SPREAD: Duration = Duration::from_secs(10);
@@ -123,19 +123,19 @@ impl Peer {
         }
     }
 
-    /// When the quiet start of the term ends.
-    pub(super) fn quiet_until(&self) -> Time {
+    /// When the quiet start of the term ends: for the beacon, and for all else.
+    pub(super) fn quiet_until(&self) -> (Time, Time) {
         let network = &self.context.view.founding;
-        let quiet = if self.streams.use_forests(&self.context) {
-            QUIET_IN_FOREST
-        } else {
-            QUIET
-        };
-        match network.roster() {
+        let end = |quiet| match network.roster() {
             _ if network.clusters().len() == 1 || network.owner().is_none() => Time::ZERO,
             Some(_) => self.owner_up_until().min(self.terms.since + quiet),
             None => self.terms.since + ROLL_AND_SPREAD,
-        }
+        };
+        let has_forest = self.streams.use_forests(&self.context);
+        (
+            end(QUIET),
+            end(if has_forest { QUIET_IN_FOREST } else { QUIET }),
+        )
     }
 
     /// When the streams switch to the present term at the latest, if they have not yet.

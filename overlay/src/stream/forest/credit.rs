@@ -1,7 +1,7 @@
 //! Credit: a child gets shards for as long as it shows that it gives some too.
 //!
-//! * **probe**: a child is new, has failed as a parent, or has got [`CREDIT`] shards since it last sent one → it is asked to return a
-//!   shard. A new child gets only [`LOAN`] shards before it answers.
+//! * **probe**: a child is new, has failed as a parent, adds many slots at once, or has got [`CREDIT`] shards since it last sent one →
+//!   it is asked to return a shard. A new child gets only [`LOAN`] shards before it answers.
 //! * **refusal**: a new child leaves one probe unanswered, or another one two → it gets only one shard every [`RETRY`], and a probe.
 
 use super::Shared;
@@ -34,6 +34,11 @@ pub(super) struct Credit {
 impl Credit {
     pub fn is_refused(&self, now: Time) -> bool {
         now < self.retry_at
+    }
+
+    /// It is probed with its next shard.
+    pub fn call_in(&mut self) {
+        self.owed = self.owed.max(CREDIT);
     }
 
     /// Whether it may get a shard now.

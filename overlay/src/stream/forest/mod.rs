@@ -2,7 +2,7 @@
 //!
 //! In the coded push every member relays equally much. Here each slot has a tree of subscriptions instead, in which a peer
 //! has as many children as its uplink carries. The source sends each shard once, to the root of its slot's tree. Every shard
-//! travels with its proof.
+//! travels with its proof. Parents and children are [partners](crate::network::draw), but for a bounded allowance.
 //!
 //! | module | question |
 //! | --- | --- |
@@ -47,6 +47,9 @@ use source::Roots;
 const REVIEW_EVERY: Duration = Duration::from_millis(125);
 const IDLE_REVIEW: Duration = Duration::from_secs(1);
 
+/// A root that was replaced stays a partner of the others for this long.
+const FORMER_ROOT: Duration = Duration::from_secs(8);
+
 /// A peer's part in the forest of one stream.
 #[derive(Default)]
 pub(super) struct Forest {
@@ -69,6 +72,11 @@ impl Forest {
     pub fn review(&mut self, shared: &mut Shared) -> Time {
         let now = shared.now();
         if self.review_at <= now {
+            for peer in self.roots.peers().chain(self.root.contacts()) {
+                if let Some(link) = shared.context.links.find(peer) {
+                    shared.links[link].root_until = now + FORMER_ROOT;
+                }
+            }
             self.receiver.review(shared, &self.root);
             self.provider
                 .review(shared, self.root.slots, self.roots.len());
@@ -111,6 +119,17 @@ impl Forest {
         self.roots.peers().chain(self.root.contacts())
     }
 
+    /// How many shards of each segment come over a link, and how many go, without a request.
+    pub fn shards_with(&self, link: LinkId, peer: PeerId) -> (usize, usize) {
+        let subscribed = self.receiver.grants().find(|it| it.0 == link);
+        let come = subscribed.map_or(0, |it| it.1.len()) + self.root.slots_from(peer).len();
+        let rooted = self.roots.peers().filter(|it| *it == peer).count();
+        (
+            come.into(),
+            usize::from(self.provider.granted_to(link)) + rooted,
+        )
+    }
+
     /// The slots whose shards come without a request.
     pub fn supply(&self) -> SlotSet {
         self.receiver.granted().union(self.root.slots)
@@ -120,10 +139,10 @@ impl Forest {
         match self.receiver.offers(now).count() {
             0 if starves => Appetite::Dark,
             _ if starves => Appetite::Starving,
-            offers if offers < receiver::PARENTS / 2 || self.receiver.is_short(now) => {
+            offers if offers < self.receiver.wanted_parents / 2 || self.receiver.is_short(now) => {
                 Appetite::Short
             }
-            offers if offers < receiver::PARENTS * 3 / 4 => Appetite::Curious,
+            offers if offers < self.receiver.wanted_parents * 3 / 4 => Appetite::Curious,
             _ => Appetite::None,
         }
     }

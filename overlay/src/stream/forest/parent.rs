@@ -133,12 +133,13 @@ impl Parent {
     }
 
     /// Tells it the subscription, if that has changed or has to be renewed.
-    pub fn tell(&mut self, shared: &mut Shared, link: LinkId, has_few: bool) {
+    pub fn tell(&mut self, shared: &mut Shared, link: LinkId) {
         let (now, slots) = (shared.now(), self.slots());
         let (before, at) = self.told.unwrap_or_default();
-        let sole = has_few || slots.len() > shared.share();
+        // Older parents grant more than their share only to those that say this.
+        let sole = slots.len() > shared.share();
         let has_changed = self.told.is_none()
-            || (before.slots, before.sole) != (slots, sole)
+            || before.slots != slots
             || !self.has_answered && at + ANSWER <= now;
         if !has_changed
             && now

@@ -53,6 +53,15 @@ impl Root {
         self.all.iter().copied().chain(self.source)
     }
 
+    /// The slots whose shards a peer sends it as the source.
+    pub(super) fn slots_from(&self, peer: PeerId) -> SlotSet {
+        if self.source == Some(peer) {
+            self.slots
+        } else {
+            SlotSet::EMPTY
+        }
+    }
+
     /// During a `shortage`, that says whether this peer waits.
     pub(super) fn report(
         &mut self,

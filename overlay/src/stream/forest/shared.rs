@@ -8,7 +8,10 @@ use crate::{
     },
     io::Class,
     message::{Message, Notice, SPEED_TESTS, SUBSCRIPTIONS},
-    network::view::{SegmentNumber, StreamNumber},
+    network::{
+        draw::Partnership,
+        view::{SegmentNumber, StreamNumber},
+    },
     stream::{link::LinkState, rate::Rate, window::Window},
 };
 use bytes::Bytes;
@@ -45,6 +48,11 @@ impl Shared<'_> {
 
     pub fn leads_to_source(&self, link: LinkId) -> bool {
         self.context.links.peer(link) == self.source
+    }
+
+    /// Why a link leads to a partner, if it does.
+    pub fn partnership(&self, link: LinkId) -> Option<Partnership> {
+        self.links[link].partnership(self.context.partners.of(link), self.now())
     }
 
     /// Whether a link has sent a shard lately.

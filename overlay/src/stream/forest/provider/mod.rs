@@ -1,9 +1,7 @@
-//! A parent's side: it offers what it gets, and serves its children within its [capacity](super::capacity).
-//!
-//! * **grants**: children get what they ask for. Beyond the capacity, slots are taken first from those that do not give, then
-//!   from whoever has the most, and a root's own slots last. Children that find few offers go before others, within two thirds of
-//!   the capacity.
+//! A parent's side: it offers what it gets, and serves its children within its [capacity](super::capacity), as its
+//! [`grants`] allow.
 
+mod grants;
 mod offers;
 mod sending;
 
@@ -43,6 +41,8 @@ pub(in crate::stream) struct Provider {
     /// Earlier segments came by the coded push, and say nothing about later ones.
     since: Time,
     denied_at: Option<Time>,
+    /// What all children that are no partners may request together.
+    requests: Option<Bucket>,
 }
 
 struct Child {
@@ -80,15 +80,10 @@ impl Provider {
             .sum()
     }
 
-    /// How many slots those have that say that they reach few others.
-    fn granted_to_sole(&self) -> usize {
-        let sole = self.children.values().filter(|it| it.granted.sole);
-        sole.map(|it| usize::from(it.granted.slots.len())).sum()
-    }
-
-    /// Up to this many they go before others.
-    fn most_for_sole(&self) -> usize {
-        (self.capacity.shards * 2).div_ceil(3)
+    pub(super) fn granted_to(&self, link: LinkId) -> u8 {
+        self.children
+            .get(&link)
+            .map_or(0, |it| it.granted.slots.len())
     }
 
     pub(super) fn describe(&self, now: Time, reception: &mut Reception) {
@@ -118,7 +113,7 @@ impl Provider {
         if !is_new && child.granted == wanted {
             return Ok(());
         }
-        child.granted.sole = wanted.sole;
+
         let most = child.most(shared, link);
         let kept = wanted.slots.intersection(child.granted.slots);
         let added = wanted
@@ -137,6 +132,9 @@ impl Provider {
         if !added.is_empty() {
             child.added = (added, next);
         }
+        if added.len() > shared.share() / 2 && shared.gives(link) {
+            child.credit.call_in();
+        }
         let mut changed = self.shed(shared, Some(link));
         changed.push(link);
         self.send_offers(shared, changed);
@@ -151,13 +149,23 @@ impl Provider {
         Ok(())
     }
 
-    /// The child at a link. If there are too many, the oldest that gets nothing has to go.
+    /// The child at a link. If there are too many, the oldest that gets nothing has to go, but no partner for another peer.
     fn admit(&mut self, shared: &Shared, link: LinkId) -> Option<&mut Child> {
         if self.children.len() >= MAX_CHILDREN && !self.children.contains_key(&link) {
-            let idle = self.children.iter().filter(|(_, it)| {
-                it.granted.slots.is_empty() || it.credit.is_refused(shared.now())
+            let is_partner = |link| shared.partnership(link).is_some();
+            let others = self.children.iter().filter(|&(&other, it)| {
+                it.credit.is_refused(shared.now())
+                    || is_partner(link) && !is_partner(other)
+                    || is_partner(other) == is_partner(link) && it.granted.slots.is_empty()
             });
-            let (&goes, _) = idle.min_by_key(|(link, it)| (shared.gives(**link), it.since))?;
+            let (&goes, _) = others.min_by_key(|&(&link, it)| {
+                (
+                    it.granted.slots.len(),
+                    is_partner(link),
+                    shared.gives(link),
+                    it.since,
+                )
+            })?;
             self.children.remove(&goes);
         }
         Some(self.children.entry(link).or_insert_with(|| Child {
@@ -169,53 +177,6 @@ impl Provider {
             requests: Bucket::new(REQUESTS_PER_S, shared.k.into()),
             credit: Credit::default(),
         }))
-    }
-
-    /// Takes slots away until the others fit. Returns the children that lost any.
-    fn shed(&mut self, shared: &Shared, asker: Option<LinkId>) -> Vec<LinkId> {
-        let (own, mut cut) = (self.own, Vec::new());
-        for _ in self.capacity.shards..self.granted() {
-            let favours_sole = self.granted_to_sole() <= self.most_for_sole();
-            let served = self
-                .children
-                .iter_mut()
-                .filter(|(_, it)| !it.granted.slots.is_empty());
-            let Some((&link, child)) = served.max_by_key(|(link, it)| {
-                let others = it.granted.slots.without(own).len();
-                // A newcomer needs a shard before it can show that it gives.
-                let takes = (shared.links[**link].delivered.is_none() || shared.avoids(**link))
-                    && it.granted.slots.len() > 1
-                    || shared.links[**link].is_suspect(shared.now());
-                (
-                    takes,
-                    !(favours_sole
-                        && it.granted.sole
-                        && others <= shared.share()
-                        && shared.links[**link].recent_failures(shared.now()) < 2),
-                    others,
-                    Some(**link) == asker,
-                    it.added.1,
-                )
-            }) else {
-                break;
-            };
-            let slots = &mut child.granted.slots;
-            if let Some(slot) = slots
-                .iter()
-                .max_by_key(|it| (!own.contains(*it), child.added.0.contains(*it)))
-            {
-                slots.remove(slot);
-            }
-            if child.granted.sole
-                && shared.gives(link)
-                && shared.context.upload.ceiling().is_some()
-                && child.since + LEASE < shared.now()
-            {
-                self.denied_at = Some(shared.now());
-            }
-            cut.push(link);
-        }
-        cut
     }
 
     pub(super) fn review(&mut self, shared: &mut Shared, own: SlotSet, roots: usize) {
@@ -252,20 +213,6 @@ impl Provider {
 }
 
 impl Child {
-    /// The most slots that it may have.
-    fn most(&self, shared: &Shared, link: LinkId) -> u8 {
-        let (now, state) = (shared.now(), &shared.links[link]);
-        match self.granted.sole {
-            _ if self.credit.is_refused(now) => 0,
-            _ if state.is_suspect(now) => 1,
-            _ if state.delivered.is_none() && !shared.context.links.only_watches(link) => {
-                shared.share().div_ceil(2)
-            }
-            true => shared.k,
-            false => shared.share(),
-        }
-    }
-
     fn slots_in(&self, number: SegmentNumber) -> SlotSet {
         match number < self.added.1 {
             true => self.granted.slots.without(self.added.0),

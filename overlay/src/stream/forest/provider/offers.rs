@@ -1,6 +1,9 @@
 //! Offers: once a second a parent tells its children when it had each shard, plus the time that shards wait in its uplink.
 
-use super::{Provider, STALE, Shared};
+use super::{
+    Provider, STALE, Shared,
+    grants::{allowance, entitlement, is_cut_off},
+};
 use crate::{
     base::time::{Duration, Time},
     context::links::LinkId,
@@ -72,7 +75,7 @@ impl Provider {
         to.dedup();
         let (now, granted, upload) = (shared.now(), self.granted(), &shared.context.upload);
         let free = self.capacity.shards.saturating_sub(granted);
-        let for_sole = self.most_for_sole().saturating_sub(self.granted_to_sole());
+        let allowed = self.allowed(shared);
         let most = self
             .children
             .values()
@@ -91,13 +94,14 @@ impl Provider {
             .into_iter()
             .filter_map(|it| Some((it, self.children.get(&it)?)))
         {
-            let Subscription {
-                serial,
-                slots,
-                sole,
-                ..
-            } = child.granted;
-            let free = if sole { free.max(for_sole) } else { free };
+            let Subscription { serial, slots, .. } = child.granted;
+            let left = usize::from(entitlement(shared, link).saturating_sub(slots.len()));
+            let free = match (is_cut_off(shared, link), left) {
+                (true, _) => free.max(left.min(self.capacity.shards)),
+                (false, 0) => free.min(allowance(shared).saturating_sub(allowed)),
+                // A partner may take what others have from the allowance.
+                (false, _) => free + allowed,
+            };
             let mut offer = ShardOffer {
                 stream: shared.stream,
                 serial,
@@ -110,7 +114,8 @@ impl Provider {
                 .filter(|_| self.has_offer(now) && !child.credit.is_refused(shared.now()))
             {
                 // A full root offers only its own slots, for which others have to make room.
-                let is_reserved = free == 0 && most > 0 && !self.own.without(slots).is_empty();
+                let is_reserved =
+                    free == 0 && most > 0 && left > 0 && !self.own.without(slots).is_empty();
                 let theirs = shared.links[link].subscribed.0;
                 let early = timing.early.iter().filter(|(slot, _)| {
                     self.own.contains(*slot) || !is_reserved && !theirs.contains(*slot)

@@ -1,8 +1,11 @@
 //! Sending: subscribed shards, requested ones, and those that a parent wants returned.
 
-use super::{Provider, STALE, Shared};
+use super::{
+    Provider, REQUESTS_PER_S, STALE, Shared,
+    grants::{entitlement, is_cut_off},
+};
 use crate::{
-    base::{set::ShardSet, time::Duration},
+    base::{bucket::Bucket, set::ShardSet, time::Duration},
     context::links::LinkId,
     io::Class,
     message::{EXTENSIONS, Message},
@@ -17,6 +20,7 @@ const LONGEST_WAIT: Duration = Duration::from_millis(600);
 
 impl Provider {
     /// Takes up to `count` shards from what a link may request. Returns how many it may get.
+    /// A child that has all the slots to which it is entitled gets one in a second.
     pub fn allow(&mut self, shared: &Shared, link: LinkId, count: u8) -> u8 {
         let Some(child) = self
             .children
@@ -25,8 +29,17 @@ impl Provider {
         else {
             return 0;
         };
+        let (now, k) = (shared.now(), u64::from(shared.k));
+        let has_all = child.granted.slots.len() >= entitlement(shared, link).max(shared.share());
+        let cost = if has_all && !is_cut_off(shared, link) {
+            REQUESTS_PER_S
+        } else {
+            1
+        };
+        let is_entitled = entitlement(shared, link) > 0;
+        let others = self.requests.get_or_insert_with(|| Bucket::new(k, 4 * k));
         (0..count)
-            .take_while(|_| child.requests.take(1, shared.now()))
+            .take_while(|_| child.requests.take(cost, now) && (is_entitled || others.take(1, now)))
             .count() as u8
     }
 

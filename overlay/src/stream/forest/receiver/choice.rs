@@ -1,7 +1,7 @@
 //! Which slots a receiver takes from which parent.
 //!
 //! * **choice**: it takes the earliest offers until it has `k` slots and a reserve, and at most a quarter of them from one parent
-//!   while it has a choice. Parents that have delivered go first, and the source last.
+//!   while it has a choice. Partners that have delivered go first, and the source last.
 //! * **improvement**: an offer is clearly earlier than its latest slot → it subscribes there too, and gives up whichever proves
 //!   to be later. What it keeps cannot depend on what it gives up, so no loop starves it.
 
@@ -9,15 +9,30 @@ use super::{KNOWN, LATE, Receiver, Shared};
 use crate::{
     base::{set::SlotSet, time::Duration},
     context::links::LinkId,
+    network::draw::Partnership,
 };
 
 /// An offer counts as this many milliseconds later while its parent has not delivered.
 pub(in super::super) const UNPROVEN: i32 = 150;
 /// An offer counts as this much later for each recent failure of its parent.
-const PER_FAILURE: i32 = 40;
+const PER_FAILURE: i32 = 150;
+/// A parent that is no partner counts as this much later. One of the last term gets there by that much a second.
+const UNDRAWN: i32 = 120;
+const PER_SECOND: i32 = 5;
 /// An offer is tried if it is this much and a quarter earlier; that many at once while feeds are late.
 const EARLIER: i32 = 50;
 const MAX_TRIALS: usize = 6;
+
+/// How many milliseconds later a parent counts because it is no partner of this term.
+pub(super) fn handicap(shared: &Shared, link: LinkId) -> i32 {
+    let age = shared.now().since(shared.context.partners.since);
+    match shared.partnership(link) {
+        _ if shared.leads_to_source(link) => 0,
+        None => UNDRAWN,
+        Some(Partnership::LastTerm) => UNDRAWN.min(age.as_secs() as i32 * PER_SECOND),
+        Some(_) => 0,
+    }
+}
 
 impl Receiver {
     /// Gives up the latest of the known feeds, if they are more than it needs.
@@ -51,10 +66,11 @@ impl Receiver {
                 }
                 false => unproven,
             };
+            let handicap = handicap(shared, link);
             choices.extend(
                 offer
                     .slots(slots)
-                    .map(|(delay, slot)| (delay + more, link, slot)),
+                    .map(|(delay, slot)| (delay + more + handicap, link, slot)),
             );
         }
         // Peers take different ones of equal slots, so that together they have them all.
@@ -72,7 +88,7 @@ impl Receiver {
                 self.choices(shared, open.without(taken), UNPROVEN),
                 self.is_short(now),
             );
-            let has_few = self.has_few_offers;
+            let has_few = self.has_few_offers(now);
             let has_choice = self.offers(now).count() > 1;
             let share = shared.share();
             // What parents have to spare, and last what they may take from children that have more.
@@ -103,7 +119,7 @@ impl Receiver {
                             .into()
                         && !is_last_resort;
                     if may && taken.len() < wanted && taken.insert(slot) {
-                        parent.add(now, slot, delay.min(LATE));
+                        parent.add(now, slot, (delay - handicap(shared, link)).min(LATE));
                     }
                 }
             }
@@ -146,7 +162,7 @@ impl Receiver {
                 && place * 2 >= feeds.len()
                 && !parent.slots().contains(slot)
             {
-                parent.add(now, slot, delay);
+                parent.add(now, slot, delay - handicap(shared, link));
                 taken.insert(slot);
                 feeds.remove(place);
                 room -= 1;

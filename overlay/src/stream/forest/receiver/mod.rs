@@ -1,12 +1,14 @@
 //! A child's side: it subscribes to the slots that come first.
 //!
-//! * **parents**: it wants offers from [`PARENTS`] connected peers, and now and then replaces one that is of no use.
+
 //! * **failure**: a parent sends nothing while others do → it is avoided for a time that doubles with each failure.
 
+mod candidates;
 mod choice;
 mod waiting;
 
 pub(super) use choice::UNPROVEN;
+use choice::handicap;
 
 use super::{
     Root, Shared,
@@ -18,38 +20,37 @@ use crate::{
         time::{Duration, Time},
     },
     context::links::LinkId,
-    message::{EXTENSIONS, Notice, ShardOffer},
+    message::{Notice, ShardOffer},
     network::view::SegmentNumber,
     stream::Reception,
 };
 use std::collections::BTreeMap;
 
-pub(super) const PARENTS: usize = 20;
-/// A peer without a player only wants to hear whether the stream is live.
-const IDLE_PARENTS: usize = 5;
+/// From how many peers it wants offers.
+const PARENTS: usize = 20;
+
 /// A shard that has not come this long after its segment began is missing.
 const DEADLINE: Duration = Duration::from_millis(1_000);
-/// A parent that has no slot is kept for this long, and one that offers nothing for that long.
+/// A parent that has no slot is kept for this long.
 const UNUSED: Duration = Duration::from_secs(8);
-const USELESS: Duration = Duration::from_millis(1_500);
 /// With this delay a slot is so late that a repair would hardly be in time.
 const LATE: i32 = 600;
 /// A parent fails that sends nothing of this many of eight segments.
-const MISSES: u32 = 3;
+const MISSES: u32 = 2;
 /// A feed is known after this many segments.
 const KNOWN: u8 = 2;
 
 #[derive(Default)]
 pub(in crate::stream) struct Receiver {
     parents: BTreeMap<LinkId, Parent>,
+    /// [`PARENTS`], or fewer if it has fewer partners and these suffice.
+    pub(super) wanted_parents: usize,
     /// Since when it has found too few slots.
     short_since: Option<Time>,
     /// The first segment by which parents have not been judged.
     unjudged: SegmentNumber,
     has_large_reserve: bool,
-    /// Whether it reaches few peers, as behind symmetric NAT, or these have little to spare.
-    has_few_offers: bool,
-    scarce_until: Time,
+
     replace_at: Time,
     improve_at: Time,
     join_at: Time,
@@ -132,17 +133,16 @@ impl Receiver {
             self.parents
                 .values_mut()
                 .for_each(|it| it.keep(SlotSet::EMPTY));
-            (self.short_since, self.has_few_offers, self.admission) = Default::default();
+            (self.short_since, self.admission) = Default::default();
         }
         for (&link, parent) in &mut self.parents {
-            parent.tell(shared, link, self.has_few_offers);
+            parent.tell(shared, link);
         }
         self.choose_parents(shared, root);
         self.ask_for_digests(shared);
     }
 
     fn choose_feeds(&mut self, shared: &mut Shared, root: &Root) {
-        self.note_scarcity(shared.now());
         self.measure(shared);
         self.drop_silent(shared);
         let wanted = (shared.k + self.reserve(shared)).min(shared.n);
@@ -155,14 +155,9 @@ impl Receiver {
         self.improve(shared, open, wanted);
     }
 
-    fn note_scarcity(&mut self, now: Time) {
-        let offers = self.offers(now).count();
-        let are_few = (1..PARENTS - if self.has_few_offers { 1 } else { 4 }).contains(&offers);
-        let is_scarce = are_few || self.spare(now) < offers;
-        if is_scarce && (self.has_few_offers || self.short_since.is_some()) {
-            self.scarce_until = now + UNUSED;
-        }
-        self.has_few_offers = now < self.scarce_until;
+    /// Whether it reaches few peers, as behind symmetric NAT.
+    fn has_few_offers(&self, now: Time) -> bool {
+        self.offers(now).count() < PARENTS / 2
     }
 
     /// All feeds with their parents and slots, the earliest first. The source's upload is left to those who have no choice.
@@ -171,7 +166,7 @@ impl Receiver {
             let more = if shared.leads_to_source(link) {
                 2 * LATE
             } else {
-                0
+                handicap(shared, link)
             };
             parent.feeds.iter().map(move |(&slot, it)| {
                 (
@@ -189,13 +184,21 @@ impl Receiver {
         all
     }
 
-    /// How many slots it wants beyond `k`: fewer while there is time for repairs.
+    /// How many slots it wants beyond `k`: fewer while there is time for repairs, and most while several parents fail at once.
     fn reserve(&mut self, shared: &Shared) -> u8 {
         let feeds = self.feeds(shared);
-        let median = feeds.get(feeds.len() / 2).map_or(LATE, |it| it.0.delay);
+        let median = feeds.get(feeds.len() / 2);
+        let median = median.map_or(LATE, |it| it.0.delay - handicap(shared, it.1));
         self.has_large_reserve = median > LATE / if self.has_large_reserve { 6 } else { 4 };
+        let now = shared.now();
+        let failed = self
+            .parents
+            .keys()
+            .filter(|it| now < shared.links[**it].avoid_until && shared.gives(**it))
+            .count();
         match shared.is_downlink_short {
             true => 0,
+            false if failed >= 2 && self.spare(now) > 2 * usize::from(shared.k) => shared.share(),
             false => shared
                 .k
                 .div_ceil(if self.has_large_reserve { 8 } else { 16 }),
@@ -256,6 +259,7 @@ impl Receiver {
         let (now, interval) = (shared.now(), shared.rate.interval());
         let is_cut_off = shared.rate.last().is_none_or(|at| at + DEADLINE <= now)
             && self.offers(now).any(|it| it.1.is_ahead);
+        let has_few_offers = self.has_few_offers(now);
         for (&link, parent) in &mut self.parents {
             let Some(since) = parent.feeds.values().map(|it| it.since).min() else {
                 continue;
@@ -286,7 +290,7 @@ impl Receiver {
             {
                 parent.keep(SlotSet::EMPTY);
                 let weight = match state.gives(now) {
-                    true if self.has_few_offers || is_cut_off => 1,
+                    true if has_few_offers || is_cut_off => 1,
                     true => 2,
                     false => 3,
                 };
@@ -302,75 +306,6 @@ impl Receiver {
                     .map(|it| *it.0)
                     .collect(),
             );
-        }
-    }
-
-    /// Wants offers from further peers while there is room, and in place of useless ones.
-    fn choose_parents(&mut self, shared: &mut Shared, root: &Root) {
-        let (now, links) = (shared.now(), &shared.context.links);
-        let least = if shared.receives {
-            PARENTS
-        } else {
-            IDLE_PARENTS
-        };
-        if now < self.replace_at && self.parents.len() >= least {
-            return;
-        }
-        self.replace_at = now + USELESS / 3;
-        let is_short = self.is_short(now);
-        let is_fixed = |link: LinkId| match shared.leads_to_source(link) {
-            true => is_short || self.parents.len() < least / 3 || !root.slots.is_empty(),
-            false => root.all.contains(&links.peer(link)),
-        };
-        let others = (0..links.len()).filter(|it| {
-            shared.is_usable(*it) && !links.only_watches(*it) && !self.has_parent(*it)
-        });
-        let (mut chosen, mut others): (Vec<_>, Vec<_>) = others.partition(|it| is_fixed(*it));
-        others.retain(|it| {
-            links.understands(*it, EXTENSIONS)
-                && !shared.leads_to_source(*it)
-                && shared.links[*it].avoid_until <= now
-        });
-        others.sort_unstable_by_key(|&it| {
-            let state = &shared.links[it];
-            (
-                state.has_failed_probes,
-                state.tried,
-                !state.gives(now),
-                links.peer(it).0[0] ^ shared.context.me.0[0],
-                it,
-            )
-        });
-        let goes_on = shared.is_live() || self.offers(now).next().is_some();
-        let is_useless = |(link, parent): &(&LinkId, &Parent)| {
-            let offers = parent
-                .offer(now)
-                .is_some_and(|it| it.spare > 0 || !is_short)
-                && !shared.avoids(**link);
-            parent.feeds.is_empty()
-                && !is_fixed(**link)
-                && parent.used + if offers || !goes_on { UNUSED } else { USELESS } <= now
-        };
-        let most = least + root.all.len() / 2;
-        let useless = self
-            .parents
-            .iter()
-            .filter(is_useless)
-            .map(|(link, _)| *link);
-        let spare = (self.parents.len() + others.len()).saturating_sub(most);
-        for link in useless
-            .take(spare.min(if is_short { 4 } else { 1 }))
-            .collect::<Vec<_>>()
-        {
-            self.parents.remove(&link);
-        }
-        others.truncate(most.saturating_sub(self.parents.len() + chosen.len()));
-        chosen.extend(others);
-        for link in chosen {
-            shared.links[link].tried = Some(now);
-            let parent = self.parents.entry(link).or_default();
-            parent.used = now;
-            parent.tell(shared, link, self.has_few_offers);
         }
     }
 

@@ -68,7 +68,6 @@ impl Receiver {
             _ if !starves => Admission::Plays,
             Admission::Plays => Admission::Starves { since: now },
             Admission::Starves { since } if since + timeout <= now && self.finds_no_spare(now) => {
-                (self.scarce_until, self.has_few_offers) = (now, false);
                 let retry_at = now + jitter(RETRY);
                 Admission::Waits { look_at, retry_at }
             }

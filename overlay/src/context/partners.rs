@@ -1,0 +1,63 @@
+//! Which links lead to [partners](crate::network::draw).
+
+use crate::{
+    base::{identity::PeerId, time::Time},
+    context::links::{LinkId, Links},
+    network::{
+        draw::{Draw, Partnership},
+        roster::Mutant,
+        view::{Epoch, View},
+    },
+};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// Empty in a network without an owner, which has no forests.
+#[derive(Default)]
+pub(crate) struct Partners {
+    draw: Option<Draw>,
+    /// The epochs from which it was made.
+    epochs: Vec<Arc<Epoch>>,
+    last_term: Option<Draw>,
+    /// When the term of `draw` began here.
+    pub since: Time,
+    by_link: Vec<Option<Partnership>>,
+    /// The links whose peers NAT cuts off, and until when that holds.
+    pub cut_off: BTreeMap<LinkId, Time>,
+}
+
+impl Partners {
+    /// Verifies the links that are `new`, and all others if the view has changed.
+    pub fn follow(&mut self, view: &View, me: PeerId, now: Time, links: &Links, new: &[LinkId]) {
+        if view.founding.owner().is_none() {
+            return;
+        }
+        self.by_link.resize(links.len(), None);
+        let is_new_term = self.draw.as_ref().map(Draw::term) != Some(view.founding.term_tag());
+        let known = self.epochs.iter().map(Arc::as_ptr);
+        if !is_new_term && known.eq(view.epochs().map(Arc::as_ptr)) {
+            return new.iter().for_each(|it| self.verify(links, *it));
+        }
+        let before = self.draw.replace(Draw::new(view, me));
+        if is_new_term {
+            (self.last_term, self.since) = (before, now);
+        }
+        self.epochs = view.epochs().cloned().collect();
+        (0..links.len()).for_each(|it| self.verify(links, it));
+    }
+
+    fn verify(&mut self, links: &Links, link: LinkId) {
+        let verify = |draw: &Option<Draw>| draw.as_ref()?.verify(links.peer(link));
+        self.by_link[link] = verify(&self.draw)
+            .or_else(|| verify(&self.last_term).map(|_| Partnership::LastTerm))
+            .or(Mutant::UnverifiedDraw.is_on().then_some(Partnership::Cycle));
+    }
+
+    pub fn of(&self, link: LinkId) -> Option<Partnership> {
+        *self.by_link.get(link)?
+    }
+
+    /// The partners of this term that are members.
+    pub fn members(&self) -> impl Iterator<Item = PeerId> {
+        self.draw.iter().flat_map(Draw::members)
+    }
+}

@@ -1,0 +1,255 @@
+//! The draw of partners: the peers with which one exchanges video in a forest. It follows from public values, so both sides
+//! of a pair, and anybody else, come to the same result.
+//!
+//! * **members** of one cluster are partners.
+//! * **neighbouring clusters**: the roster's seed pairs their slots, and the holders of paired slots are partners. Beacons deal the
+//!   slots, and a member keeps its slots from epoch to epoch, so few partners change at once.
+//! * **guests**: the hash of its key and the seed gives a guest a cluster and a slot. It has the partners of a member with that slot.
+
+use super::{
+    genesis::Network,
+    view::{Cluster, View},
+};
+use crate::base::{
+    hash::Domain,
+    identity::PeerId,
+    random::{below, generator, shuffle},
+    set::SlotSet,
+};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, fmt};
+
+/// Each slot is paired with this many tenths of a cluster's slots, in all neighbouring clusters together.
+const PAIRED_TENTHS: usize = 3;
+
+/// Why two peers are partners.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Partnership {
+    /// They are members of one cluster.
+    Cluster,
+    /// They hold paired slots of clusters that are neighbours on a cycle.
+    Cycle,
+    /// One is a guest, and its hash has drawn the other.
+    Guest,
+    /// Both are roots of a stream, or one is a root and the other its source.
+    Root,
+    /// They were partners in the last term.
+    LastTerm,
+}
+
+impl fmt::Display for Partnership {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Partnership::Cluster => "same cluster",
+            Partnership::Cycle => "drawn along a cycle",
+            Partnership::Guest => "drawn by a guest's hash",
+            Partnership::Root => "root or source",
+            Partnership::LastTerm => "drawn in the last term",
+        })
+    }
+}
+
+/// The partners of one peer in one term.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Draw {
+    me: PeerId,
+    network: Network,
+    members: BTreeMap<PeerId, Partnership>,
+}
+
+impl Draw {
+    /// The partners of the peer with this view, in all epochs of its term that it holds.
+    pub fn new(view: &View, me: PeerId) -> Draw {
+        let network = &view.founding;
+        let mut members = by_roster(network, me);
+        let is_placed = |own: &Cluster| own.term() == network.term_tag() && own.place(me).is_some();
+        // The roster still counts for those that have lost their place since.
+        if is_placed(&view.newest().own) {
+            members.retain(|peer, _| view.newest().cluster_of(*peer).is_none());
+        }
+        for epoch in view.epochs().filter(|it| is_placed(&it.own)) {
+            let neighbours = epoch.neighbours.iter().map(|it| &**it);
+            members.extend(around(
+                network,
+                &epoch.own,
+                epoch.own.slots_of(me),
+                neighbours,
+            ));
+        }
+        members.remove(&me);
+        Draw {
+            me,
+            network: network.clone(),
+            members,
+        }
+    }
+
+    /// The short name of its term: see [`Network::term_tag`].
+    pub fn term(&self) -> u64 {
+        self.network.term_tag()
+    }
+
+    /// Why a peer is a partner, if it is one.
+    pub fn verify(&self, peer: PeerId) -> Option<Partnership> {
+        let is_guest = || {
+            self.network.cluster_of(peer).is_none()
+                && by_roster(&self.network, peer).contains_key(&self.me)
+        };
+        let member = self.members.get(&peer).copied();
+        member.or_else(|| is_guest().then_some(Partnership::Guest))
+    }
+
+    /// The partners that are members. Guests make themselves known.
+    pub(crate) fn members(&self) -> impl Iterator<Item = PeerId> {
+        self.members.keys().copied()
+    }
+}
+
+/// The members that are partners of a peer when a term begins. A member is among its own.
+pub(crate) fn by_roster(network: &Network, peer: PeerId) -> BTreeMap<PeerId, Partnership> {
+    let neighbours = |own: &Cluster| network.neighbours(own.id as usize).into_iter();
+    if let Some(own) = network.cluster_of(peer) {
+        return around(network, own, own.slots_of(peer), neighbours(own)).collect();
+    }
+    let mut random = generator(Domain::Partner, &[b"guest", &network.scope().0, &peer.0]);
+    let own = &network.clusters()[below(&mut random, network.clusters().len() as u64) as usize];
+    let slot = below(&mut random, network.parameters().n.into()) as u8;
+    around(network, own, SlotSet::one(slot), neighbours(own))
+        .map(|(peer, _)| (peer, Partnership::Guest))
+        .collect()
+}
+
+/// The members of a cluster, and those of its neighbours whose slots are paired with these.
+fn around<'a>(
+    network: &'a Network,
+    own: &'a Cluster,
+    slots: SlotSet,
+    neighbours: impl Iterator<Item = &'a Cluster>,
+) -> impl Iterator<Item = (PeerId, Partnership)> {
+    let drawn = neighbours.flat_map(move |other| {
+        let paired = paired(network, (own.id, other.id), slots);
+        paired
+            .iter()
+            .map(|it| (other.holder(it), Partnership::Cycle))
+    });
+    drawn.chain(own.members().iter().map(|it| (*it, Partnership::Cluster)))
+}
+
+/// The slots of the other cluster that are paired with these of the own one. Equal slots always are: their holders are connected anyway.
+fn paired(network: &Network, (own, other): (u64, u64), slots: SlotSet) -> SlotSet {
+    let parameters = network.parameters();
+    let degree = (network.clusters().len() - 1).min(2 * usize::from(parameters.h));
+    let ids = [own.min(other), own.max(other)].map(u64::to_le_bytes);
+    let mut random = generator(
+        Domain::Partner,
+        &[b"slots", &network.scope().0, &ids[0], &ids[1]],
+    );
+    let mut order: Vec<u8> = (0..parameters.n).collect();
+    let mut paired = slots;
+    for _ in 1..order.len() * PAIRED_TENTHS / 10 / degree.max(1) {
+        shuffle(&mut order, &mut random);
+        for (lower, &higher) in (0..).zip(&order) {
+            let (mine, theirs) = if own < other {
+                (lower, higher)
+            } else {
+                (higher, lower)
+            };
+            if slots.contains(mine) {
+                paired.insert(theirs);
+            }
+        }
+    }
+    paired
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        base::{hash::Hash, time::Time},
+        network::{
+            genesis::{Genesis, Parameters},
+            view::{Change, First, Next},
+        },
+        test_kit::{genesis, id},
+    };
+    use std::{collections::BTreeSet, sync::Arc};
+
+    fn network(members: usize, seed: u8) -> Network {
+        let parameters = Parameters {
+            g_max: 24,
+            ..Parameters::for_init()
+        };
+        let genesis = Genesis {
+            seed: Hash([seed; 32]),
+            ..genesis((0..members).map(id), parameters)
+        };
+        genesis.found().unwrap()
+    }
+
+    fn draw(network: &Network, peer: PeerId) -> Draw {
+        Draw::new(&View::at_start(network, peer).unwrap(), peer)
+    }
+
+    #[test]
+    fn both_sides_draw_each_other_and_no_peer_has_many_partners() {
+        for (seed, members) in [(1, 20), (2, 48), (3, 70), (4, 300), (5, 2_000)] {
+            let network = network(members, seed);
+            let mut counts = Vec::new();
+            for me in (0..members + 20).step_by(members / 20).map(id) {
+                let partners = draw(&network, me).members;
+                for (&other, &why) in &partners {
+                    assert_eq!(draw(&network, other).verify(me), Some(why), "seed {seed}");
+                }
+                for other in (0..20).map(id).filter(|it| !partners.contains_key(it)) {
+                    assert_eq!(draw(&network, other).verify(me), None, "seed {seed}");
+                }
+                counts.push(partners.len());
+            }
+            let expected = 28.min(members - 1)..=47;
+            assert!(
+                counts.iter().all(|it| expected.contains(it)),
+                "seed {seed}: {counts:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn partners_lie_in_the_own_cluster_or_beside_it_on_a_cycle() {
+        let (network, me) = (network(2_000, 6), id(7));
+        let own = network.cluster_of(me).unwrap();
+        let reached: BTreeSet<u64> = draw(&network, me)
+            .members()
+            .map(|it| network.cluster_of(it).unwrap().id)
+            .collect();
+        let neighbours = network.neighbours(own.id as usize).into_iter();
+        assert_eq!(reached, neighbours.chain([own]).map(|it| it.id).collect());
+    }
+
+    #[test]
+    fn the_beacon_draws_the_partners_of_a_new_member_and_leaves_the_others_theirs() {
+        let (network, me, new) = (network(300, 7), id(7), id(1_000));
+        let own = network.cluster_of(me).unwrap();
+        let after = |beacon, peer| {
+            let mut members: Vec<PeerId> = own.members().to_vec();
+            members.retain(|it| *it == me || own.place(*it) >= Some(4));
+            members.push(new);
+            let next = own.deal_again((own.id, 1), members, &BTreeSet::new(), Hash([beacon; 32]));
+            let mut view = View::founding(&network, me).unwrap();
+            let (first, next) = (First::new(), Next::Cluster(Arc::new(next)));
+            view.begin(Time::ZERO, Change { first, next });
+            view.settle(Time::ZERO + view.kept());
+            let mut partners = Draw::new(&view, peer).members;
+            partners.retain(|_, why| *why == Partnership::Cycle);
+            partners.into_keys().collect::<BTreeSet<_>>()
+        };
+        let mut before = draw(&network, me).members;
+        before.retain(|_, why| *why == Partnership::Cycle);
+        assert!(before.keys().all(|it| after(1, me).contains(it)));
+        let drawn: BTreeSet<_> = (1..=8).map(|beacon| after(beacon, new)).collect();
+        assert!(drawn.len() > 4, "{}", drawn.len());
+    }
+}

@@ -1,0 +1,121 @@
+//! Grants: children get the slots that they subscribe to, within three bounds.
+//!
+//! * **entitlement**: a partner is entitled to a quarter of a stream, or to as many slots as it has earned by its own shards.
+//! * **allowance**: all other slots together, those of peers that are no partners included, are at most three quarters of a stream. A
+//!   partner that NAT cuts off may have up to a whole stream besides.
+//! * **capacity**: beyond it, slots are taken first from those that do not give, then from whoever has most beyond its entitlement,
+//!   and then from whoever takes most beyond what it has earned. Partners that NAT cuts off and a root's own slots go last.
+
+use super::{Child, LEASE, Provider, Shared};
+use crate::context::links::LinkId;
+
+impl Child {
+    /// The most slots that it may have.
+    pub(super) fn most(&self, shared: &Shared, link: LinkId) -> u8 {
+        let (now, state) = (shared.now(), &shared.links[link]);
+        if self.credit.is_refused(now) {
+            0
+        } else if state.is_suspect(now) {
+            1
+        } else if state.delivered.is_none() && !shared.context.links.only_watches(link) {
+            shared.share().div_ceil(2)
+        } else {
+            shared.k
+        }
+    }
+
+    /// How many slots it has beyond its entitlement.
+    fn excess(&self, shared: &Shared, link: LinkId) -> u8 {
+        self.granted
+            .slots
+            .len()
+            .saturating_sub(entitlement(shared, link))
+    }
+
+    /// The same, if they come from the allowance.
+    fn allowed(&self, shared: &Shared, link: LinkId) -> u8 {
+        if is_cut_off(shared, link) {
+            0
+        } else {
+            self.excess(shared, link)
+        }
+    }
+
+    /// Whether it has slots although it has not shown that it gives. A newcomer needs one shard to show that.
+    fn only_takes(&self, shared: &Shared, link: LinkId) -> bool {
+        let state = &shared.links[link];
+        (state.delivered.is_none() || shared.avoids(link)) && self.granted.slots.len() > 1
+            || state.is_suspect(shared.now())
+    }
+}
+
+pub(super) fn allowance(shared: &Shared) -> usize {
+    usize::from(shared.k) * 3 / 4
+}
+
+/// Whether its cluster has confirmed that a partner reaches few peers.
+pub(super) fn is_cut_off(shared: &Shared, link: LinkId) -> bool {
+    shared.context.partners.cut_off.contains_key(&link) && shared.partnership(link).is_some()
+}
+
+/// The source is everybody's last resort, and its small capacity is its allowance.
+pub(super) fn entitlement(shared: &Shared, link: LinkId) -> u8 {
+    match shared.partnership(link) {
+        _ if shared.is_source() => shared.k,
+        Some(_) => shared.share().max(shared.links[link].earned()),
+        None => 0,
+    }
+}
+
+impl Provider {
+    /// How many slots come from the allowance.
+    pub(super) fn allowed(&self, shared: &Shared) -> usize {
+        let each = self
+            .children
+            .iter()
+            .map(|(link, it)| it.allowed(shared, *link));
+        each.map(usize::from).sum()
+    }
+
+    /// Takes slots away until the others fit. Returns the children that lost any.
+    pub(super) fn shed(&mut self, shared: &Shared, asker: Option<LinkId>) -> Vec<LinkId> {
+        let mut cut = Vec::new();
+        for _ in allowance(shared)..self.allowed(shared) {
+            cut.extend(self.cut(shared, asker, 1));
+        }
+        for _ in self.capacity.shards..self.granted() {
+            cut.extend(self.cut(shared, asker, 0));
+        }
+        cut
+    }
+
+    /// Takes a slot from the child with the weakest claim, of those that have at least this many from the allowance.
+    fn cut(&mut self, shared: &Shared, asker: Option<LinkId>, least: u8) -> Option<LinkId> {
+        let (own, now) = (self.own, shared.now());
+        let served = self.children.iter_mut().filter(|(link, it)| {
+            !it.granted.slots.is_empty() && it.allowed(shared, **link) >= least
+        });
+        let (&link, child) = served.max_by_key(|&(&link, ref it)| {
+            let others = it.granted.slots.without(own).len();
+            (
+                it.only_takes(shared, link),
+                it.excess(shared, link),
+                !is_cut_off(shared, link),
+                others > 0,
+                i16::from(others) - i16::from(shared.links[link].earned()),
+                Some(link) == asker,
+                it.added.1,
+            )
+        })?;
+        let slots = &mut child.granted.slots;
+        let slot = slots
+            .iter()
+            .max_by_key(|it| (!own.contains(*it), child.added.0.contains(*it)))?;
+        slots.remove(slot);
+        let is_limited = shared.context.upload.ceiling().is_some();
+        if shared.gives(link) && is_limited && child.since + LEASE < now {
+            self.denied_at = Some(now);
+        }
+        Some(link)
+    }
+}
