@@ -2,14 +2,14 @@
 
 use crate::{scenario::Scenario, seeds::Seeds};
 use hamlet_simulator::{
-    behaviour::{AdversarySpec, Kind, Rhythm},
+    behaviour::{AdversarySpec, Attack, Kind, Rhythm},
     random::{Purpose, Randomness},
     settings::Adversaries,
 };
 use std::time::Duration;
 
 /// Kinds that are worth trying.
-const KINDS: [Kind; 13] = [
+const KINDS: [Kind; 14] = [
     Kind::Withholding,
     Kind::Silent,
     Kind::ColludersOnly,
@@ -23,7 +23,18 @@ const KINDS: [Kind; 13] = [
     Kind::Flood,
     Kind::Replay,
     Kind::Satiation(50),
+    Kind::Mute,
 ];
+/// What they may do beside that.
+const ATTACKS: [Option<Attack>; 5] = [
+    None,
+    Some(Attack::Overstate),
+    Some(Attack::Understate),
+    Some(Attack::Eclipse),
+    Some(Attack::SubscribeEverywhere),
+];
+/// When they may begin, as parts of the run.
+const ONSETS: [f64; 4] = [0.0, 0.25, 0.5, 0.625];
 /// The most groups of adversaries that do different things.
 const GROUPS_MAX: u64 = 3;
 /// Worlds have seeds from 1 up to this.
@@ -35,15 +46,18 @@ pub struct Game {
     thrown: u64,
     /// The share of all adversaries together.
     share: f64,
+    /// How long its worlds last.
+    seconds: f64,
 }
 
 impl Game {
     /// The search of a seed.
-    pub fn new(seed: u64, share: f64) -> Game {
+    pub fn new(seed: u64, share: f64, seconds: f64) -> Game {
         Game {
             dice: Randomness::new(seed, Purpose::Hunt),
             thrown: 0,
             share,
+            seconds,
         }
     }
 
@@ -56,7 +70,12 @@ impl Game {
                 (0..groups).map(|_| self.group()).collect()
             }
         };
+        let attack = match known {
+            Some(known) if self.below(4) > 0 => known.attack,
+            _ => self.one_of(&ATTACKS),
+        };
         Scenario {
+            attack: base.attack.or(attack),
             seeds: Seeds::one(1 + self.below(SEEDS)),
             adversaries: self.scaled(adversaries),
             ..base.clone()
@@ -115,7 +134,7 @@ impl Game {
                 every: Duration::from_secs(on + 1 + self.below(8)),
             }
         });
-        let from_s = self.one_of(&[0.0, 0.0, 0.0, 2.0, 4.0]);
+        let from_s = (self.one_of(&ONSETS) * self.seconds).floor();
         Adversaries {
             among: None,
             share: (1 + self.below(4)) as f64,
@@ -151,13 +170,15 @@ impl Game {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeSet;
 
     #[test]
     fn what_is_tried_makes_worlds_of_the_share_asked_for() {
         let base = Scenario::default();
-        let mut game = Game::new(1, 0.3);
+        let mut game = Game::new(1, 0.3, base.seconds);
         let mut known: Option<Scenario> = None;
-        let mut different = std::collections::BTreeSet::new();
+        let mut different = BTreeSet::new();
+        let (mut attacks, mut onsets) = (BTreeSet::new(), BTreeSet::new());
         for _ in 0..200 {
             let drawn = game.draw(&base, known.as_ref());
             assert!(
@@ -167,10 +188,16 @@ mod tests {
             );
             assert!(drawn.settings(1).check().is_ok());
             different.insert(drawn.behavior());
+            attacks.insert(format!("{:?}", drawn.attack));
+            onsets.extend(drawn.adversaries.iter().map(|it| it.from_s as u64));
             known = Some(drawn);
         }
         assert!(different.len() > 100, "{}", different.len());
-        let again = Game::new(1, 0.3).draw(&base, None);
-        assert_eq!(again, Game::new(1, 0.3).draw(&base, None));
+        assert_eq!(
+            (attacks.len(), onsets),
+            (ATTACKS.len(), [0, 7, 15, 18].into())
+        );
+        let again = Game::new(1, 0.3, base.seconds).draw(&base, None);
+        assert_eq!(again, Game::new(1, 0.3, base.seconds).draw(&base, None));
     }
 }

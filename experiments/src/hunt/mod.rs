@@ -12,17 +12,17 @@ use clap::{Args, ValueEnum};
 use game::Game;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, time::Duration};
 
 /// Search for the mix of adversaries that does most harm
 ///
-/// Tries mixes, shares and timings: at first at random, then changes of the worst that it found. It prints that as
+/// Tries behaviours, attacks, shares and onsets: at first at random, then changes of the worst that it found. It prints that as
 /// a scenario, which `hamlet-lab simulate` runs and `hamlet-lab shrink` makes smaller. Links, churn and machines
-/// are those of the given scenario. Equal arguments try the same. Ctrl-C ends the search and prints what there is.
+/// are those of the given scenario, by default 40 s of the preset `streamer`. Equal arguments try the same. Ctrl-C ends the search and prints what there is.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
-    hamlet-lab hunt --peers 320 --seconds 8 --tries 200 --save worst.toml\n  \
-    hamlet-lab hunt --peers 320 --byzantine 0.2 --for upload")]
+    hamlet-lab hunt --tries 200 --save worst.toml\n  \
+    hamlet-lab hunt --preset claim --peers 100 --seconds 40 --byzantine 0.2 --for upload")]
 pub struct Arguments {
     /// The world; the adversaries are drawn, and --byzantine is the share of all of them [default: 0.3]
     #[command(flatten)]
@@ -47,7 +47,7 @@ pub struct Arguments {
 /// The kinds of harm.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Harm {
-    /// Segments that are not on time
+    /// Segments that are not on time, in the worst 10 s after the first
     OnTime,
     /// The upload of honest peers
     Upload,
@@ -62,13 +62,29 @@ impl Harm {
             return f64::INFINITY;
         }
         match self {
-            Harm::OnTime => 1.0 - run.figures.on_time_ratio,
+            Harm::OnTime => 1.0 - worst_period(run),
             Harm::Upload => run.figures.upload_ratio_mean,
             Harm::Latency => run.figures.latency_ms.p99.unwrap_or(f64::MAX),
         }
     }
 }
 
+/// The share on time in the worst 10 s. The first are bad without any adversary, and count only in a run that has no others.
+fn worst_period(run: &Run) -> f64 {
+    let later = run
+        .figures
+        .course
+        .iter()
+        .filter_map(|it| it.on_time_ratio)
+        .skip(1);
+    later
+        .min_by(f64::total_cmp)
+        .unwrap_or(run.figures.on_time_ratio)
+}
+
+/// The world if none is given.
+const PRESET: &str = "streamer";
+const SECONDS: Duration = Duration::from_secs(40);
 /// The share of adversaries if none is given.
 const SHARE: f64 = 0.3;
 /// How many worlds are tried before the worst of them is changed.
@@ -78,13 +94,13 @@ const AT_RANDOM: u64 = 3;
 
 /// Runs the command.
 pub fn run(arguments: Arguments) -> Outcome {
-    let base = arguments.world.scenario()?;
+    let base = arguments.world.or_preset(PRESET, SECONDS).scenario()?;
     let share = match base.byzantine() {
         0.0 => SHARE,
         share => share,
     };
     interrupt::listen()?;
-    let mut game = Game::new(arguments.search_seed, share);
+    let mut game = Game::new(arguments.search_seed, share, base.seconds);
     let progress = ProgressBar::new(arguments.tries);
     progress.set_style(ProgressStyle::with_template(
         "{bar:30} world {pos}/{len}  {eta} left  {msg}",
@@ -145,13 +161,18 @@ fn tell(scenario: &Scenario, run: &Run) -> String {
     let latency = latency.map_or("more than 1 % of the segments lost".to_owned(), |ms| {
         format!("99 % of the segments within {ms:.0} ms")
     });
+    let attack = scenario
+        .attack
+        .map(|it| format!(", and {it}"))
+        .unwrap_or_default();
     let broken = match figures.invariant_violations {
         0 => "",
         _ => "AN INVARIANT BROKEN, ",
     };
     format!(
-        "{broken}on time {:.5}, upload {:.3}, {latency}, seed {}: {}",
+        "{broken}on time {:.5}, in the worst 10 s {:.5}, upload {:.3}, {latency}, seed {}: {}{attack}",
         figures.on_time_ratio,
+        worst_period(run),
         figures.upload_ratio_mean,
         figures.seed,
         scenario.behavior()

@@ -54,6 +54,50 @@ fn peers_behind_symmetric_nat_get_their_share_of_those_they_reach() {
 }
 
 #[test]
+fn peers_that_nat_cuts_off_get_more_than_the_allowance() {
+    let world = "peers = 24\nseconds = 20\nlinks.routers = { share = 0.9, own_ports = 0.3 }";
+    assert_holds(world, |figure| figure("/course/1/on_time_ratio") >= 0.999);
+}
+
+#[test]
+fn peers_that_ask_for_everything_get_a_bounded_share() {
+    let world = "peers = 48\nseconds = 20\nbyzantine = 0.3\nbehavior = 'never-complete'";
+    assert_holds(world, |figure| {
+        figure("/course/1/on_time_ratio") == 1.0 && figure("/course/1/upload_ratio_mean") <= 3.5
+    });
+}
+
+#[test]
+fn honest_clusters_deal_beacons_and_partners_carry_the_stream_through_terms() {
+    let lab = Lab::new();
+    let (text, _) = lab.run("simulate --preset claim --peers 40 --seconds 100 --rate 100kbit --byzantine 0 --churn-per-minute 0.15 --seed 1 --json -");
+    let results: Value = serde_json::from_str(&text).unwrap();
+    let beacons = &results["control_bytes_by_kind"]["block_share"];
+    assert!(
+        beacons.as_u64() > Some(0) && results["terms"]["stall"].is_null(),
+        "{results}"
+    );
+    assert!(
+        results["drawn_shards_ratio"].as_f64() >= Some(0.9),
+        "{results}"
+    );
+    assert!(
+        results["on_time_ratio"].as_f64() >= Some(0.999),
+        "{results}"
+    );
+}
+
+#[test]
+fn an_audience_can_wait_for_the_show() {
+    assert_holds("peers = 16\nseconds = 20\nwait_s = 10", |figure| {
+        (
+            figure("/segments_published"),
+            figure("/course/1/on_time_ratio"),
+        ) == (40.0, 1.0)
+    });
+}
+
+#[test]
 fn an_audience_grows_into_a_forest_and_shrinks_out_of_it() {
     let world = "peers = 20\nseconds = 90\nchurn.announced = true\nchurn.phases = [
         { sessions = { kind = 'flash_crowd', share = 0.5, at_s = 5, within_s = 10 } },
@@ -125,6 +169,7 @@ fn each_attack_changes_what_happens() {
         "--attack overstate",
         "--attack understate",
         "--attack eclipse",
+        "--attack subscribe-everywhere",
     ]
     .map(|attack| {
         lab.run(&format!(
@@ -132,5 +177,5 @@ fn each_attack_changes_what_happens() {
         ));
         lab.json("run.json")["trace_hash"].to_string()
     });
-    assert_eq!(std::collections::BTreeSet::from(traces).len(), 4);
+    assert_eq!(std::collections::BTreeSet::from(traces).len(), 5);
 }
