@@ -14,7 +14,7 @@ use hamlet_overlay::{
         genesis::Network,
         view::{self, StreamNumber},
     },
-    stream::Reception,
+    stream::{Reception, Relation},
 };
 use serde::Serialize;
 use std::{collections::BTreeMap, sync::Arc};
@@ -59,6 +59,9 @@ pub struct PeerStatus {
     /// How it receives each stream.
     #[serde(skip)]
     pub(crate) receptions: BTreeMap<StreamNumber, Reception>,
+    /// What it has to do with each connected peer in the forests.
+    #[serde(skip)]
+    pub(crate) relations: Vec<Relation>,
     /// If its uplink is too slow for its own stream: the rate of a stream that would fit.
     #[serde(skip)]
     pub(crate) fitting_bits_per_s: Option<u64>,

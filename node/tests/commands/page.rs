@@ -251,21 +251,54 @@ fn a_node_that_is_reached_over_the_network_wants_its_token() {
     node.stop();
 }
 
+/// Runs a demonstration, and checks it by the lines that it prints.
+fn demonstrate(arguments: &[&str], check: fn(&str)) {
+    let mut command = Command::new(hamlet());
+    command.env_clear().arg("demo").args(arguments);
+    let mut demo = command.stdout(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(demo.stdout.take().unwrap()).lines();
+    let lines: Vec<String> = lines.take(7).map(Result::unwrap).collect();
+    // Ends the demonstration even if a check fails.
+    let checked = panic::catch_unwind(|| check(&lines.join("\n")));
+    let pid = demo.id().to_string();
+    assert!(Command::new("kill").arg(pid).status().unwrap().success());
+    demo.wait().unwrap();
+    checked.unwrap();
+}
+
+#[test]
+fn the_demonstration_has_the_clusters_that_it_prints_and_drawn_parents() {
+    demonstrate(&[], |lines| {
+        assert!(lines.contains("24 peers in 6 clusters"), "{lines}");
+        let address = lines.split('/').nth(2).unwrap().to_owned();
+        let client = Client {
+            address,
+            token: None,
+        };
+        wait("six clusters", || {
+            let network = client.json("/api/v1/network");
+            (network["clusters"].as_array()?.len() == 6).then_some(())
+        });
+        let parents = wait("parents that are partners", || {
+            let peers = client.json("/api/v1/peers");
+            let mut parents = peers.as_array()?.clone();
+            parents.retain(|it| it["parent_shards"].as_u64() > Some(0));
+            let are_drawn = parents.iter().all(|it| it["partner"].is_string());
+            (parents.len() >= 3 && are_drawn).then_some(parents)
+        });
+        assert!(parents.iter().all(|it| it["connected"] == true));
+        assert_eq!(
+            client.json("/api/v1/status")["streams"][0]["reception"]["forest"],
+            true
+        );
+    });
+}
+
 #[test]
 fn people_silence_kill_and_bring_back_peers_of_a_demonstration() {
     let folder = tempfile::tempdir().unwrap();
     let json = folder.path().join("figures.json");
-    let mut command = Command::new(hamlet());
-    command.env_clear().args(["demo", "--peers=8", "--json"]);
-    let mut demo = command.arg(&json).stdout(Stdio::piped()).spawn().unwrap();
-    let lines = BufReader::new(demo.stdout.take().unwrap()).lines();
-    let lines: Vec<String> = lines.take(7).map(Result::unwrap).collect();
-    // Ends the demonstration even if a check fails.
-    let acted = panic::catch_unwind(|| act(&lines.join("\n")));
-    let pid = demo.id().to_string();
-    assert!(Command::new("kill").arg(pid).status().unwrap().success());
-    demo.wait().unwrap();
-    acted.unwrap();
+    demonstrate(&["--peers=8", "--json", json.to_str().unwrap()], act);
     // A peer counts until it is silenced or killed.
     let figures: Value = serde_json::from_slice(&fs::read(json).unwrap()).unwrap();
     assert!(figures["segments_published"].as_u64() > Some(0));

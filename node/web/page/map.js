@@ -178,7 +178,7 @@ export class NetworkMap {
     mark.setAttribute('aria-label', said);
   }
 
-  /** Marks the selected peer, and draws its links: `[{peer, connected, way}]`. */
+  /** Marks the selected peer, and draws its links: `[{peer, connected, way, role}]`. */
   focus(peer, links) {
     this.#marks.forEach((mark, number) => {
       mark.classList.toggle('me', number === peer);
@@ -189,7 +189,7 @@ export class NetworkMap {
     this.links.replaceChildren(...(from ? links : []).flatMap(link => {
       const to = this.at.peers[link.peer];
       return to && this.#marks[link.peer]
-        ? [svg('line', { class: `link${link.connected ? '' : ' away'}${link.way === 'relayed' ? ' relayed' : ''}`, x1: from.x, y1: from.y, x2: to.x, y2: to.y })]
+        ? [svg('line', { class: `link ${link.role ?? ''}${link.connected ? '' : ' away'}${link.way === 'relayed' ? ' relayed' : ''}`, x1: from.x, y1: from.y, x2: to.x, y2: to.y })]
         : [];
     }));
   }

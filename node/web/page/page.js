@@ -1,6 +1,7 @@
 // The page of a node or of a whole demonstration, fed by server-sent events.
 
 import { Refused, follow, get, keepToken, token } from './feed.js';
+import { linesOf, relationsOf, rowsOf } from '../forest/relations.js';
 import { History } from './chart.js';
 import { Demo } from './demo.js';
 import { followLearning } from './learning.js';
@@ -30,6 +31,9 @@ const page = {
   /** When the map was last drawn. */
   drawn: 0,
   feed: null,
+  /** Whether a forest carries the selected stream, and the selected peer's relations in it. */
+  forest: false,
+  relations: [],
 };
 
 function warn(text) {
@@ -100,7 +104,8 @@ function look(peer) {
   page.focus = peer;
   page.status = null;
   page.replay.focus = peer;
-  page.map.focus(peer, []);
+  page.relations = [];
+  showRelations();
   page.panel.clear();
   byId('peer-title').textContent = demo ? `Peer ${peer}` : 'This peer';
   byId('peer-role').textContent = '';
@@ -150,7 +155,24 @@ async function redraw() {
   if (isNewTerm) page.news.term(network.term);
   else page.news.tell(before, page.map.at);
   await followLog();
-  if (page.status) page.map.focus(page.focus, page.status.links);
+  showRelations();
+}
+
+/** Draws the lines of the selected peer: its relations in a forest, which are listed too, or else its connections. */
+function showRelations() {
+  const { forest, relations, status } = page;
+  const lines = relations.flatMap(relation => linesOf(relation).map(role => ({ peer: relation.peer, connected: true, role })));
+  page.map.focus(page.focus, forest ? lines : status?.links ?? []);
+  byId('relations').hidden = !forest || !status;
+  byId('relations').replaceChildren(...rowsOf(relations).flatMap(([title, text]) => [html('dt', {}, title), html('dd', {}, text)]));
+}
+
+async function followRelations() {
+  const { focus, network } = page;
+  const known = page.forest ? await get(`${network.me === null ? `peers/${focus}/` : ''}api/v1/peers`).catch(() => []) : [];
+  if (focus !== page.focus) return;
+  page.relations = relationsOf(known, network.peers);
+  showRelations();
 }
 
 /** Shows the log of the selected peer's cluster: whom it removed, and why. Without agreement there is no log. */
@@ -202,11 +224,15 @@ function takeStatus(status) {
   page.panel.show(status, stream, history(focus));
   const { says, state, own, address, diagnosis } = status.streams[stream];
   page.picture.says(says, state === 'live', diagnosis);
-  page.map.focus(focus, status.links);
+  if (page.forest !== status.streams[stream].reception.forest) {
+    page.forest = !page.forest;
+    tell(demo);
+  }
+  followRelations();
   const at = page.map.at.peers[focus];
   const slots = at && `slot${at.slots.length === 1 ? '' : 's'} ${at.slots.join(', ')}`;
   const number = demo ? '' : `number ${focus} on the map · `;
-  const place = at ? `${called(at.cluster)}, ${slots}` : 'no place in a cluster';
+  const place = at ? `${called(at.cluster)}${page.forest ? '' : `, ${slots}`}` : 'no place in a cluster';
   byId('peer-role').textContent = `${number}${place} · ${network.peers[focus]}… · up for ${duration(status.running_ms)}`;
   if (demo) return;
   byId('address').hidden = !address;
@@ -253,7 +279,8 @@ function takeNetwork({ peers, front, term, epochs }) {
     if (row.peer === page.focus && row.state === 'dead') {
       page.picture.stop(`Peer ${row.peer} is gone. The others play on.`);
       page.panel.clear();
-      page.map.focus(row.peer, []);
+      Object.assign(page, { status: null, relations: [] });
+      showRelations();
       byId('peer-role').textContent = '';
       page.wasDead = row.peer;
     } else if (row.peer === page.focus && page.wasDead === row.peer) {
@@ -281,6 +308,8 @@ function tell(demo) {
       state === 'source' ? svg('rect', { class: 'body', x: -7, y: -7, width: 14, height: 14, rx: 1.6, transform: 'rotate(45)' }) : svg('circle', { class: 'body', r: 7, 'stroke-width': 1.6 }), ...more));
   const entry = (mark, text) => html('li', {}, mark, text);
   const dash = number => svg('svg', { class: 'dash', viewBox: '0 0 24 8', 'aria-hidden': 'true' }, svg('path', { class: `cycle c${number}`, d: 'M0,4H24' }));
+  const line = role => entry(svg('svg', { class: 'dash', viewBox: '0 0 24 8', 'aria-hidden': 'true' }, svg('path', { class: `link ${role}`, d: 'M0,4H24' })), role);
+  byId('map').classList.toggle('forest', page.forest);
   byId('legend').replaceChildren(
     entry(sign('source'), 'source'),
     entry(sign('honest'), demo ? 'honest' : 'connected'),
@@ -289,13 +318,21 @@ function tell(demo) {
     ...(demo ? [] : [entry(sign('unknown'), 'no connection needed')]),
     entry(sign('honest me'), demo ? 'selected' : 'this peer'),
     ...page.network.cycles.slice(0, 4).map((_, number) => entry(dash(number), `cycle ${number}`)),
+    ...(page.forest ? ['partner', 'parent', 'child'].map(line) : []),
     entry(html('span', { class: 'shard' }), 'shard'),
     entry(html('span', { class: 'shard asked' }), 'requested shard'));
   const step = (...parts) => html('li', {}, ...parts);
+  const [first, relay, rest] = page.forest
+    ? ['Each shard goes to one root, drawn from the source’s cluster and its neighbours on the cycles.',
+      'A peer subscribes to the fastest of its partners: its cluster, and peers drawn along the cycles. A parent verifies that draw, checks each shard, and passes it on to its children.',
+      'a parent that stays silent is replaced']
+    : ['Each shard goes to one slot, which a member of every cluster holds.',
+      'The holder of the slot checks the shard and passes it on at once: to its own cluster, and to the same slot in the next clusters on each cycle.',
+      'others replace what silent relays do not send'];
   byId('story').replaceChildren(
-    step(html('b', {}, 'Encode.'), ` The source turns each segment of the video into ${n} shards, any ${k} of which decode it. Each shard goes to one slot, which a member of every cluster holds.`),
-    step(html('b', {}, 'Relay.'), ' The holder of the slot checks the shard and passes it on at once: to its own cluster, and to the same slot in the next clusters on each cycle.'),
-    step(html('b', {}, 'Restore.'), ` The ring around a peer fills as shards arrive. With ${k} of them it has the segment; others replace what silent relays do not send.`));
+    step(html('b', {}, 'Encode.'), ` The source turns each segment of the video into ${n} shards, any ${k} of which decode it. ${first}`),
+    step(html('b', {}, 'Relay.'), ` ${relay}`),
+    step(html('b', {}, 'Decode.'), ` The ring around a peer fills as shards arrive. With ${k} of them it has the segment; ${rest}.`));
   byId('foot').textContent = `Network ${page.network.id.slice(0, 16)}… Every segment is signed by its source and checked before it is played.`;
 }
 

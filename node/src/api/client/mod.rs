@@ -146,6 +146,12 @@ impl Client {
         self.get("/api/v1/peers").await
     }
 
+    /// The same with their parts in the forests.
+    #[cfg(feature = "app")]
+    pub(crate) async fn related_peers(&self) -> Result<Vec<super::http::peers::Related>, Failure> {
+        self.get("/api/v1/peers").await
+    }
+
     /// A ticket with which others watch a stream.
     ///
     /// # Errors

@@ -33,6 +33,7 @@ const ASSETS: &[(&str, &str)] = assets!["web":
     "/chat/messages.js",
     "/chat/overlay.js",
     "/chat/panel.js",
+    "/forest/relations.js",
     "/page/chart.js",
     "/page/demo.js",
     "/page/feed.js",

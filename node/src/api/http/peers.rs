@@ -3,6 +3,7 @@
 use super::api::ApiState;
 use crate::{error::Failure, transport::Route};
 use axum::{Json, extract::State};
+use hamlet_overlay::network::draw::Partnership;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -26,7 +27,23 @@ pub struct Around {
     pub refused: u64,
 }
 
-pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Around>>, Failure> {
+/// The same with its part in the forests.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Related {
+    #[serde(flatten)]
+    pub around: Around,
+    /// Why it is a partner, if it is a connected one.
+    #[serde(default)]
+    pub partner: Option<Partnership>,
+    /// The shards of each segment that it sends as a parent.
+    #[serde(default)]
+    pub parent_shards: usize,
+    /// The shards of each segment that it gets as a child.
+    #[serde(default)]
+    pub child_shards: usize,
+}
+
+pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Related>>, Failure> {
     let status = state.service.handle().status().await?;
     let me = state.service.handle().id();
     let around = &status.around;
@@ -41,7 +58,8 @@ pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Aroun
         let addresses = met.map(|(_, addresses)| addresses);
         let addresses = addresses.or(network.founder(peer).map(|founder| &founder.addresses));
         let addresses = addresses.or(status.addresses.get(&peer));
-        Around {
+        let relation = status.relations.iter().find(|it| it.peer == peer);
+        let around = Around {
             peer: peer.to_string(),
             cluster: around.cluster_of(peer).map(|cluster| cluster.id),
             fellow: around.own.place(peer).is_some(),
@@ -49,6 +67,12 @@ pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Aroun
             route: status.routes.get(&peer).cloned(),
             addresses: addresses.cloned().unwrap_or_default(),
             refused: refused.map_or(0, |kinds| kinds.values().sum()),
+        };
+        Related {
+            around,
+            partner: relation.and_then(|it| it.partnership),
+            parent_shards: relation.map_or(0, |it| it.parent_shards),
+            child_shards: relation.map_or(0, |it| it.child_shards),
         }
     });
     Ok(Json(known.collect()))

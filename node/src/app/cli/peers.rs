@@ -2,7 +2,7 @@
 
 use super::folder::NodeArguments;
 use crate::{
-    api::http::peers::Around,
+    api::http::peers::Related,
     config::{LogSettings, printable},
     error::Failure,
     transport::{Route, Way},
@@ -10,7 +10,8 @@ use crate::{
 use clap::Args;
 use std::fmt::Write;
 
-/// List the peers that a node knows: those in its own cluster and in the neighbouring ones, and all that it exchanges video with
+/// List the peers that a node knows: those in its own cluster and in the neighbouring ones, and all that it exchanges video with.
+/// It says why a peer is a partner, and how many shards of each segment a parent sends or a child gets
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
     #[command(flatten)]
@@ -18,7 +19,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
-    let peers = arguments.node.connect(log).await?.peers().await?;
+    let peers = arguments.node.connect(log).await?.related_peers().await?;
     arguments.node.write(&peers, || match peers.is_empty() {
         true => "no other peers are known\n".to_owned(),
         false => text(&peers),
@@ -37,11 +38,14 @@ fn made(route: &Route) -> String {
 }
 
 /// Members of the own cluster first, then the others by cluster.
-fn text(peers: &[Around]) -> String {
-    let mut peers: Vec<&Around> = peers.iter().collect();
-    peers.sort_by_key(|peer| (!peer.fellow, peer.cluster.is_none(), peer.cluster));
+fn text(peers: &[Related]) -> String {
+    let mut peers: Vec<&Related> = peers.iter().collect();
+    peers.sort_by_key(|Related { around, .. }| {
+        (!around.fellow, around.cluster.is_none(), around.cluster)
+    });
     let mut text = String::new();
-    for peer in peers {
+    for related in peers {
+        let peer = &related.around;
         let place = match (peer.cluster, peer.fellow) {
             (Some(cluster), true) => format!("cluster {cluster} (own)"),
             (Some(cluster), false) => format!("cluster {cluster}"),
@@ -62,6 +66,17 @@ fn text(peers: &[Around]) -> String {
         let _ = write!(text, "{}  {place:<22} {link}", peer.peer);
         if peer.refused > 0 {
             let _ = write!(text, ", {} of its messages rejected", peer.refused);
+        }
+        if let Some(why) = related.partner {
+            let _ = write!(text, "; partner: {why}");
+        }
+        for (role, shards) in [
+            ("parent", related.parent_shards),
+            ("child", related.child_shards),
+        ] {
+            if shards > 0 {
+                let _ = write!(text, "; {role} for {shards} of the shards");
+            }
         }
         text.push('\n');
     }

@@ -313,6 +313,11 @@ impl Runtime {
             network: self.network.id(),
             stream: self.peers[0].handle.id(),
         };
+        // The show begins a term, whose clusters leave room for newcomers.
+        let clusters = match self.network.owner() {
+            Some(_) => parameters.clusters_for(self.peers.len()),
+            None => self.network.clusters().len(),
+        };
         let stop = match options.seconds {
             Some(seconds) => format!("after {seconds} s, or press Ctrl-C"),
             None => "press Ctrl-C".to_owned(),
@@ -338,7 +343,7 @@ impl Runtime {
             token.fragment(),
             self.network.id(),
             self.peers.len(),
-            self.network.clusters().len(),
+            clusters,
             parameters.h,
             parameters.k,
             parameters.n,

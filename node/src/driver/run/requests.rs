@@ -127,6 +127,7 @@ impl<T: Transport> Driver<T> {
             links: links.collect(),
             addresses: addresses.collect(),
             receptions: self.receptions(),
+            relations: peer.relations().collect(),
             fitting_bits_per_s: self.uplink.fitting_rate(),
             routes: self.routes.clone(),
             network: self.terms.borrow().clone(),

@@ -43,6 +43,9 @@ pub struct Reception {
     pub granted_shards: u64,
     /// Whether the source is connected.
     pub source_connected: bool,
+    /// Whether a forest carries the stream, and not the coded push.
+    #[serde(default)]
+    pub forest: bool,
 }
 
 impl Reception {
@@ -60,6 +63,7 @@ impl Reception {
             subscribers: known.subscribers as u64,
             granted_shards: known.granted_shards as u64,
             source_connected: known.source_connected,
+            forest: known.has_forest,
         })
     }
 
