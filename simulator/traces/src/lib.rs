@@ -4,6 +4,8 @@
 //! `warnings`, which the caller has to show.
 
 mod availability;
+mod date;
+mod layout;
 mod pings;
 mod table;
 

@@ -84,7 +84,9 @@ fn parse(cell: &str) -> Option<f64> {
 }
 
 fn is_missing(cell: &str) -> bool {
-    let marks = ["", "-", "na", "n/a", "#n/a", "nan", "null", "none", "inf"];
+    let marks = [
+        "", "-", "na", "n/a", "#n/a", "nan", "nat", "null", "none", "inf",
+    ];
     marks.iter().any(|it| cell.eq_ignore_ascii_case(it))
 }
 
