@@ -2,7 +2,7 @@
 
 use crate::random;
 use rand_core::Rng;
-use std::str::FromStr;
+use std::{ops::Range, str::FromStr};
 
 /// How a message is made smaller than four bytes a parameter.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -12,7 +12,7 @@ pub enum Compression {
     Subsample(f64),
     /// `top-k:SHARE`: the share of the parameters that have changed most, and their positions.
     TopK(f64),
-    /// `quantise:BITS`: each parameter rounded without bias to one of 2^bits levels, and the lowest and the highest.
+    /// `quantise:BITS`: each parameter rounded without bias to one of 2^bits levels, and the lowest and the highest of each tensor.
     Quantise(u8),
 }
 
@@ -41,8 +41,31 @@ impl Compression {
         }
     }
 
-    /// The bytes of a model of `width` parameters. Positions travel as a list or as a bitmap, whichever is shorter.
-    pub(crate) fn bytes(self, width: usize) -> usize {
+    /// The parts of a model that are compressed, each by itself; see [`Options::tensors`](crate::arena::Options::tensors).
+    fn spans(self, width: usize, tensors: &[usize]) -> Vec<Range<usize>> {
+        let sizes = match self {
+            _ if tensors.is_empty() => &[width],
+            Compression::Quantise(_) => tensors,
+            _ => &[tensors.iter().sum()],
+        };
+        let mut end = 0;
+        let spans = sizes.iter().filter(|size| **size > 0).map(|size| {
+            end += size;
+            end - size..end
+        });
+        spans.collect()
+    }
+
+    /// The bytes of a model of `width` parameters that begins with these tensors.
+    pub(crate) fn bytes(self, width: usize, tensors: &[usize]) -> usize {
+        let spans = self.spans(width, tensors);
+        let whole = width - spans.last().map_or(0, |span| span.end);
+        let compressed = spans.iter().map(|span| self.span_bytes(span.len()));
+        4 * whole + compressed.sum::<usize>()
+    }
+
+    /// Positions travel as a list or as a bitmap, whichever is shorter.
+    fn span_bytes(self, width: usize) -> usize {
         match self {
             Compression::Subsample(share) => 4 * kept(share, width) + 8,
             Compression::TopK(share) => {
@@ -56,10 +79,22 @@ impl Compression {
 
     /// Turns a model into what its receiver decodes, with NaN for parameters that were left out. Top-k ranks, and
     /// quantisation rounds, the differences from `base`. A model that is not finite becomes infinite throughout.
-    pub(crate) fn apply(self, model: &mut [f32], base: &[f32], rng: &mut impl Rng) {
+    pub(crate) fn apply(
+        self,
+        model: &mut [f32],
+        base: &[f32],
+        tensors: &[usize],
+        rng: &mut impl Rng,
+    ) {
         if !model.iter().all(|entry| entry.is_finite()) {
             return model.fill(f32::INFINITY);
         }
+        for span in self.spans(model.len(), tensors) {
+            self.apply_to_span(&mut model[span.clone()], &base[span], rng);
+        }
+    }
+
+    fn apply_to_span(self, model: &mut [f32], base: &[f32], rng: &mut impl Rng) {
         let width = model.len();
         match self {
             Compression::Subsample(share) => {
@@ -108,7 +143,7 @@ mod tests {
     fn decoded(text: &str, base: [f32; 5]) -> Vec<[f32; 5]> {
         let (compression, mut rng) = (text.parse::<Compression>().unwrap(), random::stream(1, 1));
         let mut models = vec![MODEL; 4000];
-        (models.iter_mut()).for_each(|model| compression.apply(model, &base, &mut rng));
+        (models.iter_mut()).for_each(|model| compression.apply(model, &base, &[], &mut rng));
         models
     }
 
@@ -148,9 +183,27 @@ mod tests {
     }
 
     #[test]
+    fn each_tensor_has_its_own_range_and_what_follows_them_travels_whole() {
+        let model = [0.0, 0.1, 0.3, 0.0, 1000.0, 3000.0, 7e5, 0.123];
+        let sent = |compression: Compression| {
+            let mut sent = model;
+            compression.apply(&mut sent, &[0.0; 8], &[3, 3], &mut random::stream(1, 1));
+            sent
+        };
+        let mut pairs = sent(Compression::Quantise(2)).into_iter().zip(model);
+        assert!(pairs.all(|(sent, entry)| (sent - entry).abs() < 1e-6));
+        assert_eq!(
+            Compression::Quantise(2).bytes(8, &[3, 3]),
+            2 * (1 + 8) + 2 * 4
+        );
+        let carried = sent(Compression::TopK(0.1)).map(|entry| u8::from(entry.is_finite()));
+        assert_eq!(carried, [0, 0, 0, 0, 0, 1, 1, 1]);
+    }
+
+    #[test]
     fn bytes_count_seeds_positions_and_ranges() {
         let texts = ["subsample:0.1", "top-k:0.01", "top-k:0.5", "quantise:4"];
-        let bytes = texts.map(|text| text.parse::<Compression>().unwrap().bytes(1000));
+        let bytes = texts.map(|text| text.parse::<Compression>().unwrap().bytes(1000, &[]));
         assert_eq!(bytes, [400 + 8, 40 + 13, 2000 + 125, 500 + 8]);
     }
 }

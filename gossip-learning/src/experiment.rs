@@ -25,7 +25,7 @@
 
 use crate::{
     Task,
-    arena::{Arena, Measures, Settings, SettingsError, Traffic, World, evaluate_with, sample},
+    arena::{Arena, Measures, Settings, SettingsError, Traffic, World},
     trainer::{Native, Trainer},
 };
 use serde::{Deserialize, Serialize};
@@ -51,8 +51,8 @@ impl Experiment {
         })
     }
 
-    /// Judges the models of about `peers` honest peers, if the round that was run is [one to measure](is_measured)
-    /// or the last of `rounds`.
+    /// Judges the models of about `peers` honest peers, if the round that was run is [one to measure](is_measured); after the
+    /// last of `rounds`, [those of all](crate::evaluation::last_sample).
     pub fn measure(&mut self, world: World<'_>, rounds: u32, peers: usize) -> Option<&Point> {
         let learner = self.arena.learner().clone();
         let mut trainer = Native::new(&learner, world);
@@ -75,11 +75,27 @@ impl Experiment {
         if !is_measured(round) && round != rounds {
             return Ok(None);
         }
-        let peers = sample(&self.arena, world, peers, u64::from(round));
-        let measures = evaluate_with(&self.arena, world, &peers, trainer)?;
+        self.judge(world, rounds, peers, trainer).map(Some)
+    }
+
+    /// The same, whichever round was run.
+    ///
+    /// # Errors
+    /// When the trainer fails.
+    pub fn judge<T: Trainer>(
+        &mut self,
+        world: World<'_>,
+        rounds: u32,
+        peers: usize,
+        trainer: &mut T,
+    ) -> Result<&Point, T::Error> {
+        let round = self.arena.round();
+        let measures = self
+            .arena
+            .measure(world, (peers, round == rounds), trainer)?;
         self.curve
             .push(Point::of(round, &measures, self.arena.traffic()));
-        Ok(self.curve.last())
+        Ok(&self.curve[self.curve.len() - 1])
     }
 
     /// The unit of its models' errors.

@@ -9,12 +9,14 @@ macro_rules! table {
     ($($($cell:expr),+;)*) => { [$(($($cell),+)),*] };
 }
 
+pub mod adversary;
 pub mod arena;
 pub mod attack;
 pub mod baselines;
 mod compat;
 pub mod compression;
 pub mod data;
+pub mod evaluation;
 pub mod experiment;
 pub mod graph;
 pub mod model;

@@ -76,7 +76,7 @@ impl Arena {
         rng: &mut ChaCha8Rng,
     ) {
         let (width, compression) = (self.settings.learner.parameters(), self.options.compression);
-        let bytes = compression.map_or(4 * width, |compression| compression.bytes(width));
+        let bytes = self.options.bytes(width);
         let start = f64::from(self.round - 1);
         let slots = self.planes.len();
         let order = std::mem::take(&mut desk.order);
@@ -126,7 +126,7 @@ impl Arena {
             ..
         } = message;
         if let Some(compression) = self.options.compression {
-            compression.apply(model, self.base(from, slot), rng);
+            compression.apply(model, self.base(from, slot), &self.options.tensors, rng);
         }
         self.flight
             .send(due, (from, to), (slot as u8, 0, age), model, model.len());
@@ -156,7 +156,7 @@ impl Arena {
                 let sent = self.supplement.sent.entry((from, slot));
                 let sent = sent.or_insert_with(|| plane.start().to_vec());
                 desk.message.copy_from_slice(plane.newest(from as usize));
-                top.apply(&mut desk.message, sent, rng);
+                top.apply(&mut desk.message, sent, &self.options.tensors, rng);
                 let entries = sent.iter_mut().zip(&desk.message);
                 entries
                     .filter(|(_, new)| new.is_finite())

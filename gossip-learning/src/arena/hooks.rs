@@ -31,7 +31,7 @@ impl<E> Default for Hooks<'_, E> {
 pub struct Forgery<'a> {
     /// The newest models of all peers, one after another; then that of the server, if there is one.
     pub models: &'a [f32],
-    /// The honest peers; under FedAvg those that have trained in this round, if any.
+    /// The honest peers that take part in this round; all if none does.
     pub honest: &'a [u32],
     /// The sender of each message.
     pub senders: &'a [u32],

@@ -25,7 +25,7 @@ impl Availability {
     }
 
     /// Whether a peer takes part in this round, counted from 1.
-    pub(super) fn is_online(&self, peer: u32, round: u32) -> bool {
+    pub fn is_online(&self, peer: u32, round: u32) -> bool {
         let now = f64::from(round.saturating_sub(1));
         self.0.get(peer as usize).is_none_or(|sessions| {
             let next = sessions.partition_point(|session| session.end <= now);

@@ -3,7 +3,11 @@
 use super::{
     Algorithm, Arena, Meeting, Merge, Way, World, arrival::Arrival, bench::Bench, turn::Desk,
 };
-use crate::{compression::Compression, model::Model, robust::middle};
+use crate::{
+    compression::Compression,
+    model::Model,
+    robust::{Rule, Scratch, byzantine_among, middle},
+};
 
 impl Arena {
     /// Lets the caller's defence write a peer's merged model to `out`; returns its age.
@@ -51,7 +55,10 @@ impl Arena {
                 let mut counted = Vec::with_capacity(accepted.len());
                 for (came, trust) in accepted.drain(..).zip(&bench.weights) {
                     if *trust > 0.0 {
-                        counted.push((came, f64::from(*trust) * self.weight(came, world)));
+                        counted.push((
+                            came,
+                            f64::from(*trust) * self.weight((came.from, came.to), world),
+                        ));
                     } else {
                         self.traffic.refused += 1;
                         self.supplement.tally.honest_refused +=
@@ -62,10 +69,9 @@ impl Arena {
                 accepted.extend(counted.iter().map(|(came, _)| came));
             }
             Some(Way::Together { rule, fit, .. }) if !accepted.is_empty() => {
-                // A standard deviation more Byzantine peers than there are on average.
-                let share = self.assumed_share();
-                let mean = share * accepted.len() as f64;
-                let liars = (mean + (mean * (1.0 - share)).sqrt()).ceil() as usize;
+                let (share, has_margin) = (self.assumed_share(), self.has_margin || *fit);
+                let f = |count| byzantine_among(count, share, has_margin);
+                let liars = f(accepted.len());
                 if *fit {
                     accepted.sort_by(|a, b| a.loss.total_cmp(&b.loss));
                     accepted.truncate(accepted.len() - liars.min(accepted.len() / 2));
@@ -77,16 +83,30 @@ impl Arena {
                 let others =
                     others.map(|came| came.weights(&self.flight, plane.newest_all(), out.len()));
                 let all: Vec<&[f32]> = own.into_iter().chain(others).collect();
+                let (count, liars) = if self.options.leaves_gaps() && rule.is_coordinatewise() {
+                    out.copy_from_slice(plane.newest(peer as usize));
+                    let letters = accepted.iter().filter_map(|came| came.letter);
+                    let gaps = letters.map(|letter| self.flight.gaps(&letter, out.len()));
+                    let gaps: Vec<&[bool]> = gaps.collect();
+                    let carriers = among_carriers(rule, (&all, &gaps), f, out, &mut desk.scratch);
+                    (carriers + usize::from(own.is_some()), f(carriers))
+                } else {
+                    rule.aggregate(&all, 0, liars, out, &mut desk.scratch);
+                    (all.len(), liars)
+                };
                 self.supplement.tally.merges += 1;
-                self.supplement.tally.plain_merges += u64::from(rule.is_mean_of(all.len(), liars));
-                rule.aggregate(&all, 0, liars, out, &mut desk.scratch);
+                self.supplement.tally.plain_merges += u64::from(rule.is_mean_of(count, liars));
+                self.supplement.addendum.short_merges += u64::from(rule.lowers(count, liars));
             }
             _ => {
                 let oldest = accepted.iter().map(|came| came.age).fold(own_age, u32::max);
                 let by_age = |age| self.settings.rule.merging.weighting.among(age, oldest);
-                let counted = accepted
-                    .iter()
-                    .map(|came| (*came, by_age(came.age) * self.weight(came, world)));
+                let counted = accepted.iter().map(|came| {
+                    (
+                        *came,
+                        by_age(came.age) * self.weight((came.from, came.to), world),
+                    )
+                });
                 let own_weight = own_weight * by_age(own_age);
                 self.mean(
                     (slot, peer),
@@ -102,11 +122,11 @@ impl Arena {
     }
 
     /// The weight that the algorithm gives to a model.
-    fn weight(&self, came: &Arrival, world: World<'_>) -> f64 {
+    pub(super) fn weight(&self, (from, to): (u32, u32), world: World<'_>) -> f64 {
         match (self.options.algorithm, world.links) {
-            (Algorithm::FedAvg(_), _) => world.partition.rows(came.from as usize).len() as f64,
+            (Algorithm::FedAvg(_), _) => world.partition.rows(from as usize).len() as f64,
             (Algorithm::DPsgd, Some((graph, _))) => {
-                1.0 / (1 + graph.degree(came.from).max(graph.degree(came.to))) as f64
+                1.0 / (1 + graph.degree(from).max(graph.degree(to))) as f64
             }
             _ => 1.0,
         }
@@ -117,10 +137,7 @@ impl Arena {
     fn skips_gaps(&self) -> bool {
         match (self.options.algorithm, self.options.compression) {
             (Algorithm::DPsgd, _) | (Algorithm::FedAvg(_), Some(Compression::TopK(_))) => false,
-            (_, compression) => matches!(
-                compression,
-                Some(Compression::Subsample(_) | Compression::TopK(_))
-            ),
+            _ => self.options.leaves_gaps(),
         }
     }
 
@@ -162,4 +179,27 @@ impl Arena {
             }
         }
     }
+}
+
+/// Merges each parameter over the `models` that carry it, and leaves it in `out` as it is if none does. The received models come
+/// last, each with its `gaps`; `f` says how many of so many are Byzantine. Returns how many of them carry a parameter on average.
+fn among_carriers(
+    rule: &Rule,
+    (models, gaps): (&[&[f32]], &[&[bool]]),
+    f: impl Fn(usize) -> usize,
+    out: &mut [f32],
+    scratch: &mut Scratch,
+) -> usize {
+    let (own, received) = models.split_at(models.len() - gaps.len());
+    let (mut column, mut carried) = (Vec::with_capacity(models.len()), 0);
+    for (place, entry) in out.chunks_exact_mut(1).enumerate() {
+        let carriers = received.iter().zip(gaps).filter(|(_, gaps)| !gaps[place]);
+        let carriers = own.iter().chain(carriers.map(|(model, _)| model));
+        column.clear();
+        column.extend(carriers.map(|model| &model[place..=place]));
+        let count = column.len() - own.len();
+        carried += count;
+        rule.aggregate(&column, 0, f(count), entry, scratch);
+    }
+    (carried + out.len() / 2) / out.len()
 }

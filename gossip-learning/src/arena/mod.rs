@@ -28,9 +28,11 @@ mod turn;
 mod warnings;
 
 #[cfg(test)]
+mod pairs;
+#[cfg(test)]
 mod tests;
 
-pub use evaluate::{Measures, Scores, evaluate, evaluate_with, sample};
+pub use evaluate::{Coverage, Measures, evaluate, evaluate_with, sample};
 pub use hooks::{Forge, Forgery, Hooks, Meeting, Merge};
 pub use measured::{Availability, Latencies};
 pub use options::{Algorithm, Options};
@@ -39,11 +41,14 @@ pub(crate) use turn::HOPS_PER_ROUND;
 
 pub use settings::{Churn, Defence, Delay, Settings, SettingsError, Way};
 
-pub use crate::world::{Kind, World};
+pub use crate::{
+    evaluation::Scores,
+    world::{Kind, World},
+};
 
 use crate::{
-    attack::Knowledge,
-    model::{Learner, Model},
+    attack::{Knowledge, Tactic},
+    model::Learner,
     protocol::Limits,
     random,
     robust::Record,
@@ -92,7 +97,9 @@ pub struct Arena {
     #[serde(skip)]
     supplement: Supplement,
     #[serde(skip)]
-    attack_strength: Option<f32>,
+    tactic: Option<Tactic>,
+    #[serde(skip)]
+    has_margin: bool,
     #[serde(skip)]
     assumed_byzantine: Option<f64>,
     #[serde(skip)]
@@ -109,7 +116,6 @@ impl Arena {
     pub fn new(settings: Settings, world: World<'_>) -> Result<Arena, SettingsError> {
         settings.check(&world)?;
         let peers = world.partition.peers();
-        let width = settings.learner.parameters();
         let ungated = usize::from(!settings.sampling.is_gated());
         let kinds = [Kind::Local, Kind::Global].into_iter().skip(ungated);
         let planes = kinds.map(|kind| Plane::new(&settings, &world, kind));
@@ -140,12 +146,16 @@ impl Arena {
                 .map(|churn| Sessions::new(churn, peers, &mut rng)),
             accounts: vec![0; peers],
             byzantine,
-            knowledge: (0..planes.len()).map(|_| Knowledge::new(width)).collect(),
+            knowledge: planes
+                .iter()
+                .map(|plane| Knowledge::new(plane.start()))
+                .collect(),
             flight: Flight::new(settings.delay.map_or(0.0, |delay| delay.most)),
             traffic: Traffic::default(),
             options: Options::default(),
             supplement: Supplement::default(),
-            attack_strength: None,
+            tactic: None,
+            has_margin: false,
             assumed_byzantine: None,
             desk: turn::Desk::default(),
             together: together::Together::default(),

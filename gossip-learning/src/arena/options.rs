@@ -1,7 +1,7 @@
 //! Options of an arena beyond its [`Settings`](super::Settings): other algorithms, compression, and measured networks.
 
 use super::{Arena, Availability, Latencies, SettingsError, Way, flight::Flight};
-use crate::{compression::Compression, sampler::Sampling};
+use crate::{compression::Compression, model::Model, sampler::Sampling};
 
 /// Who sends to whom in a synchronous round, and how models are averaged where no defence does it.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -31,6 +31,9 @@ pub struct Options {
     pub trains_first: bool,
     /// How peers compress their models. A server sends its model whole.
     pub compression: Option<Compression>,
+    /// The sizes of the tensors that a model begins with; empty if it is one tensor. Each is quantised over its own range. What
+    /// follows them, such as running statistics, is not compressed.
+    pub tensors: Vec<usize>,
     /// When peers are online, in place of random churn.
     pub availability: Option<Availability>,
     /// How long messages take, in place of random delays.
@@ -40,6 +43,20 @@ pub struct Options {
 impl Options {
     pub(super) fn trains_first(&self) -> bool {
         self.trains_first || self.algorithm == Algorithm::Epidemic
+    }
+
+    /// Whether messages leave parameters out.
+    pub(super) fn leaves_gaps(&self) -> bool {
+        matches!(
+            self.compression,
+            Some(Compression::Subsample(_) | Compression::TopK(_))
+        )
+    }
+
+    /// The bytes of a model of `width` parameters, as a peer sends it.
+    pub(super) fn bytes(&self, width: usize) -> usize {
+        let compressed = |compression: Compression| compression.bytes(width, &self.tensors);
+        self.compression.map_or(4 * width, compressed)
     }
 
     pub(super) fn has_server(&self) -> bool {
@@ -73,6 +90,7 @@ impl Arena {
                 "baselines, compression and training first need synchronous rounds: merge by average";
             sampling == settings.sampling, "D-PSGD sends over a graph, and other baselines to anybody: leave the sampler out";
             options.compression.is_none_or(Compression::is_sound), Compression::USAGE;
+            options.tensors.iter().sum::<usize>() <= settings.learner.parameters(), "the tensors are larger than the model";
             !options.has_server() || !matches!(way, Some(Way::Together { fit: true, .. })),
                 "the server of FedAvg has no rows to try models on: take a defence without fit+";
             !options.has_server() || delay.is_none(), "the server of FedAvg waits for its clients: leave delays out";

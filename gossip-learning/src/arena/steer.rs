@@ -1,7 +1,7 @@
 //! Changes to an arena from outside: who attacks and how hard, and rounds of other algorithms.
 
 use super::{Arena, settings::SettingsError};
-use crate::{attack::Attack, model::Model};
+use crate::{attack::Tactic, model::Model};
 
 impl Arena {
     /// Makes exactly these peers Byzantine.
@@ -30,20 +30,25 @@ impl Arena {
         Ok(())
     }
 
-    /// Sets the strength of the attack, in place of [the usual one](Attack::usual_strength). A stored arena forgets it.
+    /// Sets the strength of the attack, in place of [the usual one](crate::attack::Attack::usual_strength). A stored arena forgets it.
     ///
     /// # Errors
     /// When the attack has no strength.
     pub fn set_attack_strength(&mut self, strength: f32) -> Result<(), SettingsError> {
-        let usual = self.settings.attack.and_then(Attack::usual_strength);
-        if usual.is_none() {
-            return Err(SettingsError::of(
-                "this attack has no strength: those with one are sign-flip, gaussian, little-is-enough, inner-product, \
-                 dissensus and age-inflation",
-            ));
-        }
-        self.attack_strength = Some(strength);
+        let tactic = self.tactic().ok_or("there is no attack: name one");
+        let tactic = tactic.and_then(|tactic| tactic.with_strength(strength));
+        self.tactic = Some(tactic.map_err(SettingsError::of)?);
         Ok(())
+    }
+
+    /// Sets the form of the settings' attack, and whether classic defences add a margin to f. A stored arena forgets both.
+    pub(crate) fn refine(&mut self, tactic: Option<Tactic>, has_margin: bool) {
+        self.tactic = tactic.filter(|tactic| Some(tactic.attack()) == self.settings.attack);
+        self.has_margin = has_margin;
+    }
+
+    pub(super) fn tactic(&self) -> Option<Tactic> {
+        self.tactic.or(self.settings.attack.map(Tactic::from))
     }
 
     /// Tells the classic defences this share of Byzantine peers in place of the true one, in rounds that all peers take

@@ -1,7 +1,7 @@
 //! Counts of what has happened in a run, to hold against what its settings asked for.
 
-use super::Arena;
-use serde::{Deserialize, Serialize};
+use super::{Arena, Coverage};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -31,6 +31,23 @@ pub struct Supplement {
     pub(super) tally: Tally,
     /// Under top-k, the value of each parameter that was sent last, by peer and slot.
     pub(super) sent: BTreeMap<(u32, usize), Vec<f32>>,
+    #[serde(default, deserialize_with = "unless_ended")]
+    pub(super) addendum: Addendum,
+}
+
+/// What the supplements of earlier releases lack.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Addendum {
+    /// Of each round that was judged.
+    pub coverage: Vec<Coverage>,
+    /// The honest peers that the last round has not judged.
+    pub unjudged: usize,
+    /// Merges in which too few models came for the rule to tolerate its f.
+    pub short_merges: u64,
+}
+
+fn unless_ended<'de, D: Deserializer<'de>>(from: D) -> Result<Addendum, D::Error> {
+    Ok(Addendum::deserialize(from).unwrap_or_default())
 }
 
 /// A share as the settings ask for it, and as it came out.

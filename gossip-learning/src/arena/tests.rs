@@ -31,7 +31,7 @@ fn data(rows: usize) -> Dataset {
 }
 
 /// Peers with `each` rows.
-fn partition(peers: u32, each: u32) -> Partition {
+pub(super) fn partition(peers: u32, each: u32) -> Partition {
     Partition::new((0..peers).map(|peer| ((peer * each..(peer + 1) * each).collect(), 0)))
 }
 

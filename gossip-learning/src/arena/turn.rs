@@ -6,13 +6,14 @@ use super::{
 };
 use crate::{
     Task,
-    attack::{self, Attack, Scene},
+    attack::{self, Attack, Scene, stranger},
     graph::Graph,
     model::{Model, part},
     protocol::{Arriving, Walk, receive},
     random,
     robust::{Record, Scratch},
     trainer::Native,
+    vector,
 };
 use rand_chacha::ChaCha8Rng;
 
@@ -105,15 +106,11 @@ impl Arena {
         }
     }
 
-    /// The honest peers whose models an attack goes by: of a server its clients, if any are honest.
+    /// The honest peers whose models an attack goes by: those that take part in this round, or all if none does.
     pub(super) fn watched(&self, desk: &Desk) -> Vec<u32> {
-        let clients = if self.options.has_server() {
-            &desk.order[..]
-        } else {
-            &[]
-        };
-        let mut honest = clients.to_vec();
+        let mut honest = desk.order.clone();
         honest.retain(|peer| !self.byzantine[*peer as usize]);
+        honest.sort_unstable();
         if honest.is_empty() {
             honest.extend(self.honest_peers().map(|peer| peer as u32));
         }
@@ -127,9 +124,46 @@ impl Arena {
             return;
         }
         let honest = self.watched(desk);
+        let is_byzantine = |peer: &&u32| self.byzantine[**peer as usize];
+        let byzantine = desk.order.iter().filter(is_byzantine).count();
+        let server = self.options.has_server().then(|| self.server() as usize);
         for (plane, knowledge) in self.planes.iter().zip(&mut self.knowledge) {
-            knowledge.watch(honest.iter().map(|peer| plane.newest(*peer as usize)));
+            let models = honest.iter().map(|peer| plane.newest(*peer as usize));
+            knowledge.watch(models, byzantine, server.map(|server| plane.newest(server)));
         }
+    }
+
+    /// Writes the weighted mean of a receiver's honest neighbours that are online. Returns their weight over that of its
+    /// Byzantine ones, or `None` if models do not follow a graph.
+    fn neighbours(
+        &self,
+        (slot, to): (usize, u32),
+        world: World<'_>,
+        mean: &mut [f32],
+    ) -> Option<f32> {
+        let (graph, _) = world
+            .links
+            .filter(|_| self.settings.sampling.needs_links())?;
+        let (mut honest, mut byzantine) = (0.0, 0.0);
+        mean.copy_from_slice(self.planes[slot].newest(to as usize));
+        for &from in graph
+            .neighbours(to)
+            .iter()
+            .filter(|from| self.is_online(**from))
+        {
+            let weight = self.weight((from, to), world) as f32;
+            if self.byzantine[from as usize] {
+                byzantine += weight;
+            } else {
+                honest += weight;
+                vector::mix(
+                    mean,
+                    self.planes[slot].newest(from as usize),
+                    weight / honest,
+                );
+            }
+        }
+        Some(honest / byzantine)
     }
 
     /// Sends one message per slot.
@@ -221,18 +255,22 @@ impl Arena {
         let mut age = plane.ages(from as usize)[index];
         let range = part(newest.len(), index, self.settings.parts);
         let count = range.len();
-        match self.settings.attack {
-            Some(attack) if self.byzantine[from as usize] => {
+        match self.tactic() {
+            Some(tactic) if self.byzantine[from as usize] => {
                 desk.forged.copy_from_slice(newest);
+                let odds = match tactic.needs_neighbours() {
+                    true => self.neighbours((slot, to), world, &mut desk.spare),
+                    false => None,
+                };
                 let scene = Scene {
                     knowledge: &self.knowledge[slot],
                     receiver: plane.newest(to as usize),
                     foreign: plane.newest(stranger(from, world)),
                     norm_max: self.limits.norm_max,
                     age_max: self.age_max(),
-                    strength: self.attack_strength,
+                    neighbours: odds.map(|odds| (&desk.spare[..], odds)),
                 };
-                attack::forge(attack, &scene, &mut desk.forged, &mut age, rng);
+                attack::forge(tactic, &scene, &mut desk.forged, &mut age, rng);
                 desk.message[..count].copy_from_slice(&desk.forged[range]);
             }
             _ => desk.message[..count].copy_from_slice(&newest[range]),
@@ -413,16 +451,6 @@ fn stands_out(
     };
     links[place].note(weights, own);
     links[place].stands_out(links, scratch)
-}
-
-/// Some peer of another community than `peer`'s, always the same.
-fn stranger(peer: u32, world: World<'_>) -> usize {
-    let peers = world.partition.peers();
-    let own = world.partition.community(peer as usize);
-    // A stride that shares no factor with most sizes, so that liars do not all copy one victim.
-    let candidates = (1..=64).map(|step| (peer as usize + step * 7919) % peers);
-    let mut other = candidates.filter(|other| world.partition.community(*other) != own);
-    other.next().unwrap_or(peer as usize)
 }
 
 /// More hops in a row than a model makes in a round on average, by far: each hop waits for a turn.

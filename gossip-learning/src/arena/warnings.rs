@@ -1,8 +1,10 @@
 //! Reasons why the figures of a run may not mean what its settings suggest.
 
 use super::{Arena, Kind, Way, World};
-use crate::{attack::Attack, model::Model, protocol::Tokens, robust::Rule, text::count};
-use std::collections::BTreeSet;
+use crate::{
+    attack::Attack, evaluation::unjudged_communities, model::Model, protocol::Tokens, robust::Rule,
+    text::count,
+};
 
 /// By how much of itself a share may be missed without a warning.
 const TOLERANCE: f64 = 0.25;
@@ -19,10 +21,12 @@ impl Arena {
             self.short_delays(),
             self.idle_compression(),
             self.idle_attack(world),
-            self.idle_defence(),
+            self.idle_defence().or_else(|| self.short_defence()),
+            self.filled_gaps(),
             self.honest_refusals(),
             self.divergence(),
-            self.unjudged_communities(world),
+            unjudged_communities(self, world),
+            self.unjudged_peers(),
             isolated_peers(world),
         ];
         let others = others.into_iter().flatten();
@@ -66,7 +70,7 @@ impl Arena {
 
     fn idle_compression(&self) -> Option<String> {
         let width = self.settings.learner.parameters();
-        (self.options.compression?.bytes(width) >= 4 * width).then(|| {
+        (self.options.compression.is_some() && self.options.bytes(width) >= 4 * width).then(|| {
             format!(
                 "compression: it saves no bytes on {width} parameters: compress more, or not at all"
             )
@@ -110,6 +114,9 @@ impl Arena {
         };
         let remedy = match together && self.assumed_share() == 0.0 && rule.is_mean_of(64, 0) {
             true => "it assumes no Byzantine peers: state a share of them",
+            false if self.options.leaves_gaps() && rule.is_coordinatewise() => {
+                "compression leaves too few models that carry each parameter: send more models or more parameters, or quantise"
+            }
             false => {
                 "too few models came (to tolerate f, Bulyan needs 4f + 3 and other rules 2f + 1): give it more models, on a \
                  graph more neighbours, or take jury"
@@ -120,6 +127,51 @@ impl Arena {
             format!(
                 "defence: {rule} was the plain mean in {percent:.0} % of the merges, since {remedy}"
             )
+        })
+    }
+
+    fn short_defence(&self) -> Option<String> {
+        let defence = self.settings.defence.as_ref()?;
+        let Way::Together {
+            rule, byzantine, ..
+        } = &defence.way
+        else {
+            return None;
+        };
+        let (short, all) = (
+            self.supplement.addendum.short_merges,
+            self.supplement.tally.merges,
+        );
+        let share = match self.settings.takes_rounds_together() {
+            true => short as f64 / all.max(1) as f64,
+            false => f64::from(rule.lowers(defence.models + 1, *byzantine)),
+        };
+        let percent = 100.0 * share;
+        (share > TOLERANCE).then(|| {
+            format!(
+                "defence: {rule} took a smaller f than stated in {percent:.0} % of the merges, since too few models came (Bulyan \
+                 needs 4f + 3, and other rules 2f + 1): give it more models, or state a smaller share"
+            )
+        })
+    }
+
+    fn filled_gaps(&self) -> Option<String> {
+        let Way::Together { rule, .. } = &self.settings.defence.as_ref()?.way else {
+            return None;
+        };
+        (self.options.leaves_gaps() && !rule.is_coordinatewise()).then(|| {
+            format!(
+                "compression: {rule} compares whole models, so it takes the parameters that were left out for unchanged, and \
+                 learns slowly or not at all: quantise, or take median, trimmed-mean or jury"
+            )
+        })
+    }
+
+    fn unjudged_peers(&self) -> Option<String> {
+        let unjudged = self.supplement.addendum.unjudged;
+        (unjudged > 0).then(|| {
+            let peers = count(unjudged, "honest peer");
+            format!("the last round judged a sample, without {peers}, since all would take too long: keep fewer test rows")
         })
     }
 
@@ -155,19 +207,6 @@ impl Arena {
                 "the models of {peers} diverged: scale features and labels, or take a smaller rate"
             )
         })
-    }
-
-    fn unjudged_communities(&self, world: World<'_>) -> Option<String> {
-        let judged: BTreeSet<u32> = world.data.test_community.iter().copied().collect();
-        let homes = self.honest_peers().map(|p| world.partition.community(p));
-        let unjudged: Vec<u32> = homes.filter(|home| !judged.contains(home)).collect();
-        let first = unjudged.first().filter(|_| !judged.is_empty())?;
-        let name = world.data.communities.get(*first as usize)?;
-        let peers = count(unjudged.len(), "peer");
-        Some(format!(
-            "errors on the own community leave out {peers} of communities without test rows, such as `{name}`: give each \
-             community test rows"
-        ))
     }
 }
 

@@ -6,19 +6,16 @@ pub use choice::word;
 
 use crate::{
     Dataset, Task,
-    arena::{Churn, Defence, Delay, Settings, Way},
-    attack::Attack,
+    arena::{Arena, Churn, Defence, Delay, Settings, Way},
+    attack::Tactic,
     data::INTERCEPT,
     model::{KMeans, Learner, Loss, Perceptron, Step, WIDEST},
     protocol::{Merging, Partner, Rule, Tokens, Walk, Weighting},
+    robust::byzantine_among,
     sampler::Sampling,
     vector,
 };
 use choice::Choice;
-use serde::{
-    Deserialize,
-    de::{IntoDeserializer, value},
-};
 use std::fmt::Display;
 use thiserror::Error;
 
@@ -54,9 +51,9 @@ pub struct Plan<'a> {
     pub churn: Option<&'a str>,
     /// The share of the peers that lie.
     pub byzantine: Option<f64>,
-    /// The name of an [`Attack`], or `none`.
+    /// A [`Tactic`], or `none`.
     pub attack: Option<&'a str>,
-    /// `jury`, a [`robust::Rule`](crate::robust::Rule), the same behind `fit+`, or `none`.
+    /// `jury`, a [`robust::Rule`](crate::robust::Rule), the same behind `fit+` or `margin+`, or `none`.
     pub defence: Option<&'a str>,
     /// The number of received models that a defence looks at.
     pub defence_models: Option<usize>,
@@ -87,12 +84,12 @@ impl PlanError {
 type Planned<T> = Result<T, PlanError>;
 
 impl Plan<'_> {
-    /// The settings of a run of `learner` under `seed`.
+    /// The settings of a run of `learner` under `seed`. [Apply](Plan::apply) the plan to their arena too.
     ///
     /// # Errors
     /// The first option whose value makes no sense.
     pub fn settings(&self, learner: Learner, seed: u64) -> Planned<Settings> {
-        let attack = self.attack()?;
+        let attack = self.tactic()?.map(Tactic::attack);
         // The attack `none` is the same run without liars.
         let nobody = self.attack.is_some() && attack.is_none();
         let byzantine = self.byzantine.unwrap_or(0.0);
@@ -113,6 +110,25 @@ impl Plan<'_> {
             defence,
             seed,
         })
+    }
+
+    /// Tells an arena what its settings have no place for: the form and the strength of the attack, and the margin of the
+    /// defence. A stored arena forgets these.
+    ///
+    /// # Errors
+    /// When there is no such attack.
+    pub fn apply(&self, arena: &mut Arena) -> Planned<()> {
+        arena.refine(self.tactic()?, self.has_margin());
+        Ok(())
+    }
+
+    /// Whether two plans [apply](Plan::apply) the same.
+    pub fn applies_as(&self, other: &Plan<'_>) -> bool {
+        (self.tactic(), self.has_margin()) == (other.tactic(), other.has_margin())
+    }
+
+    fn has_margin(&self) -> bool {
+        self.defence.is_some_and(|text| text.starts_with(MARGIN))
     }
 
     /// The model that a run learns if it asks for none.
@@ -343,14 +359,17 @@ impl Plan<'_> {
         }))
     }
 
-    fn attack(&self) -> Planned<Option<Attack>> {
-        let Some(text) = self.attack.filter(|text| *text != "none") else {
-            return Ok(None);
+    /// The attack, if there is one.
+    ///
+    /// # Errors
+    /// When there is none of that name.
+    pub fn tactic(&self) -> Planned<Option<Tactic>> {
+        let text = self.attack.filter(|text| *text != "none");
+        let read = |text: &str| {
+            text.parse()
+                .map_err(|problem| PlanError::of("attack", text, problem))
         };
-        let attack = Attack::deserialize(text.into_deserializer());
-        attack
-            .map(Some)
-            .map_err(|problem: value::Error| PlanError::of("attack", text, problem))
+        text.map(read).transpose()
     }
 
     fn defence(&self, byzantine: f64) -> Planned<Option<Defence>> {
@@ -363,17 +382,19 @@ impl Plan<'_> {
             return Ok(Some(Defence { models, way }));
         }
         let models = self.defence_models.unwrap_or(16);
-        let rule = text.strip_prefix("fit+");
-        // The number of lies among the models received: a standard deviation above the mean.
-        let mean = byzantine * models as f64;
-        let many = (mean + (mean * (1.0 - byzantine)).sqrt()).ceil() as usize;
+        let rule = text.strip_prefix(MARGIN).unwrap_or(text);
+        let (fit, rule) = rule
+            .strip_prefix("fit+")
+            .map_or((false, rule), |rule| (true, rule));
+        let many = byzantine_among(models, byzantine, fit || self.has_margin());
         let byzantine = many.clamp(1, (models / 2).max(1));
         Ok(Some(Defence {
             models,
             way: Way::Together {
-                fit: rule.is_some(),
-                rule: rule.unwrap_or(text).parse().map_err(|problem| {
-                    let problem = format!("{problem}, or fit+ before all that; or none, or jury");
+                fit,
+                rule: rule.parse().map_err(|problem| {
+                    let problem =
+                        format!("{problem}, or fit+ or margin+ before all that; or none, or jury");
                     PlanError::of("defence", text, problem)
                 })?,
                 byzantine,
@@ -381,6 +402,9 @@ impl Plan<'_> {
         }))
     }
 }
+
+/// In front of a classic rule: its f is a standard deviation more than the stated share of the models.
+const MARGIN: &str = "margin+";
 
 /// The age at which the steps of a regression are half as long as the first ones.
 const SPAN: f32 = 500.0;

@@ -51,6 +51,16 @@ impl Scratch {
     }
 }
 
+/// The f of a rule that gets `count` models, of which this `share` is Byzantine: that share of them, and at least one. A margin
+/// adds a standard deviation, since senders that are drawn at random may hold more.
+pub(crate) fn byzantine_among(count: usize, share: f64, has_margin: bool) -> usize {
+    let mean = share * count as f64;
+    match has_margin {
+        true => (mean + (mean * (1.0 - share)).sqrt()).ceil() as usize,
+        false => (mean.round() as usize).max(usize::from(mean > 0.0)),
+    }
+}
+
 impl Rule {
     /// Merges `models`, of which number `own` is the peer's own and at most `byzantine` are wrong, into
     /// `out`. No model, or one without parameters, leaves `out` as it is.
@@ -83,6 +93,24 @@ impl Rule {
         match self {
             Rule::NearestFirst(rule) => rule.needs_own(),
             rule => matches!(rule, Rule::Clip { .. } | Rule::Acute(_)),
+        }
+    }
+
+    /// Whether it merges each parameter by itself.
+    pub(crate) fn is_coordinatewise(&self) -> bool {
+        matches!(self, Rule::Mean | Rule::Median | Rule::TrimmedMean)
+    }
+
+    /// Whether it goes by f, and has to lower that because `count` models are too few.
+    pub(crate) fn lowers(&self, count: usize, byzantine: usize) -> bool {
+        match self {
+            Rule::Bulyan { .. } => byzantine > count.saturating_sub(3) / 4,
+            Rule::Acute(rule) => rule.lowers(count, byzantine),
+            Rule::TrimmedMean
+            | Rule::Krum { .. }
+            | Rule::MultiKrum { .. }
+            | Rule::NearestFirst(_) => byzantine > count.saturating_sub(1) / 2,
+            _ => false,
         }
     }
 

@@ -120,6 +120,20 @@ impl Spec {
         self
     }
 
+    /// Reads the description of a graph over peers of these communities. If they are all of one, it has no links between
+    /// communities unless the text asks for them.
+    ///
+    /// # Errors
+    /// When the text describes no graph.
+    pub fn for_communities(text: &str, communities: &[u32]) -> Result<Spec, GraphError> {
+        let spec: Spec = text.parse()?;
+        let is_one = communities.iter().all(|community| *community == 0);
+        Ok(match is_one && !text.contains("between") {
+            true => spec.blind(),
+            false => spec,
+        })
+    }
+
     pub(super) fn wrong(&self, problem: String) -> GraphError {
         GraphError::Spec {
             spec: self.to_string(),
