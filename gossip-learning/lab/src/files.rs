@@ -2,6 +2,7 @@
 
 use bzip2::bufread::MultiBzDecoder;
 use flate2::bufread::MultiGzDecoder;
+use hamlet_gossip_learning::text;
 use std::{
     error::Error,
     fs::{self, File},
@@ -17,12 +18,28 @@ const BZIP2: &[u8] = b"BZh";
 /// The file at `path`, unpacked if it is packed, whatever its name.
 pub fn read(path: &Path) -> Result<Box<dyn Read>, Box<dyn Error>> {
     let problem = |error| format!("cannot read {}: {error}", path.display());
-    let mut file = BufReader::new(File::open(path).map_err(problem)?);
-    Ok(match file.fill_buf().map_err(problem)? {
+    Ok(unpacked(path).map_err(problem)?)
+}
+
+fn unpacked(path: &Path) -> io::Result<Box<dyn Read>> {
+    let mut file = BufReader::new(File::open(path)?);
+    Ok(match file.fill_buf()? {
         start if start.starts_with(GZIP) => Box::new(MultiGzDecoder::new(file)),
         start if start.starts_with(BZIP2) => Box::new(MultiBzDecoder::new(file)),
         _ => Box::new(file),
     })
+}
+
+/// The text of the file at `path`, unpacked if it is packed, in whichever encoding it was saved.
+///
+/// # Errors
+/// When it cannot be read, or is no text.
+pub fn read_text(path: &Path) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    unpacked(path)?.read_to_end(&mut bytes)?;
+    let decoded = text::decode(&bytes);
+    let decoded = decoded.map_err(|problem| io::Error::new(io::ErrorKind::InvalidData, problem))?;
+    Ok(decoded.text.into_owned())
 }
 
 /// Writes a text; `-` is the standard output.

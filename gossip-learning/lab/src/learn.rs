@@ -91,15 +91,14 @@ pub fn run(arguments: Arguments) -> Ended {
     let runs = all(&options, &seeds, &arguments)?;
     let outcomes: Vec<Outcome> = runs.iter().map(Outcome::of).collect();
     if arguments.json.as_deref() != Some(Path::new("-")) {
-        table::print(&outcomes);
+        table::print(&runs, &outcomes);
         let conditions = runs.iter().filter_map(outcome::conditions);
         conditions.for_each(|line| println!("{line}"));
     }
-    let documented = runs.iter().zip(&outcomes).map(|(run, outcome)| Documented {
-        outcome,
-        conditions: run.saved.experiment.arena.conditions(),
-        warnings: run.warnings(),
-    });
+    let documented = runs
+        .iter()
+        .zip(&outcomes)
+        .map(|(run, outcome)| Documented::of(run, outcome));
     let documented: Vec<Documented<'_>> = documented.collect();
     let warnings: BTreeSet<&String> = documented.iter().flat_map(|one| &one.warnings).collect();
     warnings
@@ -112,7 +111,7 @@ pub fn run(arguments: Arguments) -> Ended {
         }
     }
     if let Some(path) = &arguments.csv {
-        files::write(path, &outcome::csv(&outcomes))?;
+        files::write(path, &outcome::covered_csv(&runs, &outcomes))?;
     }
     if let Some(path) = &arguments.report {
         files::write(path, &report::html(&runs)?)?;

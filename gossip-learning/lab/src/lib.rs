@@ -12,3 +12,5 @@ mod reconstruct;
 pub mod report;
 pub mod run;
 pub mod sweep;
+
+pub use files::read_text;

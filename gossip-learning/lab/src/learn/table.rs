@@ -2,14 +2,18 @@
 
 use crate::{
     files::row,
-    run::outcome::{Outcome, error},
+    run::{
+        Run,
+        outcome::{Outcome, error, worst_peer},
+    },
 };
 use hamlet_gossip_learning::experiment::Point;
 
 /// An error to compare with: its name, and where it is found.
 type Baseline = (&'static str, fn(&Outcome) -> Option<f64>);
 
-const HEADS: [&str; 7] = [
+/// The last is only shown under churn.
+const HEADS: [&str; 8] = [
     "round",
     "mean error",
     "95th percentile",
@@ -17,10 +21,11 @@ const HEADS: [&str; 7] = [
     "global models",
     "age in rows",
     "messages sent",
+    "mean error online",
 ];
 
 /// Prints the mean over seeds.
-pub fn print(outcomes: &[Outcome]) {
+pub fn print(runs: &[Run], outcomes: &[Outcome]) {
     let Some(first) = outcomes.first() else {
         return;
     };
@@ -36,7 +41,8 @@ pub fn print(outcomes: &[Outcome]) {
     if outcomes.len() > 1 {
         println!("Means of {} seeds.", outcomes.len());
     }
-    println!("\n{}", HEADS.join("  "));
+    let heads = &HEADS[..HEADS.len() - usize::from(!runs.iter().any(Run::has_churn))];
+    println!("\n{}", heads.join("  "));
     let common = |round: u32| {
         let point = |outcome: &Outcome| outcome.curve.iter().find(|p| p.round == round).copied();
         outcomes.iter().map(point).collect::<Option<Vec<_>>>()
@@ -55,6 +61,10 @@ pub fn print(outcomes: &[Outcome]) {
             continue;
         };
         let mean = |of: fn(&Point) -> f64| points.iter().map(of).sum::<f64>() / points.len() as f64;
+        let online = runs.iter().map(|run| {
+            let coverage = run.saved.experiment.arena.coverage(round);
+            coverage.map_or(f64::NAN, |of| of.error_online_mean)
+        });
         let cells = [
             round.to_string(),
             error(mean(|p| p.error_mean), 4),
@@ -63,8 +73,12 @@ pub fn print(outcomes: &[Outcome]) {
             error(mean(|p| p.global_error_mean), 4),
             format!("{:.0}", mean(|p| p.age_mean)),
             format!("{:.0}", mean(|p| p.messages as f64)),
+            error(online.sum::<f64>() / runs.len() as f64, 4),
         ];
-        println!("{}", row(&HEADS, &cells));
+        println!("{}", row(heads, &cells));
+    }
+    if let Some(worst) = worst_peer(runs.iter()) {
+        println!("\nThe worst in the end: {worst}");
     }
     let mean = |of: fn(&Outcome) -> Option<f64>| {
         let known: Option<Vec<f64>> = outcomes.iter().map(of).collect();

@@ -58,6 +58,15 @@ pub struct Arguments {
     /// Share of the messages that are lost
     #[arg(long, value_name = "SHARE", default_value_t = 0.0)]
     loss: f64,
+    /// An availability trace, `trace:FILE`, as for `hamlet-lab learn`; peers that are offline neither send nor take models
+    #[arg(long, value_name = "TRACE")]
+    churn: Option<String>,
+    /// Share of the peers that are Byzantine
+    #[arg(long, value_name = "SHARE", requires = "attack")]
+    byzantine: Option<f64>,
+    /// What they do, as for `hamlet-lab learn`
+    #[arg(long, value_name = "ATTACK", requires = "byzantine")]
+    attack: Option<String>,
     /// The seed of everything random
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -68,6 +77,10 @@ pub struct Arguments {
 
 /// Runs the epochs and prints a line for each.
 pub fn run(arguments: Arguments) -> Outcome {
+    let byzantine = arguments.byzantine.unwrap_or(0.0);
+    if !(0.0..=0.5).contains(&byzantine) {
+        return Err(format!("--byzantine {byzantine}: write a share from 0 to 0.5").into());
+    }
     for (name, share) in [("moving", arguments.moving), ("loss", arguments.loss)] {
         if !(0.0..=1.0).contains(&share) {
             return Err(format!("--{name} {share}: write a share from 0 to 1").into());
@@ -86,9 +99,15 @@ pub fn run(arguments: Arguments) -> Outcome {
         label: Some(arguments.label),
         model: arguments.model,
         peers: Some(arguments.peers),
+        churn: arguments.churn,
+        attack: arguments.attack,
         ..Options::default()
     };
     let stage = Stage::set(&options, arguments.seed)?;
+    stage.read.iter().for_each(|line| eprintln!("{line}"));
+    if let (Some(churn), None) = (&options.churn, stage.availability()) {
+        return Err(format!("--churn {churn}: write trace:FILE").into());
+    }
     let learning = plan::settings(&options, &stage.data, arguments.seed)?;
     let rows = (0..stage.partition.peers()).map(|peer| stage.partition.rows(peer).len());
     let parameters = Parameters::for_peers(arguments.peers);
@@ -105,6 +124,10 @@ pub fn run(arguments: Arguments) -> Outcome {
         round: Duration::from_secs(1),
         epoch: Duration::from_secs(arguments.epoch_seconds),
         moving: arguments.moving,
+        availability: stage.availability(),
+        attack: plan::of(&options)
+            .tactic()?
+            .map(|tactic| (byzantine, tactic)),
         terms: Terms {
             limits: learning.limits(&stage.data),
             learner: learning.learner,
@@ -118,10 +141,12 @@ pub fn run(arguments: Arguments) -> Outcome {
     };
     let quiet = arguments.json.as_deref() == Some(Path::new("-"));
     if !quiet {
-        println!("Means over peers. Links with triangles carry local models; ages are in rows.\n");
+        println!(
+            "Means over peers, of models over honest ones. Links with triangles carry local models; ages are in rows.\n"
+        );
         println!("{}", HEADS.join("  "));
     }
-    let mut world = Learning::new(settings, stage.data, &stage.partition)?;
+    let mut world = Learning::new(settings, stage.data, stage.partition)?;
     let mut epochs: Vec<Progress> = Vec::new();
     while (epochs.len() as u64) < arguments.epochs && !interrupt::asked() {
         let epoch = world.run_epoch();
@@ -129,6 +154,20 @@ pub fn run(arguments: Arguments) -> Outcome {
             tell(&epoch);
         }
         epochs.push(epoch);
+    }
+    if let Some(last) = epochs.last().filter(|_| !quiet) {
+        if options.churn.is_some() {
+            let [local, global] = last.error_online_mean;
+            println!(
+                "\nErrors of the peers that are online in the end: local {local:.3}, global {global:.3}"
+            );
+        }
+        if let [Some(peer), _] = last.worst_peer {
+            let error = last.error_worst_peer[0];
+            println!(
+                "\nThe worst local model in the end: peer {peer}, with an error of {error:.3}"
+            );
+        }
     }
     if let Some(path) = &arguments.json {
         json::write(path, &epochs)?;

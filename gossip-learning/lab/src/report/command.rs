@@ -43,7 +43,7 @@ pub fn run(arguments: Arguments) -> Outcome {
 
 /// A saved run, with the data and the graph that it names.
 fn open(path: &Path) -> Result<Run, Box<dyn Error>> {
-    let saved = Saved::read(path)?;
+    let mut saved = Saved::read(path)?;
     let options = saved.options()?;
     let stage = Stage::set(&options, saved.seed)?;
     let features = |encoder: &Option<Encoder>| encoder.as_ref().map(Encoder::names);
@@ -54,6 +54,7 @@ fn open(path: &Path) -> Result<Run, Box<dyn Error>> {
         let path = path.display();
         return Err(format!("{path} was learned from other data than its options now name").into());
     }
+    stage.prepare(&mut saved.experiment.arena, &options)?;
     let mut run = Run {
         options,
         saved,

@@ -7,10 +7,11 @@ pub mod outcome;
 pub mod plan;
 pub mod saved;
 pub mod stage;
+mod trace;
 mod warnings;
 
 use hamlet_gossip_learning::{
-    arena::Settings,
+    arena::{Coverage, Settings},
     baselines::{self, Baselines},
     experiment::{Experiment, Point},
     model::Model,
@@ -71,6 +72,17 @@ impl Run {
         self.saved.seconds.0 += start.elapsed().as_secs_f64();
     }
 
+    /// Whom its last errors cover, unless an earlier release has saved it.
+    pub(crate) fn coverage(&self) -> Option<&Coverage> {
+        let experiment = &self.saved.experiment;
+        experiment.arena.coverage(experiment.curve.last()?.round)
+    }
+
+    /// Whether some of its peers are offline at times.
+    pub(crate) fn has_churn(&self) -> bool {
+        self.saved.experiment.arena.conditions().offline.happened > 0.0
+    }
+
     /// The unit of errors.
     pub fn error_unit(&self) -> &'static str {
         self.saved.experiment.error_unit(self.stage.data.task)
@@ -113,7 +125,11 @@ pub fn run(
     let mut saved = match kept {
         Some((path, saved)) => {
             let (place, arena) = (path.display(), &saved.experiment.arena);
-            if *arena.settings() != settings || arena.peers() != stage.partition.peers() {
+            saved.keep_f(&mut settings);
+            if *arena.settings() != settings
+                || arena.peers() != stage.partition.peers()
+                || !plan::of(&options).applies_as(&plan::of(&saved.options()?))
+            {
                 let was = &saved.scenario;
                 return Err(format!(
                     "{place} is from a run with other options: use the same (only --rounds may differ):\n{was}"
@@ -122,7 +138,7 @@ pub fn run(
             }
             if saved.had_another(&stage) {
                 return Err(format!(
-                    "{place} is from a run with other rows, owners or links: restore its files and options, or leave out --resume"
+                    "{place} is from a run with other rows, owners or links, or another trace: restore its files and options, or leave out --resume"
                 )
                 .into());
             }
@@ -141,6 +157,7 @@ pub fn run(
             seconds: (0.0, 0.0),
         },
     };
+    stage.prepare(&mut saved.experiment.arena, &options)?;
     let before = saved.seconds.0;
     tell(News::Rounds(saved.experiment.arena.round().min(rounds)));
 

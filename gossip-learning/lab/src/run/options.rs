@@ -103,7 +103,7 @@ options! {
     /// Number of rounds; in each, every peer sends its model once [default: 400]
     #[arg(long, value_name = "COUNT", help_heading = "Learning")]
     rounds: u32,
-    /// Number of peers whose models are judged [default: 100]
+    /// Number of peers whose models are judged; the last round judges all [default: 100]
     #[arg(long, value_name = "COUNT", help_heading = "Learning")]
     sample: usize,
 
@@ -129,21 +129,23 @@ options! {
     /// Rounds that a message takes, `1`, or a random number, `1..10` [default: it arrives at once]
     #[arg(long, value_name = "ROUNDS", help_heading = "Network")]
     delay: String,
-    /// Share of the peers that are offline, in lognormal sessions: `0.1[:mu=0,sigma=1]` [default: 0]
-    #[arg(long, value_name = "SHARE", help_heading = "Network")]
+    /// Share of the peers that are offline, in lognormal sessions: `0.1[:mu=0,sigma=1]`. Or an availability trace,
+    /// `trace:FILE[,round_s=1]`, to which roles of columns may be added, as in `,peer=node,from=t0,to=t1` [default: 0]
+    #[arg(long, value_name = "SHARE|TRACE", help_heading = "Network")]
     churn: String,
 
     /// Share of the peers that lie [default: 0]
     #[arg(long, value_name = "SHARE", help_heading = "Liars")]
     byzantine: f64,
-    /// How they lie: none, sign-flip, label-flip, gaussian, little-is-enough, inner-product, dissensus, age-inflation,
-    /// stale-replay, not-a-number, huge-weights, wrong-community. Or `reconstruct`, which recovers rows from the models
-    /// of honest peers
+    /// How they lie: none, sign-flip, label-flip, gaussian, little-is-enough, inner-product, negated-mean, dissensus,
+    /// repulsion, age-inflation, stale-replay, not-a-number, huge-weights, wrong-community; a strength may follow, as in
+    /// `sign-flip:2`. Or `reconstruct`, which recovers rows from the models of honest peers
     #[arg(long, value_name = "ATTACK", help_heading = "Liars")]
     attack: String,
     /// How honest peers merge. Take `jury`: the models received last judge the newest one. `acute+sieve` is for peers
     /// with ten rows or more. To compare with: mean, clip, median, trimmed-mean, krum, multi-krum, bulyan,
-    /// geometric-median, sieve, each also behind `nnm+`, `acute+` or `fit+` [default: none]
+    /// geometric-median, sieve, each also behind `nnm+`, `acute+` or `fit+`. Their f is the Byzantine share of the models,
+    /// and behind `margin+` or `fit+` a standard deviation more [default: none]
     #[arg(long, value_name = "RULE", help_heading = "Liars")]
     defence: String,
     /// Number of received models that a defence looks at, 1 to 64 [default: 16, 32 for jury]

@@ -2,7 +2,10 @@
 
 use super::{Run, plan};
 use hamlet_gossip_learning::{
-    arena::Conditions, baselines::Baselines, experiment::Point, plan::Plan,
+    arena::{Conditions, Coverage},
+    baselines::Baselines,
+    experiment::Point,
+    plan::Plan,
 };
 use hamlet_runner::process;
 use serde::Serialize;
@@ -73,8 +76,40 @@ impl Outcome {
 pub(crate) struct Documented<'a> {
     #[serde(flatten)]
     pub outcome: &'a Outcome,
+    /// Whom each point of the curve covers.
+    pub coverage: Vec<&'a Coverage>,
     pub conditions: Conditions,
     pub warnings: Vec<String>,
+}
+
+impl<'a> Documented<'a> {
+    pub fn of(run: &'a Run, outcome: &'a Outcome) -> Documented<'a> {
+        let arena = &run.saved.experiment.arena;
+        let coverage = outcome
+            .curve
+            .iter()
+            .filter_map(|point| arena.coverage(point.round));
+        Documented {
+            outcome,
+            coverage: coverage.collect(),
+            conditions: arena.conditions(),
+            warnings: run.warnings(),
+        }
+    }
+}
+
+/// The worst peer of these runs when they were judged last, in one line.
+pub(crate) fn worst_peer<'a>(runs: impl Iterator<Item = &'a Run>) -> Option<String> {
+    let last = runs.filter_map(|run| Some((run.saved.seed, run.coverage()?)));
+    let (seed, of) = last.max_by(|a, b| a.1.error_worst_peer.total_cmp(&b.1.error_worst_peer))?;
+    let (peer, judged, worst) = (
+        of.worst_peer?,
+        of.judged_peers,
+        error(of.error_worst_peer, 4),
+    );
+    Some(format!(
+        "peer {peer} of seed {seed}, with an error of {worst}, among {judged} honest peers judged"
+    ))
 }
 
 /// What happened in a run beside what was asked for, in one line; none if nothing disturbed it.
@@ -136,6 +171,34 @@ pub fn csv(outcomes: &[Outcome]) -> String {
         }
     }
     text
+}
+
+/// The same with the coverage of each point.
+pub(crate) fn covered_csv(runs: &[Run], outcomes: &[Outcome]) -> String {
+    let cells = runs.iter().flat_map(|run| {
+        let experiment = &run.saved.experiment;
+        experiment
+            .curve
+            .iter()
+            .map(|point| match experiment.arena.coverage(point.round) {
+                None => ",,,,".to_owned(),
+                Some(of) => format!(
+                    "{:.6},{:.6},{},{},{}",
+                    of.error_online_mean,
+                    of.error_worst_peer,
+                    of.worst_peer.map_or(String::new(), |peer| peer.to_string()),
+                    of.judged_peers,
+                    of.online_peers
+                ),
+            })
+    });
+    let heads =
+        "error_online_mean,error_worst_peer,worst_peer,judged_peers,online_peers".to_owned();
+    let lines = csv(outcomes);
+    let lines = lines.lines().zip([heads].into_iter().chain(cells));
+    lines
+        .map(|(line, cells)| format!("{line},{cells}\n"))
+        .collect()
 }
 
 /// An error, or a dash where there were no rows to judge by.

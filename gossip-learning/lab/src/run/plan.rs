@@ -1,6 +1,6 @@
 //! From options to the settings of a run.
 
-use super::options::Options;
+use super::{options::Options, trace};
 use hamlet_gossip_learning::{
     Dataset,
     arena::Settings,
@@ -31,7 +31,7 @@ pub fn of(options: &Options) -> Plan<'_> {
         pass_through: options.pass_through,
         loss: options.loss,
         delay: options.delay.as_deref(),
-        churn: options.churn.as_deref(),
+        churn: (options.churn.as_deref()).filter(|text| !text.starts_with(trace::PREFIX)),
         byzantine: options.byzantine,
         attack: options.attack.as_deref(),
         defence: options.defence.as_deref(),

@@ -6,7 +6,7 @@ use super::{
 };
 use bincode::serde::decode_from_std_read;
 use hamlet_gossip_learning::{
-    arena::Settings,
+    arena::{Defence, Settings, Way},
     data::Encoder,
     experiment::Experiment,
     model::{Learner, Step},
@@ -145,6 +145,20 @@ impl Saved {
             && matches!(linear.step, Step::Settling { .. })
         {
             linear.step = step;
+        }
+    }
+
+    /// Takes the f that its defence began with: earlier releases added a margin to every one.
+    pub(super) fn keep_f(&self, settings: &mut Settings) {
+        fn f(defence: &mut Option<Defence>) -> Option<&mut usize> {
+            match &mut defence.as_mut()?.way {
+                Way::Together { byzantine, .. } => Some(byzantine),
+                Way::Jury => None,
+            }
+        }
+        let began = self.experiment.arena.settings();
+        if let (Some(now), Some(then)) = (f(&mut settings.defence), f(&mut began.defence.clone())) {
+            *now = *then;
         }
     }
 

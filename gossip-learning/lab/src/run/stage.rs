@@ -1,11 +1,11 @@
 //! The world of a run: rows, whose they are, and the links between peers.
 
-use super::{options::Options, plan};
+use super::{options::Options, plan, trace::Trace};
 use crate::files;
 use flate2::Crc;
 use hamlet_gossip_learning::{
     Dataset, Partition, Row,
-    arena::World,
+    arena::{self, Arena, Availability, World},
     data::{self, DataError, Dealing, Encoder, Reading, Recipe, Synthetic},
     graph::{Graph, Spec, TriangleSupport, format},
     plan::word,
@@ -23,6 +23,7 @@ pub struct Stage {
     /// A line about each file that was read.
     pub read: Vec<String>,
     links: Option<(Graph, TriangleSupport)>,
+    trace: Option<Trace>,
 }
 
 impl Stage {
@@ -64,13 +65,35 @@ impl Stage {
                 Some((graph, support))
             }
         };
+        let churn = options.churn.as_deref().unwrap_or_default();
+        let trace = Trace::read(churn, partition.peers(), &mut read)?;
         Ok(Stage {
             data,
             encoder,
             partition,
             read,
             links,
+            trace,
         })
+    }
+
+    /// When peers are online, if a trace says so.
+    pub(crate) fn availability(&self) -> Option<Availability> {
+        self.trace.as_ref().map(Trace::availability)
+    }
+
+    /// Tells a new or stored arena what it does not store itself.
+    pub(crate) fn prepare(
+        &self,
+        arena: &mut Arena,
+        options: &Options,
+    ) -> Result<(), Box<dyn Error>> {
+        plan::of(options)
+            .apply(arena)
+            .map_err(|problem| plan::explain(&problem))?;
+        let mut options = arena::Options::default();
+        options.availability = self.availability();
+        Ok(arena.set_options(options)?)
     }
 
     /// These options, completed by the data, so that reading it again gives the same rows.
@@ -84,7 +107,7 @@ impl Stage {
         }
     }
 
-    /// Tells these rows, owners and links from others, whichever files and options they come from.
+    /// Tells these rows, owners, links and sessions from others, whichever files and options they come from.
     pub(crate) fn checksum(&self) -> u32 {
         let (mut sum, mut bytes) = (Crc::new(), Vec::new());
         let mut add = |numbers: &mut dyn Iterator<Item = u32>| {
@@ -121,6 +144,7 @@ impl Stage {
                 .chain(links)
                 .copied());
         }
+        add(&mut self.trace.iter().flat_map(Trace::fingerprint));
         sum.sum()
     }
 
@@ -223,7 +247,7 @@ fn graph(
     let communities: Vec<u32> = (0..peers).map(|peer| partition.community(peer)).collect();
     let path = Path::new(text);
     if !path.exists() {
-        return Ok(text.parse::<Spec>()?.generate(&communities, seed)?);
+        return Ok(Spec::for_communities(text, &communities)?.generate(&communities, seed)?);
     }
     let bytes = files::read_all(path, 1 << 30)?;
     let (graph, reading) =

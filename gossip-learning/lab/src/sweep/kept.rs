@@ -215,6 +215,8 @@ mod tests {
             error_worst_community: f64::NAN,
             error_lowest: f64::INFINITY,
             global_error_mean: 1e-300,
+            error_online_mean: Some(0.25),
+            error_worst_peer: None,
             local_settled_round: 3.0,
             global_settled_round: 4.0,
         }

@@ -30,6 +30,12 @@ pub struct Line {
     pub error_lowest: f64,
     /// Global models on all rows, after the last round.
     pub global_error_mean: f64,
+    /// `error_mean` over the peers that are online; earlier releases kept none.
+    #[serde(default)]
+    pub error_online_mean: Option<f64>,
+    /// The error of the worst peer after the last round; earlier releases kept none.
+    #[serde(default)]
+    pub error_worst_peer: Option<f64>,
     /// The round from which local models are within 5 % of their lowest error for the first time.
     pub local_settled_round: f64,
     /// The same of global models.
@@ -68,6 +74,8 @@ impl Line {
             error_worst_community: at_end(|point| point.error_worst_community),
             error_lowest: lowest(|point| point.error_mean),
             global_error_mean: at_end(|point| point.global_error_mean),
+            error_online_mean: run.coverage().map(|of| of.error_online_mean),
+            error_worst_peer: run.coverage().map(|of| of.error_worst_peer),
             local_settled_round: settled(|point| point.error_mean),
             global_settled_round: settled(|point| point.global_error_mean),
         }
@@ -89,6 +97,8 @@ impl Line {
             error_worst_community: mean(&|line| line.error_worst_community),
             error_lowest: mean(&|line| line.error_lowest),
             global_error_mean: mean(&|line| line.global_error_mean),
+            error_online_mean: Some(mean(&|line| line.error_online_mean.unwrap_or(f64::NAN))),
+            error_worst_peer: Some(mean(&|line| line.error_worst_peer.unwrap_or(f64::NAN))),
             local_settled_round: mean(&|line| line.local_settled_round),
             global_settled_round: mean(&|line| line.global_settled_round),
         })

@@ -10,7 +10,11 @@ mod progress;
 mod tests;
 
 use hamlet_gossip_learning::{
-    Dataset, Partition, Rows,
+    Dataset, Partition,
+    adversary::Adversary,
+    arena::{Availability, World},
+    attack::{Attack, Tactic},
+    evaluation::Population,
     peer::{GossipPeer, Message, Terms},
     random,
 };
@@ -53,6 +57,10 @@ pub struct Settings {
     pub epoch: Duration,
     /// The share of the peers that change clusters with each epoch.
     pub moving: f64,
+    /// When peers take part in learning, if not always.
+    pub availability: Option<Availability>,
+    /// The share of Byzantine peers, and what they do.
+    pub attack: Option<(f64, Tactic)>,
     /// The terms of learning that the peers agree on.
     pub terms: Terms,
 }
@@ -88,6 +96,8 @@ enum Event {
     Round {
         peer: usize,
     },
+    /// The adversaries look at all models.
+    Watch,
     Epoch,
 }
 
@@ -103,6 +113,9 @@ pub struct Learning {
     entered: u64,
     now: Time,
     data: Dataset,
+    partition: Partition,
+    byzantine: Vec<bool>,
+    adversary: Adversary,
     /// Counts of the current epoch: models from the own cluster, from others, and messages refused.
     counts: [u64; 3],
     moved: usize,
@@ -117,7 +130,7 @@ impl Learning {
     pub fn new(
         settings: Settings,
         data: Dataset,
-        partition: &Partition,
+        partition: Partition,
     ) -> Result<Learning, SettingsError> {
         let seed = settings.seed;
         let peers = partition.peers();
@@ -154,8 +167,15 @@ impl Learning {
         };
         let network = genesis.found()?;
         let own_seeds = Randomness::new(seed, Purpose::Peer);
+        let (share, tactic) = settings.attack.unwrap_or((0.0, Attack::LabelFlip.into()));
+        let mut byzantine = vec![false; peers];
+        byzantine[..(share * peers as f64).round() as usize].fill(true);
+        random::shuffle(&mut random::stream(seed, 0), &mut byzantine);
+        let (terms, stage) = (&settings.terms, stage(&data, &partition));
+        let terms = (&terms.learner, terms.limits, terms.rows_most);
+        let adversary = Adversary::new(tactic, byzantine.clone(), terms, stage, seed);
         let mut members = Vec::with_capacity(peers);
-        for (place, &id) in ids.iter().enumerate() {
+        for (place, (&id, rows)) in ids.iter().zip(adversary.rows(stage)).enumerate() {
             let view = View::founding(&network, id).ok_or(SettingsError::Founder)?;
             let setup = Setup {
                 view,
@@ -164,11 +184,6 @@ impl Learning {
                 work: Arc::new(Compute),
                 publish_from: 0,
             };
-            let mut rows = Rows::dense(data.train.features());
-            for &row in partition.rows(place) {
-                let row = row as usize;
-                rows.push(data.train.row(row), data.train.label(row));
-            }
             let own_seed = own_seeds.at([place as u64]);
             members.push(Member {
                 overlay: Peer::new(Time::ZERO, setup),
@@ -185,12 +200,18 @@ impl Learning {
             entered: 0,
             now: Time::ZERO,
             data,
+            partition,
+            byzantine,
+            adversary,
             counts: [0; 3],
             moved: 0,
             ended: Vec::new(),
             settings,
         };
         let round = world.settings.round.as_micros() as u64;
+        if share > 0.0 {
+            world.enter(Time::ZERO + world.settings.round, Event::Watch);
+        }
         for peer in 0..peers {
             world.follow(peer);
             // Peers are not in step.
@@ -223,6 +244,11 @@ impl Learning {
         self.entered += 1;
     }
 
+    /// The whole rounds that have passed.
+    fn rounds(&self) -> u32 {
+        (self.now.as_micros() / self.settings.round.as_micros() as u64) as u32
+    }
+
     fn is_up(&self, one: usize, other: usize) -> bool {
         self.members[one].ends.is_up(other as u32)
     }
@@ -244,16 +270,24 @@ impl Learning {
                 let from = self.directory.id(from);
                 self.give(to, Input::Frame { from, frame });
             }
-            Event::Model { from, to, frame } if self.is_up(to, from) => {
+            Event::Model { from, to, frame }
+                if self.is_up(to, from) && self.is_online(to as u32) =>
+            {
                 self.arrive(from, to, &frame);
             }
-            // The link went down while the message was under way.
+            // The link went down while the message was under way, or the receiver is offline.
             Event::Frame { .. } | Event::Model { .. } => {}
             Event::Round { peer } => {
                 self.members[peer].learner.round();
                 self.post(peer);
                 let next = self.now + self.settings.round;
                 self.enter(next, Event::Round { peer });
+            }
+            Event::Watch => {
+                let mut adversary = self.adversary.clone();
+                adversary.watch(self.rounds(), self);
+                self.adversary = adversary;
+                self.enter(self.now + self.settings.round, Event::Watch);
             }
             Event::Epoch => self.change(),
         }
@@ -363,8 +397,14 @@ impl Learning {
 
     /// Sends the messages of a peer's learner.
     fn post(&mut self, peer: usize) {
-        while let Some((to, message)) = self.members[peer].learner.poll() {
+        while let Some((to, mut message)) = self.members[peer].learner.poll() {
             let to = to as usize;
+            if !self.is_online(peer as u32) {
+                continue;
+            }
+            if let Message::Model { kind, age, weights } = &mut message {
+                self.adversary.forge((peer, to), *kind, weights, age);
+            }
             let frame = Frame::received(wire::encode(&message).into());
             self.launch(peer, to, |from| Event::Model { from, to, frame });
         }
@@ -377,6 +417,14 @@ impl Learning {
         {
             self.enter(self.now + after, event(from));
         }
+    }
+}
+
+fn stage<'a>(data: &'a Dataset, partition: &'a Partition) -> World<'a> {
+    World {
+        data,
+        partition,
+        links: None,
     }
 }
 

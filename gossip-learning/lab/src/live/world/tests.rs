@@ -41,9 +41,11 @@ fn world(seed: u64) -> Learning {
         round: Duration::from_secs(1),
         epoch: Duration::from_secs(10),
         moving: 0.2,
+        availability: None,
+        attack: None,
         terms,
     };
-    Learning::new(settings, data, &partition).unwrap()
+    Learning::new(settings, data, partition).unwrap()
 }
 
 #[test]
