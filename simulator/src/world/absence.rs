@@ -35,7 +35,8 @@ impl Region {
         if self.actor(peer).is_away() {
             return;
         }
-        self.ledger.departures += 1;
+        // A peer that is away from the start has not left.
+        self.ledger.departures += u64::from(away.during.from > Time::ZERO);
         if !self.take_leave(truth, peer, number) {
             self.depart(truth, peer, number);
         }

@@ -232,6 +232,7 @@ impl World {
             course: Course::default(),
             health: Health::default(),
             observer,
+            places,
             found: Vec::new(),
         };
         world.hand_over();
@@ -280,6 +281,7 @@ fn region(
         soon: Vec::new(),
         taken: Vec::new(),
         outputs: Vec::new(),
+        forger: None,
     }
 }
 

@@ -1,9 +1,14 @@
 //! Peers that learn together while they stream: each has its [tasks](Tasks), as on a node.
 
-use super::{World, region::Region};
+use super::{
+    World,
+    region::{Forger, Region},
+};
 use crate::{event::Event, ground_truth::Truth};
 use bytes::Bytes;
+use hamlet_consensus::wire;
 use hamlet_live_learning::{
+    message::{Item, Model},
     participant::Participant,
     tasks::{TICK, Tasks},
 };
@@ -12,6 +17,7 @@ use hamlet_overlay::{
     io::Input,
     message::LEARNING,
 };
+use std::sync::Arc;
 
 impl World {
     /// Lets peers learn from the beginning: `part` gives the part of each, by its index, also of those that come later.
@@ -28,6 +34,41 @@ impl World {
             }
         }
         self.hand_over();
+    }
+
+    /// From now on lets `forge` change each model that a Byzantine peer sends. It gets the places of sender and receiver.
+    pub fn forge_models(
+        &mut self,
+        forge: impl Fn((usize, usize), &mut Model) + Send + Sync + 'static,
+    ) {
+        let places = self.places.clone();
+        let forger: Arc<Forger> =
+            Arc::new(move |(from, to), model| forge((places[from], places[to]), model));
+        for region in &mut self.regions {
+            region.forger = Some(forger.clone());
+        }
+    }
+
+    /// Per peer, its place among the peers of the settings. Where membership is dynamic, a peer that comes back without its state
+    /// is another peer in the same place.
+    pub fn places(&self) -> &[usize] {
+        &self.places
+    }
+
+    /// Per place, the part of the peer that came to it last, and whether that peer is there. Empty unless peers learn.
+    pub fn learners_by_place(&self) -> Vec<(&Participant, bool)> {
+        let mut actors: Vec<_> = self.actors().collect();
+        actors.sort_unstable_by_key(|actor| actor.me);
+        let mut holders = actors[..self.settings.peers].to_vec();
+        for actor in &actors[self.settings.peers..] {
+            if actor.absences[0].during.to <= self.now {
+                holders[self.places[actor.me as usize]] = actor;
+            }
+        }
+        let parts = holders
+            .into_iter()
+            .filter_map(|actor| Some((actor.learning.as_ref()?.iter().next()?, !actor.is_away())));
+        parts.collect()
     }
 
     /// The honest peers that are there and learn, with their parts.
@@ -59,7 +100,14 @@ impl Region {
         let messages = (actor.learning.as_mut())
             .map(|tasks| tasks.act(unix_ms, &linked, &around))
             .unwrap_or_default();
-        for (to, body) in messages {
+        for (to, mut body) in messages {
+            if let Some(forge) = self.forger.as_ref().filter(|_| truth.byzantine[peer])
+                && let Some(receiver) = truth.directory.index(to)
+                && let Ok(Item::Model(mut model)) = wire::decode(&body)
+            {
+                forge((peer, receiver), &mut model);
+                body = wire::encode(&Item::Model(model)).into();
+            }
             self.give(truth, peer, Input::Learning(to, body));
         }
     }

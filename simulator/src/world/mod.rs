@@ -77,6 +77,8 @@ pub struct World {
     course: Course,
     health: Health,
     observer: Observer,
+    /// Per peer, whose place it has among those of the settings.
+    places: Vec<usize>,
 }
 
 impl World {

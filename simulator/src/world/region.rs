@@ -21,6 +21,7 @@ use crate::{
     settings::Settings,
 };
 use hamlet_consensus::{check::Verdict, reconfiguration::Tag};
+use hamlet_live_learning::message::Model;
 use hamlet_overlay::{
     base::time::{Duration, Time},
     context::segment_ops::SegmentOps,
@@ -42,6 +43,9 @@ impl From<Event> for Occurrence {
         Occurrence::Event(event)
     }
 }
+
+/// Changes a model that a Byzantine peer sends to another peer.
+pub(super) type Forger = dyn Fn((usize, usize), &mut Model) + Send + Sync;
 
 /// A signature check that was carried out.
 pub(super) type Checked = (Option<Tag>, Verdict);
@@ -119,6 +123,7 @@ pub(super) struct Region {
     /// Storage for events, and for a peer's outputs.
     pub taken: Vec<Entry<Occurrence>>,
     pub outputs: Vec<Output>,
+    pub forger: Option<Arc<Forger>>,
 }
 
 impl Region {
