@@ -1,4 +1,4 @@
-//! Warnings on standard error.
+//! Warnings and notes on standard error.
 
 use std::{
     collections::BTreeSet,
@@ -11,6 +11,16 @@ static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 pub(crate) fn printed() -> Vec<String> {
     let printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
     printed.iter().cloned().collect()
+}
+
+/// Prints what is good to know and no fault, but only once for all worlds of a command.
+pub fn note(text: impl ToString) {
+    static NOTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let text = text.to_string();
+    let mut noted = NOTED.lock().unwrap_or_else(PoisonError::into_inner);
+    if noted.insert(text.clone()) {
+        eprintln!("note: {text}");
+    }
 }
 
 /// Prints a warning, but only once for all worlds of a command.

@@ -31,7 +31,7 @@ use hamlet_simulator::{
 };
 use read::Source;
 use serde::{Deserialize, Serialize};
-use std::{error::Error, path::Path, time::Duration};
+use std::{collections::BTreeMap, error::Error, path::Path, time::Duration};
 
 /// Everything about some worlds that differ in their seeds only.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -86,6 +86,9 @@ pub struct Scenario {
     pub moves: Vec<Move>,
     /// The Byzantine peers.
     pub adversaries: Vec<Adversaries>,
+    /// The roles of the trace's columns, each with its column; none if its header decides.
+    #[serde(skip)]
+    pub trace_columns: Vec<(String, String)>,
     /// The hash of the file that the ping matrix is from, if it is from one.
     #[serde(skip)]
     pub matrix_hash: Option<blake3::Hash>,
@@ -180,6 +183,7 @@ impl Default for Scenario {
             machines: Vec::new(),
             moves: Vec::new(),
             adversaries: Vec::new(),
+            trace_columns: Vec::new(),
             matrix_hash: None,
             #[cfg(feature = "ablation")]
             without: None,
@@ -232,7 +236,8 @@ impl Overrides {
         let (scenario, written) = source.parse()?;
         let own = self.above(&written);
         let others = others.above(&own);
-        let scenario = others.over(own.over(written.over(scenario)));
+        let mut scenario = others.over(own.over(written.over(scenario)));
+        source.read_trace(&mut scenario)?;
         // Options of the command line stand in no line of the file.
         let settings = scenario.settings(scenario.seeds.first());
         settings.check().map_err(|problem| source.place(&problem))?;
@@ -465,13 +470,16 @@ impl Scenario {
     /// The scenario as a file. Grids find kept results by this text: without `network` it always names the membership, and
     /// never protocol version 0.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
-        if self.network.is_some() {
-            return toml::to_string(self);
+        let mut scenario = self.clone();
+        if self.network.is_none() {
+            scenario.membership = Some(self.membership());
+            scenario.rules = self.rules.filter(|&rules| rules != 0);
         }
-        toml::to_string(&Scenario {
-            membership: Some(self.membership()),
-            rules: self.rules.filter(|&rules| rules != 0),
-            ..self.clone()
-        })
+        let mut text = toml::to_string(&scenario)?;
+        if matches!(self.churn.sessions, Sessions::Trace { .. }) && !self.trace_columns.is_empty() {
+            let columns: BTreeMap<_, _> = self.trace_columns.iter().cloned().collect();
+            text += &format!("\n[churn.sessions.columns]\n{}", toml::to_string(&columns)?);
+        }
+        Ok(text)
     }
 }

@@ -4,8 +4,8 @@ use super::{
     Scenario,
     overrides::{Overrides, options, read_options},
 };
-use crate::warning::warn;
-use hamlet_gossip_learning::text;
+use crate::warning::{note, warn};
+use hamlet_learning_lab::read_text;
 use hamlet_simulator::{
     churn::Sessions,
     links::{Latency, Matrix},
@@ -15,7 +15,6 @@ use hamlet_traces::{Availability, Pings};
 use serde::Deserialize;
 use std::{
     borrow::Cow,
-    fs, io,
     ops::Range,
     path::{Path, PathBuf},
 };
@@ -72,6 +71,7 @@ impl Source {
         let mut root = DeTable::parse(&self.text).map_err(|problem| self.tell(&problem))?;
         let options = self.take_options(root.get_mut())?;
         let matrix_file = take_matrix_file(root.get_mut());
+        let trace_columns = take_trace_columns(root.get_mut()).unwrap_or_default();
         let read = |root| Scenario::deserialize(Deserializer::from(root));
         let mut scenario = read(root.clone()).or_else(|problem| {
             // Numbers may stand in quotes.
@@ -82,14 +82,7 @@ impl Source {
         if scenario.network.is_none() {
             scenario.membership.take_if(|it| *it == Membership::Fixed);
         }
-        if let Sessions::Trace { file, read } = &mut scenario.churn.sessions {
-            let (trace, _) = self.read_beside(file, Availability::parse)?;
-            trace
-                .warnings
-                .iter()
-                .for_each(|it| warn(format!("{file}: {it}")));
-            *read = trace.sessions.into_iter().map(Into::into).collect();
-        }
+        scenario.trace_columns = trace_columns;
         if let (Some(file), Latency::Geographic { matrix, .. }) =
             (matrix_file, &mut scenario.links.latency)
         {
@@ -107,11 +100,29 @@ impl Source {
         Ok((scenario, options))
     }
 
+    /// Reads the trace that a scenario names, for as many peers as it has.
+    ///
+    /// # Errors
+    /// The fault, with file and line.
+    pub fn read_trace(&self, scenario: &mut Scenario) -> Result<(), String> {
+        let Sessions::Trace { file, read } = &mut scenario.churn.sessions else {
+            return Ok(());
+        };
+        let (trace, _) = self.read_beside(file, |text| {
+            let mut trace = Availability::parse_columns(text, &scenario.trace_columns)?;
+            trace.fit(scenario.peers).map(|()| trace)
+        })?;
+        note(format!("{file}: {}", trace.reading));
+        (trace.warnings.iter()).for_each(|it| warn(format!("{file}: {it}")));
+        *read = trace.sessions.into_iter().map(Into::into).collect();
+        Ok(())
+    }
+
     /// The content of a file that the scenario names, and the hash of its text.
     fn read_beside<T>(
         &self,
         file: &str,
-        parse: fn(&str) -> Result<T, hamlet_traces::Error>,
+        parse: impl FnOnce(&str) -> Result<T, hamlet_traces::Error>,
     ) -> Result<(T, blake3::Hash), String> {
         let place = format!("{}: {file}", self.name);
         let text =
@@ -230,26 +241,37 @@ impl Source {
 }
 
 /// Takes out `links.latency.matrix` if it names a file.
-fn take_matrix_file(mut table: &mut DeTable) -> Option<String> {
-    for name in ["links", "latency"] {
+fn take_matrix_file(root: &mut DeTable) -> Option<String> {
+    let table = table_of_kind(root, ["links", "latency"], "geographic")?;
+    let file = table.get("matrix")?.get_ref().as_str()?.to_owned();
+    table.remove("matrix");
+    Some(file)
+}
+
+/// Takes out `churn.sessions.columns` of a trace: each role, and its column.
+fn take_trace_columns(root: &mut DeTable) -> Option<Vec<(String, String)>> {
+    let sessions = table_of_kind(root, ["churn", "sessions"], "trace")?;
+    let columns = sessions.get("columns")?.get_ref().as_table()?.iter();
+    let columns =
+        columns.map(|(role, column)| Some((role.get_ref().to_string(), scalar(column.get_ref())?)));
+    let columns = columns.collect::<Option<_>>()?;
+    sessions.remove("columns");
+    Some(columns)
+}
+
+/// The table at this path, if it is of this kind.
+fn table_of_kind<'a, 'text>(
+    mut table: &'a mut DeTable<'text>,
+    path: [&str; 2],
+    kind: &str,
+) -> Option<&'a mut DeTable<'text>> {
+    for name in path {
         let DeValue::Table(inner) = table.get_mut(name)?.get_mut() else {
             return None;
         };
         table = inner;
     }
-    let text = |name: &str| table.get(name)?.get_ref().as_str();
-    let file = text("matrix")
-        .filter(|_| text("kind") == Some("geographic"))?
-        .to_owned();
-    table.remove("matrix");
-    Some(file)
-}
-
-fn read_text(path: &Path) -> io::Result<String> {
-    let bytes = fs::read(path)?;
-    let decoded = text::decode(&bytes);
-    let decoded = decoded.map_err(|problem| io::Error::new(io::ErrorKind::InvalidData, problem))?;
-    Ok(decoded.text.into_owned())
+    (table.get("kind")?.get_ref().as_str()? == kind).then_some(table)
 }
 
 /// A value as the command line has it; nothing for tables and lists.

@@ -47,6 +47,7 @@ const BETTER: &str = "delivered_ratio on_time_ratio on_time_ratio_worst_peer pla
 const WORSE: &str = "repaired_ratio upload_ratio_mean upload_ratio_max upload_ratio_p99 control_bytes_per_peer_per_s \
     handshakes_per_peer_per_min captured_cluster_share honest_called_silent_ratio stopped_after_ms \
     over_bound_cluster_share stalled_cluster_share everybody_error like_me_error learning_ratio \
+    everybody_error_all like_me_error_all worst_peer_error \
     source_upload_ratio live_ratio digest_ratio notice_ratio pull_ratio backlog_ratio control_ratio \
     connections_per_peer p50 p99 max playing_ms_p50 playing_ms_p99 place_ms_p50 place_ms_p90 \
     place_ms_p99 byzantine_half_out_s invariant_violations wall_seconds";
@@ -94,7 +95,8 @@ fn summarise(runs: &[Value]) -> Map<String, Value> {
                 let mut means = Map::new();
                 let mut worst_of = Map::new();
                 let parts = first.as_object().into_iter().flat_map(Map::keys);
-                let parts = parts.filter(|part| !["worst_peers", "course"].contains(&&***part));
+                let parts = parts
+                    .filter(|part| !["worst_peers", "worst_peer", "course"].contains(&&***part));
                 for part in parts {
                     let values: Vec<&Value> = values.iter().map(|value| &value[part]).collect();
                     means.insert(part.clone(), mean(&values));

@@ -72,7 +72,11 @@ pub fn run_one(
     let end = world.end();
     while world.now() < end && !interrupt::asked() {
         let from = world.now();
-        world.run_until((from + SLICE).min(end));
+        let until = (from + SLICE).min(end);
+        if let Some(class) = &mut class {
+            class.prepare(&mut world, until);
+        }
+        world.run_until(until);
         progress.inc(world.now().since(from).as_millis() as u64);
         if let Some(class) = &mut class {
             class.note(&world);

@@ -118,12 +118,19 @@ fn print_learning(to: &mut impl Write, runs: &[Run]) -> io::Result<()> {
         / runs.len() as f64;
     let title = format!("learned in {} rounds", first.rounds);
     writeln!(to, "{title:<24}{:>12}{:>16}", "everybody", "people like me")?;
-    let lines: [(&str, [f64; 2]); 2] = [
+    let lines: [(&str, [f64; 2]); 3] = [
         (
-            "  error of the peers",
+            "  error, peers online",
             [
                 mean(|one| one.everybody_error),
                 mean(|one| one.like_me_error),
+            ],
+        ),
+        (
+            "  error, all peers",
+            [
+                mean(|one| one.everybody_error_all),
+                mean(|one| one.like_me_error_all),
             ],
         ),
         (
@@ -136,6 +143,21 @@ fn print_learning(to: &mut impl Write, runs: &[Run]) -> io::Result<()> {
     ];
     for (name, [everybody, like_me]) in lines {
         writeln!(to, "{name:<24}{everybody:>12.4}{like_me:>16.4}")?;
+    }
+    let worst = runs.iter().filter_map(|run| {
+        let learned = run.learning.as_ref()?;
+        Some((
+            learned.worst_peer_error,
+            learned.worst_peer?,
+            run.figures.seed,
+        ))
+    });
+    if let Some((error, peer, seed)) = worst.max_by(|a, b| a.0.total_cmp(&b.0)) {
+        writeln!(
+            to,
+            "{:<36}{error:>16.4}   peer {peer}, seed {seed}",
+            "  at the worst peer"
+        )?;
     }
     writeln!(to, "{:<24}{models:>12.3}", "  models over stream")
 }

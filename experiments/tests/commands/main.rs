@@ -1,5 +1,6 @@
 //! `hamlet-lab` as people run it.
 
+mod engines;
 mod figures;
 mod forest;
 mod graph;
