@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from numbers import Integral, Real
 from typing import Any
 
@@ -15,7 +15,7 @@ TRAINING = [field.name for field in dataclasses.fields(Training)]
 GOSSIP = ["merge", "partner", "weight", "parts", "cache", "sampler", "tokens", "pass_through"]
 # What all algorithms take that send models.
 SENDING = [
-    *("message_loss", "churn", "trace", "round_s", "compression", "norm_max", "train_first"),
+    *("message_loss", "churn", "trace", "trace_columns", "round_s", "compression", "norm_max", "train_first"),
     *("byzantine", "attack", "attack_strength", "defence", "defence_models", "defence_share"),
 ]
 DELAYS = ["delay", "pings"]
@@ -96,6 +96,12 @@ def check_run(given: dict[str, Any]) -> None:
                 raise ValueError(f"{file}: its times have to become rounds: set round_s, the seconds of a round")
     if "trace" not in given and "pings" not in given:
         refuse(given, ["round_s"], "only trace= and pings= count in seconds")
+    if "trace" not in given:
+        refuse(given, ["trace_columns"], "there is no trace=")
+    if not isinstance(given.get("trace_columns", {}), Mapping):
+        raise ValueError(
+            "trace_columns: give the column of each role, as in {'peer': 'node', 'from': 't0', 'to': 't1'}"
+        )
     if given.get("task") not in (None, "classes", "regression"):
         raise ValueError(f"task={given['task']!r}: write 'classes' or 'regression'")
     if given.get("task") == "regression":
@@ -141,7 +147,8 @@ def check_merging(given: dict[str, Any], merge: str | None) -> None:
     refuse(given, ["partner", "weight"], "a defence merges by its own rule")
     if walk in ("um", "rw"):
         refuse(given, ["merge"], "a defence merges first, by its own rule")
-    if callable(defence) or defence.partition(":")[0] in ("jury", "mean", "median", "geometric-median", "clip"):
+    rule = None if callable(defence) else defence.removeprefix("margin+").partition(":")[0]
+    if rule in (None, "jury", "mean", "median", "geometric-median", "clip"):
         refuse(given, ["defence_share"], "this defence assumes no share of Byzantine peers")
     if walk == "average" and defence != "jury":
         refuse(given, ["defence_models"], "this defence sees the models of one round, as many as models_per_round says")

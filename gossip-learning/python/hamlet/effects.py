@@ -31,6 +31,9 @@ def doubts(given: dict[str, Any], task: Task, counts: Array, degrees: Array | No
         yield "cache: errors are those of a vote, and metrics those of the newest model: leave cache out to compare"
     if "defence_share" in given and given.get("defence") in ("sieve", "acute+sieve"):
         yield "defence_share: it has no effect, since the sieve assumes no share: leave it out"
+    if callable(given.get("defence")) and given.get("compression", "").startswith(("subsample", "top-k")):
+        problem = "your defence gets the receiver's own value for each parameter that was left out"
+        yield f"compression: {problem}, and these can outvote the others: skip them there, or quantise"
     if task.labels.classes is None and "task" not in given and str(given["model"]).startswith("mlp"):
         values = np.unique(task.train.y)
         if len(values) <= FEW_CLASSES and (values == values.round()).all():

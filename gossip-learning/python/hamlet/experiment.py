@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
@@ -26,7 +27,7 @@ from hamlet.inputs import Inputs
 from hamlet.measured import Placement
 from hamlet.metrics import Metrics
 from hamlet.native import Native
-from hamlet.progress import Progress
+from hamlet.progress import Progress, is_watched
 from hamlet.results import Answers, Run, is_network
 from hamlet.rows import Rows
 from hamlet.task import Task, unpacked
@@ -87,7 +88,11 @@ class Experiment:
             if self.algorithm == "fedavg" and "loss" in self.defence.wanted:
                 raise ValueError("defence: its function wants `loss`, and the server of FedAvg has no rows: do without")
         placement = Placement(len(self.hands[1]), self.owners, given.get("round_s", 1), self.seed)
-        self.sessions = placement.sessions(Path(given["trace"]), given["rounds"]) if "trace" in given else None
+        self.sessions, self.notes = None, []
+        if "trace" in given:
+            columns = given.get("trace_columns", {})
+            self.sessions, reading = placement.sessions(Path(given["trace"]), columns, given["rounds"])
+            self.notes.append(reading)
         self.delays = placement.delays(Path(given["pings"])) if "pings" in given else None
         self.hooks = [hook for hook in (self.attack, self.defence) if hook is not None]
         self.curve: list[dict[str, float]] = []
@@ -181,6 +186,7 @@ class Experiment:
         options = {name: given.get(name) for name in PLAIN} | {"model": self.name, "merge": merge} | self._adversary()
         options |= {name: str(given[name]) if name in given else None for name in ("delay", "churn")}
         options["defence"] = None if callable(given.get("defence")) else given.get("defence")
+        options["tensors"] = [] if self.network is None else self.network.asked.copies.layout.sizes()
         own = None
         if self.trainer is not None:
             own = self.trainer.start, given.get("norm_max", NORM_MAX)
@@ -273,16 +279,12 @@ class Experiment:
             step_alone(simulation, self.trainer, self.counts)
         else:
             simulation.step(self.trainer, self.attack, self.defence)
-        due = given["rounds"]
-        if "eval_every" in given and simulation.round() < due:
-            if simulation.round() % given["eval_every"]:
-                return None
-            due = simulation.round()
-        point = simulation.measure(due, given["sample"], self.trainer)
+        point = simulation.measure((given["rounds"], given.get("eval_every")), given["sample"], self.trainer)
         if point is not None:
             if isinstance(self.answers, Native):
                 point |= {name: value * self.answers.unit for name, value in point.items() if "error" in name}
-            self.metrics.add(point, simulation, given["sample"], self.seed)
+            sample = point["judged_peers"] if simulation.round() == given["rounds"] else given["sample"]
+            self.metrics.add(point, simulation, int(sample), self.seed)
             self.curve.append(point)
         return point
 
@@ -290,6 +292,8 @@ class Experiment:
         """Takes all rounds that are left, or those until Ctrl-C."""
         simulation, rounds = self.simulation, self.given["rounds"]
         checkpoint: Checkpoint | None = Checkpoint(self._state, [hook.memories for hook in self.hooks])
+        for note in self.notes if self.given.get("progress", is_watched()) else ():
+            print(note, file=sys.stderr)
         try:
             with (
                 Progress(rounds - simulation.round(), self.given.get("progress")) as shown,
@@ -317,6 +321,7 @@ class Experiment:
             _hands=(self.world.places[self.hands[0]], self.hands[1]),
             _checkpoint=checkpoint,
             _conditions=simulation.conditions(),
+            notes=self.notes,
         )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bz2
 import gzip
 import os
 import warnings
@@ -33,8 +34,10 @@ def links(graph: Any, owners: list[Any] | None) -> Any:
 
 
 def content(path: Path) -> bytes:
-    """The bytes of a file, unpacked if gzip has packed them."""
+    """The bytes of a file, unpacked if gzip or bzip2 has packed them."""
     found = path.read_bytes()
+    if found.startswith(b"BZh"):
+        return bz2.decompress(found)
     return gzip.decompress(found) if found.startswith(b"\x1f\x8b") else found
 
 

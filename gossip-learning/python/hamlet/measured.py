@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -25,13 +26,19 @@ class Placement:
     round_s: float
     seed: int
 
-    def sessions(self, path: Path, rounds: int) -> list[tuple[int, float, float]]:
-        """Each session of a trace: its peer, its start and its end."""
-        found, notes = _native.read_trace(str(path), content(path))
+    def sessions(
+        self, path: Path, columns: Mapping[str, str | int], rounds: int
+    ) -> tuple[list[tuple[int, float, float]], str]:
+        """Each session of a trace: its peer, its start and its end. And how the file was understood."""
+        roles = [(str(role), str(column)) for role, column in columns.items()]
+        found, reading, notes = _native.read_trace(str(path), content(path), roles)
         if not found:
             raise ValueError(f"trace: {path} has no sessions: write a line peer,from_s,to_s for each")
         hosts = list(dict.fromkeys(host for host, _, _ in found))
         peers = self._by_name(hosts)
+        if self.owners is None and 0 < len(peers) < len(hosts) <= self.peers:
+            peers = {place: place for place in range(len(hosts))}
+            reading += "; some numbers are too large, so they are numbered anew from 0"
         if not peers:
             peers = dict(zip(self._shuffled(max(len(hosts), self.peers)), range(self.peers), strict=False))
             peers = {place: peer for place, peer in peers.items() if place < len(hosts)}
@@ -48,7 +55,7 @@ class Placement:
             notes.append(f"all its peers are offline after round {math.ceil(last)}: take fewer or shorter rounds")
         for note in notes:
             warn(f"trace: {path}: {note}")
-        return kept + [(peer, 0.0, math.inf) for peer in absent]
+        return kept + [(peer, 0.0, math.inf) for peer in absent], f"trace: {path}: {reading}"
 
     def delays(self, path: Path) -> Array:
         """The one-way delays of a ping matrix. Peer p has row p, modulo the number of rows."""

@@ -48,6 +48,8 @@ class Run:
 
     `error_mean` is that of (local) models on rows of their peer's own community, `error_worst_community` the mean of
     the worst one, `global_error_mean` that of global models on all test rows. Traffic counts from the first round on.
+    `error_online_mean` leaves out the peers that are offline. `worst_peer` has the largest error, `error_worst_peer`,
+    of the `judged_peers`: a sample, and in the last round all honest peers.
     """
     finished: bool
     """Whether all rounds were done."""
@@ -71,6 +73,8 @@ class Run:
     _hands: tuple[Array, Array] | None = None
     _checkpoint: Checkpoint | None = None
     _conditions: Sequence[tuple[str, float | None, float]] = ()
+    notes: list[str] = field(default_factory=list)
+    """How the run's trace was understood."""
 
     def __repr__(self) -> str:
         rounds = int(self.curve["round"].iloc[-1]) if len(self.curve) else 0
@@ -159,6 +163,7 @@ class Run:
             "settings": np.array(json.dumps({"finished": self.finished, **self.settings}, default=_for_json)),
             "parameters": self.parameters,
             "conditions": np.array(json.dumps(self._conditions)),
+            "notes": np.array(self.notes, dtype=str),
             "ages": self.ages,
             "honest": self.honest,
             "communities": self.communities,
@@ -216,7 +221,8 @@ def load(path: str | os.PathLike[str], model: Any = None) -> Run:
     elif model is not None:
         answers = _ask(model, labels, kept["parameters"][0], json.loads(str(kept.get("network", "null"))))
     curve = pd.DataFrame(kept["curve"], columns=list(kept["columns"]))
-    whole = [column for column in ("round", "messages", "bytes", "refused") if column in curve]
+    counts = ("round", "messages", "bytes", "refused", "worst_peer", "judged_peers", "online_peers")
+    whole = [column for column in counts if column in curve and curve[column].notna().all()]
     state = {name.removeprefix(RESUME): array for name, array in kept.items() if name.startswith(RESUME)}
     return Run(
         curve=curve.astype(dict.fromkeys(whole, np.int64)),
@@ -233,6 +239,7 @@ def load(path: str | os.PathLike[str], model: Any = None) -> Run:
         _hands=(kept["partition_rows"], kept["partition_counts"]) if "partition_rows" in kept else None,
         _checkpoint=Checkpoint(lambda: state, []) if state else None,
         _conditions=json.loads(str(kept.get("conditions", "[]"))),
+        notes=[str(note) for note in kept.get("notes", [])],
     )
 
 

@@ -59,6 +59,7 @@ def learn(
     delay: float | str | None = None,
     churn: float | str | None = None,
     trace: str | os.PathLike[str] | None = None,
+    trace_columns: Mapping[str, str | int] | None = None,
     pings: str | os.PathLike[str] | None = None,
     round_s: float | None = None,
     byzantine: float | Sequence[int] | None = None,
@@ -138,8 +139,11 @@ def learn(
         message_loss: The share of the messages that are lost.
         delay: Rounds that a message takes: 1, or `1..10`.
         churn: The share of the peers that are offline: 0.1, or `0.1:mu=0,sigma=1`.
-        trace: In place of `churn`, a file with a line `peer,from_s,to_s` for each session. Its peers are owners' names
-            or peers' numbers; other names are assigned at random.
+        trace: In place of `churn`, a file with a line `peer,from_s,to_s` for each session, or with outages or events.
+            Its peers are owners' names or peers' numbers; other names are assigned at random. `Run.notes` says how it
+            was understood.
+        trace_columns: The trace's columns by their roles, where its header does not tell: `{"peer": "node", "from":
+            "t0", "to": "t1"}`. Other roles are `duration`, `offline_from`, `offline_to`, `time` and `state`.
         pings: In place of `delay`, a file with a matrix of round-trip times in milliseconds. Peers get the hosts of
             their names, or else random ones.
         round_s: The seconds of a round, for `trace` and `pings`.
@@ -155,12 +159,13 @@ def learn(
             `loss(models)`, on the peer's rows; `round`; `rng`; and a dict `memory` of this peer. Under FedAvg the
             server merges, as the peer after the last, and has no `loss`.
         defence_models: The number of received models that a defence looks at.
-        defence_share: The share of Byzantine peers that a classic defence assumes; the true one if not given.
+        defence_share: The share of Byzantine peers that a classic defence assumes; the true one if not given. Its f
+            is that share of the models that came, rounded, and at least 1.
         norm_max: The largest Euclidean norm of an honest model that is not Hamlet's own: longer ones are refused.
             If not given, 1e15, which only prevents overflow.
         metrics: Further columns of the curve, as a list or by name: `train_loss`, `test_loss`, `function(y, predicted)`
             such as scikit-learn's `f1_score`, or `function(y, outputs)` for the model's raw outputs.
-        sample: The number of honest peers that are judged each time.
+        sample: The number of honest peers that are judged each time. The last round judges all.
         eval_every: Models are judged every so many rounds, and after the last. If not given, in each of the first 100
             rounds, every tenth up to 1,000, and so on.
         resume: A run to go on from, until `rounds` are done in all. Give the same other arguments as then.

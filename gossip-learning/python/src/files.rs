@@ -24,16 +24,23 @@ pub fn read_graph(name: &str, content: &[u8]) -> PyResult<Edges> {
 /// A peer's name or number, and from when to when it is online, in seconds.
 type Session = (String, f64, f64);
 
-/// Reads the sessions of an availability trace, and says what had to be guessed.
+/// Reads the sessions of an availability trace, perhaps by the roles of its `columns`. Says how it was understood, and what had
+/// to be guessed.
 #[pyfunction]
-pub fn read_trace(name: &str, content: &[u8]) -> PyResult<(Vec<Session>, Vec<String>)> {
-    let trace = parse(&format!("trace: {name}"), content, Availability::parse)?;
+pub fn read_trace(
+    name: &str,
+    content: &[u8],
+    columns: Vec<(String, String)>,
+) -> PyResult<(Vec<Session>, String, Vec<String>)> {
+    let trace = parse(&format!("trace: {name}"), content, |text| {
+        Availability::parse_columns(text, &columns)
+    })?;
     let sessions = trace.sessions.iter().map(|session| {
         let name = trace.names.get(session.peer as usize).cloned();
         let name = name.unwrap_or_else(|| session.peer.to_string());
         (name, session.from_s, session.to_s.unwrap_or(f64::INFINITY))
     });
-    Ok((sessions.collect(), trace.warnings))
+    Ok((sessions.collect(), trace.reading, trace.warnings))
 }
 
 /// The names of the hosts, their round-trip times in milliseconds, and what had to be guessed.
@@ -53,7 +60,7 @@ pub fn read_pings<'py>(py: Python<'py>, name: &str, content: &[u8]) -> PyResult<
 fn parse<T>(
     place: &str,
     content: &[u8],
-    parser: fn(&str) -> Result<T, hamlet_traces::Error>,
+    parser: impl FnOnce(&str) -> Result<T, hamlet_traces::Error>,
 ) -> PyResult<T> {
     let decoded = text::decode(content).map_err(|e| format!("line {}: {}", e.line, e.problem));
     let parsed = decoded.and_then(|decoded| parser(&decoded.text).map_err(|e| e.to_string()));

@@ -36,12 +36,15 @@ pub struct Options {
     pub participation: Option<f64>,
     pub train_first: Option<bool>,
     pub compression: Option<String>,
+    /// The sizes of a network's parameters.
+    pub tensors: Vec<usize>,
 }
 
 impl Options {
-    /// Sets what a plan has no place for.
+    /// Sets what the settings have no place for.
     pub fn tune(&self, arena: &mut Arena) -> PyResult<()> {
         let wrong = |name: &str, problem| PyValueError::new_err(format!("{name}: {problem}"));
+        (self.plan(false).apply(arena)).map_err(|problem| explain(&problem))?;
         if let Some(peers) = &self.byzantine_peers {
             arena
                 .corrupt(peers)
@@ -67,6 +70,7 @@ impl Options {
             _ => Algorithm::Gossip,
         };
         options.trains_first = self.train_first.unwrap_or(false);
+        options.tensors.clone_from(&self.tensors);
         if let Some(text) = &self.compression {
             let wrong = |problem| PyValueError::new_err(format!("compression={text:?}: {problem}"));
             options.compression = Some(text.parse().map_err(wrong)?);

@@ -8,8 +8,8 @@ use crate::{
 };
 use hamlet_gossip_learning::{
     Partition, Task,
-    arena::{Availability, Forge, Hooks, Kind, Latencies, Merge, Share},
-    experiment::{Experiment, Point},
+    arena::{Availability, Coverage, Forge, Hooks, Kind, Latencies, Merge, Share},
+    experiment::{Experiment, Point, is_measured},
     model::{Foreign, Learner, Model},
     plan::Plan,
     trainer::{LocalStep, Native, Trainer},
@@ -251,26 +251,30 @@ impl Simulation {
         PyArray1::from_vec(py, models.concat()).reshape([peers.len(), arena.learner().parameters()])
     }
 
-    /// Judges about `peers` honest peers, if this round is one to judge or the last of `rounds`.
+    /// Judges about `peers` honest peers, or all in the last of `rounds`. Before that only `every` so many rounds are judged, or
+    /// else the usual ones.
     fn measure<'py>(
         &mut self,
         py: Python<'py>,
-        rounds: u32,
+        (rounds, every): (u32, Option<u32>),
         peers: usize,
         trainer: Option<Py<PyAny>>,
     ) -> PyResult<Option<Bound<'py, PyDict>>> {
-        let caller = trainer
-            .as_ref()
-            .map(|trainer| self.caller(trainer, self.round()));
+        let round = self.round();
+        if round != rounds && !every.map_or(is_measured(round), |every| round.is_multiple_of(every))
+        {
+            return Ok(None);
+        }
+        let caller = trainer.as_ref().map(|trainer| self.caller(trainer, round));
         let (world, experiment) = (self.stage.world(), &mut self.experiment);
         let point = py.detach(|| match caller {
-            None => Ok(experiment.measure(world, rounds, peers).copied()),
-            Some(mut caller) => {
-                let point = experiment.measure_with(world, rounds, peers, &mut caller);
-                point.map(Option::<&Point>::copied)
+            Some(mut caller) => experiment.judge(world, rounds, peers, &mut caller).copied(),
+            None => {
+                let learner = experiment.arena.learner().clone();
+                Ok(*experiment.judge(world, rounds, peers, &mut Native::new(&learner, world))?)
             }
         })?;
-        point.map(|point| line(py, &point)).transpose()
+        line(py, &point, experiment.arena.coverage(round)).map(Some)
     }
 
     /// The newest model of each peer.
@@ -368,12 +372,19 @@ fn kind(global: bool) -> Kind {
 }
 
 /// A line of the curve, with the names that `hamlet-lab learn --csv` gives to its columns.
-fn line<'py>(py: Python<'py>, point: &Point) -> PyResult<Bound<'py, PyDict>> {
+fn line<'py>(
+    py: Python<'py>,
+    point: &Point,
+    coverage: Option<&Coverage>,
+) -> PyResult<Bound<'py, PyDict>> {
     let line = PyDict::new(py);
     macro_rules! set {
-        ($($name:ident)*) => { $(line.set_item(stringify!($name), point.$name)?;)* };
+        ($of:ident: $($name:ident)*) => { $(line.set_item(stringify!($name), $of.$name)?;)* };
     }
-    set!(round error_mean error_p95 error_worst_community error_all_mean global_error_mean global_error_own_mean);
-    set!(age_mean age_p5 age_p95 cosine_within cosine_between messages bytes refused);
+    set!(point: round error_mean error_p95 error_worst_community error_all_mean global_error_mean global_error_own_mean);
+    set!(point: age_mean age_p5 age_p95 cosine_within cosine_between messages bytes refused);
+    if let Some(coverage) = coverage {
+        set!(coverage: error_online_mean error_worst_peer worst_peer judged_peers online_peers);
+    }
     Ok(line)
 }

@@ -159,7 +159,7 @@ impl Links {
         let communities: Vec<u32> = (0..peers).map(|peer| partition.community(peer)).collect();
         let graph = match self {
             Links::Spec(text) => {
-                let spec: Result<Spec, _> = text.parse();
+                let spec = Spec::for_communities(text, &communities);
                 let graph = spec.and_then(|spec| spec.generate(&communities, seed));
                 graph.map_err(|problem| wrong(problem.to_string()))?
             }

@@ -19,12 +19,19 @@ def test_a_defence_of_ones_own_equals_the_same_built_in(halves: Rows) -> None:
     np.testing.assert_allclose(own.parameters, built_in.parameters, atol=1e-5)
 
 
+def against_the_update(honest: np.ndarray, strength: float, memory: dict[str, np.ndarray]) -> np.ndarray:
+    before, memory["mean"] = memory.get("mean", 0), honest.mean(0)
+    return before - strength * (honest.mean(0) - before)
+
+
 @pytest.mark.parametrize(
     ("name", "function"),
     [
         ("little-is-enough", lambda honest, strength: honest.mean(0) - strength * honest.std(0)),
-        ("inner-product", lambda honest, strength: -strength * honest.mean(0)),
-        ("dissensus", lambda honest, targets, strength: targets + strength * (targets - honest.mean(0))),
+        ("negated-mean", lambda honest, strength: -strength * honest.mean(0)),
+        ("inner-product", against_the_update),
+        ("repulsion", lambda honest, targets, strength: targets + strength * (targets - honest.mean(0))),
+        ("dissensus", lambda honest, targets, strength: targets - strength * (honest[:, None] - targets).sum(0) / 6),
         ("sign-flip", lambda own, strength: -strength * own),
     ],
 )

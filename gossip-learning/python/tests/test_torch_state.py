@@ -92,3 +92,13 @@ def test_other_frozen_parameters_are_refused(halves: Rows, tmp_path: Path) -> No
         hamlet.load(tmp_path / "run", other)
     with pytest.raises(ValueError, match="its frozen parameters"):
         hamlet.learn(other, *halves, peers=4, rounds=5, resume=run)
+
+
+@pytest.mark.parametrize("compression", ["quantise:8", "top-k:0.2"])
+def test_large_running_statistics_do_not_spoil_compression(compression: str) -> None:
+    X = np.random.default_rng(1).normal(size=(400, 10)).astype("float32")
+    torch.manual_seed(0)
+    net = nn.Sequential(nn.BatchNorm1d(10), nn.Linear(10, 2))
+    options = {"peers": 8, "rounds": 40, "lr": 0.2, "eval_every": 40, "compression": compression}
+    for algorithm in ("gossip", "fedavg"):
+        assert hamlet.learn(net, X * 60, X[:, 0] > X[:, 1], algorithm=algorithm, **options).error < 0.15

@@ -26,6 +26,10 @@ class Layout:
         self.device = tensors[self.parameters[0]].device
         self.start: Floats = torch.cat([one.detach().flatten().float() for one in tensors.values()]).cpu().numpy()
 
+    def sizes(self) -> list[int]:
+        """The number of entries of each parameter."""
+        return [self.shapes[name].numel() for name in self.parameters]
+
     def tensors(self, net: nn.Module) -> dict[str, Tensor]:
         """The tensors of this copy of the network that travel."""
         found: dict[str, Tensor] = dict(net.named_parameters())
