@@ -9,7 +9,7 @@ pub(crate) use course::Course;
 pub use course::Period;
 pub(crate) use health::{Census, Health};
 pub use joins::Joins;
-pub(crate) use peers::Blame;
+pub(crate) use peers::{Blame, Presence};
 
 use crate::{
     control::Kind,
@@ -26,7 +26,6 @@ use hamlet_overlay::{
         view::{Cluster, StreamNumber},
     },
 };
-use peers::Presence;
 use serde::Serialize;
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 

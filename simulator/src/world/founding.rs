@@ -233,6 +233,7 @@ impl World {
             health: Health::default(),
             observer,
             places,
+            terms_s: Vec::new(),
             found: Vec::new(),
         };
         world.hand_over();

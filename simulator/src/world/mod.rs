@@ -11,6 +11,7 @@ mod giving;
 mod learning;
 mod peer_factory;
 mod publish;
+mod records;
 mod region;
 #[cfg(test)]
 mod tests;
@@ -42,8 +43,9 @@ use hamlet_consensus::epoch::Height;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
     cluster::Part,
-    network::view::Cluster,
+    network::{roster::Reason, view::Cluster},
 };
+pub use records::{ClusterRecord, Delivery, PeerRecord, Records};
 use region::Region;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -79,6 +81,8 @@ pub struct World {
     observer: Observer,
     /// Per peer, whose place it has among those of the settings.
     places: Vec<usize>,
+    /// When each term began, and why.
+    terms_s: Vec<(f64, Reason)>,
 }
 
 impl World {
@@ -204,7 +208,10 @@ impl World {
         for (time, peer, fact) in facts {
             let peer = self.truth.directory.id(peer as usize);
             match self.consistency.take(peer, &fact) {
-                Ok(true) => self.note_put_out(time, &fact),
+                Ok(true) => {
+                    self.note_put_out(time, &fact);
+                    self.note_term(time, &fact);
+                }
                 Ok(false) => {}
                 Err(detail) => self.found.push(Violation {
                     seed: self.settings.seed,
