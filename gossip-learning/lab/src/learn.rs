@@ -35,7 +35,7 @@ use std::{
 ///   --graph caveman:degree=10,between=0.03 --sampler triangles --rounds 3000 --save models
 #[derive(Args)]
 pub struct Arguments {
-    /// A TOML file with the same options, and `seeds`; the command line wins
+    /// A TOML file with the same options, and `seeds`, or results of --json to run again; the command line wins
     #[arg(value_name = "SCENARIO.toml")]
     scenario: Option<PathBuf>,
     #[command(flatten)]

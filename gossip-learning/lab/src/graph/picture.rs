@@ -162,6 +162,24 @@ impl Picture<'_> {
         text
     }
 
+    /// A cross on each of these peers.
+    pub(crate) fn crosses(&self, peers: &[u32]) -> String {
+        let arm = 0.9 * self.radius();
+        let cross = |peer: &u32| {
+            let (x, y) = self.at(*peer);
+            let (left, top, side) = (x - arm, y - arm, 2.0 * arm);
+            format!("M{left:.1} {top:.1}l{side:.1} {side:.1}m0 -{side:.1}l-{side:.1} {side:.1}")
+        };
+        let path: String = peers.iter().map(cross).collect();
+        match peers {
+            [] => String::new(),
+            _ => format!(
+                "<path class=\"byzantine\" stroke-width=\"{:.2}\" d=\"{path}\"/>",
+                arm / 2.2
+            ),
+        }
+    }
+
     fn radius(&self) -> f32 {
         (260.0 / (self.graph.peers().max(1) as f32).sqrt()).clamp(2.6, 13.0)
     }

@@ -33,8 +33,9 @@ pub struct Panel<'a> {
 }
 
 impl Figure<'_> {
-    /// The figure as a card; without panels, or for more peers than can be drawn, nothing.
-    pub(super) fn html(&self) -> String {
+    /// The figure as a card; without panels, or for more peers than can be drawn, nothing. `adversaries` has the
+    /// Byzantine peers of each panel.
+    pub(super) fn html(&self, adversaries: &[Vec<u32>]) -> String {
         let peers = |panel: &Panel<'_>| panel.graph.peers();
         let is_drawn = |panel: &Panel<'_>| (1..=MAX_DRAWN).contains(&peers(panel));
         if self.panels.is_empty() || !self.panels.iter().all(is_drawn) {
@@ -48,7 +49,7 @@ impl Figure<'_> {
             escape(&self.title)
         );
         let mut places: Option<(&Graph, Vec<[f32; 2]>)> = None;
-        for (panel, colours) in self.panels.iter().zip(&colours) {
+        for (place, (panel, colours)) in self.panels.iter().zip(&colours).enumerate() {
             let same = places.take().filter(|(graph, _)| *graph == panel.graph);
             let positions =
                 same.map_or_else(|| layout::positions(panel.graph), |(_, places)| places);
@@ -61,9 +62,10 @@ impl Figure<'_> {
             };
             let _ = write!(
                 html,
-                "<div><h3>{title} <span>{}</span></h3>\n<svg viewBox=\"0 0 {SIDE} {SIDE}\" role=\"img\" aria-label=\"{title}\">{}{}</svg></div>\n",
+                "<div><h3>{title} <span>{}</span></h3>\n<svg viewBox=\"0 0 {SIDE} {SIDE}\" role=\"img\" aria-label=\"{title}\">{}{}{}</svg></div>\n",
                 escape(&panel.note),
                 picture.body(),
+                picture.crosses(adversaries.get(place).map_or(&[], Vec::as_slice)),
                 picture.names(&panel.communities),
                 title = escape(&panel.title)
             );
@@ -72,9 +74,14 @@ impl Figure<'_> {
         let _ = write!(
             html,
             "</div>\n<figcaption>{} The hue says in which direction a peer’s model lies from the mean of all, the \
-             saturation how far: equal colours are equal models, grey is everybody’s mean. Red links close no triangle.\
+             saturation how far: equal colours are equal models, grey is everybody’s mean. Red links close no triangle.{}\
              </figcaption>\n</figure>\n",
-            escape(&self.caption)
+            escape(&self.caption),
+            if adversaries.iter().all(Vec::is_empty) {
+                ""
+            } else {
+                " Crosses mark Byzantine peers."
+            }
         );
         html
     }

@@ -140,6 +140,9 @@ pub fn settings(groups: &[&Group<'_>]) -> Vec<(String, String)> {
         let line = |what: &str, text| (format!("{what} {}", group.name).trim().to_owned(), text);
         let conditions = group.runs.iter().filter_map(|run| outcome::conditions(run));
         lines.extend(conditions.map(|text| line("happened", text)));
+        lines.extend(
+            outcome::worst_peer(group.runs.iter().copied()).map(|text| line("worst", text)),
+        );
         let warnings: BTreeSet<String> = group.runs.iter().flat_map(|run| run.warnings()).collect();
         lines.extend(warnings.into_iter().map(|text| line("warning", text)));
     }

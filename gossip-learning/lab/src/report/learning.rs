@@ -13,6 +13,7 @@ use hamlet_gossip_learning::{
     arena::{Kind, evaluate},
     baselines::Baselines,
     experiment::Point,
+    plan::Plan,
 };
 use std::error::Error;
 
@@ -42,7 +43,21 @@ pub fn html(runs: &[Run]) -> Result<String, Box<dyn Error>> {
         charts: subjects.iter().flat_map(charts).collect(),
         settings: group::settings(&groups),
     };
-    Ok(report.html())
+    let of_subject = |subject: &Subject<'_>| {
+        drawn(&subject.groups)
+            .into_iter()
+            .map(adversaries)
+            .collect()
+    };
+    Ok(report.html_marking(&subjects.iter().map(of_subject).collect::<Vec<_>>()))
+}
+
+fn adversaries(run: &Run) -> Vec<u32> {
+    let arena = &run.saved.experiment.arena;
+    let peers = 0..arena.peers() as u32;
+    peers
+        .filter(|peer| arena.is_byzantine(*peer as usize))
+        .collect()
 }
 
 /// The graphs of a subject's scenarios, with the `models` of their peers.
@@ -159,10 +174,44 @@ fn subtitle(groups: &[&Group<'_>], first: &Run) -> String {
         None | Some(0 | 1) => String::new(),
         Some(seeds) => format!(", {seeds} seeds"),
     };
+    // Each aspect with the values that the scenarios have.
+    let mut aspects: [Vec<String>; 4] = Default::default();
+    for run in groups.iter().filter_map(|group| group.runs.first()) {
+        for (values, value) in aspects.iter_mut().zip(conditions(run)) {
+            if !values.contains(&value) {
+                values.push(value);
+            }
+        }
+    }
+    let [model, attack, defence, churn] = aspects.map(|values| values.join(" or "));
     format!(
-        "{peers} peers{communities}, {} rounds{seeds}: models travel, merge and learn; rows stay with their owners.",
+        "{peers} peers{communities}, {} rounds{seeds}. Model: {model}. Attack: {attack}. Defence: {defence}. Churn: {churn}.",
         first.saved.experiment.arena.round()
     )
+}
+
+/// The model, the attack, the defence and the churn of a run, in words.
+fn conditions(run: &Run) -> [String; 4] {
+    let (options, found) = (&run.options, run.saved.experiment.arena.conditions());
+    let attack = options.attack.as_ref().filter(|_| found.adversaries > 0);
+    let attack = attack.map(|attack| format!("{attack} by {} peers", found.adversaries));
+    let churn = options.churn.as_ref().map(|churn| {
+        let source = churn
+            .strip_prefix("trace:")
+            .map_or(String::new(), |file| format!(", by {file}"));
+        format!("{:.0} % offline{source}", 100.0 * found.offline.happened)
+    });
+    let model = options
+        .model
+        .as_deref()
+        .unwrap_or(Plan::usual_model(&run.stage.data));
+    [
+        Some(model.to_owned()),
+        attack,
+        options.defence.clone(),
+        churn,
+    ]
+    .map(|it| it.unwrap_or("none".to_owned()))
 }
 
 fn tiles(subject: &Subject<'_>) -> Vec<(String, String)> {
@@ -188,6 +237,14 @@ fn tiles(subject: &Subject<'_>) -> Vec<(String, String)> {
         for (name, of) in figures {
             tiles.extend(last(group, of).map(|value| (subject.about(name), value)));
         }
+        let ends = group.runs.iter().filter_map(|run| run.coverage());
+        if first.has_churn() && first.coverage().is_some() {
+            let online = ends.clone().map(|of| of.error_online_mean).sum::<f64>()
+                / ends.clone().count() as f64;
+            tiles.push((subject.about("error, online peers"), label(online)));
+        }
+        let worst = ends.map(|of| of.error_worst_peer).max_by(f64::total_cmp);
+        tiles.extend(worst.map(|error| (subject.about("error, worst peer"), label(error))));
         tiles.push((
             subject.about("peers"),
             first.saved.experiment.arena.peers().to_string(),

@@ -40,6 +40,11 @@ pub struct Report<'a> {
 impl Report<'_> {
     /// The report as a whole HTML file.
     pub fn html(&self) -> String {
+        self.html_marking(&[])
+    }
+
+    /// The same, with the Byzantine peers of each panel of each figure.
+    fn html_marking(&self, adversaries: &[Vec<Vec<u32>>]) -> String {
         let mut html = String::new();
         let _ = write!(
             html,
@@ -62,8 +67,8 @@ impl Report<'_> {
             );
         }
         html.push_str("</section>\n");
-        for figure in &self.figures {
-            html.push_str(&figure.html());
+        for (place, figure) in self.figures.iter().enumerate() {
+            html.push_str(&figure.html(adversaries.get(place).map_or(&[], Vec::as_slice)));
         }
         html.push_str("<section class=\"charts\">\n");
         for chart in &self.charts {

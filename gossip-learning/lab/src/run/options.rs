@@ -183,9 +183,29 @@ impl Options {
         };
         let place = path.display();
         let text = fs::read_to_string(path).map_err(|e| format!("cannot read {place}: {e}"))?;
-        let (options, seeds) =
-            Options::read(&text).map_err(|problem| format!("{place}{problem}"))?;
+        let read = match serde_json::from_str(&text) {
+            Ok(results) => Options::recorded(&results),
+            Err(_) => Options::read(&text),
+        };
+        let (options, seeds) = read.map_err(|problem| format!("{place}{problem}"))?;
         Ok((self.over(options), seeds))
+    }
+
+    /// The options and the seeds of what `learn --json` wrote.
+    fn recorded(results: &serde_json::Value) -> Result<(Options, Option<Seeds>), String> {
+        let runs = results
+            .as_array()
+            .map_or(std::slice::from_ref(results), Vec::as_slice);
+        let ends = runs.first().zip(runs.last());
+        let recorded = ends.and_then(|(first, last)| {
+            Some((first["scenario"].as_str()?, &first["seed"], &last["seed"]))
+        });
+        let (text, first, last) = recorded
+            .ok_or(": these results record no scenario: give the options that they came from")?;
+        Ok((
+            Options::read(text)?.0,
+            format!("{first}..{last}").parse().ok(),
+        ))
     }
 
     /// Reads a scenario: every option as on the command line, and `seed` or `seeds`.

@@ -1,6 +1,6 @@
 //! The results of a run, as JSON and CSV.
 
-use super::{Run, plan};
+use super::{ROUNDS, Run, options::Options, plan};
 use hamlet_gossip_learning::{
     arena::{Conditions, Coverage},
     baselines::Baselines,
@@ -80,6 +80,10 @@ pub(crate) struct Documented<'a> {
     pub coverage: Vec<&'a Coverage>,
     pub conditions: Conditions,
     pub warnings: Vec<String>,
+    /// That of this program.
+    pub version: &'static str,
+    /// The options and the seed, as a scenario that repeats the run.
+    pub scenario: Option<String>,
 }
 
 impl<'a> Documented<'a> {
@@ -94,8 +98,20 @@ impl<'a> Documented<'a> {
             coverage: coverage.collect(),
             conditions: arena.conditions(),
             warnings: run.warnings(),
+            version: hamlet_version::VERSION,
+            scenario: scenario(run),
         }
     }
+}
+
+fn scenario(run: &Run) -> Option<String> {
+    let usual = Options {
+        model: Some(Plan::usual_model(&run.stage.data).to_owned()),
+        rounds: Some(ROUNDS),
+        ..Options::default()
+    };
+    let options = toml::to_string(&run.stage.options(&run.options).over(usual)).ok()?;
+    Some(format!("{options}seed = \"{}\"\n", run.saved.seed))
 }
 
 /// The worst peer of these runs when they were judged last, in one line.
