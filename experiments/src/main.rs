@@ -9,6 +9,8 @@ mod figures;
 mod free_riding;
 mod grid;
 mod hunt;
+mod page;
+mod plot;
 mod scenario;
 mod shrink;
 mod simulate;

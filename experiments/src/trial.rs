@@ -30,5 +30,5 @@ impl Bar {
 /// Runs the world of a seed on the calling thread. After Ctrl-C it ends early.
 pub fn run(scenario: &Scenario, seed: u64) -> Result<Run, SettingsError> {
     let (learning, hidden) = (Learning::default(), ProgressBar::hidden());
-    run_one(scenario, &learning, seed, Threads::ONE, &hidden)
+    run_one(scenario, &learning, false, seed, Threads::ONE, &hidden)
 }

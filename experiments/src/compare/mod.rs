@@ -1,7 +1,6 @@
 //! `hamlet-lab compare`: Hamlet beside its rivals, in the same worlds.
 
 mod pilot;
-mod plot;
 mod published;
 mod report;
 mod results;

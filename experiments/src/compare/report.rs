@@ -1,10 +1,11 @@
 //! The comparison as one page: plots, a table for each world, and the models.
 
-use super::{
+use super::results::{Comparison, Entry, Figure, INTERRUPTED, Standings, VARIANTS};
+use crate::{
+    page::{card, page, paragraph},
     plot::{self, Curve, Panel, Scale},
-    results::{Comparison, Entry, Figure, INTERRUPTED, Standings, VARIANTS},
 };
-use hamlet_learning_lab::{graph::picture::escape, report::STYLE};
+use hamlet_learning_lab::graph::picture::escape;
 use hamlet_simulator::compare::{Contender, DEADLINES_S};
 use hamlet_version::VERSION;
 
@@ -16,9 +17,6 @@ const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn a
 
 const ONLY_BEST: &str = "<p>All plots show each rival's best parameters for deadlines of 1.5 s and more. Its defaults can be faster \
     or upload less; the lines below each table say where they beat Hamlet.</p>\n";
-
-const TABLE_STYLE: &str = "th, td { width: auto; font: inherit; font-size: 14px; overflow-wrap: normal; }\n\
-    td.figure { white-space: nowrap; font-variant-numeric: tabular-nums; }\n";
 
 /// The plot that stands for the comparison: losses and upload in the first world, by the share of Byzantine peers.
 pub fn summary(comparison: &Comparison) -> String {
@@ -38,8 +36,7 @@ pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> Strin
         cards += &card("Incomplete", &format!("<p>{INTERRUPTED}</p>\n"));
     }
     if !comparison.warnings.is_empty() {
-        let paragraph = |text: &String| format!("<p>{}</p>\n", escape(text));
-        let warnings: String = comparison.warnings.iter().map(paragraph).collect();
+        let warnings: String = comparison.warnings.iter().map(|it| paragraph(it)).collect();
         cards += &card("Warnings", &warnings);
     }
     if series(comparison).first().is_some_and(|it| it.len() > 1) {
@@ -72,18 +69,10 @@ pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> Strin
     };
     let models: String = contenders.iter().map(model).collect();
     cards += &card("The models", &format!("<table>\n{models}</table>\n"));
-    format!(
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<title>Hamlet beside its rivals</title>\n\
-         <style>\n{STYLE}{TABLE_STYLE}</style>\n</head>\n<body>\n<header>\n<h1>Hamlet beside its rivals</h1>\n\
-         <p class=\"subtitle\">Hamlet {VERSION}</p>\n</header>\n<main>\n{cards}</main>\n</body>\n</html>\n"
-    )
-}
-
-fn card(title: &str, body: &str) -> String {
-    format!(
-        "<section class=\"card\">\n<h2>{}</h2>\n{body}</section>\n",
-        escape(title)
+    page(
+        "Hamlet beside its rivals",
+        &format!("Hamlet {VERSION}"),
+        &cards,
     )
 }
 
@@ -127,7 +116,7 @@ fn by_share(series: &[&Standings], figure: Figure) -> Panel {
             Some((percent(world), same.best.values(figure)))
         };
         Curve {
-            protocol: (entry.title, entry.place),
+            key: (entry.title, entry.place),
             points: series.iter().filter_map(point).collect(),
         }
     };
@@ -155,12 +144,13 @@ fn by_share(series: &[&Standings], figure: Figure) -> Panel {
             .flat_map(|world| &world.protocols)
             .map(curve)
             .collect(),
+        ..Panel::default()
     }
 }
 
 fn by_deadline(world: &Standings) -> Panel {
     let curve = |entry: &Entry| Curve {
-        protocol: (entry.title, entry.place),
+        key: (entry.title, entry.place),
         points: DEADLINES_S
             .map(|deadline_s| (deadline_s, entry.best.values(Figure::OnTime(deadline_s))))
             .to_vec(),
@@ -172,6 +162,7 @@ fn by_deadline(world: &Standings) -> Panel {
         log_x: true,
         scale: Scale::Loss,
         curves: world.protocols.iter().map(curve).collect(),
+        ..Panel::default()
     }
 }
 

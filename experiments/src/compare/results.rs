@@ -164,6 +164,8 @@ pub struct Standings {
     pub byzantine_share: f64,
     pub behavior: String,
     pub seeds: String,
+    /// The world as a scenario, with all defaults spelled out.
+    pub scenario: Option<String>,
     pub protocols: Vec<Entry>,
 }
 
@@ -177,6 +179,7 @@ impl Standings {
             byzantine_share: scenario.byzantine().abs(),
             behavior: scenario.behavior(),
             seeds: scenario.seeds.to_string(),
+            scenario: scenario.record(),
             protocols,
         }
     }
@@ -264,6 +267,8 @@ impl Standings {
 
 #[derive(Serialize)]
 pub struct Comparison {
+    /// That of this program.
+    pub version: &'static str,
     /// Whether Ctrl-C left protocols or worlds out.
     pub interrupted: bool,
     pub warnings: Vec<String>,
@@ -376,6 +381,7 @@ mod tests {
             byzantine_share: 0.0,
             behavior: String::new(),
             seeds: String::new(),
+            scenario: None,
             protocols: entries.into_iter().flatten().collect(),
         };
         let wins = standings.wins().concat();

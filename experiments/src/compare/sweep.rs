@@ -64,6 +64,7 @@ pub fn run(
             Standings::new(world, entries.collect())
         });
     Ok(Comparison {
+        version: hamlet_version::VERSION,
         warnings: warning::printed(),
         interrupted: interrupt::asked(),
         worlds: worlds.filter(|world| !world.protocols.is_empty()).collect(),

@@ -9,11 +9,17 @@ mod overrides;
 mod preset;
 mod print;
 mod read;
+mod record;
 
 pub use overrides::{Overrides, read_options};
 pub use preset::list as presets;
+pub use record::record_with_seeds;
 
-use crate::{seeds::Seeds, units::Rate, warning::warn};
+use crate::{
+    seeds::Seeds,
+    units::Rate,
+    warning::{note, warn},
+};
 use clap::ValueEnum;
 use hamlet_simulator::{
     Options, Parameters, Settings, World,
@@ -30,6 +36,7 @@ use hamlet_simulator::{
     wrong::Wrong,
 };
 use read::Source;
+use record::NamedFile;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, error::Error, path::Path, time::Duration};
 
@@ -89,9 +96,12 @@ pub struct Scenario {
     /// The roles of the trace's columns, each with its column; none if its header decides.
     #[serde(skip)]
     pub trace_columns: Vec<(String, String)>,
-    /// The hash of the file that the ping matrix is from, if it is from one.
+    /// The file that the trace is from.
     #[serde(skip)]
-    pub matrix_hash: Option<blake3::Hash>,
+    pub trace_file: Option<NamedFile>,
+    /// The file that the ping matrix is from, if it is from one.
+    #[serde(skip)]
+    pub matrix_file: Option<NamedFile>,
     /// The mechanism that all peers lack, if any.
     #[cfg(feature = "ablation")]
     #[serde(skip)]
@@ -184,7 +194,8 @@ impl Default for Scenario {
             moves: Vec::new(),
             adversaries: Vec::new(),
             trace_columns: Vec::new(),
-            matrix_hash: None,
+            trace_file: None,
+            matrix_file: None,
             #[cfg(feature = "ablation")]
             without: None,
         }
@@ -281,7 +292,16 @@ impl Overrides {
             );
         }
         others.warn_of_adversaries(&scenario);
+        scenario.unlike_live().into_iter().for_each(note);
         Ok(scenario)
+    }
+
+    /// A field of the results that are given in place of a scenario, if such are given and have it.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub fn recorded(&self, field: &str) -> Result<Option<serde_json::Value>, String> {
+        Ok(self.source()?.results().get(field).cloned())
     }
 
     fn source(&self) -> Result<Source, String> {
@@ -458,8 +478,8 @@ impl Scenario {
             let bytes: Vec<u8> = numbers.flat_map(f64::to_le_bytes).collect();
             hashes += &format!("# trace {}\n", blake3::hash(&bytes));
         }
-        if let (Some(hash), Latency::Geographic { matrix, .. }) =
-            (one.matrix_hash, &mut one.links.latency)
+        if let (Some(NamedFile { hash, .. }), Latency::Geographic { matrix, .. }) =
+            (&self.matrix_file, &mut one.links.latency)
         {
             *matrix = None;
             hashes += &format!("# matrix {hash}\n");

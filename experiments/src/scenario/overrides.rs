@@ -25,7 +25,7 @@ const AWAY_S: f64 = 10.0;
 /// A scenario, and what the command line says in its place.
 #[derive(Args, Clone, Debug, Default, PartialEq)]
 pub struct Overrides {
-    /// A TOML file that says everything; without it, and without --preset, the built-in defaults hold
+    /// A TOML file that says everything, or results of `simulate --json` to run again; without it, and without --preset, the built-in defaults hold
     #[arg(value_name = "SCENARIO", conflicts_with = "preset")]
     pub(super) scenario: Option<PathBuf>,
     /// A scenario that comes with the program; `list` names them all

@@ -3,6 +3,7 @@
 use super::{
     Scenario,
     overrides::{Overrides, options, read_options},
+    record::{HASH, NamedFile},
 };
 use crate::warning::{note, warn};
 use hamlet_learning_lab::read_text;
@@ -12,11 +13,13 @@ use hamlet_simulator::{
     settings::{Membership, SettingsError},
 };
 use hamlet_traces::{Availability, Pings};
+use hamlet_version::VERSION;
 use serde::Deserialize;
+use serde_json::Value;
 use std::{
     borrow::Cow,
     ops::Range,
-    path::{Path, PathBuf},
+    path::{self, Path, PathBuf},
 };
 use toml::{
     Spanned,
@@ -31,6 +34,8 @@ pub struct Source {
     /// Where the files lie that it names.
     folder: PathBuf,
     text: String,
+    /// The results that the text is from, if it is from any.
+    results: Value,
 }
 
 impl Source {
@@ -46,15 +51,49 @@ impl Source {
             )
         })?;
         let folder = path.parent().unwrap_or(Path::new("")).to_owned();
-        Ok(Source { name, folder, text })
+        let mut source = Source {
+            name,
+            folder,
+            text,
+            results: Value::Null,
+        };
+        // No TOML file begins so.
+        if source.text.trim_start().starts_with('{') {
+            source
+                .take_results()
+                .map_err(|problem| format!("{}: {problem}", source.name))?;
+        }
+        Ok(source)
+    }
+
+    /// Takes the text for results as JSON, and the scenario that those record in its place.
+    fn take_results(&mut self) -> Result<(), String> {
+        self.results = serde_json::from_str(&self.text).map_err(|problem| problem.to_string())?;
+        let text = self.results["scenario"].as_str();
+        let text = text.ok_or(
+            "these results record no scenario: give the file or the options that they came from",
+        )?;
+        self.text = text.to_owned();
+        if let Some(version) = self.results["version"].as_str().filter(|it| *it != VERSION) {
+            warn(format!(
+                "{} is from Hamlet {version}, and this is {VERSION}: results may differ",
+                self.name
+            ));
+        }
+        Ok(())
+    }
+
+    /// The results that it is from; null if it is from none.
+    pub fn results(&self) -> &Value {
+        &self.results
     }
 
     /// A preset.
     pub fn preset(name: &str, text: &str) -> Source {
         Source {
             name: format!("preset {name}"),
-            folder: PathBuf::new(),
             text: text.to_owned(),
+            ..Source::default()
         }
     }
 
@@ -86,7 +125,7 @@ impl Source {
         if let (Some(file), Latency::Geographic { matrix, .. }) =
             (matrix_file, &mut scenario.links.latency)
         {
-            let (pings, hash) = self.read_beside(&file, Pings::parse)?;
+            let (pings, named) = self.read_beside(&file, Pings::parse)?;
             pings
                 .warnings
                 .iter()
@@ -95,7 +134,7 @@ impl Source {
                 regions: pings.hosts,
                 round_trip_ms: pings.round_trip_ms,
             });
-            scenario.matrix_hash = Some(hash);
+            scenario.matrix_file = Some(named);
         }
         Ok((scenario, options))
     }
@@ -108,27 +147,35 @@ impl Source {
         let Sessions::Trace { file, read } = &mut scenario.churn.sessions else {
             return Ok(());
         };
-        let (trace, _) = self.read_beside(file, |text| {
+        let (trace, named) = self.read_beside(file, |text| {
             let mut trace = Availability::parse_columns(text, &scenario.trace_columns)?;
             trace.fit(scenario.peers).map(|()| trace)
         })?;
         note(format!("{file}: {}", trace.reading));
         (trace.warnings.iter()).for_each(|it| warn(format!("{file}: {it}")));
         *read = trace.sessions.into_iter().map(Into::into).collect();
+        scenario.trace_file = Some(named);
         Ok(())
     }
 
-    /// The content of a file that the scenario names, and the hash of its text.
+    /// The content of a file that the scenario names, and which file that is.
     fn read_beside<T>(
         &self,
         file: &str,
         parse: impl FnOnce(&str) -> Result<T, hamlet_traces::Error>,
-    ) -> Result<(T, blake3::Hash), String> {
+    ) -> Result<(T, NamedFile), String> {
         let place = format!("{}: {file}", self.name);
-        let text =
-            read_text(&self.folder.join(file)).map_err(|problem| format!("{place}: {problem}"))?;
+        let path = path::absolute(self.folder.join(file))
+            .map_err(|problem| format!("{place}: {problem}"))?;
+        let text = read_text(&path).map_err(|problem| format!("{place}: {problem}"))?;
         let content = parse(&text).map_err(|problem| format!("{place}: {problem}"))?;
-        Ok((content, blake3::hash(text.as_bytes())))
+        let hash = blake3::hash(text.as_bytes());
+        if self.text.contains(HASH) && !self.text.contains(&format!("{HASH}{hash}")) {
+            warn(format!(
+                "{place} has changed since this scenario was recorded"
+            ));
+        }
+        Ok((content, NamedFile { path, hash }))
     }
 
     /// Takes out what the scenario's own fields do not take, and options of the command line do.

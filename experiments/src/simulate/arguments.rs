@@ -3,7 +3,11 @@
 use super::learning::Learning;
 use crate::{parallel, scenario::Overrides};
 use clap::Args;
-use std::path::PathBuf;
+use std::{
+    error::Error,
+    fs,
+    path::{Path, PathBuf},
+};
 
 /// Stream through a simulated network of whole peers, some of them Byzantine
 ///
@@ -12,20 +16,21 @@ use std::path::PathBuf;
 /// every build. Exit status: 0 if no invariant was broken, 1 if one was, 130 after Ctrl-C, which shows the results so far.
 #[derive(Args, Clone)]
 #[command(after_help = "Examples:\n  \
-    hamlet-lab simulate\n  \
+    hamlet-lab simulate --network init --peers 64\n  \
     hamlet-lab simulate --preset list\n  \
-    hamlet-lab simulate --preset silent --print > world.toml\n  \
-    hamlet-lab simulate --preset silent --byzantine 0.1 --json results.json\n  \
-    hamlet-lab simulate --byzantine 0.3 --behavior late:300+slander --seeds 1..20\n  \
-    hamlet-lab simulate world.toml --peers 32 --loss 0.01 --uplink 4Mbit\n  \
-    hamlet-lab simulate --seconds 120 --learn gossip-learning/data/salaries.csv.gz \\\n      --label 'log10(Salary)' --by Country")]
+    hamlet-lab simulate --preset streamer --print > world.toml\n  \
+    hamlet-lab simulate --preset covert-flash --seconds 60 --report run.html --tables run\n  \
+    hamlet-lab simulate world.toml --seconds 30 --loss 0.02 --json results.json\n  \
+    hamlet-lab simulate results.json\n  \
+    hamlet-lab simulate --network init --peers 64 --byzantine 0.3 \\\n      --behavior late:300+slander --seeds 1..5\n  \
+    hamlet-lab simulate --network init --peers 64 --seconds 120 --by Country \\\n      --learn gossip-learning/data/salaries.csv.gz --label 'log10(Salary)'")]
 pub struct Arguments {
     /// The world
     #[command(flatten)]
     pub world: Overrides,
     /// The task that the peers learn, if any
     #[command(flatten)]
-    pub learning: Learning,
+    learning: Learning,
     /// How many threads work, on several worlds side by side or together on one; this changes no result
     /// [default: one per processor]
     #[arg(long, value_name = "COUNT")]
@@ -33,12 +38,60 @@ pub struct Arguments {
     /// Where to write the results as JSON; `-` is the standard output, and then the table goes nowhere
     #[arg(long, value_name = "PATH")]
     pub json: Option<PathBuf>,
+    /// Write a report with plots, one HTML file
+    #[arg(long, value_name = "FILE.html")]
+    pub report: Option<PathBuf>,
+    /// Write the raw data into this folder: peers.csv, and deliveries.csv with a row for each segment at each viewer
+    #[arg(long, value_name = "FOLDER")]
+    pub tables: Option<PathBuf>,
     /// Write the preset, or the defaults, as a scenario to begin with, and run nothing
     #[arg(long)]
     pub print: bool,
 }
 
 impl Arguments {
+    /// What the peers learn: as the options say, or else as in the results that are run again.
+    pub fn learning(&self) -> Result<Learning, Box<dyn Error>> {
+        Ok(match self.world.recorded("learning_options")? {
+            Some(recorded) if self.learning == Learning::default() => {
+                serde_json::from_value(recorded)?
+            }
+            _ => self.learning.clone(),
+        })
+    }
+
+    /// Makes the folder of the tables, and refuses before the runs what would fail after them.
+    pub fn prepare_outputs(&self) -> Result<(), String> {
+        if let Some(folder) = &self.tables {
+            let made = fs::create_dir_all(folder);
+            made.map_err(|problem| {
+                format!("cannot make the folder {}: {problem}", folder.display())
+            })?;
+        }
+        let Some(report) = &self.report else {
+            return Ok(());
+        };
+        match report
+            .parent()
+            .filter(|it| *it != Path::new("") && !it.is_dir())
+        {
+            Some(folder) => Err(format!(
+                "there is no folder {}: create it first",
+                folder.display()
+            )),
+            None if report.is_dir()
+                || report == Path::new("-")
+                || self.json.as_ref() == Some(report) =>
+            {
+                Err(format!(
+                    "--report needs a file of its own, not {}",
+                    report.display()
+                ))
+            }
+            None => Ok(()),
+        }
+    }
+
     /// How many threads work.
     pub fn threads(&self) -> usize {
         self.threads.unwrap_or_else(parallel::processors).max(1)

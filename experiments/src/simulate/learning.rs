@@ -17,10 +17,10 @@ use hamlet_live_learning::{
 };
 use hamlet_overlay::base::identity::Ed25519Signer;
 use hamlet_simulator::{Time, World, settings::SettingsError, wrong::Wrong};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{
     error::Error,
-    path::{Path, PathBuf},
+    path::{self, Path, PathBuf},
     time::Duration,
 };
 
@@ -32,7 +32,7 @@ const JUDGED: usize = 100;
 const USUAL_ATTACK: &str = "label-flip";
 
 /// The task that peers learn while they stream.
-#[derive(Args, Clone, Debug, Default)]
+#[derive(Args, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Learning {
     /// Let the peers also learn together, from the rows of this table. A tenth is kept to judge by
     #[arg(long = "learn", value_name = "FILE", help_heading = "Learning")]
@@ -162,6 +162,14 @@ impl Population for Peers<'_> {
 }
 
 impl Learning {
+    /// These options as results record them, if peers learn.
+    pub fn record(&self) -> Option<Learning> {
+        Some(Learning {
+            data: Some(path::absolute(self.data.as_ref()?).ok()?),
+            ..self.clone()
+        })
+    }
+
     /// Lets the peers of a world learn, if that is wanted.
     ///
     /// # Errors

@@ -3,9 +3,11 @@
 mod arguments;
 mod doubts;
 mod learning;
+mod report;
 mod results;
 mod runner;
 mod table;
+mod tables;
 
 pub use arguments::Arguments;
 pub use doubts::doubts;
@@ -14,7 +16,7 @@ pub use results::{Run, summary};
 pub use runner::{Threads, run_one};
 
 use crate::{Outcome, interrupt, json, process, scenario, warning::warn};
-use std::{env, io, path::Path, process::ExitCode};
+use std::{env, fs, io, path::Path, process::ExitCode};
 
 /// Runs the command.
 pub fn run(arguments: Arguments) -> Outcome {
@@ -27,8 +29,11 @@ pub fn run(arguments: Arguments) -> Outcome {
         return Ok(ExitCode::SUCCESS);
     }
     let scenario = arguments.world.scenario()?;
+    let learning = arguments.learning()?;
+    arguments.prepare_outputs()?;
     interrupt::listen()?;
-    let runs = runner::run(&scenario, &arguments.learning, arguments.threads())?;
+    let keeps_records = arguments.report.is_some() || arguments.tables.is_some();
+    let runs = runner::run(&scenario, &learning, keeps_records, arguments.threads())?;
     let on_stdout = arguments.json.as_deref() == Some(Path::new("-"));
     if !on_stdout {
         table::print(io::stdout().lock(), &runs)?;
@@ -38,6 +43,13 @@ pub fn run(arguments: Arguments) -> Outcome {
         json::write(path, &results)?;
     }
     doubts(&results).into_iter().for_each(warn);
+    if let Some(folder) = &arguments.tables {
+        tables::write(folder, &runs)?;
+    }
+    if let Some(path) = &arguments.report {
+        let written = fs::write(path, report::html(&scenario, &runs)?);
+        written.map_err(|problem| format!("cannot write {}: {problem}", path.display()))?;
+    }
     let mut broken = false;
     for run in runs.iter().filter(|run| !run.violations.is_empty()) {
         broken = true;

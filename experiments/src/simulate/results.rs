@@ -1,7 +1,8 @@
 //! The results of the worlds: one by one, their mean, and the worst of them.
 
-use super::learning::Learned;
-use hamlet_simulator::{Figures, invariant::Violation};
+use super::learning::{Learned, Learning};
+use crate::scenario;
+use hamlet_simulator::{Figures, invariant::Violation, world::Records};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -33,6 +34,16 @@ pub struct Run {
     pub cpu_seconds: Option<f64>,
     /// Seconds of stream per second of the run.
     pub sim_seconds_per_wall_second: f64,
+    /// The version of this program.
+    pub version: &'static str,
+    /// The world as a scenario, with all defaults spelled out.
+    pub scenario: Option<String>,
+    /// What its peers learned from, if they did.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub learning_options: Option<Learning>,
+    /// The raw data, if that was asked for.
+    #[serde(skip)]
+    pub records: Option<Records>,
     /// The rules that were broken, the first few of them.
     #[serde(skip)]
     pub violations: Vec<Violation>,
@@ -104,6 +115,13 @@ fn summarise(runs: &[Value]) -> Map<String, Value> {
                 }
                 summary.insert(name.clone(), means.into());
                 worst.insert(name.clone(), worst_of.into());
+            }
+            "scenario" => {
+                let range = format!("{}..{}", seeds[0], seeds[seeds.len() - 1]);
+                let text = first
+                    .as_str()
+                    .map(|it| scenario::record_with_seeds(it, &range));
+                summary.insert(name.clone(), text.into());
             }
             "course" => {
                 let of = |number: usize| values.iter().map(move |value| &value[number]);

@@ -44,6 +44,7 @@ impl Threads {
 pub fn run(
     scenario: &Scenario,
     learning: &Learning,
+    keeps_records: bool,
     threads: usize,
 ) -> Result<Vec<Run>, SettingsError> {
     let seeds: Vec<u64> = scenario.seeds.iter().collect();
@@ -51,7 +52,7 @@ pub fn run(
     let side_by_side = threads.min(seeds.len());
     let threads = Threads::each(threads / side_by_side, side_by_side);
     let runs = parallel::map_on(side_by_side, &seeds, |&seed| {
-        run_one(scenario, learning, seed, threads, &progress)
+        run_one(scenario, learning, keeps_records, seed, threads, &progress)
     });
     progress.finish_and_clear();
     runs.into_iter().collect()
@@ -61,6 +62,7 @@ pub fn run(
 pub fn run_one(
     scenario: &Scenario,
     learning: &Learning,
+    keeps_records: bool,
     seed: u64,
     threads: Threads,
     progress: &ProgressBar,
@@ -108,7 +110,11 @@ pub fn run_one(
         wall_seconds: wall.as_secs_f64(),
         cpu_seconds: cpu.map(|time| time.as_secs_f64()),
         sim_seconds_per_wall_second: streamed.as_secs_f64() / wall.as_secs_f64().max(1e-9),
+        version: hamlet_version::VERSION,
+        scenario: scenario.with_seed(seed).record(),
+        learning_options: learning.record(),
         violations,
+        records: keeps_records.then(|| world.records()),
     })
 }
 

@@ -9,6 +9,7 @@ mod lab;
 mod learn;
 mod limits;
 mod packets;
+mod records;
 mod research;
 mod scenario;
 mod worlds;

@@ -19,7 +19,11 @@ fn what_has_no_effect_gets_a_warning() {
     let lab = Lab::new();
     lab.write("data.csv", "3,0,3600");
     let (plain, warnings) = simulate(&lab, "", "");
-    assert_eq!(warnings, "");
+    assert!(
+        warnings.lines().count() == 1
+            && warnings.starts_with("note: this world is not the network"),
+        "{warnings}"
+    );
     for (lines, cause) in [
         ("behavior = 'polluter'", "--byzantine"),
         ("byzantine = 0.01", "is nobody"),

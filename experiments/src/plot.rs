@@ -11,8 +11,8 @@ const PANEL: (f64, f64) = (380.0, 290.0);
 /// Left, top, right and bottom of the plot within it.
 const PLOT: [f64; 4] = [64.0, 32.0, 366.0, 244.0];
 const LEGEND_HEIGHT: f64 = 56.0;
-/// Each protocol's colour (Okabe and Ito), and the outline of its marker.
-const STYLES: [(&str, &str); 7] = [
+/// Each curve's colour (Okabe and Ito), and the outline of its marker.
+pub const STYLES: [(&str, &str); 7] = [
     ("#000000", "m-4 0a4 4 0 1 0 8 0a4 4 0 1 0-8 0"),
     ("#e69f00", "m-3.5-3.5h7v7h-7z"),
     ("#cc79a7", "m0-5l5 5-5 5-5-5z"),
@@ -26,26 +26,42 @@ const NO_LOSS: f64 = 0.001;
 const LEAST_LOSS: f64 = 0.002;
 
 /// What the vertical axis shows.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, Default, PartialEq)]
 pub enum Scale {
     /// Values are shares delivered; it shows the rest in percent, logarithmically.
+    #[default]
     Loss,
     /// Values from zero, in this unit.
     Linear(&'static str),
 }
 
+#[derive(Default)]
 pub struct Panel {
     pub title: String,
     pub x_unit: &'static str,
     pub x_ticks: Vec<f64>,
+    /// A name for each tick, if they stand for categories. No line joins those.
+    pub x_names: Vec<String>,
     pub log_x: bool,
     pub scale: Scale,
     pub curves: Vec<Curve>,
+    pub marks: Vec<Marks>,
+}
+
+/// Its title in the legend, and its place among all, which decides its style.
+pub type Key = (&'static str, usize);
+
+/// Moments of one kind, as vertical lines.
+#[derive(Clone)]
+pub struct Marks {
+    pub key: Key,
+    pub xs: Vec<f64>,
+    /// Whether they are so many that each is only a tick on the axis.
+    pub are_ticks: bool,
 }
 
 pub struct Curve {
-    /// The protocol's title, and its place among all.
-    pub protocol: (&'static str, usize),
+    pub key: Key,
     /// For each x the values of all seeds: their mean is drawn, and their range.
     pub points: Vec<(f64, Vec<f64>)>,
 }
@@ -72,15 +88,21 @@ pub fn svg(panels: &[Panel], columns: usize, caption: &str) -> String {
         );
     }
     let curves = panels.iter().flat_map(|panel| &panel.curves);
-    let protocols: BTreeMap<usize, &str> = curves
-        .map(|curve| (curve.protocol.1, curve.protocol.0))
-        .collect();
+    let curves = curves.map(|curve| (curve.key, STYLES[curve.key.1 % STYLES.len()].1));
+    let marks = panels.iter().flat_map(|panel| &panel.marks);
+    let marks = marks
+        .filter(|it| !it.xs.is_empty())
+        .map(|it| (it.key, "m-1-6h2v12h-2z"));
+    let keys = curves
+        .chain(marks)
+        .map(|((title, place), marker)| (place, (title, marker)));
+    let keys: BTreeMap<usize, (&str, &str)> = keys.collect();
     let room = |title: &str| 36.0 + 6.5 * title.len() as f64;
-    let mut left = (width - protocols.values().copied().map(room).sum::<f64>()) / 2.0 + 15.0;
-    for (place, title) in protocols {
+    let mut left = (width - keys.values().map(|(title, _)| room(title)).sum::<f64>()) / 2.0 + 15.0;
+    for (place, (title, marker)) in keys {
         let (x, y) = (left, bottom + 14.0);
         left += room(title);
-        let (colour, marker) = STYLES[place % STYLES.len()];
+        let (colour, _) = STYLES[place % STYLES.len()];
         svg += &format!(
             "<path d=\"M{x} {y}{marker}\" fill=\"{colour}\"/><text x=\"{}\" y=\"{}\" text-anchor=\"start\">{}</text>\n",
             x + 10.0,
@@ -145,33 +167,65 @@ impl Panel {
                 at + 4.0
             );
         }
-        for &tick in &self.x_ticks {
+        for (place, &tick) in self.x_ticks.iter().enumerate() {
             let at = to_x(tick);
             svg += &format!(
                 "<path d=\"M{at:.1} {bottom}v4\" stroke=\"#888\"/><text x=\"{at:.1}\" y=\"{}\">{}</text>\n",
                 bottom + 17.0,
-                label(tick)
+                self.x_names
+                    .get(place)
+                    .map_or(label(tick), |name| escape(name))
             );
         }
-        // Hamlet is drawn last. Curves are set a little apart, so that equal values hide nobody.
+        for marks in &self.marks {
+            let (colour, _) = STYLES[marks.key.1 % STYLES.len()];
+            let (end, opacity) = if marks.are_ticks {
+                (bottom - 8.0, 0.6)
+            } else {
+                (top, 1.0)
+            };
+            let lines: String = (marks.xs.iter())
+                .map(|x| format!("M{:.1} {bottom}V{end}", to_x(*x)))
+                .collect();
+            svg += &format!("<path d=\"{lines}\" stroke=\"{colour}\" opacity=\"{opacity}\"/>\n");
+        }
+        // The first curve is drawn last. Curves are set a little apart, so that equal values hide nobody.
         for (at, curve) in self.curves.iter().enumerate().rev() {
             let apart = 3.0 * (at as f64 - (self.curves.len() - 1) as f64 / 2.0);
-            svg += &curve.svg(&|x| to_x(x) + apart, &|value| to_y(self.shown(value)));
+            let is_joined = self.x_names.is_empty();
+            let apart = if is_joined { apart } else { 4.0 * apart };
+            svg += &curve.svg(
+                &|x| to_x(x) + apart,
+                &|value| to_y(self.shown(value)),
+                is_joined,
+            );
         }
         svg
     }
 }
 
 impl Curve {
-    fn svg(&self, to_x: &dyn Fn(f64) -> f64, to_y: &dyn Fn(f64) -> Option<f64>) -> String {
-        let (colour, marker) = STYLES[self.protocol.1 % STYLES.len()];
+    fn svg(
+        &self,
+        to_x: &dyn Fn(f64) -> f64,
+        to_y: &dyn Fn(f64) -> Option<f64>,
+        is_joined: bool,
+    ) -> String {
+        let (colour, marker) = STYLES[self.key.1 % STYLES.len()];
         let (mut line, mut ranges, mut markers) = (String::new(), String::new(), String::new());
         for (x, values) in self.points.iter().filter(|(_, values)| !values.is_empty()) {
             let Some(y) = to_y(values.iter().sum::<f64>() / values.len() as f64) else {
                 continue;
             };
             let x = to_x(*x);
-            line += &format!("{}{x:.1} {y:.1}", if line.is_empty() { 'M' } else { 'L' });
+            line += &format!(
+                "{}{x:.1} {y:.1}",
+                if line.is_empty() || !is_joined {
+                    'M'
+                } else {
+                    'L'
+                }
+            );
             markers += &format!("M{x:.1} {y:.1}{marker}");
             let heights = values.iter().filter_map(|&value| to_y(value));
             let (top, bottom) =
@@ -181,7 +235,7 @@ impl Curve {
         format!(
             "<g fill=\"none\" stroke=\"{colour}\"><title>{}</title><path d=\"{line}\" stroke-width=\"1.7\"/><path d=\"{ranges}\"/>\
              <path d=\"{markers}\" fill=\"{colour}\" stroke=\"none\"/></g>\n",
-            escape(self.protocol.0)
+            escape(self.key.0)
         )
     }
 }

@@ -1,0 +1,80 @@
+//! `hamlet-lab simulate --report`: a run as one page.
+
+mod clusters;
+mod panels;
+
+use super::{Run, table};
+use crate::{
+    page::{card, page, paragraph, verbatim},
+    plot,
+    scenario::Scenario,
+    warning,
+};
+use hamlet_simulator::world::Records;
+use hamlet_version::VERSION;
+use std::io;
+
+/// The page of these runs of a scenario, which have kept their records.
+pub fn html(scenario: &Scenario, runs: &[Run]) -> io::Result<String> {
+    let records: Vec<&Records> = runs.iter().filter_map(|run| run.records.as_ref()).collect();
+    let mut figures = Vec::new();
+    table::print(&mut figures, runs)?;
+    let mut cards = String::new();
+    let remarks = scenario.unlike_live().into_iter().chain(warning::printed());
+    let violations = runs.iter().flat_map(|run| &run.violations);
+    let remarks = remarks.chain(violations.map(ToString::to_string));
+    let remarks: String = remarks.map(|it| paragraph(&it)).collect();
+    if !remarks.is_empty() {
+        cards += &card("Notes and warnings", &remarks);
+    }
+    if let (Some(first), Some(run)) = (records.first(), runs.first()) {
+        let seed = run.figures.seed;
+        let of_seeds = match runs.len() {
+            1 => String::new(),
+            count => format!(
+                " Means and ranges of {count} seeds; the vertical lines are those of seed {seed}."
+            ),
+        };
+        let caption = format!(
+            "A viewer is scored from 10 s after it arrived; on time is within 1.5 s.{of_seeds}"
+        );
+        let over_time = panels::over_time(&records, scenario.seconds);
+        cards += &card("Over the run", &plot::svg(&over_time, 3, &caption));
+        let [histogram, tail] = panels::latency(&records);
+        let caption = "Latency is from the cut of a segment until it is decoded. Upload: the mean and the range of the peers with each uplink.";
+        cards += &card(
+            "Latency and upload",
+            &plot::svg(&[histogram, tail, panels::upload(&records)], 3, caption),
+        );
+        cards += &card(
+            &format!("The clusters in the end, seed {seed}"),
+            &clusters::svg(first),
+        );
+    }
+    cards += &card("Figures", &verbatim(&String::from_utf8_lossy(&figures)));
+    if let Some(text) = scenario.record() {
+        let how = "<summary>Save it as a file, and give that to hamlet-lab simulate.</summary>";
+        cards += &card(
+            "Scenario",
+            &format!("<details>{how}\n{}</details>\n", verbatim(&text)),
+        );
+    }
+    let (peers, seconds, rate) = (
+        scenario.peers,
+        scenario.seconds,
+        scenario.rate.bits_per_s as f64 / 1e6,
+    );
+    let adversaries = match runs.first().filter(|run| run.figures.byzantine > 0) {
+        Some(run) => format!(
+            "{} Byzantine peers: {}",
+            run.figures.byzantine, run.behavior
+        ),
+        None => "No Byzantine peers".to_owned(),
+    };
+    let title = format!("{peers} peers stream {rate} Mbit/s for {seconds} s");
+    Ok(page(
+        &title,
+        &format!("{adversaries}. Simulated by Hamlet {VERSION}."),
+        &cards,
+    ))
+}
