@@ -6,6 +6,8 @@ import numpy.typing as npt
 
 from hamlet.trainer import Trainer
 
+VERSION: str
+
 class Simulation:
     def __new__(
         cls,

@@ -322,6 +322,7 @@ class Experiment:
             _checkpoint=checkpoint,
             _conditions=simulation.conditions(),
             notes=self.notes,
+            version=_native.VERSION,
         )
 
 

@@ -75,6 +75,8 @@ class Run:
     _conditions: Sequence[tuple[str, float | None, float]] = ()
     notes: list[str] = field(default_factory=list)
     """How the run's trace was understood."""
+    version: str = ""
+    """The version of Hamlet that ran it; empty in the files of earlier ones."""
 
     def __repr__(self) -> str:
         rounds = int(self.curve["round"].iloc[-1]) if len(self.curve) else 0
@@ -164,6 +166,7 @@ class Run:
             "parameters": self.parameters,
             "conditions": np.array(json.dumps(self._conditions)),
             "notes": np.array(self.notes, dtype=str),
+            "version": np.array(self.version),
             "ages": self.ages,
             "honest": self.honest,
             "communities": self.communities,
@@ -240,6 +243,7 @@ def load(path: str | os.PathLike[str], model: Any = None) -> Run:
         _checkpoint=Checkpoint(lambda: state, []) if state else None,
         _conditions=json.loads(str(kept.get("conditions", "[]"))),
         notes=[str(note) for note in kept.get("notes", [])],
+        version=str(kept.get("version", "")),
     )
 
 

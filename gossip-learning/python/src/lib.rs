@@ -43,6 +43,7 @@ fn predict<'py>(
 
 #[pymodule]
 fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    module.add("VERSION", env!("CARGO_PKG_VERSION"))?;
     module.add_class::<simulation::Simulation>()?;
     module.add_function(wrap_pyfunction!(files::read_graph, module)?)?;
     module.add_function(wrap_pyfunction!(files::read_pings, module)?)?;

@@ -1,0 +1,34 @@
+"""The examples run, away from the checkout."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+CHECKOUT = Path(os.environ.get("HAMLET_CHECKOUT", Path(__file__).parents[3]))
+LAB = os.environ.get("HAMLET_LAB") or shutil.which("hamlet-lab")
+
+
+def run(folder: Path, *words: object) -> str:
+    return subprocess.run(list(map(str, words)), cwd=folder, check=True, capture_output=True, text=True).stdout
+
+
+def example(folder: Path, path: str, *words: str) -> str:
+    return run(folder, sys.executable, shutil.copy(CHECKOUT / path, folder), *words)
+
+
+@pytest.mark.skipif(LAB is None, reason="no `hamlet-lab`: HAMLET_LAB names one")
+@pytest.mark.parametrize("network", ["--network init", "--membership fixed"])
+def test_pandas_reproduces_the_printed_figures_from_the_tables(network: str, tmp_path: Path) -> None:
+    world = "--peers 24 --seconds 20 --rate 200kbit --uplink 450kbit --loss 0.05 --byzantine 0.3 --churn-per-minute 2"
+    table = run(tmp_path, LAB, "simulate", *world.split(), *network.split(), "--seed", 1, "--tables", "raw")
+    printed = {line[:24].strip(): line[24:].strip() for line in table.splitlines()}
+    found = dict(
+        line.rsplit(" ", 1) for line in example(tmp_path, "experiments/examples/tables.py", "raw").splitlines()
+    )
+    assert len(found) == 8 and 0 < float(found["on time"]) < 1
+    for name, value in found.items():
+        assert f"{float(value):.{len(printed[name].partition('.')[2])}f}" == printed[name], f"seed 1: {name}"
