@@ -180,14 +180,16 @@ impl Panel {
         for marks in &self.marks {
             let (colour, _) = STYLES[marks.key.1 % STYLES.len()];
             let (end, opacity) = if marks.are_ticks {
-                (bottom - 8.0, 0.6)
+                (bottom - 12.0, 0.8)
             } else {
                 (top, 1.0)
             };
             let lines: String = (marks.xs.iter())
                 .map(|x| format!("M{:.1} {bottom}V{end}", to_x(*x)))
                 .collect();
-            svg += &format!("<path d=\"{lines}\" stroke=\"{colour}\" opacity=\"{opacity}\"/>\n");
+            svg += &format!(
+                "<path d=\"{lines}\" stroke=\"{colour}\" stroke-width=\"1.5\" opacity=\"{opacity}\"/>\n"
+            );
         }
         // The first curve is drawn last. Curves are set a little apart, so that equal values hide nobody.
         for (at, curve) in self.curves.iter().enumerate().rev() {

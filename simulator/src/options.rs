@@ -1,6 +1,9 @@
 //! What a world may have beyond its [`Settings`](crate::Settings).
 
-use crate::{behaviour::Attack, packets::Packets};
+use crate::{
+    behaviour::{Attack, Custom},
+    packets::Packets,
+};
 use std::time::Duration;
 
 /// The options of a world. By default it has none.
@@ -13,4 +16,6 @@ pub struct Options {
     pub attack: Option<Attack>,
     /// For how much of their time the sources are there without publishing, while the audience waits for the show.
     pub wait: Duration,
+    /// An adversary of the caller's own.
+    pub custom: Option<Custom>,
 }

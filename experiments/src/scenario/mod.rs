@@ -3,6 +3,7 @@
 //! [`Scenario::default`] holds for all that a scenario leaves out, and the command line wins over both. A scenario
 //! may also set everything that the command line can.
 
+pub mod custom;
 #[cfg(test)]
 mod documented;
 mod overrides;
@@ -434,6 +435,7 @@ impl Scenario {
             .then(|| self.packets.clone().unwrap_or_default());
         options.attack = self.attack;
         options.wait = Duration::from_secs(self.wait_s.unwrap_or(0).into());
+        options.custom = custom::get().cloned();
         options
     }
 
@@ -461,6 +463,11 @@ impl Scenario {
                 several.iter().map(one).collect::<Vec<_>>().join(", ")
             }
         };
+        let behavior = match custom::name() {
+            Some(name) if behavior == "honest" => name.to_owned(),
+            Some(name) => format!("{name} beside {behavior}"),
+            None => behavior,
+        };
         match self.attack {
             Some(attack) => format!("{behavior} ({attack})"),
             None => behavior,
@@ -470,7 +477,8 @@ impl Scenario {
     /// What the results of one seed are kept under: the scenario, and a hash of the content of each file that it names.
     pub fn key(&self, seed: u64) -> Result<String, String> {
         let mut one = self.with_seed(seed);
-        let mut hashes = String::new();
+        let mut hashes =
+            custom::name().map_or(String::new(), |name| format!("# adversary {name:?}\n"));
         if let Sessions::Trace { read, .. } = &one.churn.sessions {
             let numbers = read
                 .iter()

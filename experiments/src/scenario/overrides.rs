@@ -3,7 +3,7 @@
 // Comments here are help texts, in which brackets make no links.
 #![allow(rustdoc::broken_intra_doc_links)]
 
-use super::{LinkModel, Scenario, Signer};
+use super::{LinkModel, Scenario, Signer, custom};
 use crate::{
     seeds::Seeds,
     units::{self, Milliseconds, Rate},
@@ -281,7 +281,8 @@ impl Overrides {
     /// among the others if there are no such groups.
     fn over_adversaries(&self, groups: &mut Vec<Adversaries>) {
         if groups.is_empty() && self.byzantine.is_some() {
-            groups.push(Adversaries::new(1.0, AdversarySpec::only(Kind::Silent)));
+            let kind = custom::get().map_or(Kind::Silent, |_| Kind::Honest);
+            groups.push(Adversaries::new(1.0, AdversarySpec::only(kind)));
         }
         if let Some(behavior) = &self.behavior {
             groups
@@ -327,6 +328,13 @@ impl Overrides {
         if scenario.attack.is_some() && self.byzantine.is_none() && scenario.adversaries.is_empty()
         {
             warn("--attack has no effect without Byzantine peers: give --byzantine 0.3 too");
+        }
+        if let Some(name) =
+            custom::name().filter(|_| self.byzantine.is_none() && scenario.adversaries.is_empty())
+        {
+            warn(format!(
+                "the adversary `{name}` has no effect without Byzantine peers: give --byzantine 0.3"
+            ));
         }
         if scenario.attack.is_some() && scenario.network.is_none() {
             warn(

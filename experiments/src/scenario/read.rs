@@ -1,7 +1,7 @@
 //! Reading scenarios, and saying where in them a problem is.
 
 use super::{
-    Scenario,
+    Scenario, custom,
     overrides::{Overrides, options, read_options},
     record::{HASH, NamedFile},
 };
@@ -74,6 +74,14 @@ impl Source {
             "these results record no scenario: give the file or the options that they came from",
         )?;
         self.text = text.to_owned();
+        if let Some(name) = self.results["custom_adversary"]
+            .as_str()
+            .filter(|it| Some(*it) != custom::name())
+        {
+            return Err(format!(
+                "these results are from the adversary `{name}`: run them with its program"
+            ));
+        }
         if let Some(version) = self.results["version"].as_str().filter(|it| *it != VERSION) {
             warn(format!(
                 "{} is from Hamlet {version}, and this is {VERSION}: results may differ",

@@ -1,7 +1,10 @@
 //! The arguments of `hamlet-lab simulate`.
 
 use super::learning::Learning;
-use crate::{parallel, scenario::Overrides};
+use crate::{
+    parallel,
+    scenario::{Overrides, custom},
+};
 use clap::Args;
 use std::{
     error::Error,
@@ -100,8 +103,9 @@ impl Arguments {
 
 /// The user's own command, for the world of one seed alone.
 pub fn replay(words: impl IntoIterator<Item = String>, seed: u64) -> String {
-    let mut command = "hamlet-lab".to_owned();
-    let mut words = words.into_iter().skip(1);
+    let mut words = words.into_iter();
+    let program = words.next().filter(|_| custom::get().is_some());
+    let mut command = program.unwrap_or("hamlet-lab".to_owned());
     while let Some(word) = words.next() {
         let name = word.split('=').next().unwrap_or_default();
         if ["--seed", "--seeds", "--json", "--threads"].contains(&name) {

@@ -15,8 +15,13 @@ pub use learning::Learning;
 pub use results::{Run, summary};
 pub use runner::{Threads, run_one};
 
-use crate::{Outcome, interrupt, json, process, scenario, warning::warn};
-use std::{env, fs, io, path::Path, process::ExitCode};
+use crate::{
+    Outcome, interrupt, json, process,
+    scenario::{self, Scenario},
+    warning::warn,
+};
+use serde_json::Value;
+use std::{env, error::Error, fs, io, path::Path, process::ExitCode};
 
 /// Runs the command.
 pub fn run(arguments: Arguments) -> Outcome {
@@ -34,22 +39,15 @@ pub fn run(arguments: Arguments) -> Outcome {
     interrupt::listen()?;
     let keeps_records = arguments.report.is_some() || arguments.tables.is_some();
     let runs = runner::run(&scenario, &learning, keeps_records, arguments.threads())?;
-    let on_stdout = arguments.json.as_deref() == Some(Path::new("-"));
-    if !on_stdout {
+    let results = results::to_json(&runs, process::peak_rss_bytes())?;
+    let doubts = doubts(&results);
+    // Before the table, since a reader such as `head` may end the program there.
+    let written = write(&arguments, &scenario, (&runs, &results), &doubts);
+    if arguments.json.as_deref() != Some(Path::new("-")) {
         table::print(io::stdout().lock(), &runs)?;
     }
-    let results = results::to_json(&runs, process::peak_rss_bytes())?;
-    if let Some(path) = &arguments.json {
-        json::write(path, &results)?;
-    }
-    doubts(&results).into_iter().for_each(warn);
-    if let Some(folder) = &arguments.tables {
-        tables::write(folder, &runs)?;
-    }
-    if let Some(path) = &arguments.report {
-        let written = fs::write(path, report::html(&scenario, &runs)?);
-        written.map_err(|problem| format!("cannot write {}: {problem}", path.display()))?;
-    }
+    written?;
+    doubts.into_iter().for_each(warn);
     let mut broken = false;
     for run in runs.iter().filter(|run| !run.violations.is_empty()) {
         broken = true;
@@ -69,4 +67,21 @@ pub fn run(arguments: Arguments) -> Outcome {
         (false, true) => ExitCode::FAILURE,
         (false, false) => ExitCode::SUCCESS,
     })
+}
+
+/// Writes the results to where the arguments say.
+fn write(
+    arguments: &Arguments,
+    scenario: &Scenario,
+    (runs, results): (&[Run], &Value),
+    doubts: &[String],
+) -> Result<(), Box<dyn Error>> {
+    if let Some(folder) = &arguments.tables {
+        tables::write(folder, runs)?;
+    }
+    if let Some(path) = &arguments.report {
+        let written = fs::write(path, report::html(scenario, runs, doubts)?);
+        written.map_err(|problem| format!("cannot write {}: {problem}", path.display()))?;
+    }
+    (arguments.json.iter()).try_for_each(|path| json::write(path, results))
 }

@@ -38,6 +38,9 @@ pub struct Run {
     pub version: &'static str,
     /// The world as a scenario, with all defaults spelled out.
     pub scenario: Option<String>,
+    /// The name of the adversary that another program has added.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub custom_adversary: Option<&'static str>,
     /// What its peers learned from, if they did.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub learning_options: Option<Learning>,

@@ -1,7 +1,10 @@
 //! Runs worlds side by side, one thread each or what each can have, and shows how far they are.
 
 use super::{Learning, results::Run};
-use crate::{interrupt, parallel, process, scenario::Scenario};
+use crate::{
+    interrupt, parallel, process,
+    scenario::{Scenario, custom},
+};
 use hamlet_simulator::{Settings, Time, settings::SettingsError};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::time::{Duration, Instant};
@@ -112,6 +115,7 @@ pub fn run_one(
         sim_seconds_per_wall_second: streamed.as_secs_f64() / wall.as_secs_f64().max(1e-9),
         version: hamlet_version::VERSION,
         scenario: scenario.with_seed(seed).record(),
+        custom_adversary: custom::name(),
         learning_options: learning.record(),
         violations,
         records: keeps_records.then(|| world.records()),

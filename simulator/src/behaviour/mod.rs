@@ -7,6 +7,7 @@
 mod attack;
 mod claims;
 mod collusion;
+mod custom;
 mod equivocate;
 mod everywhere;
 mod flood;
@@ -20,6 +21,7 @@ mod tests;
 pub use attack::Attack;
 pub use claims::{Beg, Slander};
 pub use collusion::Collusion;
+pub use custom::Custom;
 pub use equivocate::{Equivocate, contradiction};
 pub use flood::{Flood, Replay};
 pub use giving::{Late, Mute, Pollute, Withhold};
@@ -88,6 +90,16 @@ impl Behaviour for Chain {
 
     fn output(&mut self, at: &Place, output: Output, outputs: &mut Vec<Output>) {
         self.outward(0, at, output, outputs);
+    }
+
+    fn begin_epoch(&mut self, at: &Place, next: &Change, outputs: &mut Vec<Output>) {
+        for place in 0..self.0.len() {
+            let mut added = Vec::new();
+            self.0[place].begin_epoch(at, next, &mut added);
+            for output in added {
+                self.outward(place + 1, at, output, outputs);
+            }
+        }
     }
 
     fn wake(&self) -> Time {

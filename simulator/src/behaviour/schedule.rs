@@ -4,6 +4,7 @@ use super::{Behaviour, Place};
 use hamlet_overlay::{
     base::time::{Duration, Time},
     io::{Input, Output},
+    network::view::Change,
 };
 
 /// When an adversary misbehaves; the rest of the time it follows the protocol.
@@ -72,6 +73,14 @@ impl Behaviour for Scheduled {
         match self.schedule.is_on(at.now) {
             true => self.behaviour.output(at, output, outputs),
             false => outputs.push(output),
+        }
+    }
+
+    fn begin_epoch(&mut self, at: &Place, next: &Change, outputs: &mut Vec<Output>) {
+        let mut said = Vec::new();
+        self.behaviour.begin_epoch(at, next, &mut said);
+        if self.schedule.is_on(at.now) {
+            outputs.append(&mut said);
         }
     }
 

@@ -152,9 +152,8 @@ impl World {
                     collusion: collusion.clone(),
                 })
             } else {
-                kinds[peer].and_then(|kind| {
-                    character(&settings.adversaries[kind], options.attack, &collusion)
-                })
+                kinds[peer]
+                    .and_then(|kind| character(&settings.adversaries[kind], options, &collusion))
             };
             let download = download.draw(downloads, peer as u64);
             let me = peer as u32;
@@ -428,14 +427,15 @@ fn mute(adversaries: &Adversaries) -> Option<Stretch> {
 /// The character of one more adversary of a kind; none if it acts as an honest peer.
 fn character(
     adversaries: &Adversaries,
-    attack: Option<Attack>,
+    options: &Options,
     collusion: &Arc<Collusion>,
 ) -> Option<Character> {
     let Stretch { from, to } = active(adversaries);
-    let behaviour = match (
-        attack.map(Attack::start),
-        adversaries.behavior.start(from, to),
-    ) {
+    let mut behaviour = adversaries.behavior.start(from, to);
+    if let Some(custom) = &options.custom {
+        behaviour = Some(custom.before(behaviour, active(adversaries)));
+    }
+    let behaviour = match (options.attack.map(Attack::start), behaviour) {
         (Some(attack), Some(behaviour)) => Box::new(Chain(vec![attack, behaviour])),
         (attack, behaviour) => attack.or(behaviour)?,
     };

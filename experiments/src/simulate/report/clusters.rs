@@ -13,7 +13,7 @@ const BYZANTINE: &str = STYLES[5].0;
 const SOURCE: &str = STYLES[0].0;
 const CYCLES: [&str; 4] = ["#555", STYLES[6].0, STYLES[4].0, STYLES[2].0];
 
-const CAPTION: &str = "Each disc is a cluster, and each dot a member: black if it is a source, and red if it is Byzantine. A red rim \
+const CAPTION: &str = "Each disc is a cluster, and each dot a member: black if it is a source, and orange if it is Byzantine. An orange rim \
     marks a cluster with more Byzantine members than it tolerates. The grey ring is the first Hamiltonian cycle, and each other \
     cycle has a colour.";
 

@@ -14,13 +14,14 @@ use hamlet_simulator::world::Records;
 use hamlet_version::VERSION;
 use std::io;
 
-/// The page of these runs of a scenario, which have kept their records.
-pub fn html(scenario: &Scenario, runs: &[Run]) -> io::Result<String> {
+/// The page of these runs of a scenario, which have kept their records, with the doubts about their results.
+pub fn html(scenario: &Scenario, runs: &[Run], doubts: &[String]) -> io::Result<String> {
     let records: Vec<&Records> = runs.iter().filter_map(|run| run.records.as_ref()).collect();
     let mut figures = Vec::new();
     table::print(&mut figures, runs)?;
     let mut cards = String::new();
     let remarks = scenario.unlike_live().into_iter().chain(warning::printed());
+    let remarks = remarks.chain(doubts.iter().cloned());
     let violations = runs.iter().flat_map(|run| &run.violations);
     let remarks = remarks.chain(violations.map(ToString::to_string));
     let remarks: String = remarks.map(|it| paragraph(&it)).collect();
