@@ -23,20 +23,25 @@ DELAYS = ["delay", "pings"]
 BASELINES = {
     "central": [],
     "local": [],
-    "fedavg": ["participation", *SENDING],
+    "fedavg": ["participation", "server_bits_per_s", *SENDING],
     "d-psgd": ["graph", "models_per_round", *SENDING, *DELAYS],
     "epidemic": ["models_per_round", *SENDING, *DELAYS],
 }
-LINKS = ["graph", "models_per_round", "participation"]
+LINKS = ["graph", "models_per_round", "participation", "server_bits_per_s"]
 
 
 def unused_by(algorithm: str) -> list[str]:
     """The arguments that this algorithm has no use for."""
     if algorithm == "gossip":
-        return ["participation"]
+        return ["participation", "server_bits_per_s"]
     if algorithm not in BASELINES:
         raise ValueError(f"algorithm={algorithm!r}: write gossip, {', '.join(BASELINES)}")
     return [name for name in GOSSIP + SENDING + DELAYS + LINKS if name not in BASELINES[algorithm]]
+
+
+def has_clock(given: dict[str, Any]) -> bool:
+    """Whether rounds are timed."""
+    return any(name in given for name in ("bits_per_s", "rows_per_s", "server_bits_per_s"))
 
 
 def refuse(given: dict[str, Any], names: Iterable[str], reason: str) -> None:
@@ -73,6 +78,11 @@ def check_model(given: dict[str, Any], is_network: bool) -> None:
 def check_run(given: dict[str, Any]) -> None:
     """Refuses values that make no sense, and what the other arguments leave without effect."""
     algorithm = given["algorithm"]
+    if has_clock(given):
+        refuse(given, ["delay"], "a round with a clock waits for its messages, so give their times by pings=")
+        refuse(given, [] if "trace" in given else ["round_s"], "bits_per_s= and rows_per_s= say how long a round lasts")
+        # Only the clock goes by the pings, for every algorithm.
+        given = {name: one for name, one in given.items() if name != "pings"}
     refuse(given, unused_by(algorithm), f"algorithm={algorithm!r} has no use for it")
     for name, least in {
         "rounds": 0,
@@ -112,7 +122,12 @@ def check_run(given: dict[str, Any]) -> None:
         raise ValueError(f"peers={given['peers']}: deal= names the owner of each row already: leave peers out")
     if algorithm == "d-psgd" and "graph" in given:
         refuse(given, ["models_per_round"], "D-PSGD sends to every neighbour in graph=")
-    if given.get("sampler", "").partition(":")[0] in ("uniform", "view", "matching") and not given.get("pass_through"):
+    sampler = given.get("sampler", "")
+    if callable(sampler):
+        refuse(given, ["graph", "models_per_round", "merge"], "the function of sampler= names all receivers of a round")
+    elif not isinstance(sampler, str):
+        raise ValueError(f"sampler={sampler!r:.40}: give a name, or a function that returns the receivers of a peer")
+    elif sampler.partition(":")[0] in ("uniform", "view", "matching") and not given.get("pass_through"):
         refuse(given, ["graph"], f"sampler={given['sampler']!r} chooses among all peers")
 
 
@@ -121,7 +136,8 @@ def merge_of(given: dict[str, Any]) -> str | None:
     if "models_per_round" in given:
         return f"average:{given['models_per_round']}"
     attack = ADAPTIVE.get(str(given.get("attack")), given.get("attack"))
-    hooks = [name for name, one in (("attack", attack), ("defence", given.get("defence"))) if callable(one)]
+    functions = {"attack": attack, "defence": given.get("defence"), "sampler": given.get("sampler")}
+    hooks = [name for name, one in functions.items() if callable(one)]
     if hooks and not given.get("merge", "average").startswith("average"):
         raise ValueError(f"merge={given['merge']!r}: this {hooks[0]} acts on a whole round: write merge='average'")
     is_together = hooks or not isinstance(given["model"], str) or given["algorithm"] != "gossip"

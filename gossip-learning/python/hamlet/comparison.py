@@ -40,6 +40,12 @@ class Comparison:
         """For each variant after its last round: the `mean` over its `seeds`, and a 95 % interval, `low` to `high`."""
         return self._means(column).groupby("variant", sort=False).tail(1).set_index("variant")
 
+    def time_to(self, error: float, x: str = "seconds") -> pd.DataFrame:
+        """For each variant and seed: the `seconds`, or another column, until its error was at most this; or NaN."""
+        reached = self._column(x).where(self.curves["error_mean"] <= error)
+        times = reached.groupby([self.curves["variant"], self.curves["seed"]], sort=False).min()
+        return times.unstack().loc[self.curves["variant"].unique()]
+
     def plot(self, column: str = "error_mean", x: str = "round", ax: Any = None) -> Any:
         """Draws means with their 95 % intervals, by `round`, `bytes` or another column; returns the axes.
 
@@ -63,10 +69,13 @@ class Comparison:
         ax.legend()
         return ax
 
-    def _means(self, column: str) -> pd.DataFrame:
+    def _column(self, column: str) -> pd.Series:
         if column not in self.curves:
             raise ValueError(f"there is no column {column!r}: the curves have {', '.join(self.curves.columns)}")
-        values = self.curves[column].astype(float).groupby([self.curves["variant"], self.curves["round"]], sort=False)
+        return self.curves[column].astype(float)
+
+    def _means(self, column: str) -> pd.DataFrame:
+        values = self._column(column).groupby([self.curves["variant"], self.curves["round"]], sort=False)
         lines = values.agg(mean="mean", error="sem", seeds="count").reset_index()
         reach = lines.pop("error") * lines["seeds"].map({count: student(count - 1) for count in set(lines["seeds"])})
         return lines.assign(low=lines["mean"] - reach, high=lines["mean"] + reach)
@@ -96,8 +105,9 @@ def compare(
             `{"median": {"defence": "median"}, "mine": {"defence": mine}}`.
         seeds: The seeds. They change splits, deals, batches and messages; a network starts from the parameters it has.
         progress: Whether to show progress; if not given, at terminals and in notebooks.
-        options: Arguments of `hamlet.learn` for all variants. Each algorithm takes those of `graph`, `models_per_round`
-            and `participation` that it has a use for; any other that one of them cannot honour is refused.
+        options: Arguments of `hamlet.learn` for all variants. Each algorithm takes those of `graph`,
+            `models_per_round`, `participation` and `server_bits_per_s` that it has a use for; any other that one of
+            them cannot honour is refused.
 
     >>> X = np.random.default_rng(1).normal(size=(300, 4))
     >>> found = compare("logistic", X, X[:, 0] > 0, variants=["gossip", "local"], peers=100, rounds=30).table()

@@ -18,11 +18,12 @@ from hamlet.attacks import ADAPTIVE
 from hamlet.backdoor import Backdoor, poisoned, triggered
 from hamlet.baselines import step_alone, usual_graph
 from hamlet.checkpoint import Checkpoint, check_settings, checksum
+from hamlet.clock import Clock
 from hamlet.data import Array, Labels, Scaling, Table, is_dataset, plain
 from hamlet.effects import doubts
 from hamlet.functions import Functions
 from hamlet.graph import links
-from hamlet.hooks import Attack, Defence
+from hamlet.hooks import Attack, Defence, Sampler
 from hamlet.inputs import Inputs
 from hamlet.measured import Placement
 from hamlet.metrics import Metrics
@@ -39,7 +40,7 @@ if TYPE_CHECKING:
 
 # Arguments that Rust takes as they are.
 PLAIN = [
-    *("partner", "weight", "parts", "cache", "sampler", "tokens", "pass_through", "message_loss"),
+    *("partner", "weight", "parts", "cache", "tokens", "pass_through", "message_loss"),
     *("defence_models", "defence_share", "algorithm", "participation", "train_first", "compression"),
 ]
 # The bound on a model's norm unless one is given: it only keeps sums of squares finite in 32-bit floats.
@@ -93,8 +94,12 @@ class Experiment:
             columns = given.get("trace_columns", {})
             self.sessions, reading = placement.sessions(Path(given["trace"]), columns, given["rounds"])
             self.notes.append(reading)
-        self.delays = placement.delays(Path(given["pings"])) if "pings" in given else None
-        self.hooks = [hook for hook in (self.attack, self.defence) if hook is not None]
+        self.clock = self._clock(placement, merge) if arguments.has_clock(given) else None
+        self.delays = placement.delays(Path(given["pings"])) if "pings" in given and not self.clock else None
+        self.sampler = None
+        if callable(given.get("sampler")):
+            self.sampler = Sampler(given["sampler"], placement.peers, self.seed)
+        self.hooks = [hook for hook in (self.attack, self.defence, self.sampler) if hook is not None]
         self.curve: list[dict[str, float]] = []
         if "resume" in given:
             self._resume(given.pop("resume"))
@@ -185,7 +190,8 @@ class Experiment:
         rows |= {"peers": given.get("peers"), "deal": deal if is_dealt else None}
         options = {name: given.get(name) for name in PLAIN} | {"model": self.name, "merge": merge} | self._adversary()
         options |= {name: str(given[name]) if name in given else None for name in ("delay", "churn")}
-        options["defence"] = None if callable(given.get("defence")) else given.get("defence")
+        options |= {name: None if callable(given.get(name)) else given.get(name) for name in ("defence", "sampler")}
+        options["has_clock"] = arguments.has_clock(given)
         options["tensors"] = [] if self.network is None else self.network.asked.copies.layout.sizes()
         own = None
         if self.trainer is not None:
@@ -197,6 +203,16 @@ class Experiment:
                 adaptive = ", ".join(f"`{name}`" for name in ADAPTIVE)
                 raise ValueError(f"{problem}, {adaptive}; or a function, or a hamlet.Backdoor") from None
             raise
+
+    def _clock(self, placement: Placement, merge: str | None) -> Clock:
+        rows = self.counts
+        if self.network is not None:
+            batches, steps = self.network.training.plan(self.counts, 1)
+            rows = self.counts * steps / batches
+        pings = self.given.get("pings")
+        delays_s = None if pings is None else replace(placement, round_s=1).delays(Path(pings))
+        is_pairwise = not (merge or "mu").startswith("average")
+        return Clock(self.given, np.resize(rows, placement.peers), delays_s, is_pairwise)
 
     def _refuse_for_many_labels(self) -> None:
         given = self.given
@@ -238,6 +254,7 @@ class Experiment:
     def _checksum(self) -> Array:
         arcs = np.array(self.simulation.arcs(), np.uint32).ravel()
         measured = [np.array(one) for one in (self.sessions, self.delays) if one is not None]
+        measured += self.clock.inputs() if self.clock else []
         return checksum(self.train.X, self.train.y, *self.hands, self.simulation.honest(), arcs, *measured)
 
     def _resume(self, run: Any) -> None:
@@ -262,10 +279,14 @@ class Experiment:
             self.network.restore(state["optimisers"])
         for hook, memories in zip(self.hooks, run._checkpoint.copy_of_memories(), strict=False):
             hook.memories = memories
+        if self.clock is not None:
+            self.clock.seconds = float(state["seconds"])
         self.curve = run.curve.to_dict("records")
 
     def _state(self) -> dict[str, Array]:
         state = {"simulation": self.simulation.state(), "checksum": self._checksum()}
+        if self.clock is not None:
+            state["seconds"] = np.array(self.clock.seconds)
         if self.network is not None:
             state |= {"optimisers": self.network.state(), "frozen": self.network.asked.frozen}
         return state
@@ -275,14 +296,20 @@ class Experiment:
         simulation, given = self.simulation, self.given
         for hook in self.hooks:
             hook.begin(simulation.round() + 1)
+        if self.sampler is not None:
+            simulation.route(self.sampler())
         if self.algorithm in ("central", "local"):
             step_alone(simulation, self.trainer, self.counts)
         else:
             simulation.step(self.trainer, self.attack, self.defence)
-        point = simulation.measure((given["rounds"], given.get("eval_every")), given["sample"], self.trainer)
+        if self.clock is not None:
+            self.clock.tick(simulation)
+        point = simulation.measure(given["rounds"], given.get("eval_every"), given["sample"], self.trainer)
         if point is not None:
             if isinstance(self.answers, Native):
                 point |= {name: value * self.answers.unit for name, value in point.items() if "error" in name}
+            if self.clock is not None:
+                point["seconds"] = self.clock.seconds
             sample = point["judged_peers"] if simulation.round() == given["rounds"] else given["sample"]
             self.metrics.add(point, simulation, int(sample), self.seed)
             self.curve.append(point)

@@ -1,9 +1,10 @@
-"""Attacks and defences that are functions over arrays. They get the arguments that they name."""
+"""Attacks, defences and samplers that are functions over arrays. They get the arguments that they name."""
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
+from numbers import Integral
 from typing import Any
 
 import numpy as np
@@ -98,3 +99,31 @@ class Defence(Hook):
         if not np.isfinite(merged).all():
             raise ValueError(f"round {self.round}, peer {peer}: defence() returned what is no finite number")
         return merged
+
+
+class Sampler(Hook):
+    """Says who sends to whom in a round."""
+
+    KNOWN = ("peer", "peers", "round", "rng", "memory")
+
+    def __init__(self, function: Callable[..., Any], peers: int, seed: int) -> None:
+        super().__init__(seed, 6)
+        self.function, self.peers = function, peers
+        self.wanted = named(function, self.KNOWN, "sampler")
+
+    def __call__(self) -> list[list[int]]:
+        """The receivers of each peer."""
+        known: dict[str, Any] = {"peers": self.peers, "round": self.round, "rng": self.rng}
+        if "memory" in self.wanted:
+            known["memory"] = self.memories.setdefault((0, False), {})
+        return [self._receivers(known | {"peer": peer}) for peer in range(self.peers)]
+
+    def _receivers(self, known: dict[str, Any]) -> list[int]:
+        found = self.function(**{name: known[name] for name in self.wanted})
+        found = found.tolist() if hasattr(found, "tolist") else found
+        receivers = list(found) if isinstance(found, Iterable) else [] if found is None else [found]
+        for one in receivers:
+            if isinstance(one, bool) or not (isinstance(one, Integral) and 0 <= int(one) < self.peers):
+                problem = f"sampler() returned {one!r:.40}: return numbers of peers, 0 to {self.peers - 1}"
+                raise ValueError(f"round {self.round}, peer {known['peer']}: {problem}")
+        return [int(one) for one in receivers]

@@ -52,7 +52,7 @@ def learn(
     parts: int | None = None,
     cache: int | None = None,
     graph: Any = None,
-    sampler: str | None = None,
+    sampler: str | Callable[..., Any] | None = None,
     tokens: str | None = None,
     pass_through: bool | None = None,
     message_loss: float | None = None,
@@ -62,6 +62,9 @@ def learn(
     trace_columns: Mapping[str, str | int] | None = None,
     pings: str | os.PathLike[str] | None = None,
     round_s: float | None = None,
+    bits_per_s: float | Sequence[float] | None = None,
+    rows_per_s: float | Sequence[float] | None = None,
+    server_bits_per_s: float | None = None,
     byzantine: float | Sequence[int] | None = None,
     attack: str | Backdoor | Callable[..., Any] | None = None,
     attack_strength: float | None = None,
@@ -133,7 +136,9 @@ def learn(
         graph: A random graph such as `watts-strogatz:degree=10`, a file, or a graph of NetworkX, whose nodes
             are the owners' names or the peers' numbers.
         sampler: Who receives models: `uniform`, `view`, `matching`, `graph`, or, with a second model for the own
-            community, `triangles`, `pens`, `dac`.
+            community, `triangles`, `pens`, `dac`. Or a function that returns the receivers of one peer in a round: a
+            number, a list, or None. It gets the arguments that it names: `peer`; `peers`, their count; `round`, from 1;
+            `rng`; and a dict `memory` that all peers share.
         tokens: When peers send: `always`, `simple:C`, `generalised:C,A` or `randomised:C,A`.
         pass_through: Whether peers with many neighbours pass some models on unmerged.
         message_loss: The share of the messages that are lost.
@@ -145,8 +150,12 @@ def learn(
         trace_columns: The trace's columns by their roles, where its header does not tell: `{"peer": "node", "from":
             "t0", "to": "t1"}`. Other roles are `duration`, `offline_from`, `offline_to`, `time` and `state`.
         pings: In place of `delay`, a file with a matrix of round-trip times in milliseconds. Peers get the hosts of
-            their names, or else random ones.
+            their names, or else random ones. With `bits_per_s` or `rows_per_s` they lengthen rounds, and delay nothing.
         round_s: The seconds of a round, for `trace` and `pings`.
+        bits_per_s: The bandwidth of all peers, or of each, in either direction. With this or `rows_per_s` the curve has
+            a column `seconds`, in which a round lasts until its slowest peer is done.
+        rows_per_s: The rows that all peers, or each, learn from in a second.
+        server_bits_per_s: The bandwidth of the server of FedAvg; unlimited if not given.
         byzantine: The share of the peers that are Byzantine, or a list of their numbers.
         attack: What they do, such as `little-is-enough`; a wrong name lists all. Or a function that returns what they
             send in a round, one model for all M messages, [P], or for each, [M, P]. It gets the arguments that it

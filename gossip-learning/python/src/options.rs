@@ -38,6 +38,8 @@ pub struct Options {
     pub compression: Option<String>,
     /// The sizes of a network's parameters.
     pub tensors: Vec<usize>,
+    /// Whether rounds are timed.
+    pub has_clock: bool,
 }
 
 impl Options {
@@ -70,6 +72,7 @@ impl Options {
             _ => Algorithm::Gossip,
         };
         options.trains_first = self.train_first.unwrap_or(false);
+        options.lists_transfers = self.has_clock;
         options.tensors.clone_from(&self.tensors);
         if let Some(text) = &self.compression {
             let wrong = |problem| PyValueError::new_err(format!("compression={text:?}: {problem}"));

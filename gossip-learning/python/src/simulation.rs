@@ -9,6 +9,7 @@ use crate::{
 use hamlet_gossip_learning::{
     Partition, Task,
     arena::{Availability, Coverage, Forge, Hooks, Kind, Latencies, Merge, Share},
+    evaluation::Population,
     experiment::{Experiment, Point, is_measured},
     model::{Foreign, Learner, Model},
     plan::Plan,
@@ -151,6 +152,35 @@ impl Simulation {
         })
     }
 
+    /// Sets the receivers of each peer for the next round.
+    fn route(&mut self, receivers: Vec<Vec<u32>>) -> PyResult<()> {
+        let set = self.experiment.arena.route(receivers);
+        set.map_err(|problem| PyValueError::new_err(format!("sampler: {problem}")))
+    }
+
+    /// The messages of the last round, a row each: sender, receiver, bytes, and whether it arrives.
+    fn transfers<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyArray2<i64>>> {
+        let transfers = self.experiment.arena.transfers();
+        let cells = transfers.iter().flat_map(|one| {
+            [
+                one.from.into(),
+                one.to.into(),
+                one.bytes as i64,
+                one.arrives.into(),
+            ]
+        });
+        PyArray1::from_iter(py, cells).reshape([transfers.len(), 4])
+    }
+
+    /// Which peers took part in the last round.
+    fn online<'py>(&self, py: Python<'py>) -> Bound<'py, PyArray1<bool>> {
+        let arena = &self.experiment.arena;
+        PyArray1::from_iter(
+            py,
+            (0..arena.peers() as u32).map(|peer| arena.is_online(peer)),
+        )
+    }
+
     /// Counts a round without messages, which ended in these models: one for each peer, or one for all.
     fn adopt(
         &mut self,
@@ -256,7 +286,8 @@ impl Simulation {
     fn measure<'py>(
         &mut self,
         py: Python<'py>,
-        (rounds, every): (u32, Option<u32>),
+        rounds: u32,
+        every: Option<u32>,
         peers: usize,
         trainer: Option<Py<PyAny>>,
     ) -> PyResult<Option<Bound<'py, PyDict>>> {

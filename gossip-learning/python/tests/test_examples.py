@@ -23,7 +23,7 @@ def example(folder: Path, path: str, *words: str) -> str:
 @pytest.mark.skipif(LAB is None, reason="no `hamlet-lab`: HAMLET_LAB names one")
 @pytest.mark.parametrize("network", ["--network init", "--membership fixed"])
 def test_pandas_reproduces_the_printed_figures_from_the_tables(network: str, tmp_path: Path) -> None:
-    world = "--peers 24 --seconds 20 --rate 200kbit --uplink 450kbit --loss 0.05 --byzantine 0.3 --churn-per-minute 2"
+    world = "--peers 24 --seconds 20 --rate 200kbit --uplink 900kbit --loss 0.1 --byzantine 0.3 --churn-per-minute 2"
     table = run(tmp_path, LAB, "simulate", *world.split(), *network.split(), "--seed", 1, "--tables", "raw")
     printed = {line[:24].strip(): line[24:].strip() for line in table.splitlines()}
     found = dict(
@@ -32,3 +32,10 @@ def test_pandas_reproduces_the_printed_figures_from_the_tables(network: str, tmp
     assert len(found) == 8 and 0 < float(found["on time"]) < 1
     for name, value in found.items():
         assert f"{float(value):.{len(printed[name].partition('.')[2])}f}" == printed[name], f"seed 1: {name}"
+
+
+def test_the_exponential_graph_is_faster_than_a_ring(tmp_path: Path) -> None:
+    *_, exponential, ring = example(tmp_path, "gossip-learning/python/examples/exponential_graph.py").splitlines()
+    assert exponential.startswith("one-peer") and (tmp_path / "exponential_graph.png").exists()
+    pairs = zip(exponential.split()[-3:], ring.split()[-3:], strict=True)
+    assert all(float(fast) < float(slow) for fast, slow in pairs), f"seeds 1 to 3: {exponential}; {ring}"

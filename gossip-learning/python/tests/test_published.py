@@ -47,7 +47,7 @@ def test_dissensus_cancels_the_pull_of_honest_neighbours(halves: Rows) -> None:
 
 def test_a_median_counts_the_models_that_carry_a_parameter(halves: Rows) -> None:
     with pytest.warns(UserWarning, match="compression leaves too few models"):
-        assert learn(halves, algorithm="fedavg", defence="median", compression="subsample:0.1").error < 0.1
+        assert learn(halves, peers=10, algorithm="fedavg", defence="median", compression="subsample:0.1").error < 0.1
     for defence in ("krum", lambda received: np.median(received, 0)):
         with pytest.warns(UserWarning, match="compression: .* left out"):
             learn(halves, algorithm="fedavg", defence=defence, compression="subsample:0.1")

@@ -47,6 +47,9 @@ impl Arena {
             _ => 1,
         };
         receivers.clear();
+        if let Some(route) = &self.route {
+            return receivers.extend(&route[from as usize]);
+        }
         let (wanted, tries) = match (self.options.algorithm, world.links) {
             (Algorithm::FedAvg(_), _) => return receivers.push(self.server()),
             (Algorithm::DPsgd, Some((graph, _))) => {
@@ -89,7 +92,7 @@ impl Arena {
         {
             self.address((from, slot), world, &mut receivers, rng);
             for &to in &receivers {
-                if !self.transmit(bytes, rng) {
+                if !self.transmit((from, to), bytes, rng) {
                     continue;
                 }
                 let is_byzantine = self.byzantine[from as usize];

@@ -22,7 +22,7 @@ impl Arena {
         let clients = &mut desk.order;
         clients.retain(|peer| !world.partition.rows(*peer as usize).is_empty());
         clients.truncate(((share * clients.len() as f64).round_ties_even() as usize).max(1));
-        clients.retain(|_| self.transmit(4 * width, rng));
+        clients.retain(|client| self.transmit((self.server(), *client), 4 * width, rng));
 
         let holder = self.honest_peers().next().unwrap_or(0);
         let (models, ages) = self.planes[0].all();

@@ -24,6 +24,7 @@ mod settings;
 mod steer;
 mod tally;
 mod together;
+mod transfer;
 mod turn;
 mod warnings;
 
@@ -37,6 +38,7 @@ pub use hooks::{Forge, Forgery, Hooks, Meeting, Merge};
 pub use measured::{Availability, Latencies};
 pub use options::{Algorithm, Options};
 pub use tally::{Conditions, Share, Supplement};
+pub use transfer::Transfer;
 pub(crate) use turn::HOPS_PER_ROUND;
 
 pub use settings::{Churn, Defence, Delay, Settings, SettingsError, Way};
@@ -103,6 +105,10 @@ pub struct Arena {
     #[serde(skip)]
     assumed_byzantine: Option<f64>,
     #[serde(skip)]
+    route: Option<Vec<Vec<u32>>>,
+    #[serde(skip)]
+    transfers: Vec<Transfer>,
+    #[serde(skip)]
     desk: turn::Desk,
     #[serde(skip)]
     together: together::Together,
@@ -157,6 +163,8 @@ impl Arena {
             tactic: None,
             has_margin: false,
             assumed_byzantine: None,
+            route: None,
+            transfers: Vec::new(),
             desk: turn::Desk::default(),
             together: together::Together::default(),
             planes,

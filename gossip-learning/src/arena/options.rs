@@ -38,6 +38,8 @@ pub struct Options {
     pub availability: Option<Availability>,
     /// How long messages take, in place of random delays.
     pub latencies: Option<Latencies>,
+    /// Whether the [messages of each round](Arena::transfers) are listed.
+    pub lists_transfers: bool,
 }
 
 impl Options {

@@ -1,6 +1,6 @@
-//! Changes to an arena from outside: who attacks and how hard, and rounds of other algorithms.
+//! Changes to an arena from outside: who attacks and how hard, who sends to whom, and rounds of other algorithms.
 
-use super::{Arena, settings::SettingsError};
+use super::{Algorithm, Arena, settings::SettingsError};
 use crate::{attack::Tactic, model::Model};
 
 impl Arena {
@@ -49,6 +49,38 @@ impl Arena {
 
     pub(super) fn tactic(&self) -> Option<Tactic> {
         self.tactic.or(self.settings.attack.map(Tactic::from))
+    }
+
+    /// From the next round on, lets each peer send to these `receivers`, in place of those that the sampler names. Edges are
+    /// directed, and those of a peer to itself or to one that it has named before are left out. A stored arena forgets them.
+    ///
+    /// # Errors
+    /// When there is no such peer, or peers do not gossip in rounds that all take together.
+    pub fn route(&mut self, mut receivers: Vec<Vec<u32>>) -> Result<(), SettingsError> {
+        let peers = self.peers();
+        if !self.settings.takes_rounds_together() || self.options.algorithm != Algorithm::Gossip {
+            return Err(SettingsError::of(
+                "only gossip that merges by average takes receivers of your own",
+            ));
+        }
+        if receivers.len() != peers {
+            return Err(SettingsError::of(format!(
+                "name the receivers of each of the {peers} peers"
+            )));
+        }
+        for (from, receivers) in (0u32..).zip(&mut receivers) {
+            receivers.sort_unstable();
+            receivers.dedup();
+            receivers.retain(|to| *to != from);
+            if let Some(to) = receivers.last().filter(|to| **to as usize >= peers) {
+                let last = peers - 1;
+                return Err(SettingsError::of(format!(
+                    "peer {from} sends to {to}, and there are peers 0 to {last}"
+                )));
+            }
+        }
+        self.route = Some(receivers);
+        Ok(())
     }
 
     /// Tells the classic defences this share of Byzantine peers in place of the true one, in rounds that all peers take

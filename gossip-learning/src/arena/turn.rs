@@ -75,6 +75,7 @@ impl Arena {
     /// Begins a round: who is online, and in which order.
     pub(super) fn begin(&mut self) -> (Desk, ChaCha8Rng) {
         self.round += 1;
+        self.transfers.clear();
         let mut rng = random::stream(self.settings.seed, u64::from(self.round));
         let mut desk = std::mem::take(&mut self.desk);
         let width = self.settings.learner.parameters();
@@ -187,7 +188,7 @@ impl Arena {
                 random::below(rng, parts)
             };
             let (age, count) = self.write((from, to), slot, part, world, desk, rng);
-            if !self.transmit(4 * count, rng) {
+            if !self.transmit((from, to), 4 * count, rng) {
                 continue;
             }
             let envelope = Envelope {
@@ -219,16 +220,6 @@ impl Arena {
             }
             (None, None) => now,
         }
-    }
-
-    /// Counts a message with so many bytes beside its age. False if it is lost.
-    pub(super) fn transmit(&mut self, bytes: usize, rng: &mut ChaCha8Rng) -> bool {
-        let is_lost = self.settings.drop > 0.0 && random::chance(rng, self.settings.drop);
-        self.traffic.messages += 1;
-        self.traffic.bytes += bytes as u64 + 4;
-        self.supplement.tally.sent += 1;
-        self.supplement.tally.lost += u64::from(is_lost);
-        !is_lost
     }
 
     /// Without a gate the one slot is everybody's, and counts as global.

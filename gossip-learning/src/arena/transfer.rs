@@ -1,0 +1,51 @@
+//! The messages of a round: their count, their loss, and a list of them for whoever times them.
+
+use super::Arena;
+use crate::random;
+use rand_chacha::ChaCha8Rng;
+
+/// A message. A server has the number after the last peer's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Transfer {
+    /// The sender.
+    pub from: u32,
+    /// The receiver.
+    pub to: u32,
+    /// Its size.
+    pub bytes: u64,
+    /// False if it is lost, or its receiver is offline when it sets out.
+    pub arrives: bool,
+}
+
+impl Arena {
+    /// The messages that were sent in the last round, if the [options](super::Options::lists_transfers) ask for them.
+    pub fn transfers(&self) -> &[Transfer] {
+        &self.transfers
+    }
+
+    /// Counts a message with so many bytes beside its age. False if it is lost.
+    pub(super) fn transmit(
+        &mut self,
+        (from, to): (u32, u32),
+        bytes: usize,
+        rng: &mut ChaCha8Rng,
+    ) -> bool {
+        let is_lost = self.settings.drop > 0.0 && random::chance(rng, self.settings.drop);
+        let bytes = bytes as u64 + 4;
+        self.traffic.messages += 1;
+        self.traffic.bytes += bytes;
+        self.supplement.tally.sent += 1;
+        self.supplement.tally.lost += u64::from(is_lost);
+        if self.options.lists_transfers {
+            let arrives = !is_lost && (to == self.server() || self.is_online(to));
+            self.transfers.push(Transfer {
+                from,
+                to,
+                bytes,
+                arrives,
+            });
+        }
+        !is_lost
+    }
+}
