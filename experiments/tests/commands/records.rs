@@ -21,7 +21,7 @@ fn results_run_again_from_another_folder() {
     for options in [
         "--link-model packets --loss 0.0137 --uplink 1Mbit --seed 7",
         "--network init --byzantine 0.2 --behavior late:70@1/2 --attack eclipse --churn-per-minute 9 --seeds 3..4",
-        "--membership dynamic --synchrony-ms 400 --lease-ms 9000 --g 6",
+        "--membership dynamic --synchrony-ms 400 --lease-ms 90000 --g 6",
         "--byzantine 0.2 --learn rows.csv --label y --learn-attack gaussian",
         "world.toml",
     ] {

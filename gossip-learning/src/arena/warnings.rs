@@ -1,6 +1,6 @@
 //! Reasons why the figures of a run may not mean what its settings suggest.
 
-use super::{Arena, Kind, Way, World};
+use super::{Algorithm, Arena, Kind, Way, World};
 use crate::{
     attack::Attack, evaluation::unjudged_communities, model::Model, protocol::Tokens, robust::Rule,
     text::count,
@@ -23,6 +23,8 @@ impl Arena {
             self.idle_attack(world),
             self.idle_defence().or_else(|| self.short_defence()),
             self.filled_gaps(),
+            self.sparse_arrivals(),
+            self.unsuited_defence(),
             self.honest_refusals(),
             self.divergence(),
             unjudged_communities(self, world),
@@ -165,6 +167,33 @@ impl Arena {
                  learns slowly or not at all: quantise, or take median, trimmed-mean or jury"
             )
         })
+    }
+
+    fn sparse_arrivals(&self) -> Option<String> {
+        let percent = 100.0 * self.conditions().offline.happened;
+        (self.options.leaves_gaps() && !self.options.has_server() && percent > 50.0).then(|| {
+            format!(
+                "compression: {percent:.0} % of the peers were offline, so few parts of models met a receiver, and most parameters \
+                 were seldom averaged: send more models or more parameters, or quantise"
+            )
+        })
+    }
+
+    fn unsuited_defence(&self) -> Option<String> {
+        let Way::Together { rule, .. } = &self.settings.defence.as_ref()?.way else {
+            return None;
+        };
+        match (self.options.algorithm, rule) {
+            (Algorithm::DPsgd, Rule::Median | Rule::Bulyan { .. }) if !self.options.trains_first() => Some(format!(
+                "defence: D-PSGD adds the step of a peer's own model to the result of {rule}, which can diverge if steps are \
+                 large: train first, or take trimmed-mean"
+            )),
+            (Algorithm::FedAvg(_), Rule::Krum { .. }) => Some(
+                "defence: krum keeps the model of one client, so the server learns from one peer's rows in a round: take multi-krum"
+                    .into(),
+            ),
+            _ => None,
+        }
     }
 
     fn unjudged_peers(&self) -> Option<String> {

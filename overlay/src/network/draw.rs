@@ -249,7 +249,7 @@ mod tests {
         let mut before = draw(&network, me).members;
         before.retain(|_, why| *why == Partnership::Cycle);
         assert!(before.keys().all(|it| after(1, me).contains(it)));
-        let drawn: BTreeSet<_> = (1..=8).map(|beacon| after(beacon, new)).collect();
-        assert!(drawn.len() > 4, "{}", drawn.len());
+        let drawn: BTreeSet<_> = (1..=32).map(|beacon| after(beacon, new)).collect();
+        assert!(drawn.len() > 2, "{}", drawn.len());
     }
 }

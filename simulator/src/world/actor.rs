@@ -1,6 +1,6 @@
 //! A peer in the world: the real state machine, what stands in front of it, and its next wake-up.
 
-use super::draw::Referee;
+use super::referee::Referee;
 use crate::{
     behaviour::{Behaviour, Collusion, Place},
     downlink::Downlink,

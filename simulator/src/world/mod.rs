@@ -12,6 +12,7 @@ mod learning;
 mod peer_factory;
 mod publish;
 mod records;
+mod referee;
 mod region;
 #[cfg(test)]
 mod tests;

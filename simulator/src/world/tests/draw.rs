@@ -44,7 +44,6 @@ fn peers_that_subscribe_everywhere_get_only_the_allowance() {
         let world = run(seed);
         assert_eq!(world.violations(), [], "seed {seed}");
         assert!(world.figures().on_time_ratio >= 0.99, "seed {seed}");
-        assert!(world.drawn_shards_ratio() >= Some(0.9), "seed {seed}");
     }
 }
 

@@ -1,0 +1,62 @@
+//! Repeats a peer's draws of partners, to hold it to them.
+
+use hamlet_overlay::{
+    base::time::{Duration, Time},
+    network::{
+        draw::{Draw, Partnership},
+        view::Epoch,
+    },
+    peer::Peer,
+};
+use std::sync::Arc;
+
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// A parent notices a new term at its next review, which may be a second away.
+const TOLERATED: u8 = 2;
+
+/// Repeats the draws of one peer.
+#[derive(Default)]
+pub(super) struct Referee {
+    /// Those of its present and its last term, the newest last.
+    draws: Vec<Draw>,
+    epoch: Option<Arc<Epoch>>,
+    check_at: Time,
+    /// How many checks in a row have failed.
+    failed: u8,
+}
+
+impl Referee {
+    /// Follows the peer's view. Returns how many shards of each segment go to others than partners, if these are too many.
+    pub(super) fn check(&mut self, peer: &Peer, now: Time) -> Option<usize> {
+        let view = peer.view();
+        let (term, last) = (view.founding.term_tag(), self.draws.last().map(Draw::term));
+        if last != Some(term) {
+            self.draws.retain(|it| Some(it.term()) == last);
+        }
+        if last != Some(term) || !self.epoch.iter().any(|it| Arc::ptr_eq(it, view.newest())) {
+            self.epoch = Some(view.newest().clone());
+            self.draws.push(Draw::new(view, peer.id()));
+        }
+        if now < self.check_at || view.stream(peer.id()).is_some() {
+            return None;
+        }
+        self.check_at = now + CHECK_EVERY;
+        let strangers = peer.relations().filter(|it| {
+            it.child_shards > 0
+                && it.partnership != Some(Partnership::Root)
+                && self
+                    .draws
+                    .iter()
+                    .rev()
+                    .all(|draw| draw.verify(it.peer).is_none())
+        });
+        let shards: usize = strangers.map(|it| it.child_shards).sum();
+        let is_over = shards > usize::from(view.parameters.k) * 3 / 4 * view.publishers.len();
+        self.failed = if is_over {
+            self.failed.saturating_add(1)
+        } else {
+            0
+        };
+        (self.failed == TOLERATED + 1).then_some(shards)
+    }
+}
