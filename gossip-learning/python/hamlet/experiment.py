@@ -205,7 +205,7 @@ class Experiment:
             raise
 
     def _clock(self, placement: Placement, merge: str | None) -> Clock:
-        rows = self.counts
+        rows: Array = self.counts
         if self.network is not None:
             batches, steps = self.network.training.plan(self.counts, 1)
             rows = self.counts * steps / batches
