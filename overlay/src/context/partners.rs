@@ -20,6 +20,8 @@ pub(crate) struct Partners {
     last_term: Option<Draw>,
     /// When the term of `draw` began here.
     pub since: Time,
+    /// Whether this peer has no place in a cluster.
+    pub is_guest: bool,
     by_link: Vec<Option<Partnership>>,
     /// The links whose peers NAT cuts off, and until when that holds.
     pub cut_off: BTreeMap<LinkId, Time>,
@@ -41,6 +43,7 @@ impl Partners {
         if is_new_term {
             (self.last_term, self.since) = (before, now);
         }
+        self.is_guest = view.newest().own.place(me).is_none();
         self.epochs = view.epochs().cloned().collect();
         (0..links.len()).for_each(|it| self.verify(links, it));
     }

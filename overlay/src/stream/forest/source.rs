@@ -288,13 +288,14 @@ impl Roots {
         let mut all: Vec<_> = (0..links.len())
             .filter(|&it| shared.is_usable(it) && links.understands(it, EXTENSIONS) && is_there(it))
             .collect();
-
+        let is_first = self.all.iter().all(|it| it.report.is_none());
         all.sort_by_cached_key(|&link| {
             let (peer, state) = (links.peer(link), &shared.links[link]);
             let held = self.held_by(peer);
             let is_silent =
                 state.delivered.is_none() && (state.tried.is_some() || state.has_failed_probes);
-
+            // The members of one cluster are connected already.
+            let is_far = is_first && epoch.own.place(peer).is_none();
             let place = Domain::Slots.hash(&[b"root", &epoch.own.beacon.0, &peer.0]);
             (
                 is_silent,
@@ -302,6 +303,7 @@ impl Roots {
                 self.replaced.get(&peer),
                 !is_member(link),
                 held,
+                is_far,
                 place,
             )
         });

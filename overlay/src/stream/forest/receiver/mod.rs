@@ -1,6 +1,5 @@
 //! A child's side: it subscribes to the slots that come first.
 //!
-
 //! * **failure**: a parent sends nothing while others do → it is avoided for a time that doubles with each failure.
 
 mod candidates;
@@ -50,7 +49,6 @@ pub(in crate::stream) struct Receiver {
     /// The first segment by which parents have not been judged.
     unjudged: SegmentNumber,
     has_large_reserve: bool,
-
     replace_at: Time,
     improve_at: Time,
     join_at: Time,

@@ -1,7 +1,8 @@
 //! Where an audience cannot carry the stream, some viewers wait, so that the others get whole segments.
 //!
 //! * **giving up**: a receiver decodes next to nothing, and its many parents have nothing to spare → it keeps only one slot, which it
-//!   relays. Those with the fewest slots give up first, and others take these.
+//!   relays. Those with the fewest slots give up first, and others take these. A guest never does: most of its parents
+//!   offer it only their allowance, which says nothing of the audience's upload.
 //! * **retry**: its parents have enough to spare, or [`RETRY`] has passed → it subscribes again.
 
 use super::{PARENTS, Receiver, Shared};
@@ -55,6 +56,7 @@ impl Receiver {
             .rev()
             .take_while(|it| now < it.first_seen + RECENT);
         let starves = held < shared.k
+            && !shared.context.partners.is_guest
             && !shared.is_downlink_short
             && recent.filter(|it| it.restored()).count() <= 1;
         let timeout = jitter(TIMEOUT) + MORE_TIME * held.into() / shared.k.into();
