@@ -3,24 +3,38 @@
 use crate::{Outcome, interrupt, json, parallel, seeds::Seeds, units};
 use clap::{Args, ValueEnum};
 use hamlet_runner::table;
-use hamlet_simulator::tabs::{Audience, Fault};
+use hamlet_simulator::tabs::{Audience, Fault, Uplinks};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{path::PathBuf, time::Duration};
 
 /// Simulate browser tabs that watch at nodes and relay to each other
 ///
-/// Tabs stay for 2 to 20 minutes and have uplinks of 2 to 20 Mbit/s; links take 20 to 100 ms. The figures are those of honest tabs,
-/// from a minute after the first one has arrived. A segment is on time if it is played at most 1.5 s after its cut.
+/// Tabs stay for 2 to 20 minutes and leave without a word; links take 20 to 100 ms. The node also sends the page's files and a
+/// busy chat. The figures are those of honest tabs, from 40 s after the first audience has arrived. A segment is on time if it is
+/// shown at most 1.5 s after its cut; waiting counts as late from 5 s after the link is opened.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
     hamlet-lab tabs --seeds 1..3\n  \
     hamlet-lab tabs --honest-phones\n  \
     hamlet-lab tabs --tabs 50 --uplink 20Mbit --no-upload-limit --crowd 0.5\n  \
+    hamlet-lab tabs --tabs 500 --office 300 --subnets 4 --uplink 20Mbit\n  \
     hamlet-lab tabs --faults stop-together --json -")]
 pub struct Arguments {
     /// How many tabs watch
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u16).range(1..=5000))]
     tabs: u16,
+    /// The time within which the first of them arrive [default: so that their pages take a fifth of the uplink, 20 to 600]
+    #[arg(long, value_name = "SECONDS", value_parser = units::seconds)]
+    arrival: Option<Duration>,
+    /// Their uplinks
+    #[arg(long, value_name = "KIND", default_value = "slow")]
+    tab_uplinks: NamedUplinks,
+    /// So many of them are in one office, behind one address
+    #[arg(long, value_name = "TABS", default_value_t = 0)]
+    office: u16,
+    /// The subnets of that office; a tab reaches only those of its own
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "office", value_parser = clap::value_parser!(u16).range(1..))]
+    subnets: u16,
     /// The stream's rate
     #[arg(long, default_value = "2.5Mbit")]
     rate: units::Rate,
@@ -77,6 +91,14 @@ enum Named {
     Complain,
 }
 
+#[derive(Clone, Copy, ValueEnum)]
+enum NamedUplinks {
+    /// Evenly from 2 to 20 Mbit/s
+    Slow,
+    /// 5, 10, 20 and 100 Mbit/s, as in the preset `streamer`
+    Home,
+}
+
 impl Arguments {
     fn audience(&self, seed: u64) -> Audience {
         let fault = |named: &Named| match named {
@@ -88,6 +110,12 @@ impl Arguments {
         let mut audience = Audience::default();
         audience.seed = seed;
         audience.tabs = self.tabs.into();
+        audience.arrival = self.arrival;
+        audience.uplinks = match self.tab_uplinks {
+            NamedUplinks::Slow => Uplinks::Slow,
+            NamedUplinks::Home => Uplinks::Home,
+        };
+        (audience.office, audience.subnets) = (self.office.into(), self.subnets.into());
         audience.nodes = self.nodes.into();
         audience.bits_per_s = self.rate.bits_per_s;
         audience.node_bits_per_s = self.uplink.bits_per_s;
@@ -106,6 +134,13 @@ impl Arguments {
 
 /// Runs the command.
 pub fn run(arguments: Arguments) -> Outcome {
+    if arguments.office > arguments.tabs {
+        let Arguments { office, tabs, .. } = arguments;
+        return Err(format!(
+            "--office {office} exceeds --tabs {tabs}, which counts the office too"
+        )
+        .into());
+    }
     interrupt::listen()?;
     let seeds: Vec<u64> = arguments.seeds.iter().collect();
     let style = ProgressStyle::with_template("{wide_bar} {percent} %, {elapsed} gone, {eta} left")?;

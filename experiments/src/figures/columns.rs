@@ -11,13 +11,15 @@ enum Unit {
 }
 
 /// Each head, with the JSON pointer of its figure.
-const COLUMNS: [(&str, &str, Unit); 8] = [
+const COLUMNS: [(&str, &str, Unit); 10] = [
     ("on time", "/on_time_ratio", Unit::Share),
     (
         "in the worst 10 s",
         "/on_time_ratio_worst_period",
         Unit::Share,
     ),
+    ("within 3 s", "/within_3_s_ratio", Unit::Share),
+    ("first frame", "/first_frame_p95_ms", Unit::Milliseconds),
     ("from peers", "/from_peers_ratio", Unit::Share),
     ("mean upload", "/upload_ratio_mean", Unit::Streams(2)),
     ("source's upload", "/source_upload_ratio", Unit::Streams(1)),

@@ -6,6 +6,7 @@
 //! | [`http`] | the HTTP server: page, players, commands and Durable Streams |
 //! | `tabs` | the browser tabs that verify and relay: their planners, and STUN |
 //! | `channel`, `audience`, `edges` | the channel of `hamlet live`, the count of its viewers, and the other nodes that serve them |
+//! | `uplink`, `pacer` | one budget for all that the node sends, and the pace of downloads within it |
 //! | [`kafka`] | the Kafka gateway |
 //! | [`client`] | the HTTP client with which commands reach a running node |
 
@@ -15,6 +16,8 @@ pub mod client;
 pub(crate) mod edges;
 pub mod http;
 pub mod kafka;
+mod pacer;
 pub mod peer_numbers;
 pub mod service;
 pub(crate) mod tabs;
+mod uplink;

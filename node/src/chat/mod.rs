@@ -15,7 +15,7 @@ mod tests;
 
 pub(crate) use {
     history::{Cursor, History, Update},
-    room::{Moderation, Refusal, Room},
+    room::{Moderation, Refusal, Room, UPDATE_BYTES},
 };
 
 use hamlet_overlay::network::view::StreamNumber;

@@ -7,6 +7,7 @@ use crate::{
     error::{Failure, Kind},
     storage::data::json,
     text::{one_line, printable},
+    tickets::Visitor,
 };
 use data_encoding::BASE64;
 use hamlet_overlay::base::{bucket::Bucket, hash::Domain, identity::Ed25519Signer, time::Time};
@@ -25,6 +26,11 @@ const ADDRESS_BURST: u64 = 4;
 /// What all viewers may write together. Each reader costs as much.
 const BYTES_PER_S: u64 = 1_500;
 const BYTES_AT_ONCE: u64 = 4_500;
+/// What an update costs a reader beside its messages.
+pub(crate) const UPDATE_BYTES: usize = 100;
+/// Viewers want to write more than the uplink allows → slow mode of this many seconds, for that long.
+const BUSY_SLOW_S: u16 = 10;
+const BUSY_MS: u64 = 60_000;
 const MUTE_MS: u64 = 600_000;
 const MAX_SLOW_S: u16 = 600;
 const MAX_BANS: usize = 1_000;
@@ -124,6 +130,9 @@ pub(crate) struct Room {
     /// When each has caught up with its rate. Only messages that are taken add to it, which bounds it.
     busy_until: BTreeMap<Key, u64>,
     bytes: Bucket,
+    /// What the uplink has for each reader in a second, if that is less than usual; and until when that has caused slow mode.
+    limit: Option<u64>,
+    slow_until: u64,
     _damaged: Option<Raised>,
 }
 
@@ -150,10 +159,16 @@ impl Room {
         history: watch::Sender<History>,
         diagnoses: &Diagnoses,
     ) -> Room {
-        let (stored, damaged) = match json::read(&path, Ok) {
+        let (mut stored, damaged): (Stored, _) = match json::read(&path, Ok) {
             Ok(stored) => (stored, None),
             Err(why) => (Stored::default(), Some(diagnoses.raise(why))),
         };
+        // Earlier releases banned a /64.
+        for key in stored.bans.values_mut().flat_map(|it| &mut it.author.keys) {
+            if let Key::Address(address) = key {
+                *address = Visitor::at(*address).0;
+            }
+        }
         history.send_modify(|it| {
             it.rules = Some(Rules {
                 site,
@@ -169,6 +184,8 @@ impl Room {
             authors: BTreeMap::new(),
             busy_until: BTreeMap::new(),
             bytes: Bucket::new(BYTES_PER_S, BYTES_AT_ONCE),
+            limit: None,
+            slow_until: 0,
             _damaged: damaged,
         }
     }
@@ -227,7 +244,7 @@ impl Room {
                 Refusal::Muted((it - now).div_ceil(60_000))
             }));
         }
-        let interval = INTERVAL_MS.max(1000 * u64::from(self.stored.slow_s));
+        let interval = INTERVAL_MS.max(1000 * u64::from(self.slow_s(now)));
         let wait_ms = |key: &Key| {
             let ahead = if let Key::Address(_) = key {
                 (ADDRESS_BURST - 1) * interval
@@ -239,7 +256,15 @@ impl Room {
         if let Some(ms @ 1..) = author.keys.iter().filter_map(wait_ms).max() {
             return Err(Refusal::TooSoon(ms.div_ceil(1000)));
         }
-        if !self.bytes.take(bytes as u64, Time::from_micros(now * 1000)) {
+        let cost = self.limit.map_or(bytes as u64, |it| {
+            (bytes + UPDATE_BYTES) as u64 * BYTES_PER_S / it.max(1)
+        });
+        if !self
+            .bytes
+            .take(cost.min(BYTES_AT_ONCE), Time::from_micros(now * 1000))
+        {
+            self.slow_until = self.limit.map_or(self.slow_until, |_| now + BUSY_MS);
+            self.announce_slow_mode(now);
             return Err(Refusal::Busy);
         }
         self.busy_until.retain(|_, until| now < *until);
@@ -247,6 +272,31 @@ impl Room {
             *self.busy_until.entry(*key).or_insert(now) += interval;
         }
         Ok(())
+    }
+
+    /// Takes the bytes per second that the uplink has for each reader.
+    pub fn limit(&mut self, now: u64, bytes_per_s: Option<u64>) {
+        self.limit = bytes_per_s.filter(|it| *it < BYTES_PER_S);
+        self.announce_slow_mode(now);
+    }
+
+    fn slow_s(&self, now: u64) -> u16 {
+        self.stored.slow_s.max(if now < self.slow_until {
+            BUSY_SLOW_S
+        } else {
+            0
+        })
+    }
+
+    fn announce_slow_mode(&mut self, now: u64) {
+        let slow_s = self.slow_s(now);
+        self.history.send_if_modified(|it| {
+            let before = it
+                .rules
+                .as_mut()
+                .map(|it| std::mem::replace(&mut it.slow_s, slow_s));
+            before.is_some_and(|it| it != slow_s)
+        });
     }
 
     fn next_id(&self, now: u64) -> u64 {
@@ -273,8 +323,7 @@ impl Room {
             Moderation::SlowS(slow_s @ ..=MAX_SLOW_S) => {
                 self.stored.slow_s = slow_s;
                 self.busy_until.clear();
-                self.history
-                    .send_modify(|it| it.rules.iter_mut().for_each(|rules| rules.slow_s = slow_s));
+                self.announce_slow_mode(now);
             }
             Moderation::SlowS(_) => {
                 return Err(Failure::new(

@@ -99,7 +99,7 @@ fn a_mute_ends_and_a_ban_outlasts_a_restart_a_new_token_or_a_new_address() {
 }
 
 #[test]
-fn readers_are_limited_by_viewers_and_by_address() {
+fn an_address_uses_free_places_of_readers_and_yields_them_first() {
     let readers = Chats::default().readers;
     let fill = |from| {
         (0..999)
@@ -107,9 +107,49 @@ fn readers_are_limited_by_viewers_and_by_address() {
             .collect::<Vec<_>>()
     };
     for _ in 0..2 {
-        let all = [Some([192, 0, 2, 1].into()), None].map(fill);
-        assert_eq!(all.each_ref().map(Vec::len), [50, 154]);
+        let all = [
+            Some([192, 0, 2, 1].into()),
+            Some([192, 0, 2, 2].into()),
+            None,
+        ]
+        .map(fill);
+        assert_eq!(all.each_ref().map(Vec::len), [200, 50, 104]);
+        let kept = all
+            .each_ref()
+            .map(|all| all.iter().filter(|it| it.has_place()).count());
+        assert_eq!(kept, [50, 50, 104]);
     }
+}
+
+#[test]
+fn beyond_the_budget_slow_mode_starts_says_so_and_ends() {
+    let folder = tempdir().unwrap();
+    let (mut room, history) = open(&folder);
+    let slow_s = || history.borrow().rules.as_ref().unwrap().slow_s;
+    room.limit(0, Some(200));
+    assert_eq!((post(&mut room, 0, 0, 0), slow_s()), (Ok(()), 0));
+    // A message costs 200 bytes.
+    let taken = (1..6000).filter(|it| post(&mut room, 10 * it, *it, *it as u8).is_ok());
+    assert_eq!((taken.count(), slow_s()), (61, 10));
+    room.limit(120_000, None);
+    assert_eq!(slow_s(), 0);
+}
+
+#[test]
+fn a_released_ban_of_an_ipv6_subnet_holds_for_its_home() {
+    let folder = tempdir().unwrap();
+    let file = r#"{"bans":{"1":{"author":{"name":"Ann","keys":[{"address":"2001:db8:0:7::"}]},"until_unix_ms":null}}}"#;
+    std::fs::write(folder.path().join("chat.json"), file).unwrap();
+    let post = Post {
+        token: String::new(),
+        name: "Bob".into(),
+        text: "a".into(),
+    };
+    let from = crate::tickets::Visitor::at("2001:db8:0:9::1".parse().unwrap());
+    assert_eq!(
+        open(&folder).0.post(1, "", &post, Some(from.0)),
+        Err(Refusal::Banned)
+    );
 }
 
 proptest! {

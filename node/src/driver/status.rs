@@ -71,6 +71,9 @@ pub struct PeerStatus {
     /// The measured rate of its uplink, if that limits it.
     #[serde(skip)]
     pub(crate) uplink_bits_per_s: Option<u64>,
+    /// What it expects its uplink to carry, once it has run a speed test.
+    #[serde(skip)]
+    pub(crate) uplink_estimate: Option<u64>,
     /// How many hosts on the Internet have connected to it by QUIC, and by TCP.
     #[serde(skip)]
     pub(crate) inbound_hosts: [usize; 2],

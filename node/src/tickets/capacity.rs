@@ -3,10 +3,10 @@
 //! Unless a viewer limit is set, it is [`UNPROVEN`] above the number of tabs that the uplink carries now. So it grows with an
 //! audience that plays, and stops growing when tabs have to wait.
 
-use super::Tickets;
+use super::{Room, Tickets, Viewer};
 use crate::os::usage::raise_file_limit;
 use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
-use hamlet_tabs::{balance, planner::LEAST_SHARE};
+use hamlet_tabs::balance;
 use serde::{Deserialize, Serialize};
 use std::time::Instant;
 
@@ -16,6 +16,9 @@ const UNPROVEN: u16 = 200;
 const MOST: u16 = 5_000;
 /// A viewer has sockets for video, chat and requests, and the node needs others.
 const FILES_PER_VIEWER: u64 = 5;
+
+/// A player's parts go out at this percentage of the stream's rate.
+const PACE_PERCENT: u64 = 150;
 
 /// The room at a node.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -34,6 +37,9 @@ pub(super) struct Load {
     playing: u16,
     /// `None` while the uplink has shown no limit.
     spare_bits_per_s: Option<u64>,
+    /// What is planned for tabs, and what tabs and peers leave to players if the uplink has a known limit.
+    tabs_bits_per_s: u64,
+    players_bits_per_s: Option<u64>,
 }
 
 impl Load {
@@ -64,6 +70,54 @@ impl Tickets {
             (playing.try_into().unwrap_or(u16::MAX), spare_bits_per_s);
     }
 
+    /// The budget of the uplink has this much for players, and plans that much for tabs.
+    pub(crate) fn note_uplink(&self, for_players: Option<u64>, for_tabs: u64) {
+        let load = &mut self.state().load;
+        (load.players_bits_per_s, load.tabs_bits_per_s) = (for_players, for_tabs);
+    }
+
+    /// What tabs leave to players of MP4, HLS and replays. The uplink's measured rate limits only visitors.
+    pub(super) fn room_for_players(&self, is_visitor: bool) -> Room {
+        let (room, state) = (self.room(), self.state());
+        let within_limit = room
+            .bits_per_s
+            .map(|it| it.saturating_sub(state.load.tabs_bits_per_s));
+        let measured = state.load.players_bits_per_s.filter(|_| is_visitor);
+        Room {
+            bits_per_s: within_limit.into_iter().chain(measured).min(),
+            ..room
+        }
+    }
+
+    /// The upload that live players are expected to take.
+    pub(crate) fn planned_for_players(&self) -> u64 {
+        let mut state = self.state();
+        state.seats.count(Instant::now());
+        state.seats.upload()
+    }
+
+    pub(crate) fn owed_to_peers(&self) -> u64 {
+        self.state().rates.owed()
+    }
+
+    /// Whether anybody watches from a public address.
+    pub(crate) fn has_visitors(&self) -> bool {
+        self.state().seats.has_visitors()
+    }
+
+    /// The rate at which a visitor's parts are sent, if the uplink has a known limit.
+    pub(crate) fn pace(&self, viewer: Viewer) -> Option<u64> {
+        let state = self.state();
+        state.load.players_bits_per_s?;
+        Some(
+            state
+                .seats
+                .visitors_rate(viewer)?
+                .saturating_mul(PACE_PERCENT)
+                / 100,
+        )
+    }
+
     /// Whether the limit has fallen below the audience. Then tabs that wait have to leave, since even they cost upload.
     pub(crate) fn is_overfull(&self) -> bool {
         self.room()
@@ -80,7 +134,7 @@ impl Tickets {
             u64::from(room.viewers?).saturating_sub(state.seats.count(Instant::now()) as u64);
         let within_limit = room
             .bits_per_s
-            .map(|it| it.saturating_sub(state.seats.upload()));
+            .map(|it| it.saturating_sub(state.seats.upload() + state.load.tabs_bits_per_s));
         // A high viewer limit says nothing of the uplink.
         let is_known = within_limit.or(state.load.spare_bits_per_s).is_some();
         let free = if is_known {
@@ -93,7 +147,7 @@ impl Tickets {
             .flatten()
             .fold(free.saturating_mul(share.whole), u64::min);
         Some(Spare {
-            seats: room.seats(share.part(LEAST_SHARE).planned),
+            seats: room.seats(share.of_tab().planned),
             bits_per_s: if bits_per_s < share.whole {
                 0
             } else {

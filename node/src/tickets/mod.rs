@@ -33,7 +33,6 @@ use hamlet_overlay::{
     },
     network::{admission::Admission, genesis::Publisher, view::StreamNumber},
 };
-use hamlet_tabs::planner::LEAST_SHARE;
 use notices::Notice;
 use rates::{Rates, Share};
 use seats::Seats;
@@ -41,9 +40,9 @@ use std::{
     cmp::Reverse,
     collections::BTreeMap,
     fmt,
-    net::IpAddr,
+    net::{IpAddr, Ipv6Addr},
     path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Mutex, PoisonError},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -81,7 +80,7 @@ pub struct Tickets {
     /// Held while a notice is stored. Viewers need `state` meanwhile.
     storing: Mutex<()>,
     /// `None` without an upload limit.
-    pub(crate) budget: Option<Arc<Budget>>,
+    budget: Option<Budget>,
 }
 
 #[derive(Default)]
@@ -109,6 +108,16 @@ struct State {
 /// The public address from which a request has come to a channel's port.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Visitor(pub IpAddr);
+
+impl Visitor {
+    /// What counts as one: an IPv4 address, or the IPv6 /56 that a home gets.
+    pub fn at(address: IpAddr) -> Visitor {
+        Visitor(match address.to_canonical() {
+            IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & (u128::MAX << 72)).into(),
+            ip => ip,
+        })
+    }
+}
 
 /// Seats at a node.
 #[derive(Clone)]
@@ -172,10 +181,7 @@ impl Tickets {
             .map(|notice| (notice.ticket.name(), notice))
             .collect();
         Ok(Tickets {
-            budget: setup
-                .room
-                .bits_per_s
-                .map(|limit| Arc::new(Budget::new(limit))),
+            budget: setup.room.bits_per_s.map(Budget::new),
             setup,
             terms: None,
             state: Mutex::new(State {
@@ -255,7 +261,7 @@ impl Tickets {
         self.write_for(wanted, false)
     }
 
-    /// The same for tabs that may relay, of which more fit into the upload.
+    /// The same for tabs that may relay. The upload limit does not bound their number.
     pub(crate) fn write_for(&self, wanted: Wanted, relays: bool) -> Result<Ticket, Failure> {
         let id = getrandom::u64().map_err(|error| Failure::new(Kind::Failed, error))?;
         self.write_as(id, wanted, relays)
@@ -272,7 +278,7 @@ impl Tickets {
             let text = "a link is for at least one viewer, and lasts a second to a year";
             return Err(Failure::new(Kind::Input, text));
         }
-        let mut hosts = self.hosts(&wanted, if relays { LEAST_SHARE } else { 1.0 })?;
+        let mut hosts = self.hosts(&wanted, relays)?;
         let seats: u32 = hosts.iter().map(|host| u32::from(host.seats)).sum();
         if seats < wanted.viewers.unwrap_or(1).into() {
             let text = format!(
@@ -296,8 +302,8 @@ impl Tickets {
         Ok(Ticket::sign(self.setup.network, &self.setup.signer, terms))
     }
 
-    /// This node and those that may stand beside it in a ticket, with all their seats. A viewer here takes this `part` of the stream.
-    fn hosts(&self, wanted: &Wanted, part: f64) -> Result<Vec<Host>, Failure> {
+    /// This node and those that may stand beside it in a ticket, with all their seats.
+    fn hosts(&self, wanted: &Wanted, relays: bool) -> Result<Vec<Host>, Failure> {
         let site = wanted.site.as_ref().map_or_else(|| self.site(), Ok)?;
         let source = self.source(wanted.stream);
         let source =
@@ -318,7 +324,7 @@ impl Tickets {
             .share(wanted.stream, source.max_bits_per_s);
         let own = Host::new(
             self.me(),
-            room.seats(share.part(part).planned),
+            room.seats(if relays { share.of_tab() } else { share }.planned),
             site.to_string(),
         );
         let mut offers = self.state().offers.clone();
@@ -340,7 +346,7 @@ impl Tickets {
                 .spares
                 .get(&node)
                 .map(|it| it.seats)
-                .filter(|_| part < 1.0);
+                .filter(|_| relays);
             Host::new(
                 node,
                 relaying.unwrap_or(offer.seats),
@@ -511,7 +517,7 @@ impl Tickets {
 
     /// Gives a player a seat, or lets it keep the one that it has.
     pub fn seat(&self, ticket: &Ticket, player: u64) -> Result<Viewer, Refusal> {
-        self.seat_for_share(ticket, player, 1.0)
+        self.seat_from(ticket, player, None)
     }
 
     /// The same for one at a channel's port, whose tickets everybody gets: one address may take only its share.
@@ -521,11 +527,49 @@ impl Tickets {
         player: u64,
         from: Option<Visitor>,
     ) -> Result<Viewer, Refusal> {
-        let viewer = self.seat(ticket, player)?;
-        if let Some((Visitor(from), host)) = from.zip(ticket.host(self.me())) {
-            let room = self.room();
-            let most = seats_of_address(host.seats, room);
-            self.state().seats.limit_address(viewer, from, most, room)?;
+        self.seat_as(ticket, player, from, false)
+    }
+
+    /// The same for a tab. It may exceed its address's share while seats are free, and then yields first.
+    pub(crate) fn seat_tab(
+        &self,
+        ticket: &Ticket,
+        player: u64,
+        from: Option<Visitor>,
+    ) -> Result<Viewer, Refusal> {
+        self.seat_as(ticket, player, from, true)
+    }
+
+    fn seat_as(
+        &self,
+        ticket: &Ticket,
+        player: u64,
+        from: Option<Visitor>,
+        is_tab: bool,
+    ) -> Result<Viewer, Refusal> {
+        let host = ticket.host(self.me()).ok_or(Refusal::Foreign)?;
+        let source = self.source(ticket.terms.stream).ok_or(Refusal::Foreign)?;
+        let (viewer, mut room, now) = (
+            (ticket.name(), player),
+            self.room_for_players(from.is_some()),
+            Instant::now(),
+        );
+        let State { seats, rates, .. } = &mut *self.state();
+        let mut share = rates.share(ticket.terms.stream, source.max_bits_per_s);
+        if is_tab {
+            (share, room.bits_per_s) = (share.of_tab(), None);
+        }
+        let (from, most) = (from.map(|it| it.0), seats_of_address(host.seats, room));
+        while let Err(full) = seats.take(viewer, host.seats, share, room, now) {
+            let lacks_upload = room
+                .bits_per_s
+                .is_some_and(|it| seats.upload() + share.planned > it);
+            if !seats.evict_for(viewer, from, most, lacks_upload, now) {
+                return Err(full);
+            }
+        }
+        if let Some(from) = from {
+            seats.limit_address(viewer, from, if is_tab { usize::MAX } else { most }, room)?;
         }
         Ok(viewer)
     }
@@ -533,30 +577,6 @@ impl Tickets {
     /// Begins the one WebSocket of a seat. The result completes when the seat is lost, or another has it.
     pub(crate) fn occupy(&self, viewer: Viewer) -> oneshot::Receiver<()> {
         self.state().seats.occupy(viewer)
-    }
-
-    /// Like [`Tickets::seat`], for a tab that gets only this part of the stream from the node.
-    pub(crate) fn seat_for_share(
-        &self,
-        ticket: &Ticket,
-        player: u64,
-        part: f64,
-    ) -> Result<Viewer, Refusal> {
-        let host = ticket.host(self.me()).ok_or(Refusal::Foreign)?;
-        let source = self.source(ticket.terms.stream).ok_or(Refusal::Foreign)?;
-        let (viewer, room) = ((ticket.name(), player), self.room());
-        let mut state = self.state();
-        let share = state
-            .rates
-            .share(ticket.terms.stream, source.max_bits_per_s);
-        state.seats.take(
-            viewer,
-            host.seats,
-            share.part(part.max(LEAST_SHARE)),
-            room,
-            Instant::now(),
-        )?;
-        Ok(viewer)
     }
 
     /// Counts these bytes of stored video of this rate, if live viewers leave room for a player that takes them.
@@ -570,7 +590,11 @@ impl Tickets {
     ) -> Result<(), Refusal> {
         let host = ticket.host(self.me()).ok_or(Refusal::Foreign)?;
         let source = self.source(ticket.terms.stream).ok_or(Refusal::Foreign)?;
-        let (viewer, room, now) = ((ticket.name(), player), self.room(), Instant::now());
+        let (viewer, room, now) = (
+            (ticket.name(), player),
+            self.room_for_players(from.is_some()),
+            Instant::now(),
+        );
         let state = &mut *self.state();
         let share = Share::of(bits_per_s, source.max_bits_per_s);
         let most = seats_of_address(host.seats, room);

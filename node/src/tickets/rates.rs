@@ -32,10 +32,9 @@ impl Share {
         }
     }
 
-    /// That of a viewer who is expected to take only this part of it.
-    pub fn part(self, part: f64) -> Share {
-        let planned = (self.planned as f64 * part) as u64;
-        Share { planned, ..self }
+    /// That of a tab, whose upload the hub plans.
+    pub fn of_tab(self) -> Share {
+        Share { planned: 0, ..self }
     }
 }
 

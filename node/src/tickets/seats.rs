@@ -11,6 +11,8 @@ use tokio::sync::oneshot;
 
 /// How long a seat is kept for a viewer of whom nothing is heard.
 const KEPT: Duration = Duration::from_secs(10);
+/// A seat is idle if its viewer has no WebSocket, and has got nothing in this time.
+const IDLE_AFTER: Duration = Duration::from_secs(3);
 /// How much of the stream a viewer may take at once, as players do when they begin.
 const BURST: Duration = Duration::from_secs(20);
 
@@ -39,6 +41,7 @@ impl Room {
 pub struct Seats(BTreeMap<Viewer, Seat>);
 
 struct Seat {
+    since: Instant,
     kept_until: Instant,
     share: Share,
     /// When what it has taken would be over at the allowed rate. Several viewers under one number run ahead of the clock.
@@ -88,6 +91,7 @@ impl Seats {
         self.0.insert(
             viewer,
             Seat {
+                since: now,
                 kept_until: now + KEPT,
                 share,
                 busy_until: now,
@@ -96,6 +100,51 @@ impl Seats {
             },
         );
         Ok(())
+    }
+
+    /// Frees a seat for a viewer that has found none: an idle one or, unless it `lacks_upload`, that of the newest tab at an address
+    /// with more than `most`. Returns whether it did. A viewer whose own address has that many evicts nobody.
+    pub fn evict_for(
+        &mut self,
+        viewer: Viewer,
+        from: Option<IpAddr>,
+        most: usize,
+        lacks_upload: bool,
+        now: Instant,
+    ) -> bool {
+        let mut counts: BTreeMap<IpAddr, usize> = BTreeMap::new();
+        for address in self.0.values().filter_map(|it| it.from) {
+            *counts.entry(address).or_default() += 1;
+        }
+        let count =
+            |address: Option<IpAddr>| address.and_then(|it| counts.get(&it)).copied().unwrap_or(0);
+        let is_idle = |it: &Seat| {
+            it.session.is_none() && it.busy_until == it.since && it.since + IDLE_AFTER <= now
+        };
+        let is_borrowed =
+            |it: &Seat| it.session.is_some() && count(it.from) > most && !lacks_upload;
+        let seats = self
+            .0
+            .iter()
+            .filter(|(other, it)| other.0 == viewer.0 && (is_idle(it) || is_borrowed(it)));
+        let victim = seats
+            .max_by_key(|(_, it)| (is_idle(it), it.since))
+            .map(|(other, _)| *other);
+        victim
+            .filter(|_| count(from) < most)
+            .is_some_and(|it| self.0.remove(&it).is_some())
+    }
+
+    pub fn has_visitors(&self) -> bool {
+        self.0.values().any(|it| it.from.is_some())
+    }
+
+    /// The rate of a viewer's stream, if that viewer is at a public address.
+    pub fn visitors_rate(&self, viewer: Viewer) -> Option<u64> {
+        self.0
+            .get(&viewer)
+            .filter(|it| it.from.is_some())
+            .map(|it| it.share.whole)
     }
 
     /// Frees a viewer's new seat again if others at its address have this many, or their share of the upload.
@@ -331,6 +380,51 @@ mod tests {
                 .count()
         };
         assert_eq!([1_000, 4_000, 8_000].map(&mut seated), [7, 4, 2]);
+    }
+
+    #[test]
+    fn idle_seats_yield_first_and_then_the_newest_beyond_the_share_of_an_address() {
+        let (mut seats, begun) = (Seats::default(), Instant::now());
+        let (viewer, address) = (
+            |number| ((0, 0), number),
+            |host| IpAddr::from([192, 0, 2, host]),
+        );
+        // Four tabs of an office, a player, and one that only asks.
+        for (number, host) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 2), (5, 3)] {
+            let now = begun + Duration::from_millis(number);
+            seats
+                .take(viewer(number), 6, share(8), Room::default(), now)
+                .unwrap();
+            seats
+                .limit_address(viewer(number), address(host), 9, Room::default())
+                .unwrap();
+        }
+        let _sessions = [0, 1, 2, 3].map(|it| seats.occupy(viewer(it)));
+        seats.charge(viewer(4), 1, begun).unwrap();
+        let mut left_for = |host, lacks_upload| {
+            seats.evict_for(
+                viewer(9),
+                Some(address(host)),
+                2,
+                lacks_upload,
+                begun + 2 * IDLE_AFTER,
+            );
+            seats
+                .0
+                .keys()
+                .map(|it| it.1.to_string())
+                .collect::<String>()
+        };
+        let steps = [
+            (1, false),
+            (9, false),
+            (9, true),
+            (9, false),
+            (9, false),
+            (9, false),
+        ];
+        let left = steps.map(|(host, lacks_upload)| left_for(host, lacks_upload));
+        assert_eq!(left, ["012345", "01234", "01234", "0124", "014", "014"]);
     }
 
     #[test]

@@ -85,9 +85,6 @@ impl Tickets {
                     for (stream, reception) in handle.receptions().await? {
                         self.state().rates.measure(stream, reception.bits_per_s);
                     }
-                    if let Some(budget) = &self.budget {
-                        budget.reserve(self.state().rates.owed());
-                    }
                     looked += 1;
                     muted.clear();
                     self.state().offers.retain(|node, _| linked.contains(node));

@@ -116,24 +116,32 @@ fn only_its_writer_takes_a_ticket_back_and_it_stays_so() {
 }
 
 #[test]
-fn tabs_that_relay_fit_ten_times_into_the_upload() {
+fn players_get_what_tabs_and_peers_leave_and_tabs_are_left_to_the_hub() {
     let folder = TempDir::new().unwrap();
     let mut source = node(&folder, 0, Some(1000));
     source.setup.room.bits_per_s = Some(5_000);
-    let tickets = [false, true].map(|relays| source.write_for(wanted(None), relays).unwrap());
+    let [players, tabs] =
+        [false, true].map(|relays| source.write_for(wanted(None), relays).unwrap());
     assert_eq!(
-        tickets.each_ref().map(|it| it.terms.hosts[0].seats),
-        [5, 50]
+        [&players, &tabs].map(|it| it.terms.hosts[0].seats),
+        [5, 1000]
     );
-    // A newcomer needs room for a whole stream, until its relays deliver.
-    let relayed = |player: &u64| {
-        let seat = source.seat(&tickets[1], *player);
-        seat.and_then(|_| source.seat_for_share(&tickets[1], *player, 0.0))
-            .is_ok()
-    };
-    assert_eq!((0..100).filter(relayed).count(), 41);
-    source.release((tickets[1].name(), 0));
-    assert_eq!((100..200).filter(relayed).count(), 1);
+    let at = |host: u64| Some(Visitor([192, 0, 2, host as u8].into()));
+    assert!((100..700).all(|player| source.seat_tab(&tabs, player, at(0)).is_ok()));
+    source.note_uplink(Some(1_500), 2_000);
+    assert_eq!(
+        (1..9)
+            .filter(|it| source.seat_from(&tabs, *it, at(*it)).is_ok())
+            .count(),
+        1
+    );
+    assert_eq!(source.pace((tabs.name(), 1)), Some(1_500));
+    assert_eq!(
+        (10..19)
+            .filter(|it| source.seat(&tabs, *it).is_ok())
+            .count(),
+        2
+    );
 }
 
 #[test]
@@ -161,7 +169,7 @@ fn over_the_upload_limit_a_viewer_gets_one_stream_at_most() {
         let folder = TempDir::new().unwrap();
         let mut source = node(&folder, 0, None);
         source.setup.publishers[0].max_bits_per_s = 20_000_000;
-        source.budget = limit.map(|it| Arc::new(Budget::new(it)));
+        source.budget = limit.map(Budget::new);
         let viewer = source
             .seat(&source.write(wanted(None)).unwrap(), 1)
             .unwrap();

@@ -12,7 +12,7 @@ import { Input, VERSION, Verifier } from "./verifier.js";
 const PART_WAIT_MS = 500;
 /** A node whose WebSocket fails this often in a row, while it answers over HTTP, has none. */
 const ATTEMPTS = 2;
-/** A node says something every second. Browsers take minutes to notice that a connection is dead. */
+/** A node says something every 5 s at least. Browsers take minutes to notice that a connection is dead. */
 const SILENCE_MS = 8000;
 /** What a player needs beyond the length of a segment, for its decoder and for jitter. */
 const MARGIN_MS = 450;

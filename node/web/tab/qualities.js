@@ -82,6 +82,8 @@ export class Qualities {
    */
   uplink(waits, room) {
     [this.#waited, this.#room] = [waits ? this.#waited + 1 : 0, room];
+    // Segments that other tabs bring say nothing of a queue.
+    if (performance.now() - (this.#arrivals.at(-1)?.at ?? 0) > 2 * BACKLOG_MS) this.#queueMs = 0;
   }
 
   /**

@@ -2,8 +2,8 @@
 
 import { Backoff, retryAfterMs } from "../player-backoff.js";
 
-/** As in `overlay/tabs/src/message.rs`. */
-export const VERSION = 1;
+/** `TREES` in `overlay/tabs/src/message.rs`. */
+export const VERSION = 2;
 
 export const Input = {
   connected: 0,

@@ -1,10 +1,13 @@
 //! A segment with the proofs of its shards.
 
-use crate::message::{Shard, ToTab};
+use crate::{
+    message::{Shard, ToTab},
+    stream::used_shards,
+};
 use bytes::Bytes;
 use hamlet_overlay::base::{
     coding::Coder,
-    digest::{Claim, SegmentNumber, Tree, leaf},
+    digest::{Claim, Leaf, SegmentNumber, Tree, leaf},
     set::ShardSet,
 };
 use std::sync::Arc;
@@ -23,20 +26,11 @@ pub struct Coded {
 }
 
 impl Coded {
-    /// Codes a payload again, to prove its data shards.
+    /// Codes a payload again, to prove the shards of its stripes.
     pub fn new(claim: Claim, payload: &[u8], coder: &Coder) -> Coded {
-        let (segment, all) = (claim.signed.header.segment, coder.encode(payload));
-        let tree = Tree::new(&all.iter().map(|bytes| leaf(bytes)).collect());
-        let shards = (0..).zip(all).take(coder.k()).map(|(number, bytes)| {
-            let path = tree.path(number);
-            let shard = Shard {
-                segment,
-                number,
-                path,
-                bytes,
-            };
-            ToTab::Shard(shard).encode()
-        });
+        let segment = claim.signed.header.segment;
+        let (_, shards) = prove(segment, payload, coder);
+        let shards = shards.into_iter().map(|it| ToTab::Shard(it).encode());
         Coded {
             number: segment,
             random_access: claim.signed.header.random_access,
@@ -51,4 +45,18 @@ impl Coded {
         let shards = shards.iter();
         shards.filter_map(|shard| self.shards.get(usize::from(shard)).cloned())
     }
+}
+
+/// The root of a segment's Merkle tree, and the shards of its stripes.
+pub(crate) fn prove(segment: SegmentNumber, payload: &[u8], coder: &Coder) -> (Leaf, Vec<Shard>) {
+    let all = coder.encode(payload);
+    let tree = Tree::new(&all.iter().map(|bytes| leaf(bytes)).collect());
+    let numbers = 0..used_shards(coder.k() as u8, coder.n() as u8);
+    let shards = numbers.zip(all).map(|(number, bytes)| Shard {
+        segment,
+        number,
+        path: tree.path(number),
+        bytes,
+    });
+    (tree.root(), shards.collect())
 }

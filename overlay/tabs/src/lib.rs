@@ -1,15 +1,15 @@
 //! Browser tabs that verify a stream and relay it to each other.
 //!
-//! Each tab has a connection to one node, which sends it every signed header. A segment's data shards form up to eight
-//! *stripes*. A tab gets each stripe from the node, or from a *relay*: another tab that gets that stripe from the node or,
-//! while the node's uplink is short, from such a relay. Whatever is late comes from the node.
+//! Each tab has a connection to one node. A segment's data shards form up to eight *stripes*, and some parity shards a ninth.
+//! Each stripe travels down a tree of its own, as in SplitStream: the node feeds a few *roots*, and every other tab gets the
+//! stripe from a *relay*. What is late comes from the node or, while the node's uplink is scarce, from the tab's relays.
 //!
 //! | module | what is in it |
 //! | --- | --- |
 //! | [`stream`] | what identifies a stream, and its stripes |
 //! | [`message`] | what a node and its tabs say to each other |
 //! | [`coded`] | a segment with the proofs of its shards |
-//! | [`tab`] | a tab: it verifies, plays, forwards, and backs off when its uplink is full |
+//! | [`tab`] | a tab: it verifies, plays, forwards, repairs, and measures its uplink |
 //! | [`replay`] | stored segments, which a tab requests from its node |
 //! | [`planner`] | one audience at a node: it pairs relays with receivers, and says which shards the node sends |
 //! | [`hub`] | a node: it measures its uplink, shares it among all its tabs, and drops what is stale |
@@ -28,6 +28,7 @@
 //! The node sends a stripe until the tab has confirmed that a relay delivers it, and afterwards whatever the tab requests.
 //! So other tabs can delay a segment by [`tab::REPAIR_AFTER`] and a round trip, and no tab costs the node more than one stream.
 //! If the uplink cannot carry that for all, the tabs that cost most wait until they have relays, and the others play on.
+//! A relay that has decoded a segment forwards its stripe even if its own relay has failed, so a fault does not spread down a tree.
 
 pub mod balance;
 pub mod chat;
@@ -35,6 +36,7 @@ pub mod coded;
 pub mod hub;
 pub mod message;
 pub mod planner;
+mod rate;
 pub mod replay;
 pub mod stream;
 pub mod tab;

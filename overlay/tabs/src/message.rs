@@ -1,4 +1,4 @@
-//! What a node and its tabs say to each other. Relays pass on the node's messages with shards as they are.
+//! What a node and its tabs say to each other. A relay sends messages of the same type as a node.
 //!
 //! Variants travel by position, so new ones go at the end.
 
@@ -13,15 +13,22 @@ use serde::{Deserialize, Serialize};
 
 /// The version of a tab, which it names when it connects. From 1 on it knows [`ToTab::Resume`], and forwards shards from relays.
 pub const VERSION: u8 = 1;
+/// The version of a tab whose driver also carries messages from a receiver to its relay. Such tabs carry themselves: they take
+/// headers and repairs from each other, use parity, and measure their uplinks. They are paired only with their like.
+pub const TREES: u8 = 2;
 /// The longest message from a tab to its node, in bytes. It holds the SDP of a data channel.
 pub const MAX_TO_NODE_BYTES: usize = 4096;
-/// The most receivers of one tab: with eight stripes, five times the stream.
+/// The most receivers of one tab before version [`TREES`]: with eight stripes, five times the stream.
 pub const MAX_RECEIVERS: u8 = 40;
+/// From that version on a tab gives at most this many streams, repairs included.
+pub(crate) const MAX_STREAMS: u8 = 8;
+/// It has at most so many receivers above its capacity: those that are about to displace another.
+pub(crate) const DISPLACING: usize = 2;
 
 /// The node's number for a relay and a receiver of one stripe.
 pub type PairId = u32;
 
-/// A data shard, with its Merkle path.
+/// A shard, with its Merkle path.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Shard {
@@ -75,6 +82,34 @@ pub enum ToTab {
     Signal(PairId, String),
     /// The tab has waited, and is served from the next segment on. Those before stay incomplete.
     Resume,
+    /// Whether the node's uplink is scarce, so that the tab asks its relays for repairs first. A node that knows version
+    /// [`TREES`] says this after the welcome, and whenever it changes.
+    Scarce(bool),
+    /// The newest segment, now and then in place of its header.
+    Newest(SegmentNumber),
+    /// From a relay: shards of a segment with its header. Without shards it says that the relay still lacks them itself.
+    Stripe(Claim, Vec<Shard>),
+    /// From a relay: it begins to send this segment to its receivers, and this one comes last.
+    Burst(SegmentNumber),
+}
+
+/// A message from a receiver to its relay.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ToRelay {
+    /// These shards, as soon as the relay has them.
+    Want(SegmentNumber, ShardSet),
+    /// The microseconds from a [burst's announcement](ToTab::Burst) until its stripe came.
+    Dispersion(SegmentNumber, u32),
+}
+
+impl ToRelay {
+    pub fn encode(&self) -> Bytes {
+        wire::encode(self).into()
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<ToRelay, Malformed> {
+        wire::decode(bytes)
+    }
 }
 
 /// A message from a tab.
@@ -99,6 +134,15 @@ impl ToTab {
     /// Its bytes.
     pub fn encode(&self) -> Bytes {
         wire::encode(self).into()
+    }
+
+    /// How many bytes of a stream an encoded message holds.
+    pub fn payload_bytes(message: &[u8]) -> usize {
+        match ToTab::decode(message) {
+            Ok(ToTab::Shard(shard)) => shard.bytes.len(),
+            Ok(ToTab::Stripe(_, shards)) => shards.iter().map(|it| it.bytes.len()).sum(),
+            _ => 0,
+        }
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<ToTab, Malformed> {

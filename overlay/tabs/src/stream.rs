@@ -3,12 +3,15 @@
 use hamlet_overlay::base::{
     hash::Hash,
     identity::PeerId,
-    set::{MAX_SLOTS, ShardSet},
+    set::{MAX_SLOTS, Set64, ShardSet},
 };
 use serde::{Deserialize, Serialize};
 
 /// The most stripes. On a lossy path one data channel carries an eighth of a stream in time, but not all of it.
 pub const MAX_STRIPES: u8 = 8;
+
+/// The most stripes with that of parity.
+pub(crate) const MAX_TREES: usize = MAX_STRIPES as usize + 1;
 
 /// The part of a link that names network and source.
 pub type Fingerprint = [u8; 16];
@@ -65,12 +68,21 @@ impl Stream {
         0 < self.k && self.k < self.n && self.n <= MAX_SLOTS
     }
 
+    /// The stripes of data. So many of any kind decode a segment.
     pub(crate) fn stripes(&self) -> u8 {
         self.k.min(MAX_STRIPES)
     }
 
+    /// The stripes with that of parity, which is the last, if the code has the shards for it.
+    pub(crate) fn trees(&self) -> u8 {
+        self.stripes() + u8::from(used_shards(self.k, self.n) > self.k)
+    }
+
     pub(crate) fn stripe_of(&self, shard: u8) -> u8 {
-        shard % self.stripes()
+        match shard < self.k {
+            true => shard % self.stripes(),
+            false => self.stripes(),
+        }
     }
 
     pub(crate) fn data_shards(&self) -> ShardSet {
@@ -78,6 +90,25 @@ impl Stream {
     }
 
     pub(crate) fn shards_of(&self, stripe: u8) -> ShardSet {
-        (stripe..self.k).step_by(self.stripes().into()).collect()
+        match stripe < self.stripes() {
+            true => (stripe..self.k).step_by(self.stripes().into()).collect(),
+            false => self.shards().without(self.data_shards()),
+        }
     }
+
+    pub(crate) fn shards_of_all(&self, stripes: Set64) -> ShardSet {
+        let each = stripes.iter().map(|stripe| self.shards_of(stripe));
+        each.fold(ShardSet::EMPTY, ShardSet::union)
+    }
+
+    /// The shards of all stripes.
+    pub(crate) fn shards(&self) -> ShardSet {
+        ShardSet::below(used_shards(self.k, self.n))
+    }
+}
+
+/// How many of a code's shards are in stripes. That of parity is as large as the largest other one.
+pub(crate) fn used_shards(k: u8, n: u8) -> u8 {
+    let with_parity = k.saturating_add(k.div_ceil(MAX_STRIPES));
+    if with_parity <= n { with_parity } else { k }
 }

@@ -38,13 +38,17 @@ pub(crate) fn stream(key: u8) -> Stream {
 
 /// A segment that this key has signed, with these bytes in its shards.
 pub(crate) fn coded(key: u8, segment: u64, bytes: &[u8]) -> Coded {
+    cut_at(key, segment, bytes, 0)
+}
+
+pub(crate) fn cut_at(key: u8, segment: u64, bytes: &[u8], cut_unix_ms: u64) -> Coded {
     let header = Header {
         stream: 0,
         segment,
         length: PAYLOAD.len() as u32,
         parity: 0,
         random_access: true,
-        cut_unix_ms: 0,
+        cut_unix_ms,
         payload: Domain::Payload.hash_one(PAYLOAD),
         previous: None,
     };
@@ -61,11 +65,15 @@ fn messages(coded: &Coded, shards: ShardSet) -> Vec<Bytes> {
         .collect()
 }
 
-fn from_node(tab: &mut Tab, ms: u64, messages: impl IntoIterator<Item = Bytes>) -> Vec<Output> {
+pub(crate) fn from_node(
+    tab: &mut Tab,
+    ms: u64,
+    messages: impl IntoIterator<Item = Bytes>,
+) -> Vec<Output> {
     give(tab, ms, messages.into_iter().map(Input::FromNode))
 }
 
-fn give(tab: &mut Tab, ms: u64, inputs: impl IntoIterator<Item = Input>) -> Vec<Output> {
+pub(crate) fn give(tab: &mut Tab, ms: u64, inputs: impl IntoIterator<Item = Input>) -> Vec<Output> {
     inputs
         .into_iter()
         .for_each(|input| tab.handle(at(ms), input));
@@ -73,7 +81,7 @@ fn give(tab: &mut Tab, ms: u64, inputs: impl IntoIterator<Item = Input>) -> Vec<
 }
 
 /// A tab with a link for the source with key 1, at a node that describes the stream of this key.
-fn tab(mode: Mode, described: u8) -> Tab {
+pub(crate) fn tab(mode: Mode, described: u8) -> Tab {
     let mut tab = Tab::new(stream(1).fingerprint(), Arc::new(Ed25519Verifier), mode);
     tab.handle(at(0), Input::Connected);
     tab.handle(
@@ -83,7 +91,7 @@ fn tab(mode: Mode, described: u8) -> Tab {
     tab
 }
 
-fn played(outputs: &[Output]) -> Vec<Vec<u8>> {
+pub(crate) fn played(outputs: &[Output]) -> Vec<Vec<u8>> {
     let played = outputs.iter().filter_map(|output| match output {
         Output::Play(segment) => Some(segment.payload.concat()),
         _ => None,
@@ -91,7 +99,7 @@ fn played(outputs: &[Output]) -> Vec<Vec<u8>> {
     played.collect()
 }
 
-fn to_node(message: ToNode) -> Output {
+pub(crate) fn to_node(message: ToNode) -> Output {
     Output::ToNode(message.encode())
 }
 
@@ -427,10 +435,12 @@ fn a_relay_is_suspended_when_two_receivers_complain_and_not_for_one() {
         let outputs = std::iter::from_fn(|| planner.poll());
         outputs.filter(|it| it.tab() == 0).count()
     };
-    assert_eq!(plan(&mut planner), 2);
-    answers(&mut planner, 1, ToNode::Close(0, Reason::Invalid));
-    assert_eq!(plan(&mut planner), 1);
-    answers(&mut planner, 2, ToNode::Close(1, Reason::Invalid));
+    for (receiver, pairs) in [(1, 0..4), (2, 4..8)] {
+        assert_eq!(plan(&mut planner), 4);
+        for pair in pairs {
+            answers(&mut planner, receiver, ToNode::Close(pair, Reason::Invalid));
+        }
+    }
     assert_eq!(plan(&mut planner), 0);
 }
 

@@ -2,17 +2,21 @@
 //!
 //! The node's [hub](hamlet_tabs::hub) and the [tabs](hamlet_tabs::tab) are the real state machines. Messages wait in
 //! their sender's uplink and take 20 to 100 ms; a lost packet adds a round trip. Payloads are tiny, and take the time of real
-//! ones. Tabs that wait, for the upload limit or for the uplink, miss the stream. Every segment begins with a keyframe.
-//! Downlinks, congestion control and the buffer that a new player fetches are left out.
+//! ones. A keyframe comes every 2 s, and a segment counts only if all since the last keyframe were played. The node also sends
+//! the page's files, the busiest chat that it allows, and heartbeats. Tabs leave without a word. Downlinks, congestion control,
+//! processors and the buffer that a new player fetches are left out.
 
 mod network;
+mod node;
+mod tally;
 mod world;
 
 use serde::Serialize;
 use std::time::Duration;
 
-/// How long the audience settles before it is measured.
+/// How long the audience settles before it is measured, if it arrives within the usual time.
 pub const WARM_UP: Duration = Duration::from_secs(60);
+const ARRIVAL: Duration = Duration::from_secs(20);
 
 /// What a Byzantine tab does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,14 +32,32 @@ pub enum Fault {
     Complain,
 }
 
+/// The uplinks of tabs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Uplinks {
+    /// Evenly from 2 to 20 Mbit/s.
+    Slow,
+    /// Those of the preset `streamer`: a fifth has 5 Mbit/s, 30 % have 10, 30 % have 20, and a fifth has 100.
+    Home,
+}
+
 /// An audience.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Audience {
     /// The seed of all randomness.
     pub seed: u64,
-    /// How many tabs watch. Each stays for 2 to 20 minutes, and is replaced then. Uplinks have 2 to 20 Mbit/s.
+    /// How many tabs watch. Each stays for 2 to 20 minutes, and is replaced then.
     pub tabs: usize,
+    /// The time within which the first of them arrive. By default their pages take a fifth of a node's uplink, over 20 s to 10 minutes.
+    pub arrival: Option<Duration>,
+    /// Their uplinks.
+    pub uplinks: Uplinks,
+    /// How many of them are in one office, behind one address.
+    pub office: usize,
+    /// The subnets of that office. A tab reaches only those of its own.
+    pub subnets: u64,
     /// The stream's rate.
     pub bits_per_s: u64,
     /// How many nodes serve them. Their traffic with each other is left out.
@@ -67,6 +89,10 @@ impl Default for Audience {
         Audience {
             seed: 1,
             tabs: 200,
+            arrival: None,
+            uplinks: Uplinks::Slow,
+            office: 0,
+            subnets: 1,
             bits_per_s: 2_500_000,
             nodes: 1,
             node_bits_per_s: 250_000_000,
@@ -91,21 +117,35 @@ pub struct Figures {
     pub seed: u64,
     /// The share of shards that the node did not send.
     pub from_peers_ratio: f64,
-    /// The share of segments played at most 1.5 s after the cut. They reach the node after 0.3 s.
+    /// The share of segments played at most 1.5 s after the cut. They reach the node after 0.3 s. A tab is owed those that are cut
+    /// from 5 s after its link was opened.
     pub on_time_ratio: f64,
+    /// The same within 3 s.
+    pub within_3_s_ratio: f64,
     /// The median time from the cut until a segment is played.
     pub latency_p50_ms: u64,
     /// Its 99th percentile.
     pub latency_p99_ms: u64,
+    /// The 95th percentile of the time from opening the link to the first frame. A tab that has none counts with its wait so far.
+    pub first_frame_p95_ms: u64,
     /// A node's mean upload, in multiples of the stream.
     pub node_upload_streams: f64,
     /// The same in its busiest second.
     pub node_peak_streams: f64,
     /// The 99th percentile of the queuing delay in relays' uplinks, at moments spread evenly.
     pub uplink_queue_p99_ms: u64,
+    /// All that comes through the line of the office, in multiples of the stream.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub office_download_streams: Option<f64>,
 }
 
 impl Audience {
+    fn arrival(&self) -> Duration {
+        let pages_s = 5 * 8 * node::PAGE_BYTES * self.tabs as u64 / self.node_bits_per_s.max(1);
+        self.arrival
+            .unwrap_or(Duration::from_secs(pages_s.min(600)).max(ARRIVAL))
+    }
+
     /// Runs it, or a part of it if `is_interrupted` says so.
     ///
     /// # Panics
@@ -171,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_hop_carries_more_tabs_than_the_relays_that_the_node_can_feed() {
+    fn deep_trees_carry_more_tabs_than_the_relays_that_the_node_can_feed() {
         for seed in 1..=3 {
             let audience = Audience {
                 node_bits_per_s: 8_000_000,
@@ -185,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn near_an_upload_limit_a_second_hop_makes_room_for_all() {
+    fn near_an_upload_limit_deep_trees_make_room_for_all() {
         let audience = Audience {
             tabs: 50,
             node_bits_per_s: 30_000_000,

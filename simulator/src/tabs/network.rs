@@ -3,10 +3,16 @@
 use super::Audience;
 use crate::random::{Chance, Purpose, Randomness};
 use hamlet_overlay::base::time::{Duration, Time};
+use std::collections::BTreeMap;
 
 /// The payload of a packet, and the headers around it.
 const PACKET_BYTES: u64 = 1200;
 const HEADER_BYTES: u64 = 70;
+const LAN_LATENCY: Duration = Duration::from_millis(5);
+
+pub(super) fn on_the_wire(bytes: u64) -> u64 {
+    bytes + bytes.div_ceil(PACKET_BYTES) * HEADER_BYTES
+}
 
 /// A first-in, first-out queue that is never full.
 pub(super) struct Uplink {
@@ -30,8 +36,8 @@ impl Uplink {
     }
 
     /// When a message has left.
-    fn send(&mut self, now: Time, bytes: u64) -> Time {
-        let bytes = bytes + bytes.div_ceil(PACKET_BYTES) * HEADER_BYTES;
+    pub fn send(&mut self, now: Time, bytes: u64) -> Time {
+        let bytes = on_the_wire(bytes);
         self.sent_bytes += bytes;
         let takes = Duration::from_micros(bytes * 8_000_000 / self.bits_per_s);
         self.busy_until = self.busy_until.max(now) + takes;
@@ -45,6 +51,9 @@ pub(super) struct Paths {
     unreachable: Chance,
     loss: f64,
     messages: u64,
+    /// The subnet of each host in the office, and the bytes that have come through its line.
+    pub office: BTreeMap<u64, u64>,
+    pub office_bytes: u64,
 }
 
 impl Paths {
@@ -54,22 +63,35 @@ impl Paths {
             unreachable: Chance::new(audience.unreachable),
             loss: audience.loss,
             messages: 0,
+            office: BTreeMap::new(),
+            office_bytes: 0,
         }
     }
 
     pub fn connects(&self, a: u64, b: u64) -> bool {
         let drawn = Randomness::new(self.seed, Purpose::Routers).at([a.min(b), a.max(b)]);
-        !self.unreachable.strikes(drawn)
+        let are_apart = self
+            .office
+            .get(&a)
+            .zip(self.office.get(&b))
+            .is_some_and(|(a, b)| a != b);
+        !self.unreachable.strikes(drawn) && !are_apart
     }
 
     pub fn latency(&self, a: u64, b: u64) -> Duration {
+        if self.office.contains_key(&a) && self.office.contains_key(&b) {
+            return LAN_LATENCY;
+        }
         let latencies = Randomness::new(self.seed, Purpose::Latency);
         Duration::from_micros(latencies.within([a.min(b), a.max(b)], &(20_000..=100_000)))
     }
 
-    /// When a message arrives.
+    /// When a message from `a` arrives at `b`.
     pub fn carry(&mut self, now: Time, uplink: &mut Uplink, [a, b]: [u64; 2], bytes: u64) -> Time {
         self.messages += 1;
+        if self.office.contains_key(&b) && !self.office.contains_key(&a) {
+            self.office_bytes += on_the_wire(bytes);
+        }
         let drawn = Randomness::new(self.seed, Purpose::Loss).at([self.messages]);
         let is_lost = Chance::new(self.loss * bytes.div_ceil(PACKET_BYTES) as f64).strikes(drawn);
         uplink.send(now, bytes) + self.latency(a, b) * if is_lost { 3 } else { 1 }

@@ -1,8 +1,10 @@
 //! Drives the hubs and the tabs, and measures them.
 
 use super::{
-    Audience, Fault, Figures, WARM_UP,
-    network::{Paths, Uplink},
+    ARRIVAL, Audience, Fault, Figures, Uplinks, WARM_UP,
+    network::{Paths, Uplink, on_the_wire},
+    node::{Node, PAGE_BYTES, SERVE_EVERY},
+    tally::{LATE_DEADLINE, SAMPLE_EVERY, Tally},
 };
 use bytes::Bytes;
 use hamlet_consensus::test_kit::{Agenda, Dice};
@@ -20,9 +22,9 @@ use hamlet_overlay::{
 use hamlet_tabs::{
     balance,
     coded::Coded,
-    hub::{Hub, Outgoing},
-    message::{PairId, Reason, Role, ToNode, VERSION},
-    planner::{LEAST_SHARE, PLAN_EVERY, TabId},
+    hub::Outgoing,
+    message::{PairId, Reason, Role, TREES, ToNode, ToTab},
+    planner::{PLAN_EVERY, TabId},
     stream::Stream,
     tab::{Input, Mode, Output, Tab},
 };
@@ -34,20 +36,26 @@ use std::{
 const NODE: u64 = 0;
 const NETWORK: Hash = Hash([1; 32]);
 const SOURCE: PeerId = PeerId([2; 32]);
-/// The time from the cut until the node has a segment, and until it is late at a tab.
+/// The time from the cut until the node has a segment.
 const TO_NODE: Duration = Duration::from_millis(300);
-const DEADLINE: Duration = Duration::from_millis(1500);
-/// The first tabs arrive within this time.
-const ARRIVALS_MS: u64 = 20_000;
+/// A tab is owed video from this long after its link was opened.
+const GRACE: Duration = Duration::from_secs(5);
+/// One segment in so many has a keyframe. The payloads of such a one, and of another, stand for real ones in proportion.
+const KEYFRAME_EVERY: u64 = 8;
+const PAYLOAD_BYTES: [usize; 2] = [256, 80];
+/// Loading the page and opening the WebSocket take this many round trips.
+const PAGE_ROUND_TRIPS: u32 = 6;
+/// The signalling of each tab of a pair.
+const SIGNAL_BYTES: usize = 1250;
+/// How long the node takes to notice that a tab is gone.
+const SOCKET_TIMEOUT: Duration = Duration::from_secs(8);
+const HOME_UPLINKS_MBIT: [u64; 10] = [5, 5, 10, 10, 10, 20, 20, 20, 100, 100];
 /// A flash crowd arrives within this time.
 const CROWD_MS: u64 = 10_000;
-/// The node's upload limit, as a share of its uplink; and when a tab that it has refused tries again.
+/// The node's upload limit, as a share of its uplink.
 const UPLOAD_LIMIT: f64 = 0.8;
-const RETRY_AFTER: Duration = Duration::from_secs(2);
 /// A tab's send buffers are full when its uplink's queue is this long.
 const BUFFERS: Duration = Duration::from_secs(1);
-/// How often queues and the node's upload are sampled: out of step with segments.
-const SAMPLE_EVERY: Duration = Duration::from_millis(1010);
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 
 enum Event {
@@ -55,12 +63,16 @@ enum Event {
     Plan,
     Report,
     Sample,
+    Serve,
     Arrive {
         is_first: bool,
+        is_in_office: bool,
     },
-    /// A tab asks for admission.
+    /// A tab has its page.
     Connect(TabId),
     Leave(TabId),
+    /// The node notices that.
+    Timeout(usize, TabId),
     AtNode(usize, TabId, Bytes),
     AtTab(TabId, Input),
 }
@@ -69,7 +81,7 @@ struct Viewer {
     tab: Tab,
     fault: Option<Fault>,
     joined: Time,
-    /// The place of its node, once one has admitted it.
+    /// The place of its node, once it is connected.
     node: Option<usize>,
     leaves: Time,
     uplink: Uplink,
@@ -77,25 +89,8 @@ struct Viewer {
     ordered: [Time; 2],
     wake_at: Option<Time>,
     played: Option<SegmentNumber>,
-}
-
-struct Node {
-    hub: Hub<()>,
-    uplink: Uplink,
-    /// What it has last reported.
-    spare_bits_per_s: u64,
-}
-
-#[derive(Default)]
-struct Tally {
-    /// The segments that were cut while tabs watched or waited for admission, and those that they were served.
-    owed: u64,
-    begun: u64,
-    shards_from_node: u64,
-    latencies: Vec<Duration>,
-    queues: Vec<Duration>,
-    /// What the nodes had sent at each sample.
-    sent_bytes: Vec<u64>,
+    /// The last segment that it could show.
+    shown: Option<SegmentNumber>,
 }
 
 pub(super) struct World<'a> {
@@ -111,14 +106,19 @@ pub(super) struct World<'a> {
     nodes: Vec<Node>,
     published: SegmentNumber,
     viewers: BTreeMap<TabId, Viewer>,
+    /// The tabs that are gone, and their nodes, which do not know that yet.
+    gone: BTreeMap<TabId, usize>,
     arrived: u64,
     /// The relay and the receiver of each node's pairs, once they know of it.
     pairs: BTreeMap<(usize, PairId), [Option<TabId>; 2]>,
+    /// The last message of a relay, and the bytes of payload in it. All receivers get the same one.
+    weighed: (Bytes, usize),
     tally: Tally,
 }
 
 fn payload(number: SegmentNumber) -> Vec<u8> {
-    number.to_le_bytes().repeat(15)
+    let bytes = PAYLOAD_BYTES[usize::from(!number.is_multiple_of(KEYFRAME_EVERY))];
+    number.to_le_bytes().repeat(bytes / 8)
 }
 
 impl World<'_> {
@@ -136,50 +136,72 @@ impl World<'_> {
             agenda: Agenda::default(),
             paths: Paths::new(audience),
             nodes: (0..audience.nodes.max(1))
-                .map(|_| Node {
-                    hub: Hub::default(),
-                    uplink: Uplink::new(audience.node_bits_per_s),
-                    spare_bits_per_s: 0,
-                })
+                .map(|_| Node::new(audience.node_bits_per_s))
                 .collect(),
             published: 0,
             viewers: BTreeMap::new(),
+            gone: BTreeMap::new(),
             arrived: 0,
             pairs: BTreeMap::new(),
+            weighed: Default::default(),
             tally: Tally::default(),
         }
     }
 
     pub fn run(mut self, goes_on: &mut dyn FnMut(f64) -> bool) -> Figures {
-        let limit = self.within_limit(0);
+        let limit = (UPLOAD_LIMIT * self.audience.node_bits_per_s as f64) as u64;
+        let limit = self.audience.has_upload_limit.then_some(limit);
         self.nodes.iter_mut().for_each(|it| it.hub.set_limit(limit));
         self.enter(Time::ZERO + TO_NODE, Event::Segment);
         self.enter(Time::ZERO, Event::Plan);
         self.enter(Time::ZERO, Event::Report);
-        self.enter(Time::ZERO + WARM_UP, Event::Sample);
-        let crowd = (self.audience.tabs as f64 * self.audience.crowd) as usize;
-        for _ in 0..crowd {
-            let at = Time::ZERO + WARM_UP + Duration::from_millis(self.dice.below(CROWD_MS));
-            self.enter(at, Event::Arrive { is_first: false });
-        }
-        for _ in crowd..self.audience.tabs {
-            let at = Time::ZERO + Duration::from_millis(self.dice.below(ARRIVALS_MS));
-            self.enter(at, Event::Arrive { is_first: true });
+        self.enter(Time::ZERO, Event::Serve);
+        self.enter(self.start(), Event::Sample);
+        let (tabs, office, arrival) = (
+            self.audience.tabs,
+            self.audience.office,
+            self.audience.arrival(),
+        );
+        let crowd = (tabs as f64 * self.audience.crowd) as usize;
+        for number in 0..tabs {
+            let (is_first, is_in_office) = (number >= crowd, number + office >= tabs);
+            let at = match is_first {
+                true => {
+                    Time::ZERO
+                        + Duration::from_millis(self.dice.below(arrival.as_millis().max(1) as u64))
+                }
+                false => self.start() + Duration::from_millis(self.dice.below(CROWD_MS)),
+            };
+            self.enter(
+                at,
+                Event::Arrive {
+                    is_first,
+                    is_in_office,
+                },
+            );
         }
         while let Some((at, event)) = self.agenda.take() {
             self.now = Time::from_micros(at);
-            let end = self.end() + DEADLINE;
+            let end = self.end() + LATE_DEADLINE;
             if self.now > end || !goes_on(at as f64 / end.as_micros() as f64) {
                 break;
             }
             self.happen(event);
             (0..self.nodes.len()).for_each(|node| self.drain(node));
         }
-        self.figures()
+        for id in self.viewers.keys().copied().collect::<Vec<_>>() {
+            self.count_first_frame(id);
+        }
+        self.tally.figures(self.audience)
+    }
+
+    /// When the measurement begins.
+    fn start(&self) -> Time {
+        Time::ZERO + self.audience.arrival() + (WARM_UP - ARRIVAL)
     }
 
     fn end(&self) -> Time {
-        Time::ZERO + WARM_UP + self.audience.duration
+        self.start() + self.audience.duration
     }
 
     fn enter(&mut self, at: Time, event: Event) {
@@ -197,13 +219,9 @@ impl World<'_> {
                 self.enter(self.now + PLAN_EVERY, Event::Plan);
             }
             Event::Report => {
-                for node in 0..self.nodes.len() {
-                    let measured = self.nodes[node].hub.summary(self.now).spare_bits_per_s;
-                    self.nodes[node].spare_bits_per_s = self
-                        .within_limit(node)
-                        .into_iter()
-                        .chain(measured)
-                        .fold(self.audience.node_bits_per_s, u64::min);
+                for node in &mut self.nodes {
+                    let measured = node.hub.summary(self.now).spare_bits_per_s;
+                    node.spare_bits_per_s = measured.unwrap_or(self.audience.node_bits_per_s);
                 }
                 self.enter(self.now + REPORT_EVERY, Event::Report);
             }
@@ -215,16 +233,31 @@ impl World<'_> {
                 self.tally
                     .sent_bytes
                     .push(self.nodes.iter().map(|it| it.uplink.sent_bytes).sum());
+                self.tally.office_bytes.push(self.paths.office_bytes);
                 self.enter(self.now + SAMPLE_EVERY, Event::Sample);
             }
-            Event::Arrive { is_first } => self.arrive(is_first),
+            Event::Serve => {
+                (0..self.nodes.len()).for_each(|node| self.serve(node));
+                self.enter(self.now + SERVE_EVERY, Event::Serve);
+            }
+            Event::Arrive {
+                is_first,
+                is_in_office,
+            } => self.arrive(is_first, is_in_office),
             Event::Connect(id) => self.connect(id),
             Event::Leave(id) => {
-                self.viewers.remove(&id);
-                self.nodes
-                    .iter_mut()
-                    .for_each(|it| it.hub.leave(self.now, id));
-                self.arrive(false);
+                self.count_first_frame(id);
+                if let Some(node) = self.viewers.remove(&id).and_then(|it| it.node) {
+                    self.gone.insert(id, node);
+                    self.enter(self.now + SOCKET_TIMEOUT, Event::Timeout(node, id));
+                }
+                let is_in_office = self.paths.office.remove(&id).is_some();
+                self.arrive(false, is_in_office);
+            }
+            Event::Timeout(node, id) => {
+                self.gone.remove(&id);
+                self.nodes[node].tabs -= 1;
+                self.nodes[node].hub.leave(self.now, id);
             }
             Event::AtNode(node, from, bytes) => {
                 let taken = self.nodes[node].hub.receive(self.now, from, &bytes);
@@ -234,7 +267,7 @@ impl World<'_> {
         }
     }
 
-    fn arrive(&mut self, is_first: bool) {
+    fn arrive(&mut self, is_first: bool, is_in_office: bool) {
         let (audience, dice) = (self.audience, &mut self.dice);
         let mut unit = || dice.below(1 << 20) as f64 / f64::from(1 << 20);
         let (one, other) = (unit(), unit());
@@ -249,8 +282,8 @@ impl World<'_> {
             Mode::Relay
         };
         let visit_ms = dice.within(120_000, 1_200_000);
-        // The first ones are in the middle of their visits.
-        let visit_ms = if is_first {
+        // Those who come at once are in the middle of their visits, so that some leave even in a short run.
+        let visit_ms = if is_first && audience.arrival() <= 2 * WARM_UP {
             dice.below(visit_ms)
         } else {
             visit_ms
@@ -265,50 +298,59 @@ impl World<'_> {
             joined: self.now,
             node: None,
             leaves: self.now + Duration::from_millis(visit_ms),
-            uplink: Uplink::new(dice.within(2_000_000, 20_000_000)),
+            uplink: Uplink::new(match audience.uplinks {
+                Uplinks::Slow => dice.within(2_000_000, 20_000_000),
+                Uplinks::Home => 1_000_000 * HOME_UPLINKS_MBIT[dice.below(10) as usize],
+            }),
             ordered: [Time::ZERO; 2],
             wake_at: None,
             played: None,
+            shown: None,
         };
         self.arrived += 1;
         let id = self.arrived;
         self.enter(viewer.leaves, Event::Leave(id));
         self.viewers.insert(id, viewer);
-        self.connect(id);
+        if is_in_office {
+            self.paths
+                .office
+                .insert(id, self.dice.below(self.audience.subnets.max(1)));
+            self.paths.office_bytes += on_the_wire(PAGE_BYTES);
+        }
+        self.nodes[0].pages.push_back((id, PAGE_BYTES));
     }
 
-    /// What a node's tabs leave of its upload limit, if it has one.
-    fn within_limit(&self, node: usize) -> Option<u64> {
-        let own = self.viewers.iter().filter(|(_, it)| it.node == Some(node));
-        let shares = own
-            .filter_map(|(id, _)| self.nodes[node].hub.condition(self.now, *id))
-            .map(|it| it.share_from_node.max(LEAST_SHARE));
-        let limit = UPLOAD_LIMIT * self.audience.node_bits_per_s as f64;
-        self.audience
-            .has_upload_limit
-            .then(|| (limit - shares.sum::<f64>() * self.audience.bits_per_s as f64) as u64)
+    /// Sends what is no message of a node's hub.
+    fn serve(&mut self, node: usize) {
+        let each = self.nodes[node].serve_tabs(self.now);
+        self.paths.office_bytes +=
+            (each * self.paths.office.len() as f64) as u64 / self.nodes.len() as u64;
+        for (id, left_at) in self.nodes[node].serve_pages(self.now) {
+            let at = left_at + self.paths.latency(NODE, id) * 2 * PAGE_ROUND_TRIPS;
+            self.enter(at, Event::Connect(id));
+        }
     }
 
-    /// A tab asks the node that the channel names, and then the others. A node admits it if its limit has room for a whole stream.
+    /// A tab connects with the node that the channel names.
     fn connect(&mut self, id: TabId) {
         let spares: Vec<u64> = self.nodes.iter().map(|it| it.spare_bits_per_s).collect();
-        let first = balance::choose(&spares, Dice::new(self.audience.seed, id).below(1 << 60));
-        let has_room = |node: &usize| {
-            self.within_limit(*node)
-                .is_none_or(|it| it >= self.audience.bits_per_s)
-        };
-        let node = (first..spares.len()).chain(0..first).find(has_room);
+        let drawn = Dice::new(self.audience.seed, id).below(1 << 60);
         let Some(viewer) = self.viewers.get_mut(&id) else {
             return;
         };
-        viewer.node = node;
-        let Some(node) = node else {
-            return self.enter(self.now + RETRY_AFTER, Event::Connect(id));
-        };
+        let node = *viewer.node.insert(balance::choose(&spares, drawn));
         self.input(id, Input::Connected);
-        self.nodes[node]
-            .hub
-            .join(self.now, id, (), self.stream, VERSION);
+        let Node { hub, tabs, .. } = &mut self.nodes[node];
+        hub.join(self.now, id, (), self.stream, TREES);
+        hub.set_address(
+            id,
+            if self.paths.office.contains_key(&id) {
+                0
+            } else {
+                id
+            },
+        );
+        *tabs += 1;
     }
 
     fn cut_at(&self, number: SegmentNumber) -> Time {
@@ -318,10 +360,10 @@ impl World<'_> {
     /// Whether it counts what a tab gets of a segment.
     fn is_measured(&self, id: TabId, number: SegmentNumber) -> bool {
         let cut = self.cut_at(number);
-        let watches =
-            |it: &Viewer| it.fault.is_none() && it.joined <= cut && cut + DEADLINE <= it.leaves;
-        (Time::ZERO + WARM_UP..self.end()).contains(&cut)
-            && self.viewers.get(&id).is_some_and(watches)
+        let watches = |it: &Viewer| {
+            it.fault.is_none() && it.joined + GRACE <= cut && cut + LATE_DEADLINE <= it.leaves
+        };
+        (self.start()..self.end()).contains(&cut) && self.viewers.get(&id).is_some_and(watches)
     }
 
     fn publish(&mut self) {
@@ -333,7 +375,7 @@ impl World<'_> {
             segment: number,
             length: payload.len() as u32,
             parity: 0,
-            random_access: true,
+            random_access: number.is_multiple_of(KEYFRAME_EVERY),
             cut_unix_ms: self.cut_at(number).as_micros() / 1000,
             payload: Domain::Payload.hash_one(&payload),
             previous: None,
@@ -346,7 +388,7 @@ impl World<'_> {
             .collect();
         let digest = Digest::sign(header, leaves, NETWORK, &self.authority.signer(SOURCE));
         let coded = Coded::new(digest.claim(), &payload, &self.coder);
-        let bytes = self.shard_bytes() as usize * usize::from(self.parameters.k);
+        let bytes = self.real_bytes(payload.len()) as usize;
         let owed = self
             .viewers
             .keys()
@@ -356,15 +398,19 @@ impl World<'_> {
             .viewers
             .iter()
             .filter_map(|(id, it)| Some((*id, it.node?)))
+            .chain(self.gone.iter().map(|(id, node)| (*id, *node)))
         {
             self.nodes[node].hub.offer(self.now, id, &coded, bytes);
         }
     }
 
-    /// The size of a real shard.
-    fn shard_bytes(&self) -> u64 {
-        let segment = self.audience.bits_per_s / 8 * u64::from(self.parameters.segment_ms) / 1000;
-        segment / u64::from(self.parameters.k)
+    /// The real bytes for which so many of a payload stand.
+    fn real_bytes(&self, bytes: usize) -> u64 {
+        let [keyframe, other] = PAYLOAD_BYTES.map(|it| it as u64);
+        let group =
+            self.audience.bits_per_s / 8 * u64::from(self.parameters.segment_ms) * KEYFRAME_EVERY
+                / 1000;
+        bytes as u64 * group / (keyframe + (KEYFRAME_EVERY - 1) * other)
     }
 
     fn send_to_tab(&mut self, node: usize, to: TabId, outgoing: Outgoing) {
@@ -372,28 +418,18 @@ impl World<'_> {
             message,
             payload_bytes,
             segment,
-            offered,
             ..
         } = outgoing;
-        let is_served = || {
-            self.nodes[node]
-                .hub
-                .condition(self.now, to)
-                .is_some_and(|it| !it.waits)
-        };
-        if segment.is_some_and(|number| self.is_measured(to, number)) && is_served() {
-            match offered {
-                Some(_) => self.tally.begun += 1,
-                None => self.tally.shards_from_node += 1,
-            }
+        if payload_bytes > 0 && segment.is_some_and(|number| self.is_measured(to, number)) {
+            self.tally.shards_from_node += 1;
         }
-        let Some(viewer) = self.viewers.get_mut(&to) else {
-            return;
-        };
         let bytes = (message.len() + payload_bytes) as u64;
         let at = self
             .paths
             .carry(self.now, &mut self.nodes[node].uplink, [NODE, to], bytes);
+        let Some(viewer) = self.viewers.get_mut(&to) else {
+            return;
+        };
         let at = viewer.ordered[1].max(at);
         viewer.ordered[1] = at;
         self.enter(at, Event::AtTab(to, Input::FromNode(message)));
@@ -406,7 +442,7 @@ impl World<'_> {
         let bytes = message.len() as u64;
         let at = self
             .paths
-            .carry(self.now, &mut viewer.uplink, [NODE, from], bytes);
+            .carry(self.now, &mut viewer.uplink, [from, NODE], bytes);
         let at = viewer.ordered[0].max(at);
         viewer.ordered[0] = at;
         self.enter(at, Event::AtNode(node, from, message));
@@ -433,7 +469,12 @@ impl World<'_> {
             return;
         };
         let complaint = match (viewer.fault, &input) {
-            (Some(Fault::Complain), Input::FromPeer(pair, _)) => {
+            (Some(Fault::Complain), Input::FromPeer(pair, _))
+                if self
+                    .pairs
+                    .get(&(node, *pair))
+                    .is_some_and(|it| it[1] == Some(id)) =>
+            {
                 Some(ToNode::Close(*pair, Reason::Late))
             }
             _ => None,
@@ -455,7 +496,7 @@ impl World<'_> {
     }
 
     fn carry_out(&mut self, node: usize, id: TabId, output: Output) {
-        let signal = |pair| Event::AtTab(id, Input::Signal(pair, "x".repeat(600)));
+        let signal = |pair| Event::AtTab(id, Input::Signal(pair, "x".repeat(SIGNAL_BYTES)));
         match output {
             Output::ToNode(message) => self.send_to_node(node, id, message),
             Output::ToPeer(pair, message) => self.forward(node, id, pair, message),
@@ -485,21 +526,27 @@ impl World<'_> {
     }
 
     fn forward(&mut self, node: usize, from: TabId, pair: PairId, mut message: Bytes) {
-        let (bytes, middle) = (
-            message.len() as u64 + self.shard_bytes(),
-            Time::ZERO + WARM_UP + self.audience.duration / 2,
-        );
-        let to = self
-            .pairs
-            .get(&(node, pair))
-            .and_then(|[_, receiver]| *receiver);
-        let Some((to, viewer)) = to.zip(self.viewers.get_mut(&from)) else {
+        let Some(&[Some(relay), Some(receiver)]) = self.pairs.get(&(node, pair)) else {
             return;
         };
-        match viewer.fault {
+        let to = if from == relay { receiver } else { relay };
+        if from == relay && self.weighed.0.as_ptr() != message.as_ptr() {
+            self.weighed = (message.clone(), ToTab::payload_bytes(&message));
+        }
+        let bytes = message.len() as u64
+            + if from == relay {
+                self.real_bytes(self.weighed.1)
+            } else {
+                0
+            };
+        let middle = self.start() + self.audience.duration / 2;
+        let Some(viewer) = self.viewers.get_mut(&from) else {
+            return;
+        };
+        match viewer.fault.filter(|_| from == relay) {
             Some(Fault::Silent) => return,
             Some(Fault::StopTogether) if self.now >= middle => return,
-            Some(Fault::Pollute) => {
+            Some(Fault::Pollute) if self.weighed.1 > 0 => {
                 let mut damaged = message.to_vec();
                 damaged[message.len() - 1] ^= 1;
                 message = damaged.into();
@@ -526,40 +573,31 @@ impl World<'_> {
             before < Some(number),
             "seed {seed}: {number} follows {before:?}"
         );
-        if self.is_measured(id, number) {
-            self.tally
-                .latencies
-                .push(self.now.since(self.cut_at(number)));
+        let is_measured = self.is_measured(id, number);
+        self.tally.shards_played += u64::from(is_measured) * u64::from(self.parameters.k);
+        let shown = self.viewers.get(&id).and_then(|it| it.shown);
+        if segment.random_access || shown.is_some_and(|it| it + 1 == number) {
+            self.count_first_frame(id);
+            self.viewers
+                .entry(id)
+                .and_modify(|it| it.shown = Some(number));
+            let latency = self.now.since(self.cut_at(number));
+            self.tally.latencies.extend(is_measured.then_some(latency));
         }
     }
 
-    fn figures(mut self) -> Figures {
-        let tally = &mut self.tally;
-        tally.latencies.sort_unstable();
-        tally.queues.sort_unstable();
-        let percentile_ms = |all: &[Duration], percent: usize| {
-            all.get(all.len() * percent / 100)
-                .map_or(0, |it| it.as_millis() as u64)
+    /// Notes how long a tab has waited, if it came during the measurement and has shown nothing yet.
+    fn count_first_frame(&mut self, id: TabId) {
+        let is_measured = |it: &&Viewer| {
+            it.fault.is_none()
+                && it.shown.is_none()
+                && (self.start()..self.end()).contains(&it.joined)
         };
-        let owed = tally.owed.max(1) as f64;
-        let sample_bytes = self.audience.bits_per_s as f64 / 8.0
-            * SAMPLE_EVERY.as_secs_f64()
-            * self.nodes.len() as f64;
-        let uploads = tally
-            .sent_bytes
-            .windows(2)
-            .map(|two| (two[1] - two[0]) as f64 / sample_bytes);
-        Figures {
-            seed: self.audience.seed,
-            from_peers_ratio: 1.0
-                - tally.shards_from_node as f64
-                    / (u64::from(self.parameters.k) * tally.begun).max(1) as f64,
-            on_time_ratio: tally.latencies.partition_point(|it| *it <= DEADLINE) as f64 / owed,
-            latency_p50_ms: percentile_ms(&tally.latencies, 50),
-            latency_p99_ms: percentile_ms(&tally.latencies, 99),
-            node_upload_streams: uploads.clone().sum::<f64>() / uploads.len().max(1) as f64,
-            node_peak_streams: uploads.fold(0.0, f64::max),
-            uplink_queue_p99_ms: percentile_ms(&tally.queues, 99),
-        }
+        let waited = self
+            .viewers
+            .get(&id)
+            .filter(is_measured)
+            .map(|it| self.now.since(it.joined));
+        self.tally.first_frames.extend(waited);
     }
 }

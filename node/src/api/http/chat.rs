@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     api::service::Service,
-    chat::{Cursor, History, Refusal},
+    chat::{Cursor, History, Refusal, UPDATE_BYTES},
     config::Origin,
     error::{Failure, Kind},
     tickets::Visitor,
@@ -24,7 +24,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Deserialize;
-use std::{net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -72,20 +72,24 @@ pub(super) async fn connect(
             "the chat has too many readers; try again later",
         )
     })?;
+    let tabs = service.tabs().clone();
     let upgrade = upgrade
         .max_message_size(MAX_FRAME_BYTES)
         .max_frame_size(MAX_FRAME_BYTES)
         .read_buffer_size(MAX_FRAME_BYTES);
     Ok(upgrade.on_upgrade(async move |mut socket| {
-        let (_reader, mut cursor, least) = (reader, Cursor::new(), sleep(LEAST_STAY));
-        while tickets.check_again(&ticket).is_ok() && history.borrow().is_open() {
+        let (mut cursor, least) = (Cursor::new(), sleep(LEAST_STAY));
+        while tickets.check_again(&ticket).is_ok()
+            && history.borrow().is_open()
+            && reader.has_place()
+        {
+            let is_first = cursor.is_empty();
             let update = history.borrow_and_update().update(&mut cursor);
             let text = serde_json::to_string(&update).unwrap_or_default();
-            // Live video comes first.
-            if let Some(budget) = &tickets.budget {
-                budget
-                    .wait(from.unwrap_or(Ipv4Addr::LOCALHOST.into()), text.len())
-                    .await;
+            // Live video comes before the history. Later messages are limited where they are posted.
+            match from.filter(|_| is_first) {
+                Some(from) => tabs.pace(from, text.len()).await,
+                None => tabs.count_chat(text.len() + UPDATE_BYTES),
             }
             if send(&mut socket, text, &mut history).await.is_none() {
                 break;

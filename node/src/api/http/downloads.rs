@@ -1,9 +1,7 @@
-//! Keeps the page's files and replays within what live video leaves of the upload limit, and sends no file twice.
+//! Keeps the page's files and replays within what live video leaves of the uplink, and sends no file twice.
 
-use super::{
-    api::with_status, guard::CHANNEL_DOWNLOADS, page, proxy::FORWARDED_FOR, server::source_of,
-};
-use crate::{api::service::Service, error::Kind, transport::swarm::is_local};
+use super::{api::with_status, guard::CHANNEL_DOWNLOADS, page, proxy::FORWARDED_FOR};
+use crate::{api::service::Service, error::Kind, tickets::Visitor, transport::swarm::is_local};
 use axum::{
     body::{Body, to_bytes},
     extract::{ConnectInfo, Request, State},
@@ -47,14 +45,13 @@ pub(super) async fn pace(
         .map(|it| it.ip().to_canonical());
     let to = to
         .filter(|ip| may_be_remote || !is_local(*ip))
-        .map(source_of);
-    let Some((to, budget)) = to.zip(service.tickets().and_then(|it| it.budget.clone())) else {
+        .map(|ip| Visitor::at(ip).0);
+    let (Some(to), tabs) = (to, service.tabs().clone()) else {
         let (head, bytes) = answer(request, next).await;
         return Response::from_parts(head, bytes.into());
     };
-    let Some(places) = budget.enter(to, places) else {
-        let why =
-            "too many downloads of your address wait for the upload limit; try again in a moment";
+    let Some(places) = tabs.pacer.enter(to, places) else {
+        let why = "too many downloads of your address wait for the streamer's uplink; try again in a moment";
         return with_status(StatusCode::TOO_MANY_REQUESTS, Kind::Unreachable, why).into_response();
     };
     let (mut head, bytes) = answer(request, next).await;
@@ -64,12 +61,12 @@ pub(super) async fn pace(
     head.headers
         .insert(header::CONTENT_LENGTH, bytes.len().into());
     let pieces = stream::unfold(
-        (bytes, budget, places),
-        move |(mut rest, budget, places)| async move {
+        (bytes, tabs, places),
+        move |(mut rest, tabs, places)| async move {
             let piece =
                 Some(rest.split_to(rest.len().min(PIECE_BYTES))).filter(|it| !it.is_empty())?;
-            budget.wait(to, piece.len()).await;
-            Some((Ok::<_, Infallible>(piece), (rest, budget, places)))
+            tabs.pace(to, piece.len()).await;
+            Some((Ok::<_, Infallible>(piece), (rest, tabs, places)))
         },
     );
     Response::from_parts(head, Body::from_stream(pieces))

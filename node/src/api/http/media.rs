@@ -35,14 +35,16 @@ use axum::{
     response::{IntoResponse, Redirect, Response},
     routing::get,
 };
-use futures::stream;
+use bytes::Bytes;
+use futures::{StreamExt, stream};
 use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
 use serde::{Deserialize, Serialize};
 use std::{convert::Infallible, sync::Arc, time::Duration};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 
 /// How long a request waits for a stream that has not begun; then the client has to ask again.
 const PATIENCE: Duration = Duration::from_secs(20);
+const PIECE_BYTES: usize = 16 << 10;
 
 /// The routes of players. All of them are about one peer, so they can be nested under any path.
 pub fn router(service: Arc<Service>) -> Router {
@@ -404,8 +406,37 @@ async fn media(
             Failure::new(Kind::Refused, error)
         })?;
     chosen.charge(&service, bytes.iter().map(|bytes| bytes.len()).sum())?;
-    let body = Body::from_stream(stream::iter(bytes.into_iter().map(Ok::<_, Infallible>)));
+    let seat = chosen
+        .admitted
+        .and_then(|it| it.seat)
+        .zip(service.tickets());
+    let body = paced(
+        bytes,
+        seat.and_then(|(viewer, tickets)| tickets.pace(viewer)),
+    );
     Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
+}
+
+/// A body that goes out at this rate, if there is one. At the full rate of the uplink it would delay the shards of others.
+fn paced(parts: impl IntoIterator<Item = Bytes>, bits_per_s: Option<u64>) -> Body {
+    let pieces = |part: Bytes| {
+        (0..part.len())
+            .step_by(PIECE_BYTES)
+            .map(move |at| part.slice(at..part.len().min(at + PIECE_BYTES)))
+    };
+    let mut due = Instant::now();
+    let pieces: Vec<Bytes> = parts.into_iter().flat_map(pieces).collect();
+    Body::from_stream(stream::iter(pieces).then(move |piece| {
+        let takes = bits_per_s.map_or(0.0, |it| 8.0 * piece.len() as f64 / it.max(1) as f64);
+        let next = due + Duration::from_secs_f64(takes);
+        let at = std::mem::replace(&mut due, next);
+        async move {
+            if bits_per_s.is_some() {
+                sleep_until(at).await;
+            }
+            Ok::<_, Infallible>(piece)
+        }
+    }))
 }
 
 fn nothing_yet() -> Failure {

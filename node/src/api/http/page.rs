@@ -7,7 +7,7 @@ use axum::{
     routing::get,
 };
 use flate2::{Compression, write::GzEncoder};
-use std::{io::Write, sync::LazyLock};
+use std::{collections::BTreeMap, io::Write, sync::LazyLock};
 
 /// Files of a folder, each as its path and its text.
 macro_rules! assets {
@@ -83,12 +83,26 @@ const PLAYER: &[(&str, &str)] = assets!["web/player":
 /// The module with which tabs verify and remux; `web/verifier/build` makes it.
 const VERIFIER: &[u8] = include_bytes!("../../../web/tab/verifier.wasm");
 const VERIFIER_PATH: &str = "/tab/verifier.wasm";
-static VERIFIER_GZIP: LazyLock<Option<Vec<u8>>> = LazyLock::new(|| {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-    encoder
-        .write_all(VERIFIER)
-        .and_then(|()| encoder.finish())
-        .ok()
+
+/// All these files by their paths, compressed.
+static GZIP: LazyLock<BTreeMap<&str, Vec<u8>>> = LazyLock::new(|| {
+    let texts = ASSETS
+        .iter()
+        .chain(PLAYER)
+        .map(|(path, text)| (*path, text.as_bytes()));
+    let compressed = texts
+        .chain([(VERIFIER_PATH, VERIFIER)])
+        .filter_map(|(path, bytes)| {
+            let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+            Some((
+                path,
+                encoder
+                    .write_all(bytes)
+                    .and_then(|()| encoder.finish())
+                    .ok()?,
+            ))
+        });
+    compressed.collect()
 });
 
 /// Lets the page load its own files and nothing else.
@@ -142,9 +156,10 @@ pub(super) async fn studio() -> impl IntoResponse {
 
 /// The page of a link, and the files of all pages.
 pub(super) fn files<S: Clone + Send + Sync + 'static>() -> Router<S> {
-    let pages = Router::new()
-        .route("/w", get(watch))
-        .route(VERIFIER_PATH, get(verifier));
+    let pages = Router::new().route("/w", get(watch)).route(
+        VERIFIER_PATH,
+        get(async |headers| file(&headers, VERIFIER_PATH, "application/wasm", VERIFIER)),
+    );
     serve(pages, ASSETS)
 }
 
@@ -155,7 +170,7 @@ pub(super) fn player<S: Clone + Send + Sync + 'static>() -> Router<S> {
 
 fn serve<S: Clone + Send + Sync + 'static>(
     routes: Router<S>,
-    files: &[(&str, &'static str)],
+    files: &[(&'static str, &'static str)],
 ) -> Router<S> {
     files.iter().fold(routes, |routes, &(path, text)| {
         let kind = if path.ends_with(".css") {
@@ -163,7 +178,10 @@ fn serve<S: Clone + Send + Sync + 'static>(
         } else {
             JAVASCRIPT
         };
-        routes.route(path, get(move || async move { reply(kind, text) }))
+        routes.route(
+            path,
+            get(move |headers| async move { file(&headers, path, kind, text.as_bytes()) }),
+        )
     })
 }
 
@@ -173,20 +191,20 @@ pub fn is_file(path: &str) -> bool {
         || ASSETS.iter().chain(PLAYER).any(|(its, _)| *its == path)
 }
 
-async fn verifier(headers: HeaderMap) -> Response {
+fn file(headers: &HeaderMap, path: &str, kind: &'static str, bytes: &'static [u8]) -> Response {
     let accepted = headers
         .get(header::ACCEPT_ENCODING)
         .and_then(|it| it.to_str().ok());
     let takes_gzip = accepted.is_some_and(|all| all.split(',').any(|one| one.trim() == "gzip"));
-    let (kind, vary) = ("application/wasm", [(header::VARY, "accept-encoding")]);
-    match VERIFIER_GZIP.as_deref().filter(|_| takes_gzip) {
+    let vary = [(header::VARY, "accept-encoding")];
+    match takes_gzip.then(|| GZIP.get(path)).flatten() {
         Some(gzip) => (
             vary,
             [(header::CONTENT_ENCODING, "gzip")],
-            reply(kind, gzip),
+            reply(kind, &gzip[..]),
         )
             .into_response(),
-        None => (vary, reply(kind, VERIFIER)).into_response(),
+        None => (vary, reply(kind, bytes)).into_response(),
     }
 }
 

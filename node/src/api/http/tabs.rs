@@ -5,7 +5,7 @@
 //! | from the node | when |
 //! | --- | --- |
 //! | `{"quality": …, "is_source": …}` | before the first message of each quality |
-//! | a [`Heartbeat`] | every second, since scripts do not see pings |
+//! | a [`Heartbeat`] | every second, since scripts do not see pings; every five while other tabs bring everything |
 //! | `{"sent_ms": …}` | before each segment; the tab learns the queuing delay of its downlink from it |
 //! | `{"via": …}` | in place of a shard that comes on an extra [socket](Sockets) |
 //! | `{"padding": …, "left": …}` | [`PADDINGS`] in a row, as a probe |
@@ -55,6 +55,8 @@ use tokio::{
 
 /// How often the ticket and the viewer limit are checked, and the tab is pinged.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// A tab that gets nothing else from the node is pinged at one check in this many.
+const DETACHED_CHECKS: u8 = 5;
 /// How long a tab may send nothing, or take nothing.
 const TIMEOUT: Duration = Duration::from_secs(8);
 /// A probe has this many messages, and at most this many bytes.
@@ -189,8 +191,10 @@ struct Session<'a> {
     ticket: Ticket,
     seat: Seat,
     version: u8,
-    /// The pings that it has not answered.
+    from: Option<Visitor>,
+    /// The pings that it has not answered, and the checks in a row at which it was detached.
     pings: u64,
+    detached_checks: u8,
     stun: Option<StunAddress>,
     begun: Time,
     lagged_at: Option<Time>,
@@ -216,7 +220,7 @@ async fn serve(
     let tickets = service.tickets().ok_or(Refusal::Foreign)?.clone();
     let ticket = tickets.check(&request.ticket)?;
     let number = request.player.or_else(|| getrandom::u64().ok());
-    let viewer = tickets.seat_from(&ticket, number.ok_or(End::Closed)?, from)?;
+    let viewer = tickets.seat_tab(&ticket, number.ok_or(End::Closed)?, from)?;
     let lost = tickets.occupy(viewer);
     let seat = Seat {
         tickets,
@@ -231,7 +235,9 @@ async fn serve(
         ticket,
         seat,
         version: request.version,
+        from,
         pings: 0,
+        detached_checks: 0,
         stun: service.tabs().stun().await,
         begun: service.tabs().now(),
         lagged_at: None,
@@ -296,9 +302,12 @@ impl Session<'_> {
             id = getrandom::u64().map_err(|_| End::Closed)?;
         }
         let link = ((number, id), quality);
-        let member = self
-            .tabs
-            .join(link, stream.in_quality(quality), self.version);
+        let member = self.tabs.join(
+            link,
+            stream.in_quality(quality),
+            self.version,
+            self.from.map(|it| it.0),
+        );
         let source = service
             .handle()
             .network()
@@ -364,7 +373,7 @@ impl Session<'_> {
         if condition.waits && tickets.is_overfull() {
             return Err(Refusal::Full.into());
         }
-        tickets.seat_for_share(&self.ticket, viewer.1, condition.share_from_node)?;
+        tickets.seat_tab(&self.ticket, viewer.1, self.from)?;
         let lags =
             std::mem::replace(&mut self.lagged_at, condition.lagged_at).zip(condition.lagged_at);
         if self.version >= 1
@@ -373,9 +382,17 @@ impl Session<'_> {
             self.sockets
                 .widen(&self.tabs.switchboard, condition.bits_per_s);
         }
-        self.pings += 1;
-        self.sockets.ping();
-        self.send_heartbeat(condition);
+        let checks = if condition.is_detached {
+            self.detached_checks
+        } else {
+            0
+        };
+        self.detached_checks = (checks + u8::from(condition.is_detached)) % DETACHED_CHECKS;
+        if checks == 0 {
+            self.pings += 1;
+            self.sockets.ping();
+            self.send_heartbeat(condition);
+        }
         Ok(())
     }
 

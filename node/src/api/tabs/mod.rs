@@ -8,7 +8,10 @@ mod stun;
 pub(crate) use sockets::{Closed, Sockets};
 pub(crate) use stun::StunAddress;
 
-use crate::{api::channel::health::Delivery, driver::Clock};
+use crate::{
+    api::{channel::health::Delivery, pacer::Pacer},
+    driver::Clock,
+};
 use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
 use hamlet_tabs::{
     coded::Coded,
@@ -21,7 +24,8 @@ use sockets::Switchboard;
 use std::{
     collections::BTreeMap,
     fmt,
-    net::SocketAddr,
+    hash::{BuildHasher, RandomState},
+    net::{IpAddr, SocketAddr},
     sync::{
         Arc, Mutex, OnceLock, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -39,8 +43,9 @@ pub(crate) struct Tabs {
     clock: Clock,
     shared: Mutex<Shared>,
     pub switchboard: Switchboard,
+    pub pacer: Pacer,
     joined: AtomicU64,
-
+    addresses: RandomState,
     /// Where the STUN server is to listen, from the first tab on.
     stun_address: Option<SocketAddr>,
     stun: OnceCell<Option<Stun>>,
@@ -86,8 +91,9 @@ impl Tabs {
             clock: Clock::start(),
             shared: Mutex::default(),
             switchboard: Switchboard::new(),
+            pacer: Pacer::new(),
             joined: AtomicU64::new(0),
-
+            addresses: RandomState::new(),
             stun_address,
             stun: OnceCell::new(),
             announced_stun: OnceLock::new(),
@@ -110,10 +116,21 @@ impl Tabs {
         self.announced_stun.get().cloned().or(own)
     }
 
-    /// Adds a tab of this version to the audience of a link.
-    pub fn join(self: &Arc<Self>, link: LinkName, stream: Stream, version: u8) -> Member {
+    /// Adds a tab of this version, and perhaps at this public address, to the audience of a link.
+    pub fn join(
+        self: &Arc<Self>,
+        link: LinkName,
+        stream: Stream,
+        version: u8,
+        from: Option<IpAddr>,
+    ) -> Member {
         let id = self.joined.fetch_add(1, Relaxed);
-        self.with(|it, now| it.hub.join(now, id, link, stream, version));
+        self.with(|it, now| {
+            it.hub.join(now, id, link, stream, version);
+            if let Some(address) = from {
+                it.hub.set_address(id, self.addresses.hash_one(address));
+            }
+        });
         Member {
             tabs: self.clone(),
             id,
@@ -130,8 +147,29 @@ impl Tabs {
         self.with(|it, now| it.hub.spare_bits_per_s(now))
     }
 
-    pub fn set_limit(&self, bits_per_s: Option<u64>) {
-        self.with(|it, _| it.hub.set_limit(bits_per_s));
+    /// Tells the hub the most that the node may send, and what peers and players take of that. Returns what is left for these.
+    pub fn share_uplink(&self, limit: Option<u64>, others: u64) -> Option<u64> {
+        self.with(|it, _| {
+            it.hub.set_limit(limit);
+            it.hub.set_other_traffic(others);
+            it.hub.other_bits_per_s()
+        })
+    }
+
+    /// Waits until the budget allows these bytes, which are not live video, for an address.
+    pub async fn pace(&self, to: IpAddr, bytes: usize) {
+        let rate = || self.with(|it, _| it.hub.download_bits_per_s());
+        self.pacer.wait(to, bytes, rate).await;
+        self.with(|it, _| it.hub.count_download(bytes));
+    }
+
+    pub fn count_chat(&self, bytes: usize) {
+        self.with(|it, _| it.hub.count_chat(bytes));
+    }
+
+    /// What all readers of chats may get together, if the uplink has a known limit.
+    pub fn chat_bits_per_s(&self) -> Option<u64> {
+        self.with(|it, _| it.hub.chat_bits_per_s())
     }
 
     pub fn summary(&self) -> Summary {

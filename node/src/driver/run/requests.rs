@@ -141,6 +141,7 @@ impl<T: Transport> Driver<T> {
             inbound_hosts: self.reach.inbound_hosts(),
             external_addresses: self.origin.config.addresses.clone(),
             uplink_bits_per_s: self.uplink.measured,
+            uplink_estimate: peer.uplink_estimate(),
             learners: peer.understanding(LEARNING),
             running_ms: self.clock.now().since(self.started).as_millis() as u64,
             report: peer.report().clone(),

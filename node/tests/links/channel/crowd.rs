@@ -15,7 +15,7 @@ use hamlet_overlay::base::{
     time::Time,
 };
 use hamlet_tabs::{
-    message::{PairId, Role, VERSION},
+    message::{PairId, Role, TREES},
     tab::{Input, Mode, Output, Tab},
 };
 use serde_json::{Value, json};
@@ -56,7 +56,8 @@ struct Crowd {
     at: String,
     until_unix_ms: u64,
     verified: Mutex<BTreeSet<Vec<u8>>>,
-    receivers: Mutex<BTreeMap<PairId, UnboundedSender<Input>>>,
+    /// The tabs of each pair, by whether they relay, until the other one has their address.
+    ends: Mutex<BTreeMap<(PairId, bool), UnboundedSender<Input>>>,
     /// When each segment was cut.
     cuts: Mutex<BTreeSet<u64>>,
     posted: Mutex<Vec<u64>>,
@@ -120,7 +121,7 @@ impl Crowd {
             self.clone(),
             format!("?ticket={ticket}"),
         );
-        let path = format!("/live.ws{query}&version={VERSION}");
+        let path = format!("/live.ws{query}&version={TREES}");
         let page = tokio::spawn(async move {
             let mut messages = 0;
             tokio::select! {
@@ -192,9 +193,9 @@ impl Crowd {
     /// A tab that is refused or disconnected does not return, and misses the rest.
     async fn play(&self, mut tab: Tab, path: &str, since: u64, on_time: &mut usize) -> Option<()> {
         let (mut socket, (own, mut inputs)) = (self.socket(path).await?, unbounded_channel());
-        let (begun, mut relayed) = (
+        let (begun, mut pairs) = (
             Instant::now(),
-            BTreeMap::<PairId, Option<UnboundedSender<Input>>>::new(),
+            BTreeMap::<PairId, (bool, Option<UnboundedSender<Input>>)>::new(),
         );
         let (mut batch, mut has_played) = (vec![Input::Connected], false);
         loop {
@@ -205,28 +206,30 @@ impl Crowd {
                 let signal = |pair| Input::Signal(pair, "x".repeat(SIGNAL_BYTES));
                 match output {
                     Output::ToNode(bytes) => socket.send(Message::Binary(bytes)).await.ok()?,
-                    Output::ToPeer(pair, bytes) => drop(
-                        relayed[&pair]
-                            .as_ref()
-                            .map(|it| it.send(Input::FromPeer(pair, bytes))),
-                    ),
-                    Output::Open(pair, Role::Relay) => {
-                        relayed.insert(pair, None);
-                        tab.handle(now, signal(pair));
+                    Output::ToPeer(pair, bytes) => {
+                        let other = pairs.get(&pair).and_then(|(_, other)| other.as_ref());
+                        drop(other.map(|it| it.send(Input::FromPeer(pair, bytes))));
                     }
-                    Output::Open(pair, _) => {
-                        drop(self.receivers.lock().unwrap().insert(pair, own.clone()))
+                    Output::Open(pair, role) => {
+                        let relays = role == Role::Relay;
+                        pairs.insert(pair, (relays, None));
+                        self.ends
+                            .lock()
+                            .unwrap()
+                            .insert((pair, relays), own.clone());
+                        if relays {
+                            tab.handle(now, signal(pair));
+                        }
                     }
                     Output::Signal(pair, _) => {
-                        match relayed.get_mut(&pair) {
-                            Some(receiver) => {
-                                *receiver = self.receivers.lock().unwrap().remove(&pair)
-                            }
-                            None => tab.handle(now, signal(pair)),
+                        let (relays, other) = pairs.get_mut(&pair).unwrap();
+                        *other = self.ends.lock().unwrap().remove(&(pair, !*relays));
+                        if !*relays {
+                            tab.handle(now, signal(pair));
                         }
                         tab.handle(now, Input::Opened(pair));
                     }
-                    Output::Close(pair) => drop(relayed.remove(&pair)),
+                    Output::Close(pair) => drop(pairs.remove(&pair)),
                     Output::Play(segment) => {
                         if !mem::replace(&mut has_played, true) {
                             self.playing.fetch_add(1, Relaxed);

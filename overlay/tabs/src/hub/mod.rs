@@ -7,14 +7,14 @@
 //! | `outbox` | what waits for one tab, and what is dropped |
 //! | `path` | the queue and the rate towards one tab |
 //! | `uplink` | the capacity that all share |
-//! | `rate` | a stream's rate |
+//! | `budget` | what the uplink has for tabs beside all else that the node sends |
 //! | `admission` | who is served, and who waits |
 //! | `report` | what people are told |
 
 mod admission;
+mod budget;
 mod outbox;
 mod path;
-mod rate;
 mod report;
 #[cfg(test)]
 mod tests;
@@ -25,17 +25,17 @@ pub use report::{Bottleneck, Condition, Summary};
 
 use crate::{
     coded::Coded,
-    message::{ToNode, ToTab},
-    planner::{Output, PLAN_EVERY, Planner, Scarcity, Standing, TabId, Violation},
+    message::{TREES, ToNode, ToTab},
+    planner::{Output, PLAN_EVERY, Planner, Standing, TabId, Violation},
+    rate::Rate,
     stream::Stream,
 };
-use admission::Spare;
+use budget::Budget;
 use hamlet_overlay::base::time::{Duration, Time};
 use outbox::{Offer, Outbox};
 use path::Path;
-use rate::Rate;
 use std::collections::{BTreeMap, BTreeSet};
-use uplink::{Load, Uplink};
+use uplink::Load;
 
 /// The weight of the newest segment in a tab's share of repairs, and the least share that counts.
 const REPAIR_WEIGHT: f64 = 0.125;
@@ -44,6 +44,14 @@ const LEAST_REPAIRS: f64 = 0.01;
 /// A path with a shorter queue shows that the uplink has none to speak of.
 const FLUENT: Duration = Duration::from_millis(40);
 
+/// Up to this size of an audience, every tab gets every header from the node. Tabs have few relays there, which may all fail.
+const SMALL_AUDIENCE: usize = 32;
+/// A tab that gets no headers is told the number of one segment in this many.
+const ANNOUNCE_EVERY: u64 = 20;
+
+/// The driver's name for an audience, and whether its tabs have version [`TREES`].
+type Key<K> = (K, bool);
+
 struct Audience {
     stream: Stream,
     planner: Planner,
@@ -51,11 +59,17 @@ struct Audience {
 }
 
 struct Session<K> {
-    audience: K,
+    audience: Key<K>,
     version: u8,
+    address: Option<u64>,
     outbox: Outbox,
     path: Path,
+    /// Whether it gets only the stripes of which it is a root; and since when other tabs have not made up for that.
     waits: bool,
+    starves_since: Option<Time>,
+    /// What it was told of the uplink, and for how many segments it has got no header.
+    knows_scarcity: Option<bool>,
+    headers_withheld: u64,
     /// Whether shards were withheld since the last keyframe.
     is_interrupted: bool,
     /// The share of the stream that it has lately requested as repairs.
@@ -68,15 +82,11 @@ struct Session<K> {
 /// The tabs of a node, in audiences that the driver names by `K`.
 #[non_exhaustive]
 pub struct Hub<K> {
-    audiences: BTreeMap<K, Audience>,
+    audiences: BTreeMap<Key<K>, Audience>,
     sessions: BTreeMap<TabId, Session<K>>,
-    uplink: Uplink,
-    spare: Option<Spare>,
-    /// In bytes per second.
-    limit: Option<f64>,
-    near_limit_until: Time,
-    /// When a tab last waited.
-    waited_at: Option<Time>,
+    budget: Budget,
+    /// When a tab last starved.
+    starved_at: Option<Time>,
     /// Whether most bytes go over fluent paths.
     is_mostly_fluent: bool,
     plan_at: Time,
@@ -91,11 +101,8 @@ impl<K> Default for Hub<K> {
         Hub {
             audiences: BTreeMap::new(),
             sessions: BTreeMap::new(),
-            uplink: Uplink::default(),
-            spare: None,
-            limit: None,
-            near_limit_until: Time::ZERO,
-            waited_at: None,
+            budget: Budget::default(),
+            starved_at: None,
             is_mostly_fluent: false,
             plan_at: Time::ZERO,
             ready: BTreeSet::new(),
@@ -108,9 +115,10 @@ impl<K> Default for Hub<K> {
 impl<K: Copy + Ord> Hub<K> {
     /// A tab of this [version](crate::message::VERSION) has connected. Later ones have higher numbers.
     pub fn join(&mut self, now: Time, id: TabId, audience: K, stream: Stream, version: u8) {
+        let audience = (audience, version >= TREES);
         let new = || Audience {
             stream,
-            planner: Planner::new(stream),
+            planner: Planner::of_version(stream, version >= TREES),
             rate: Rate::default(),
         };
         self.audiences
@@ -118,10 +126,14 @@ impl<K: Copy + Ord> Hub<K> {
             .or_insert_with(new)
             .planner
             .join(id);
-        let waits = self.spare.is_some();
+        let waits = self.budget.for_tabs().is_some();
         let session = Session {
             audience,
             version,
+            address: None,
+            starves_since: None,
+            knows_scarcity: None,
+            headers_withheld: 0,
             outbox: Outbox::default(),
             path: Path::default(),
             waits,
@@ -136,11 +148,14 @@ impl<K: Copy + Ord> Hub<K> {
             self.admit(now);
         }
         self.post(now, audience);
+        self.announce_scarcity(now, id);
     }
 
-    /// Tells it the upload limit within which the driver admits tabs.
-    pub fn set_limit(&mut self, bits_per_s: Option<u64>) {
-        self.limit = bits_per_s.map(|it| it as f64 / 8.0);
+    /// A number that stands for a tab's public address. Tabs with the same one feed each other first, if they can.
+    pub fn set_address(&mut self, id: TabId, address: u64) {
+        self.sessions
+            .entry(id)
+            .and_modify(|it| it.address = Some(address));
     }
 
     /// A tab has disconnected.
@@ -153,7 +168,7 @@ impl<K: Copy + Ord> Hub<K> {
             .and_modify(|it| it.planner.leave(id));
         self.post(now, audience);
         if self.sessions.is_empty() {
-            (self.uplink, self.spare) = Default::default();
+            self.budget.forget_tabs();
         }
         if self.sessions.values().all(|it| it.audience != audience) {
             self.audiences.remove(&audience);
@@ -165,7 +180,9 @@ impl<K: Copy + Ord> Hub<K> {
         let Some((session, audience)) = self.find(id) else {
             return;
         };
-        audience.rate.measure(coded, bytes);
+        audience
+            .rate
+            .measure(coded.number, coded.cut_unix_ms, bytes);
         let shard_bytes = bytes.div_ceil(audience.stream.k.into());
         session.outbox.offer(Offer {
             coded: coded.clone(),
@@ -227,14 +244,17 @@ impl<K: Copy + Ord> Hub<K> {
     /// The message to send to a tab now.
     pub fn poll(&mut self, now: Time, id: TabId) -> Option<Outgoing> {
         let session = self.sessions.get_mut(&id)?;
-        let outgoing = session.outbox.pop().or_else(|| {
+        let outgoing = loop {
+            if let Some(outgoing) = session.outbox.pop() {
+                break outgoing;
+            }
             self.owed_bytes +=
                 session.begin_segment(now, id, self.audiences.get_mut(&session.audience)?)?;
-            session.outbox.pop()
-        })?;
+        };
         session.path.count_sent(outgoing.payload_bytes);
         self.sent_bytes += outgoing.payload_bytes as u64;
-        self.uplink.count_sent(outgoing.payload_bytes);
+        self.budget
+            .count_outgoing(&outgoing, session.headers_withheld == 0);
         Some(outgoing)
     }
 
@@ -245,30 +265,50 @@ impl<K: Copy + Ord> Hub<K> {
         }
         self.plan_at = now + PLAN_EVERY;
         self.measure(now);
-        let spare = self.admit(now);
+        self.admit(now);
         for (&id, session) in &self.sessions {
             let standing = Standing {
                 waits: session.waits,
                 forwards_relayed: session.version >= 1,
                 is_busy: report::is_recent(now, session.busy_at),
+                address: session.address,
             };
             self.audiences
                 .entry(session.audience)
                 .and_modify(|it| it.planner.set_standing(id, standing));
         }
-        let is_congested = self.uplink.is_congested(now);
+        let copy = |it: &Audience| it.rate.bytes_per_s() / f64::from(it.stream.stripes());
+        let demand: f64 = self
+            .audiences
+            .values()
+            .map(|it| it.planner.len() as f64 * copy(it))
+            .sum();
         for audience in self.audiences.values_mut() {
-            let rate = audience.rate.bytes_per_s();
-            let copy = rate / f64::from(audience.stream.stripes());
-            let scarcity = spare.map(|spare| Scarcity {
-                spare_copies: (spare.for_roots / copy).floor() as isize,
-                streams: (spare.budget / rate) as usize,
-                is_congested,
-            });
+            let share = audience.planner.len() as f64 * copy(audience) / demand;
+            let scarcity = self
+                .budget
+                .scarcity(now, share, copy(audience))
+                .filter(|_| copy(audience) > 0.0);
             audience.planner.plan_within(now, scarcity);
+        }
+        let is_scarce = Some(self.budget.is_short(now));
+        let unaware = self
+            .sessions
+            .iter()
+            .filter(|(_, it)| it.audience.1 && it.knows_scarcity != is_scarce);
+        for id in unaware.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.announce_scarcity(now, id);
         }
         for audience in self.audiences.keys().copied().collect::<Vec<_>>() {
             self.post(now, audience);
+        }
+    }
+
+    fn announce_scarcity(&mut self, now: Time, id: TabId) {
+        if let Some(session) = self.sessions.get_mut(&id).filter(|it| it.audience.1) {
+            let is_scarce = *session.knows_scarcity.insert(self.budget.is_short(now));
+            session.outbox.signal(ToTab::Scarce(is_scarce).encode());
+            self.ready.insert(id);
         }
     }
 
@@ -280,33 +320,51 @@ impl<K: Copy + Ord> Hub<K> {
 
     fn measure(&mut self, now: Time) {
         let (mut load, mut fluent) = (Load::default(), 0.0);
-        for session in self.sessions.values_mut() {
+        for session in self
+            .sessions
+            .values_mut()
+            .filter(|it| it.headers_withheld == 0)
+        {
             let Some(mut reading) = session.path.read(now) else {
                 load.carried += session.path.first_bytes_per_s(now).unwrap_or(0.0);
                 continue;
             };
             reading.lags &= !report::is_recent(now, session.busy_at);
             load.carried += reading.bytes_per_s;
+            let is_loaded = !session.waits || reading.bytes_per_s > 0.0 && session.audience.1;
             if reading.lags {
                 session.lagged_at = Some(now);
             } else if reading.queue < FLUENT && !report::is_recent(now, session.lagged_at) {
                 fluent += reading.bytes_per_s;
                 // The reading of a full path is out of date.
-                if session.path.is_remote() && !session.path.is_full() && !session.waits {
+                if session.path.is_remote() && !session.path.is_full() && is_loaded {
                     load.fluent.push(reading.bytes_per_s);
                 }
             }
             // Under fair queuing, a connection that carries next to nothing never lags.
             load.paths
-                .extend((!session.waits || reading.lags).then_some(reading));
+                .extend((is_loaded || reading.lags).then_some(reading));
         }
         self.is_mostly_fluent = 2.0 * fluent > load.carried;
-        let is_needed = self.sessions.values().any(|it| it.waits);
-        self.uplink.update(now, &load, is_needed);
+        let needs_node = |id: TabId, it: &Session<K>| {
+            self.audiences
+                .get(&it.audience)
+                .is_some_and(|it| it.planner.needs_node(id))
+        };
+        let is_stranded =
+            |(id, it): (&TabId, &Session<K>)| it.starves_since.is_some() && needs_node(*id, it);
+        let rate = self
+            .audiences
+            .values()
+            .map(|it| it.rate.bytes_per_s())
+            .fold(0.0, f64::max);
+        self.budget
+            .update(now, load, self.sessions.iter().any(is_stranded));
+        self.budget.uplink.limit_probing(1.5 * rate);
     }
 
     /// Puts what the planner of an audience wants into the outboxes.
-    fn post(&mut self, now: Time, audience: K) {
+    fn post(&mut self, now: Time, audience: Key<K>) {
         let Some(Audience { planner, .. }) = self.audiences.get_mut(&audience) else {
             return;
         };
@@ -319,11 +377,20 @@ impl<K: Copy + Ord> Hub<K> {
                 Output::Send(_, message) => session.outbox.signal(message),
                 Output::Repair(id, number, shards) => {
                     session.repaired_share += REPAIR_WEIGHT * planner.share_of(shards);
-                    let granted = match session.waits || self.uplink.is_full() {
-                        true => shards.intersection(planner.relayed_by(id)),
-                        false => shards,
+                    let is_carried = planner.is_carried(id);
+                    let is_granted = match is_carried {
+                        true => self
+                            .budget
+                            .grants_repair(!session.waits || planner.is_near_root(id)),
+                        false => !session.waits && !self.budget.is_full(),
                     };
-                    session.is_interrupted |= granted != shards;
+                    let granted = if is_granted {
+                        shards
+                    } else {
+                        shards.intersection(planner.first_copies(id))
+                    };
+                    planner.note_withheld(id, number, shards.without(granted));
+                    session.is_interrupted |= granted != shards && !is_carried;
                     session.outbox.repair(now, number, granted);
                 }
             }
@@ -341,20 +408,40 @@ impl<K> Session<K> {
             return None;
         }
         let offer = self.outbox.take_offer()?;
-        let mut shards = planner.next_segment(now, id, offer.coded.number);
-        let relayed = stream.k - shards.len();
-        if self.waits || (self.is_interrupted && !offer.coded.random_access) {
+        let mut shards = planner.shards_from_node(id);
+        let relayed = stream.k.saturating_sub(shards.len());
+        if planner.is_carried(id) {
+            self.is_interrupted = false;
+            shards = if self.waits {
+                planner.first_copies(id)
+            } else {
+                shards
+            };
+        } else if self.waits || (self.is_interrupted && !offer.coded.random_access) {
             (shards, self.is_interrupted) = (planner.first_copies(id), true);
         } else if std::mem::take(&mut self.is_interrupted) && self.version >= 1 {
             self.outbox.signal(ToTab::Resume.encode());
         }
+        planner.note_sent(now, id, offer.coded.number, shards);
         self.repaired_share *= 1.0 - REPAIR_WEIGHT;
         if self.repaired_share < LEAST_REPAIRS {
             self.repaired_share = 0.0;
         }
-        self.path.begin(now, offer.at);
+        let has_header = !shards.is_empty()
+            || self.knows_scarcity != Some(true)
+            || planner.len() <= SMALL_AUDIENCE;
+        if has_header {
+            self.path.begin(now, offer.at);
+            self.headers_withheld = 0;
+        } else {
+            if self.headers_withheld.is_multiple_of(ANNOUNCE_EVERY) {
+                self.outbox
+                    .signal(ToTab::Newest(offer.coded.number).encode());
+            }
+            self.headers_withheld += 1;
+        }
         let owed_bytes = offer.shard_bytes as u64 * u64::from(relayed + shards.len());
-        self.outbox.begin(now, offer, shards);
+        self.outbox.begin(now, offer, shards, has_header);
         Some(owed_bytes)
     }
 }

@@ -111,7 +111,7 @@ impl Outbox {
         self.offers.pop_front()
     }
 
-    pub fn begin(&mut self, now: Time, offer: Offer, unsent: ShardSet) {
+    pub fn begin(&mut self, now: Time, offer: Offer, unsent: ShardSet, has_header: bool) {
         if self.begun.len() == REPAIRABLE {
             self.begun.pop_front();
         }
@@ -119,7 +119,7 @@ impl Outbox {
         self.begun.push_back(Begun {
             offer,
             at: now,
-            has_sent_header: false,
+            has_sent_header: !has_header,
             unsent,
         });
     }

@@ -1,6 +1,6 @@
 //! What viewers and the streamer are told.
 
-use super::{Hub, Session};
+use super::{Audience, Hub, Session};
 use crate::planner::TabId;
 use hamlet_overlay::base::time::{Duration, Time};
 use serde::Serialize;
@@ -12,6 +12,9 @@ const REPORTED: Duration = Duration::from_secs(5);
 const RESTRAINT: Duration = Duration::from_secs(60);
 
 const STALL_COUNTS: Duration = Duration::from_secs(60);
+
+/// The share of what relays could give that an advised rate counts on.
+const USABLE_SUPPLY: f64 = 0.85;
 
 /// Why a tab gets less than the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -38,6 +41,8 @@ pub struct Condition {
     pub waits: bool,
     /// When its connection last carried less than it was offered.
     pub lagged_at: Option<Time>,
+    /// Whether other tabs bring it everything, headers included.
+    pub is_detached: bool,
     /// What has held it back lately, if anything has.
     pub bottleneck: Option<Bottleneck>,
 }
@@ -56,10 +61,12 @@ pub struct Summary {
     pub playing: usize,
     /// Those whose video has stalled in the last minute.
     pub rebuffering: usize,
-    /// What the uplink has carried to them, if it has shown a limit.
+    /// What the uplink has carried in all, if it has shown a limit.
     pub capacity_bits_per_s: Option<u64>,
     /// What may still be planned of that.
     pub spare_bits_per_s: Option<u64>,
+    /// What is planned for their stripes.
+    pub load_bits_per_s: u64,
     /// The sum of the shares that they do not get from each other.
     pub streams_from_node: f64,
     /// The bytes of streams that the node has sent.
@@ -77,9 +84,9 @@ pub(super) fn is_recent(now: Time, at: Option<Time>) -> bool {
 impl<K: Copy + Ord> Hub<K> {
     /// What live tabs leave of the uplink: nothing while any waits, and `None` unless it was short lately.
     pub fn spare_bits_per_s(&self, now: Time) -> Option<u64> {
-        self.waited_at.filter(|at| now < *at + RESTRAINT)?;
-        let spare = self.spare?.in_all;
-        Some(if is_recent(now, self.waited_at) {
+        self.starved_at.filter(|at| now < *at + RESTRAINT)?;
+        let spare = self.budget.spare()?;
+        Some(if is_recent(now, self.starved_at) {
             0
         } else {
             (8.0 * spare) as u64
@@ -89,11 +96,11 @@ impl<K: Copy + Ord> Hub<K> {
     /// How a tab fares.
     pub fn condition(&self, now: Time, id: TabId) -> Option<Condition> {
         let session = self.sessions.get(&id)?;
-        let bottleneck = if session.waits || session.is_interrupted {
+        let bottleneck = if session.starves_since.is_some() || session.is_interrupted {
             Some(Bottleneck::Uplink)
         } else if !is_recent(now, session.lagged_at) {
             None
-        } else if is_recent(now, self.waited_at) {
+        } else if is_recent(now, self.starved_at) {
             Some(Bottleneck::Uplink)
         } else if self.is_mostly_fluent {
             Some(Bottleneck::Viewer)
@@ -107,8 +114,9 @@ impl<K: Copy + Ord> Hub<K> {
                 .planner
                 .share_from_node(id),
             bits_per_s: (8.0 * self.cost(id, session).served) as u64,
-            waits: session.waits,
+            waits: session.starves_since.is_some(),
             lagged_at: session.lagged_at,
+            is_detached: session.headers_withheld > 0 && bottleneck.is_none(),
             bottleneck,
         })
     }
@@ -128,25 +136,32 @@ impl<K: Copy + Ord> Hub<K> {
         });
         let streams_from_node: f64 = shares.sum();
         let budget = self
-            .uplink
-            .measured_budget()
-            .filter(|_| is_recent(now, self.waited_at));
+            .budget
+            .proven_for_tabs()
+            .filter(|_| is_recent(now, self.starved_at));
         let rate = self
             .audiences
             .values()
             .map(|it| it.rate.bytes_per_s())
             .fold(0.0, f64::max);
+        // What relays give in bytes does not depend on the stream's rate, but each tab is fed only once.
+        let supply = |it: &Audience| it.planner.supply_streams(now) * it.rate.bytes_per_s();
+        let given = USABLE_SUPPLY * self.audiences.values().map(supply).sum::<f64>();
         let fitting = budget
-            .map(|it| it / streams_from_node.max(1.0))
+            .map(|it| {
+                (it / streams_from_node.max(1.0))
+                    .max(it.min((it + given) / self.sessions.len() as f64))
+            })
             .filter(|it| *it < rate);
         Summary {
             tabs: self.sessions.len(),
             relaying: self.audiences.values().map(|it| it.planner.relays()).sum(),
-            waiting: count(&|it| it.waits),
-            playing: count(&|it| !it.waits && !is_recent(now, it.lagged_at)),
+            waiting: count(&|it| it.starves_since.is_some()),
+            playing: count(&|it| it.starves_since.is_none() && !is_recent(now, it.lagged_at)),
             rebuffering: count(&|it| it.stalled_at.is_some_and(|at| now < at + STALL_COUNTS)),
-            capacity_bits_per_s: self.uplink.measured().map(|it| (8.0 * it) as u64),
-            spare_bits_per_s: self.spare.map(|it| (8.0 * it.in_all) as u64),
+            capacity_bits_per_s: self.budget.measured().map(|it| (8.0 * it) as u64),
+            spare_bits_per_s: self.budget.spare().map(|it| (8.0 * it) as u64),
+            load_bits_per_s: (8.0 * self.budget.load) as u64,
             streams_from_node,
             sent_bytes: self.sent_bytes,
             saved_bytes: self.owed_bytes.saturating_sub(self.sent_bytes),

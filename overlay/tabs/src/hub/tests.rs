@@ -1,6 +1,10 @@
 //! A hub whose tabs do not pair, behind one uplink and a downlink each. Rates are multiples of the stream.
 
-use super::{Bottleneck, Hub, Load, Uplink, path::Reading};
+use super::{
+    Bottleneck, Hub,
+    path::Reading,
+    uplink::{Load, Uplink},
+};
 use crate::{
     coded::Coded,
     message::{ToNode, ToTab, VERSION},
@@ -207,7 +211,7 @@ fn two_slow_lines_of_three_are_not_taken_for_a_short_uplink() {
         world.viewers[0].downlink = 0.5;
         world.viewers[1].downlink = 0.75;
         assert_eq!(world.run(60)[2], 1.0);
-        assert_eq!(world.hub.uplink.budget(), None);
+        assert_eq!(world.hub.budget.uplink.budget(), None);
     }
 }
 
@@ -229,7 +233,7 @@ fn the_last_reading_of_a_dead_line_does_not_hide_a_short_uplink() {
         world.viewers[0].downlink = 0.001;
         world.uplink = 1.2;
         world.run(2);
-        assert!(world.hub.uplink.budget().is_some());
+        assert!(world.hub.budget.uplink.budget().is_some());
     }
 }
 
@@ -243,7 +247,7 @@ fn the_last_reading_of_a_tab_that_waits_hides_no_congestion() {
         let now = at(world.now_ms);
         world.hub.sessions.get_mut(&2).unwrap().waits = waits;
         world.hub.measure(now);
-        assert_eq!(world.hub.uplink.is_congested(now), waits);
+        assert_eq!(world.hub.budget.uplink.is_congested(now), waits);
     }
 }
 
@@ -352,7 +356,7 @@ fn a_newcomer_that_fills_its_buffer_does_not_make_the_uplink_look_short() {
             }
         }
         world.run(3);
-        let streams = world.hub.uplink.budget().unwrap() / (4 * SEGMENT_BYTES) as f64;
+        let streams = world.hub.budget.uplink.budget().unwrap() / (4 * SEGMENT_BYTES) as f64;
         assert!(streams > 4.0, "{streams}");
     }
 }

@@ -1,4 +1,4 @@
-//! How much a node's uplink has for tabs. Rates are in bytes per second.
+//! The capacity of a node's uplink. Rates are in bytes per second.
 //!
 //! * **congestion**: most paths lag, and two at least → the capacity is what all carry together. So neither one bad line nor a
 //!   minority's false reports cause it, and other traffic counts only by what it takes.
@@ -14,7 +14,7 @@ use hamlet_overlay::base::time::{Duration, Time};
 const PLANNED: f64 = 0.85;
 /// With a longer backlog the uplink is overloaded, and then full.
 const BACKLOG: Duration = Duration::from_millis(350);
-const FULL: Duration = Duration::from_millis(600);
+pub(super) const FULL: Duration = Duration::from_millis(600);
 /// How far ahead the backlog is predicted.
 const HORIZON: Duration = Duration::from_millis(750);
 /// How long a change takes to show in the paths.
@@ -57,7 +57,8 @@ struct Estimate {
     /// When it was last congested, and what it carried then.
     congested_at: Time,
     carried: f64,
-    /// The most that it has carried since.
+    /// What it carries over a few seconds, and the most of that since.
+    smoothed: f64,
     proven: f64,
     rest: Duration,
     resting_since: Time,
@@ -93,11 +94,11 @@ impl Uplink {
         })
     }
 
-    /// Whether the backlog is so long that a repair would come too late, and delay everybody.
-    pub fn is_full(&self) -> bool {
+    /// Whether the backlog is longer than this.
+    pub fn is_behind(&self, by: Duration) -> bool {
         self.0
             .as_ref()
-            .is_some_and(|it| it.backlog_bytes > it.capacity * FULL.as_secs_f64())
+            .is_some_and(|it| it.backlog_bytes > it.capacity * by.as_secs_f64())
     }
 
     pub fn is_congested(&self, now: Time) -> bool {
@@ -125,6 +126,13 @@ impl Uplink {
         self.0.take_if(|it| it.needed_at + EXPIRY <= now);
     }
 
+    /// Keeps what probing adds within this rate. More would be no test of the uplink, but of all tabs.
+    pub fn limit_probing(&mut self, step: f64) {
+        if let Some(estimate) = &mut self.0 {
+            estimate.capacity = estimate.capacity.min((estimate.proven + step) / PLANNED);
+        }
+    }
+
     fn on_congestion(&mut self, now: Time, carried: f64, queue: Duration) {
         let rest = match self.0.as_ref().filter(|it| carried < 1.25 * it.carried) {
             Some(last) if last.probed_s > 0.0 => LONGEST_REST.min(last.rest * 2),
@@ -137,6 +145,7 @@ impl Uplink {
             backlog_bytes: carried * 2.0 * queue.as_secs_f64(),
             congested_at: now,
             carried,
+            smoothed: carried,
             proven: carried,
             rest,
             resting_since: now,
@@ -151,7 +160,8 @@ impl Estimate {
     fn advance(&mut self, now: Time, carried: f64, is_needed: bool) {
         let seconds = now.since(self.updated_at).min(FEEDBACK).as_secs_f64();
         self.updated_at = now;
-        self.proven = self.proven.max(carried);
+        self.smoothed += (carried - self.smoothed) * seconds / FEEDBACK.as_secs_f64() / 2.0;
+        self.proven = self.proven.max(self.smoothed);
         self.capacity = self.capacity.max(self.proven);
         // Outboxes drop what would wait much longer.
         let most = self.capacity * FULL.as_secs_f64();
@@ -165,7 +175,7 @@ impl Estimate {
         } else if self.needed_at + REST <= now {
             (self.resting_since, self.probed_s) = (now, 0.0);
             // What probing has added counts only as far as it was used.
-            self.capacity = self.proven;
+            self.capacity = self.capacity.min(self.proven.max(carried) / PLANNED);
         }
     }
 }

@@ -1,32 +1,41 @@
 //! A node's part: it pairs its tabs, passes their WebRTC signalling on, and says which shards it has to send itself.
 //!
-//! * **stripes from the node**: a tab gets every stripe from the node for which it has not confirmed a relay.
+//! * **stripes from the node**: a tab gets those of which it is a root, and others until it has confirmed enough relays.
 //! * **repair**: a tab gets the shards that it requests, each once.
 //! * **signalling**: only between the tabs of a pair, until that is confirmed.
 //! * **timeout**: a pair is not confirmed within [`CONFIRM_TIMEOUT`], or twice that if its receiver is busy → close it.
-//! * **excuse**: a relay is late while the node's uplink is scarce, or times out while that is congested → it is not blamed.
-//!   Nor is it for a receiver whose own processor is busy.
+//! * **excuse**: a pair fails while the node's uplink is congested, or its relay is cut off from the roots, or its receiver's
+//!   processor is busy → the relay is not blamed.
 //!
-//! `pairing` chooses the pairs, `hops` bounds their depth, and `record` keeps what tabs say of each other.
+//! | module | what is in it |
+//! | --- | --- |
+//! | `member` | what is known of one tab |
+//! | `trees` | opening, confirming and closing pairs |
+//! | `pairing` | which places a plan fills or changes |
+//! | `choice` | the relay for each |
+//! | `record` | what tabs say of each other |
 
-mod hops;
+mod choice;
+mod member;
 mod pairing;
 mod record;
 #[cfg(test)]
 mod tests;
+mod trees;
+
+pub(crate) use member::Standing;
 
 use crate::{
-    message::{MAX_RECEIVERS, PairId, Reason, Role, ToNode, ToTab},
-    stream::{MAX_STRIPES, Stream},
+    message::{MAX_RECEIVERS, MAX_STREAMS, PairId, Reason, ToNode, ToTab},
+    stream::Stream,
 };
 use bytes::Bytes;
 use hamlet_overlay::base::{
-    bucket::Bucket,
     digest::SegmentNumber,
     set::ShardSet,
     time::{Duration, Time},
 };
-use record::Record;
+use member::{Member, Place};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// How often [`Planner::plan`] is to be called.
@@ -35,11 +44,9 @@ pub const PLAN_EVERY: Duration = Duration::from_millis(250);
 pub const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 /// While the uplink is scarce it has twice the usual time, and this at least.
 const SHORTEST_TIMEOUT: Duration = Duration::from_millis(2500);
-/// The least share of a stream that a node plans for a tab, which leaves upload for repairs.
+/// The least share of a stream that a node used to plan for a tab.
+#[deprecated = "the hub keeps tabs within the upload limit"]
 pub const LEAST_SHARE: f64 = 0.1;
-/// How many messages a tab may send in a second, and at once.
-const MESSAGES_PER_S: u64 = 100;
-const MESSAGES_AT_ONCE: u64 = 600;
 /// The most signalling messages from each tab of a pair: its SDP and its ICE candidates.
 const SIGNALS: u8 = 24;
 /// A tab may request shards of this many of its last segments.
@@ -78,25 +85,17 @@ pub enum Violation {
     TooManyMessages,
 }
 
-/// The state of an uplink that has a known limit.
+/// What an uplink with a known limit has for an audience.
 #[derive(Clone, Copy)]
 pub(crate) struct Scarcity {
-    /// How many whole streams it carries.
-    pub streams: usize,
-    /// How many more roots the node feeds; negative if there are too many.
-    pub spare_copies: isize,
+    /// How many copies of a stripe it carries, and how many of them may go to roots.
+    pub copies: f64,
+    pub roots: f64,
+    /// The most pairs of one plan, since signalling takes upload too.
+    pub pairs: usize,
+    /// Whether tabs have lately had to wait.
+    pub is_short: bool,
     pub is_congested: bool,
-}
-
-/// What the hub knows of a tab.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Standing {
-    /// Whether the node sends it only the stripes that it relays.
-    pub waits: bool,
-    /// Whether it forwards shards that come from other tabs.
-    pub forwards_relayed: bool,
-    /// Whether its processor is busy.
-    pub is_busy: bool,
 }
 
 struct Pair {
@@ -109,41 +108,22 @@ struct Pair {
     signals: [u8; 2],
 }
 
-struct Tab {
-    standing: Standing,
-    capacity: Option<u8>,
-    /// The pair in which it receives each stripe, and those in which it relays.
-    receives: [Option<PairId>; MAX_STRIPES as usize],
-    relays: BTreeSet<PairId>,
-    /// What these pairs add up to, since every plan asks it of every tab: the shards for which it has confirmed a relay,
-    /// its receivers of each stripe, and how many of these have confirmed it.
-    from_peers: ShardSet,
-    receivers: [u8; MAX_STRIPES as usize],
-    confirmed: usize,
-    /// The shards that it was sent of its last segments.
-    sent: BTreeMap<SegmentNumber, ShardSet>,
-    messages: Bucket,
-    record: Record,
-}
-
-impl Tab {
-    fn relayed_stripes(&self) -> impl Iterator<Item = u8> {
-        (0..MAX_STRIPES).filter(|stripe| self.receivers[usize::from(*stripe)] > 0)
-    }
-}
-
 /// The tabs that watch by one link at a node.
 #[non_exhaustive]
 pub struct Planner {
     stream: Stream,
-    tabs: BTreeMap<TabId, Tab>,
+    /// Whether its tabs have version [`TREES`](crate::message::TREES).
+    has_trees: bool,
+    tabs: BTreeMap<TabId, Member>,
     pairs: BTreeMap<PairId, Pair>,
+    unconfirmed: BTreeSet<PairId>,
     next_pair: PairId,
     scarcity: Option<Scarcity>,
     /// How long pairs have lately taken until they were confirmed.
     setup: Duration,
-    /// When a relay may next be relieved.
-    relieve_at: Time,
+    /// The tab whose turn it is to look for better places, and the turns that have been saved up.
+    next_climber: TabId,
+    climbs: usize,
     /// When a segment was last sent: without any, no pair can be confirmed.
     sent_at: Option<Time>,
     outputs: VecDeque<Output>,
@@ -152,14 +132,21 @@ pub struct Planner {
 impl Planner {
     /// The planner of a stream.
     pub fn new(stream: Stream) -> Planner {
+        Planner::of_version(stream, false)
+    }
+
+    pub(crate) fn of_version(stream: Stream, has_trees: bool) -> Planner {
         Planner {
             stream,
+            has_trees,
             tabs: BTreeMap::new(),
             pairs: BTreeMap::new(),
+            unconfirmed: BTreeSet::new(),
             next_pair: 0,
             scarcity: None,
             setup: CONFIRM_TIMEOUT / 2,
-            relieve_at: Time::ZERO,
+            next_climber: 0,
+            climbs: 0,
             sent_at: None,
             outputs: VecDeque::new(),
         }
@@ -172,26 +159,18 @@ impl Planner {
 
     /// A tab has connected.
     pub fn join(&mut self, id: TabId) {
-        let tab = Tab {
-            standing: Standing::default(),
-            capacity: None,
-            receives: Default::default(),
-            relays: BTreeSet::new(),
-            from_peers: ShardSet::EMPTY,
-            receivers: Default::default(),
-            confirmed: 0,
-            sent: BTreeMap::new(),
-            messages: Bucket::new(MESSAGES_PER_S, MESSAGES_AT_ONCE),
-            record: Record::new(),
-        };
-        self.tabs.insert(id, tab);
+        self.tabs.insert(id, Member::new(id));
         self.send(id, ToTab::Welcome(self.stream));
     }
 
     /// A tab has disconnected.
     pub fn leave(&mut self, id: TabId) {
         if let Some(tab) = self.tabs.remove(&id) {
-            for pair in tab.receives.into_iter().flatten().chain(tab.relays) {
+            let upstream = tab
+                .places
+                .into_iter()
+                .flat_map(|it| [it.parent, it.pending]);
+            for pair in upstream.flatten().map(|(pair, _)| pair).chain(tab.relays) {
                 self.close(pair);
             }
             for other in self.tabs.values_mut() {
@@ -203,23 +182,46 @@ impl Planner {
     /// A tab is sent the header of its next segment. Returns the shards to send with it.
     pub fn next_segment(&mut self, now: Time, id: TabId, segment: SegmentNumber) -> ShardSet {
         let shards = self.shards_from_node(id);
-        if let Some(tab) = self.tabs.get_mut(&id) {
-            tab.sent.insert(segment, shards);
-            if tab.sent.len() > REPAIRABLE {
-                tab.sent.pop_first();
-            }
-        }
-        self.sent_at = Some(now);
+        self.note_sent(now, id, segment, shards);
         shards
     }
 
+    /// A tab's next segment begins with these shards.
+    pub(crate) fn note_sent(
+        &mut self,
+        now: Time,
+        id: TabId,
+        segment: SegmentNumber,
+        shards: ShardSet,
+    ) {
+        if let Some(tab) = self.tabs.get_mut(&id) {
+            tab.sent.truncate(REPAIRABLE - 1);
+            tab.sent.push_front((segment, shards));
+        }
+        self.sent_at = Some(now);
+    }
+
+    /// Shards of a repair are not sent after all, so the tab may request them again.
+    pub(crate) fn note_withheld(&mut self, id: TabId, segment: SegmentNumber, shards: ShardSet) {
+        let mut segments = self
+            .tabs
+            .get_mut(&id)
+            .into_iter()
+            .flat_map(|it| &mut it.sent);
+        if let Some((_, sent)) = segments.find(|(it, _)| *it == segment) {
+            *sent = sent.without(shards);
+        }
+    }
+
     /// The shards of each segment that a tab gets from the node.
-    fn shards_from_node(&self, id: TabId) -> ShardSet {
-        self.stream.data_shards().without(
-            self.tabs
-                .get(&id)
-                .map_or(ShardSet::EMPTY, |it| it.from_peers),
-        )
+    pub(crate) fn shards_from_node(&self, id: TabId) -> ShardSet {
+        let stripes = self
+            .tabs
+            .get(&id)
+            .map(|it| it.stripes_from_node(&self.stream));
+        stripes.map_or(self.stream.data_shards(), |it| {
+            self.stream.shards_of_all(it)
+        })
     }
 
     /// The share of the stream that a tab gets from the node, without repairs.
@@ -231,19 +233,44 @@ impl Planner {
         f64::from(shards.len()) / f64::from(self.stream.k)
     }
 
-    /// The shards that a tab gets from the node and relays.
+    /// The shards of the stripes of which a tab is a root.
     pub(crate) fn first_copies(&self, id: TabId) -> ShardSet {
-        self.relayed_by(id).intersection(self.shards_from_node(id))
+        let roots = self.tabs.get(&id).map(|it| it.stripes(|it| it.is_root));
+        self.stream.shards_of_all(roots.unwrap_or_default())
     }
 
-    pub(crate) fn relayed_by(&self, id: TabId) -> ShardSet {
-        let stripes = self
-            .tabs
+    /// Whether a tab relays near the top of a tree, so that many depend on it.
+    pub(crate) fn is_near_root(&self, id: TabId) -> bool {
+        let is_near = |it: &Place| it.receivers > 0 && it.depth.is_none_or(|it| it <= 2);
+        self.tabs
             .get(&id)
-            .into_iter()
-            .flat_map(Tab::relayed_stripes);
-        let relayed = stripes.map(|stripe| self.stream.shards_of(stripe));
-        relayed.fold(ShardSet::EMPTY, ShardSet::union)
+            .is_some_and(|it| it.places.iter().any(is_near))
+    }
+
+    /// Whether a tab plays without the node: it has enough relays to get the rest from them as repairs.
+    pub(crate) fn is_carried(&self, id: TabId) -> bool {
+        let is_carried = |it: &Member| {
+            it.is_supplied && 2 * it.stripes(Place::is_fed).len() >= self.stream.stripes()
+        };
+        self.has_trees && self.tabs.get(&id).is_some_and(is_carried)
+    }
+
+    /// Whether a tab cannot count on others: it connects with none, or they are too few or too weak.
+    pub(crate) fn needs_node(&self, id: TabId) -> bool {
+        self.tabs.len() < pairing::LARGE
+            || self.tabs.get(&id).is_some_and(|it| {
+                it.capacity.is_none() || !(it.is_supplied || it.record.was_suspended())
+            })
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.tabs.len()
+    }
+
+    /// How many streams its tabs can give in all.
+    pub(crate) fn supply_streams(&self, now: Time) -> f64 {
+        let capacities = self.tabs.values().map(|it| it.usable_capacity(now));
+        capacities.sum::<usize>() as f64 / f64::from(self.stream.stripes())
     }
 
     pub(crate) fn set_standing(&mut self, id: TabId, standing: Standing) {
@@ -268,11 +295,16 @@ impl Planner {
         }
         match ToNode::decode(bytes).map_err(|_| Violation::Malformed)? {
             ToNode::Capacity(capacity) => {
-                tab.capacity = capacity.map(|most| most.min(MAX_RECEIVERS));
+                let most = if self.has_trees {
+                    MAX_STREAMS * self.stream.stripes()
+                } else {
+                    MAX_RECEIVERS
+                };
+                tab.capacity = capacity.map(|it| it.min(most));
             }
             ToNode::Probe(sent_ms) => self.send(from, ToTab::Echo(sent_ms, now.as_micros() / 1000)),
             ToNode::Want(segment, wanted) => {
-                if let Some(sent) = tab.sent.get_mut(&segment) {
+                if let Some((_, sent)) = tab.sent.iter_mut().find(|(it, _)| *it == segment) {
                     let shards = wanted.intersection(self.stream.data_shards());
                     let shards = shards.without(*sent);
                     *sent = sent.union(shards);
@@ -280,20 +312,7 @@ impl Planner {
                     self.outputs.extend((!shards.is_empty()).then_some(repair));
                 }
             }
-            ToNode::Confirm(id) => {
-                if let Some(pair) = self
-                    .pairs
-                    .get_mut(&id)
-                    .filter(|it| it.receiver == from && !it.is_confirmed)
-                {
-                    self.setup = (self.setup * 15 + now.since(pair.since)) / 16;
-                    pair.is_confirmed = true;
-                    tab.from_peers = tab.from_peers.union(self.stream.shards_of(pair.stripe));
-                    self.tabs
-                        .entry(pair.relay)
-                        .and_modify(|it| it.confirmed += 1);
-                }
-            }
+            ToNode::Confirm(id) => drop(self.confirm(now, from, id)),
             ToNode::Close(id, reason) => self.on_close(now, from, id, reason),
             ToNode::Signal(id, text) => self.on_signal(from, id, text),
         }
@@ -310,16 +329,18 @@ impl Planner {
         let is_live = self
             .sent_at
             .is_some_and(|at| now < at + CONFIRM_TIMEOUT / 2);
-        let timeout = match scarcity {
-            Some(_) => (self.setup * 2).clamp(SHORTEST_TIMEOUT, CONFIRM_TIMEOUT),
-            None => CONFIRM_TIMEOUT,
+        let timeout = match scarcity.is_some_and(|it| it.is_short) {
+            true => (self.setup * 2).clamp(SHORTEST_TIMEOUT, CONFIRM_TIMEOUT),
+            false => CONFIRM_TIMEOUT,
         };
         let is_over = |pair: &Pair| {
-            !pair.is_confirmed
-                && pair.since + timeout * (1 + u32::from(self.is_busy(pair.receiver))) <= now
+            pair.since + timeout * (1 + u32::from(self.is_busy(pair.receiver))) <= now
         };
-        let over = self.pairs.iter().filter(|(_, pair)| is_over(pair));
-        for id in over.map(|(id, _)| *id).collect::<Vec<_>>() {
+        let over = self
+            .unconfirmed
+            .iter()
+            .filter(|id| self.pairs.get(id).is_some_and(is_over));
+        for id in over.copied().collect::<Vec<_>>() {
             match is_live {
                 true => self.fail(now, id, Reason::Unreachable),
                 false => drop(self.close(id)),
@@ -376,24 +397,36 @@ impl Planner {
     /// Closes a pair that has failed, and suspends its relay if most of its receivers say so.
     fn fail(&mut self, now: Time, id: PairId, reason: Reason) {
         let Some(Pair {
-            relay, receiver, ..
+            relay,
+            receiver,
+            stripe,
+            ..
         }) = self.close(id)
         else {
             return;
         };
-        let excuses = |it: Scarcity| {
-            reason == Reason::Late || (reason == Reason::Unreachable && it.is_congested)
-        };
-        let is_excused = self.scarcity.is_some_and(excuses)
-            || reason != Reason::Invalid && self.is_busy(receiver);
+        let is_probe = self.is_probe(relay, receiver);
+        let probed = self
+            .tabs
+            .get(&relay)
+            .map(|it| it.subnet)
+            .filter(|_| is_probe);
+        let is_cut_off = self
+            .tabs
+            .get(&relay)
+            .is_some_and(|it| it.place(stripe).depth.is_none());
+        let is_congested = self.scarcity.is_some_and(|it| it.is_congested);
+        let is_excused =
+            reason != Reason::Invalid && (is_congested || is_cut_off || self.is_busy(receiver));
         let (reason, tabs) = (
             if is_excused { Reason::Late } else { reason },
             self.tabs.len(),
         );
-        self.tabs
-            .entry(receiver)
-            .and_modify(|it| it.record.avoid(now, relay, reason, tabs));
-        if is_excused {
+        if let Some(tab) = self.tabs.get_mut(&receiver) {
+            tab.record.avoid(now, relay, reason, tabs);
+            tab.failed_probes.extend(probed);
+        }
+        if is_excused || (is_probe && reason == Reason::Unreachable) {
             return;
         }
         let content = self.tabs.get(&relay).map_or(0, |it| it.confirmed);
@@ -402,7 +435,11 @@ impl Planner {
         let Some(tab) = self.tabs.get_mut(&relay) else {
             return;
         };
-        if reason == Reason::Unreachable {
+        let reaches_it = tab
+            .places
+            .iter()
+            .any(|it| it.parent.is_some_and(|(_, it)| it == receiver));
+        if reason == Reason::Unreachable && !reaches_it {
             tab.record.avoid(now, receiver, reason, tabs);
         }
         if counts && tab.record.accuse(now, receiver, reason, content) {
@@ -410,44 +447,5 @@ impl Planner {
                 self.close(id);
             }
         }
-    }
-
-    fn open(&mut self, now: Time, relay: TabId, receiver: TabId, stripe: u8) {
-        let id = self.next_pair;
-        self.next_pair = id.wrapping_add(1);
-        let pair = Pair {
-            relay,
-            receiver,
-            stripe,
-            since: now,
-            is_confirmed: false,
-            signals: [0; 2],
-        };
-        self.pairs.insert(id, pair);
-        if let Some(tab) = self.tabs.get_mut(&relay) {
-            tab.relays.insert(id);
-            tab.receivers[usize::from(stripe)] += 1;
-        }
-        if let Some(tab) = self.tabs.get_mut(&receiver) {
-            tab.receives[usize::from(stripe)] = Some(id);
-        }
-        self.send(receiver, ToTab::Pair(id, Role::Receiver, stripe));
-        self.send(relay, ToTab::Pair(id, Role::Relay, stripe));
-    }
-
-    fn close(&mut self, id: PairId) -> Option<Pair> {
-        let pair = self.pairs.remove(&id)?;
-        if let Some(tab) = self.tabs.get_mut(&pair.relay) {
-            tab.relays.remove(&id);
-            tab.receivers[usize::from(pair.stripe)] -= 1;
-            tab.confirmed -= usize::from(pair.is_confirmed);
-            self.send(pair.relay, ToTab::Close(id));
-        }
-        if let Some(tab) = self.tabs.get_mut(&pair.receiver) {
-            tab.receives[usize::from(pair.stripe)] = None;
-            tab.from_peers = tab.from_peers.without(self.stream.shards_of(pair.stripe));
-            self.send(pair.receiver, ToTab::Close(id));
-        }
-        Some(pair)
     }
 }

@@ -55,6 +55,10 @@ impl Record {
         now < self.suspended_until
     }
 
+    pub fn was_suspended(&self) -> bool {
+        self.suspensions > 0
+    }
+
     pub fn avoids(&self, now: Time, relay: TabId) -> bool {
         self.avoids
             .get(&relay)

@@ -1,15 +1,22 @@
 //! A tab.
 //!
-//! * **verification**: a header needs the signature of the source that the link names, a shard its Merkle path, a payload
-//!   its hash. A node or relay that sends anything else is dropped.
-//! * **forwarding**: a new shard goes at once to the receivers of its stripe.
-//! * **confirmation**: a relay has delivered its stripe of a segment in time → tell the node, which then stops sending it.
-//! * **repair**: shards are missing at their deadline, at most [`REPAIR_AFTER`] after their header, or their relay is gone →
-//!   request them from the node. Deadlines are also checked at every message, since browsers throttle the timers of hidden tabs.
-//! * **late relay**: a confirmed relay misses three segments in a row → close the pair. One that still delivers, only late,
-//!   may miss forty: a busy processor makes all pairs late at once, and connecting anew would keep it busy.
-//! * **back-off**: the uplink's queue grows → close the newest third of the pairs that it relays.
+//! A header needs the signature of the source that the link names, a shard its Merkle path, and a payload its hash. A node or
+//! relay that sends anything else is dropped. Deadlines are checked at every input, since browsers throttle the timers of hidden tabs.
+//!
+//! | module | what is in it |
+//! | --- | --- |
+//! | `window` | the segments that are being assembled, and their verification |
+//! | `receiving` | what comes from relays, and when these are confirmed or dropped |
+//! | `repair` | requests for what is late |
+//! | `relaying` | what goes to receivers |
+//! | `speed`, `uplink` | how many receivers the uplink carries |
 
+mod receiving;
+mod relaying;
+mod repair;
+mod speed;
+#[cfg(test)]
+mod tests;
 mod timeout;
 mod uplink;
 mod window;
@@ -17,20 +24,22 @@ mod window;
 pub(crate) use window::SKIP_AFTER;
 
 use crate::{
-    message::{MAX_TO_NODE_BYTES, PairId, Reason, Role, Shard, ToNode, ToTab},
-    stream::{Fingerprint, MAX_STRIPES, Stream},
+    message::{DISPLACING, MAX_RECEIVERS, MAX_TO_NODE_BYTES, PairId, Reason, Role, ToNode, ToTab},
+    stream::{Fingerprint, MAX_STRIPES, MAX_TREES, Stream},
 };
 use bytes::Bytes;
 use hamlet_overlay::{
     base::{
         bucket::Bucket,
-        digest::SegmentNumber,
+        digest::{Claim, SegmentNumber},
         identity::Verifier,
-        set::ShardSet,
         time::{Duration, Time},
     },
     io::Segment,
 };
+use receiving::Relay;
+use relaying::Receiver;
+use speed::Speed;
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -39,15 +48,11 @@ use timeout::Timeout;
 use uplink::Uplink;
 use window::{Invalid, Window};
 
-/// The latest after its header that a segment's missing shards are requested: just under three segments of the usual length.
+/// The latest after its header that a segment's missing shards are requested from a node whose uplink is not scarce: just under
+/// three segments of the usual length.
 pub const REPAIR_AFTER: Duration = Duration::from_millis(700);
-/// A relay is dropped after this many misses in a row, and after that many if it still delivers.
-const MISSES: u8 = 3;
-const LATE_MISSES: u8 = 40;
-/// The most shards of one relay that wait for their headers.
-const EARLY_SHARDS: usize = 16;
-/// How many shards a relay may send in a second, and at once. The most that it owes are 8 of each segment of 50 ms.
-const SHARDS_PER_S: u64 = 200;
+/// How many shards and other messages a pair may carry in a second, and at once. A relay owes at most 8 shards of each segment of 50 ms.
+const MESSAGES_PER_S: u64 = 200;
 
 /// What a viewer allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,7 +96,7 @@ pub enum Input {
 pub enum Output {
     /// Send this to the node.
     ToNode(Bytes),
-    /// Send this shard to the other tab of a pair.
+    /// Send this to the other tab of a pair.
     ToPeer(PairId, Bytes),
     /// Open a data channel.
     Open(PairId, Role),
@@ -123,18 +128,8 @@ pub struct Counts {
     pub invalid_senders: u64,
 }
 
-struct Pair {
-    role: Role,
-    stripe: u8,
-    is_open: bool,
-    /// The rest is a receiver's.
-    is_confirmed: bool,
-    misses: u8,
-    /// The shards that the relay has sent of segments that can still be played, and when it last completed its stripe of one.
-    delivered: BTreeMap<SegmentNumber, ShardSet>,
-    delivered_at: Time,
-    early: VecDeque<(Shard, Bytes)>,
-    allowance: Bucket,
+fn allowance() -> Bucket {
+    Bucket::new(MESSAGES_PER_S, MESSAGES_PER_S)
 }
 
 /// The state of a tab.
@@ -147,8 +142,19 @@ pub struct Tab {
     hears_node: bool,
     stream: Option<Stream>,
     window: Window,
-    pairs: BTreeMap<PairId, Pair>,
+    /// Whether its node's uplink is scarce; `None` if the node does not know version [`TREES`](crate::message::TREES).
+    is_scarce: Option<bool>,
+    /// The first segment that the node has named, and the last one that it has named without a header.
+    first: Option<SegmentNumber>,
+    announced: Option<SegmentNumber>,
+    relays: BTreeMap<PairId, Relay>,
+    receivers: BTreeMap<PairId, Receiver>,
+    /// Until when each stripe is expected to come without a request.
+    pushed_until: [Time; MAX_TREES],
+    /// How many stripes it may still send as repairs.
+    repair_credit: usize,
     timeout: Timeout,
+    speed: Speed,
     uplink: Uplink,
     /// The capacity that the node was told.
     told: Option<u8>,
@@ -166,8 +172,15 @@ impl Tab {
             hears_node: false,
             stream: None,
             window: Window::default(),
-            pairs: BTreeMap::new(),
+            is_scarce: None,
+            first: None,
+            announced: None,
+            relays: BTreeMap::new(),
+            receivers: BTreeMap::new(),
+            pushed_until: [Time::ZERO; MAX_TREES],
+            repair_credit: 0,
             timeout: Timeout::default(),
+            speed: Speed::default(),
             uplink: Uplink::new(),
             told: None,
             counts: Counts::default(),
@@ -191,17 +204,24 @@ impl Tab {
                 let taken = self.on_peer(now, id, bytes);
                 self.close_if_invalid(id, taken);
             }
-            Input::Signal(id, text) if self.pairs.contains_key(&id) => {
+            Input::Signal(id, text) if self.has_pair(id) => {
                 let signal = ToNode::Signal(id, text).encode();
                 match signal.len() <= MAX_TO_NODE_BYTES {
                     true => self.outputs.push_back(Output::ToNode(signal)),
                     false => self.close(id, Reason::Unreachable),
                 }
             }
-            Input::Opened(id) => drop(self.pairs.entry(id).and_modify(|it| it.is_open = true)),
+            Input::Opened(id) => {
+                self.receivers.entry(id).and_modify(|it| it.is_open = true);
+                if let Some(relay) = self.relays.get_mut(&id) {
+                    relay.heard_at = Some(now);
+                    let stripe = relay.stripe;
+                    self.expect(now, stripe);
+                }
+            }
             Input::Closed(id) => self.close(id, Reason::Unreachable),
             Input::Congested(id) => {
-                self.uplink.back_off(now, self.receivers());
+                self.uplink.back_off(now, self.open_receivers());
                 self.close(id, Reason::Declined);
             }
             Input::Mode(mode) => self.mode = mode,
@@ -209,7 +229,7 @@ impl Tab {
         }
         if let Some(stream) = self.stream {
             self.repair(now, &stream);
-            self.keep_within_capacity();
+            self.keep_within_capacity(&stream);
             if self.play(now, &stream).is_err() {
                 self.drop_node();
             }
@@ -223,34 +243,45 @@ impl Tab {
 
     /// When it next needs [`Input::Wake`], if nothing else happens before.
     pub fn wake_at(&mut self) -> Option<Time> {
-        let (_, oldest) = self.window.awaited().next()?;
-        Some(oldest.since + self.timeout.get())
+        let timeout = self.timeout();
+        let segments = self.window.segments();
+        segments.filter_map(|it| it.wake_at(timeout)).min()
     }
 
     /// What it has got and given.
     pub fn counts(&self) -> Counts {
         Counts {
-            relays: self.pairs.values().filter(|it| it.is_confirmed).count() as u8,
-            receivers: self.receivers(),
+            relays: self.relays.values().filter(|it| it.is_confirmed).count() as u8,
+            receivers: self.open_receivers(),
             ..self.counts
         }
     }
 
-    fn receivers(&self) -> u8 {
-        let open = self.pairs.values().filter(|it| it.is_open);
-        open.filter(|it| it.role == Role::Relay).count() as u8
+    fn open_receivers(&self) -> u8 {
+        self.receivers.values().filter(|it| it.is_open).count() as u8
+    }
+
+    fn has_pair(&self, id: PairId) -> bool {
+        self.relays.contains_key(&id) || self.receivers.contains_key(&id)
+    }
+
+    fn has_trees(&self) -> bool {
+        self.is_scarce.is_some()
+    }
+
+    fn is_scarce(&self) -> bool {
+        self.is_scarce == Some(true)
+    }
+
+    fn timeout(&self) -> Duration {
+        self.timeout.get(self.is_scarce())
     }
 
     /// Whether it relays a stripe that it gets from another tab.
-    fn is_second_hop(&self) -> bool {
-        let relays = |stripe| {
-            self.pairs
-                .values()
-                .any(|it| it.role == Role::Relay && it.stripe == stripe)
-        };
-        self.pairs
-            .values()
-            .any(|it| it.is_confirmed && relays(it.stripe))
+    fn passes_on(&self) -> bool {
+        let relays = |stripe| self.receivers.values().any(|it| it.stripe == stripe);
+        let mut confirmed = self.relays.values().filter(|it| it.is_confirmed);
+        confirmed.any(|it| relays(it.stripe))
     }
 
     fn tell(&mut self, message: ToNode) {
@@ -259,10 +290,13 @@ impl Tab {
 
     /// Pairs end with the node that made them.
     fn leave_node(&mut self) {
-        let pairs = std::mem::take(&mut self.pairs);
-        self.outputs.extend(pairs.into_keys().map(Output::Close));
+        let relays = std::mem::take(&mut self.relays).into_keys();
+        let pairs = relays.chain(std::mem::take(&mut self.receivers).into_keys());
+        self.outputs.extend(pairs.map(Output::Close));
         (self.hears_node, self.stream, self.told) = (false, None, None);
+        (self.is_scarce, self.first, self.announced) = (None, None, None);
         self.window = Window::default();
+        self.speed.forget_stream();
         self.uplink.forget_delays();
     }
 
@@ -286,74 +320,124 @@ impl Tab {
         match message {
             ToTab::Welcome(_) => {}
             ToTab::Header(claim) => {
-                if !claim.verify(stream.source, stream.domain(), &*self.verifier) {
-                    return Err(Invalid);
-                }
-                self.window.begin(now, claim);
-                self.timeout.decay();
+                self.first.get_or_insert(claim.signed.header.segment);
+                self.take_header(now, &stream, claim)?;
                 self.tell(ToNode::Probe(now.as_micros() / 1000));
                 self.take_early_shards(now, &stream);
             }
             ToTab::Shard(shard) => {
-                if let Some(is_new) = self.window.add(&stream, &shard)? {
-                    self.counts.from_node_bytes += shard.bytes.len() as u64;
-                    if is_new {
-                        self.forward(stream.stripe_of(shard.number), &bytes);
-                    }
+                let (number, bytes) = (shard.segment, shard.bytes.len() as u64);
+                if !self.window.was_requested(&shard) {
+                    self.expect(now, stream.stripe_of(shard.number));
+                }
+                if self.window.add(&stream, shard)?.is_some() {
+                    self.counts.from_node_bytes += bytes;
+                    self.pass_on(&stream, number);
                 }
             }
             ToTab::Echo(sent_ms, came_ms) => {
                 let delay_ms = came_ms.wrapping_sub(sent_ms) as i64;
-                self.uplink
-                    .measure(now, delay_ms, self.receivers(), self.is_second_hop());
+                self.uplink.measure(
+                    now,
+                    delay_ms,
+                    self.open_receivers(),
+                    self.passes_on(),
+                    self.speed.is_known(),
+                );
             }
-            ToTab::Pair(id, role, stripe) => self.open(id, role, stripe),
+            ToTab::Pair(id, role, stripe) => self.open(&stream, id, role, stripe),
             ToTab::Close(id) => drop(self.remove(id)),
-            ToTab::Signal(id, text) if self.pairs.contains_key(&id) => {
+            ToTab::Signal(id, text) if self.has_pair(id) => {
                 self.outputs.push_back(Output::Signal(id, text));
             }
             ToTab::Signal(..) => {}
             ToTab::Resume => self.window.give_up(),
+            ToTab::Scarce(is_scarce) => self.is_scarce = Some(is_scarce),
+            ToTab::Newest(number) => {
+                self.first.get_or_insert(number);
+                if self.window.newest() < self.announced.replace(number) {
+                    self.drop_silent_relays(now);
+                }
+            }
+            ToTab::Stripe(..) | ToTab::Burst(_) => return Err(Invalid),
         }
         Ok(())
     }
 
-    /// How many receivers it takes; `None` if it connects with nobody.
-    fn capacity(&self) -> Option<u8> {
-        match self.mode {
-            Mode::ServerOnly => None,
-            Mode::Receive => Some(0),
-            Mode::Relay => Some(self.uplink.capacity()),
+    /// Begins the segment of a header, unless it is known or over.
+    fn take_header(&mut self, now: Time, stream: &Stream, claim: Claim) -> Result<(), Invalid> {
+        let header = claim.signed.header;
+        if !self.window.takes(header.segment) {
+            return Ok(());
+        }
+        if !claim.verify(stream.source, stream.domain(), &*self.verifier) {
+            return Err(Invalid);
+        }
+        self.window.begin(now, claim);
+        self.timeout.decay();
+        self.speed.take_header(&header);
+        self.earn_repair_credit(stream);
+        if self.is_scarce() {
+            self.request_unexpected(now, stream, header.segment);
+        }
+        Ok(())
+    }
+
+    fn on_peer(&mut self, now: Time, id: PairId, bytes: Bytes) -> Result<(), Invalid> {
+        match self.stream {
+            Some(stream) if self.relays.contains_key(&id) => {
+                self.on_relay(now, &stream, id, &bytes)
+            }
+            Some(stream) => self.on_receiver(now, &stream, id, &bytes),
+            None => Ok(()),
         }
     }
 
-    /// The pairs in which it has this role, the oldest first, and how many it may have.
-    fn pairs_as(&self, role: Role) -> (Vec<PairId>, usize) {
-        let most = match role {
-            Role::Relay => self.capacity(),
-            Role::Receiver => self.capacity().map(|_| MAX_STRIPES),
-        };
-        let pairs = self.pairs.iter().filter(|(_, it)| it.role == role);
-        (pairs.map(|(id, _)| *id).collect(), most.unwrap_or(0).into())
+    /// How many stripes it may send of each segment, repairs included.
+    fn limit(&self, stream: &Stream) -> u8 {
+        match (self.mode, self.has_trees()) {
+            (Mode::ServerOnly | Mode::Receive, _) => 0,
+            (Mode::Relay, true) => self.uplink.capacity().min(self.speed.limit(stream)),
+            (Mode::Relay, false) => self.uplink.capacity().min(MAX_RECEIVERS),
+        }
     }
 
-    fn open(&mut self, id: PairId, role: Role, stripe: u8) {
-        let (pairs, most) = self.pairs_as(role);
-        if pairs.len() >= most || self.pairs.contains_key(&id) {
+    /// How many receivers it takes; `None` if it connects with nobody. In trees a sixteenth is left for repairs.
+    fn capacity(&self, stream: &Stream) -> Option<u8> {
+        let limit = self.limit(stream);
+        let reserve = if self.has_trees() {
+            (limit + 7) / 16
+        } else {
+            0
+        };
+        (self.mode != Mode::ServerOnly).then_some(limit - reserve)
+    }
+
+    /// The pairs in which it has this role, the oldest first, and how many it may have. In trees, a new pair overlaps the one
+    /// that it replaces.
+    fn pairs_as(&self, stream: &Stream, role: Role) -> (Vec<PairId>, usize) {
+        let most = match (role, self.capacity(stream), self.has_trees()) {
+            (_, None, _) | (Role::Relay, Some(0), _) => 0,
+            (Role::Relay, Some(capacity), true) => usize::from(capacity) + DISPLACING,
+            (Role::Relay, Some(capacity), false) => capacity.into(),
+            (Role::Receiver, _, true) => 2 * MAX_TREES,
+            (Role::Receiver, _, false) => MAX_STRIPES.into(),
+        };
+        match role {
+            Role::Relay => (self.receivers.keys().copied().collect(), most),
+            Role::Receiver => (self.relays.keys().copied().collect(), most),
+        }
+    }
+
+    fn open(&mut self, stream: &Stream, id: PairId, role: Role, stripe: u8) {
+        let (pairs, most) = self.pairs_as(stream, role);
+        if pairs.len() >= most || self.has_pair(id) || stripe >= stream.trees() {
             return self.tell(ToNode::Close(id, Reason::Declined));
         }
-        let pair = Pair {
-            role,
-            stripe,
-            is_open: false,
-            is_confirmed: false,
-            misses: 0,
-            delivered: BTreeMap::new(),
-            delivered_at: Time::ZERO,
-            early: VecDeque::new(),
-            allowance: Bucket::new(SHARDS_PER_S, SHARDS_PER_S),
-        };
-        self.pairs.insert(id, pair);
+        match role {
+            Role::Relay => drop(self.receivers.insert(id, Receiver::new(stripe))),
+            Role::Receiver => drop(self.relays.insert(id, Relay::new(stripe))),
+        }
         self.outputs.push_back(Output::Open(id, role));
     }
 
@@ -363,16 +447,15 @@ impl Tab {
         }
     }
 
-    /// Ends a pair, and requests what its relay still owed. Returns whether it was there.
+    /// Ends a pair. Returns whether it was there.
     fn remove(&mut self, id: PairId) -> bool {
-        let Some((stream, pair)) = self.stream.zip(self.pairs.remove(&id)) else {
+        let relay = self.relays.remove(&id);
+        if relay.is_none() && self.receivers.remove(&id).is_none() {
             return false;
-        };
+        }
         self.outputs.push_back(Output::Close(id));
-        for (number, segment) in self.window.awaited().filter(|_| pair.is_confirmed) {
-            let owed = stream.shards_of(pair.stripe).without(segment.have);
-            let want = (!owed.is_empty()).then(|| ToNode::Want(number, owed).encode());
-            self.outputs.extend(want.map(Output::ToNode));
+        if let Some((stream, relay)) = self.stream.zip(relay.filter(|it| it.is_confirmed)) {
+            self.request_owed(&stream, relay.stripe);
         }
         true
     }
@@ -384,139 +467,23 @@ impl Tab {
         }
     }
 
-    fn keep_within_capacity(&mut self) {
-        let capacity = self.capacity();
+    /// Tells the node of a new capacity, and closes the newest pairs beyond it.
+    fn keep_within_capacity(&mut self, stream: &Stream) {
+        let capacity = self.capacity(stream);
         if std::mem::replace(&mut self.told, capacity) == capacity {
             return;
         }
         self.tell(ToNode::Capacity(capacity));
         for role in [Role::Relay, Role::Receiver] {
-            let (pairs, most) = self.pairs_as(role);
+            let (pairs, most) = self.pairs_as(stream, role);
             for id in pairs.into_iter().skip(most) {
                 self.close(id, Reason::Declined);
             }
         }
     }
 
-    fn forward(&mut self, stripe: u8, message: &Bytes) {
-        for (&id, pair) in &self.pairs {
-            if pair.role == Role::Relay && pair.stripe == stripe && pair.is_open {
-                self.counts.given_bytes += message.len() as u64;
-                self.outputs.push_back(Output::ToPeer(id, message.clone()));
-            }
-        }
-    }
-
-    fn on_peer(&mut self, now: Time, id: PairId, bytes: Bytes) -> Result<(), Invalid> {
-        let Some((stream, pair)) = self.stream.zip(self.pairs.get_mut(&id)) else {
-            return Ok(());
-        };
-        if pair.role != Role::Receiver || !pair.allowance.take(1, now) {
-            return Err(Invalid);
-        }
-        match ToTab::decode(&bytes) {
-            Ok(ToTab::Shard(shard)) if stream.stripe_of(shard.number) == pair.stripe => {
-                if let Some(since) = self.window.since(shard.segment) {
-                    self.timeout.measure(now.since(since));
-                }
-                self.take_shard(now, &stream, id, (shard, bytes))
-            }
-            _ => Err(Invalid),
-        }
-    }
-
-    fn take_shard(
-        &mut self,
-        now: Time,
-        stream: &Stream,
-        id: PairId,
-        (shard, message): (Shard, Bytes),
-    ) -> Result<(), Invalid> {
-        let Some(pair) = self.pairs.get_mut(&id) else {
-            return Ok(());
-        };
-        if Some(shard.segment) > self.window.newest() {
-            pair.early.push_back((shard, message));
-            if pair.early.len() > EARLY_SHARDS {
-                pair.early.pop_front();
-            }
-            return Ok(());
-        }
-        if self.window.add(stream, &shard)? == Some(true) {
-            self.counts.from_peers_bytes += shard.bytes.len() as u64;
-            self.forward(stream.stripe_of(shard.number), &message);
-        }
-        let is_awaited = self.window.awaited().any(|(it, _)| it == shard.segment);
-        let is_recent = |segment| {
-            self.window
-                .since(segment)
-                .is_some_and(|at| now < at + SKIP_AFTER)
-        };
-        let Some(pair) = self.pairs.get_mut(&id).filter(|_| is_recent(shard.segment)) else {
-            return Ok(());
-        };
-        while pair
-            .delivered
-            .first_key_value()
-            .is_some_and(|(it, _)| !is_recent(*it))
-        {
-            pair.delivered.pop_first();
-        }
-        let delivered = pair.delivered.entry(shard.segment).or_default();
-        if delivered.insert(shard.number) && *delivered == stream.shards_of(pair.stripe) {
-            pair.delivered_at = now;
-            if is_awaited && !std::mem::replace(&mut pair.is_confirmed, true) {
-                self.tell(ToNode::Confirm(id));
-            }
-        }
-        Ok(())
-    }
-
-    fn take_early_shards(&mut self, now: Time, stream: &Stream) {
-        let pairs = self.pairs.iter_mut();
-        let early = pairs.flat_map(|(&id, it)| it.early.drain(..).map(move |shard| (id, shard)));
-        for (id, shard) in early.collect::<Vec<_>>() {
-            let taken = self.take_shard(now, stream, id, shard);
-            self.close_if_invalid(id, taken);
-        }
-    }
-
-    /// Requests what is missing of the segments that are due, and judges their relays.
-    fn repair(&mut self, now: Time, stream: &Stream) {
-        let mut due = Vec::new();
-        for (number, segment) in self.window.awaited() {
-            if segment.since + self.timeout.get() <= now {
-                segment.is_due = true;
-                due.push((number, stream.data_shards().without(segment.have)));
-            }
-        }
-        for (number, missing) in due {
-            if !missing.is_empty() {
-                self.tell(ToNode::Want(number, missing));
-            }
-            let mut late = Vec::new();
-            for (&id, pair) in &mut self.pairs {
-                let lacks = !stream
-                    .shards_of(pair.stripe)
-                    .intersection(missing)
-                    .is_empty();
-                pair.misses = if pair.is_confirmed && lacks {
-                    pair.misses + 1
-                } else {
-                    0
-                };
-                let delivers = now < pair.delivered_at + self.timeout.get() * MISSES.into();
-                let most = if delivers { LATE_MISSES } else { MISSES };
-                late.extend((pair.misses >= most).then_some(id));
-            }
-            for id in late {
-                self.close(id, Reason::Late);
-            }
-        }
-    }
-
     fn play(&mut self, now: Time, stream: &Stream) -> Result<(), Invalid> {
-        while let Some(segment) = self.window.next(now, stream)? {
+        while let Some(segment) = self.window.next(now, stream, self.is_scarce())? {
             self.outputs.push_back(Output::Play(segment));
         }
         Ok(())

@@ -6,6 +6,9 @@ use hamlet_overlay::base::time::Duration;
 /// What it waits beyond twice the delay of the slowest relay.
 const MARGIN: Duration = Duration::from_millis(300);
 
+/// While the node's uplink is scarce, trees are deep and differ in depth. It then waits a little longer than the slowest relay takes.
+const SCARCE_MARGIN: Duration = Duration::from_millis(150);
+
 #[derive(Default)]
 pub(super) struct Timeout {
     /// The longest recent time from a header to a relay's shard.
@@ -14,8 +17,11 @@ pub(super) struct Timeout {
 
 impl Timeout {
     /// The time from a segment's header to its deadline.
-    pub fn get(&self) -> Duration {
-        REPAIR_AFTER.min(self.slowest * 2 + MARGIN)
+    pub fn get(&self, is_scarce: bool) -> Duration {
+        match is_scarce {
+            true => (self.slowest + SCARCE_MARGIN).max(MARGIN),
+            false => REPAIR_AFTER.min(self.slowest * 2 + MARGIN),
+        }
     }
 
     /// A relay's shard has come this long after its header.

@@ -106,15 +106,12 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
         channel.now_unix_ms(),
         [tickets.sent_bytes(), peer.transport.sent_bytes_total()],
     );
-    // Tabs and peers each measure what the others leave of the uplink.
-    let measured = [
-        summary.capacity_bits_per_s.zip(to_peers),
-        peer.uplink_bits_per_s.zip(to_viewers),
-    ];
-    let uplinks = measured
-        .into_iter()
-        .flatten()
+    // The peer measures what viewers leave of the uplink.
+    let by_peer = peer
+        .uplink_bits_per_s
+        .zip(to_viewers)
         .map(|(own, others)| own + others);
+    let uplinks = summary.capacity_bits_per_s.into_iter().chain(by_peer);
     let fitting_bits_per_s = tabs
         .fitting_bits_per_s
         .into_iter()

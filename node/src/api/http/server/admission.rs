@@ -5,9 +5,10 @@
 //! is: if all are busy, the one that arrives is refused.
 
 use super::limits::Limits;
+use crate::tickets::Visitor;
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
-    net::{IpAddr, Ipv6Addr},
+    net::IpAddr,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 use tokio::sync::Notify;
@@ -70,7 +71,7 @@ impl Admission {
         let evicted = Arc::new(Notify::new());
         Some(Arc::new(Permit {
             admission: self.clone(),
-            id: table.insert(source_of(from), evicted.clone()),
+            id: table.insert(Visitor::at(from).0, evicted.clone()),
             evicted,
         }))
     }
@@ -109,7 +110,7 @@ impl Table {
     fn make_room(&mut self, from: IpAddr) -> bool {
         let limits = self.limits;
         let is_local = (limits.is_local)(from);
-        let key = source_of(from);
+        let key = Visitor::at(from).0;
         let source = self.sources.get(&key).filter(|_| !is_local);
         let mut waiting = self.waiting.values();
         let victim = match source {
@@ -176,14 +177,6 @@ impl Table {
     }
 }
 
-/// What counts as one source: an IPv4 address, or an IPv6 /64.
-pub(in crate::api::http) fn source_of(canonical: IpAddr) -> IpAddr {
-    match canonical {
-        IpAddr::V4(_) => canonical,
-        IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & (u128::MAX << 64)).into(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -212,7 +205,8 @@ mod tests {
         for (addresses, is_limited) in [
             (["192.0.2.1", "::ffff:192.0.2.1", "192.0.2.1"], true),
             (["2001:db8::1", "2001:db8::2", "2001:db8::8000:0:0:1"], true),
-            (["2001:db8::1", "2001:db8::2", "2001:db8:0:1::1"], false),
+            (["2001:db8::1", "2001:db8::2", "2001:db8:0:ff::1"], true),
+            (["2001:db8::1", "2001:db8::2", "2001:db8:0:100::1"], false),
             (
                 ["::ffff:192.0.2.1", "::ffff:192.0.2.2", "::ffff:192.0.2.3"],
                 false,

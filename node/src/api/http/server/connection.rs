@@ -2,10 +2,7 @@
 //!
 //! Nothing here limits how long a request's handler, its body or its response may take.
 
-use super::{
-    admission::{Permit, source_of},
-    limits::Limits,
-};
+use super::{admission::Permit, limits::Limits};
 use crate::{
     api::http::proxy::TrustedProxies,
     os::sockets,
@@ -117,9 +114,7 @@ pub(super) async fn mark_visitor(
     from.set_ip(proxies.client(from.ip(), request.headers()));
     request.extensions_mut().insert(ConnectInfo(from));
     if !is_local(from.ip()) {
-        request
-            .extensions_mut()
-            .insert(Visitor(source_of(from.ip())));
+        request.extensions_mut().insert(Visitor::at(from.ip()));
     }
     request
 }

@@ -6,8 +6,6 @@ mod limits;
 #[cfg(test)]
 mod tests;
 
-pub(super) use admission::source_of;
-
 use super::{Token, guard, proxy::TrustedProxies};
 use crate::{
     config::{CertificateFiles, HostName, Origin, uri::StreamUri},

@@ -1,6 +1,5 @@
 //! The rate of a stream, by its source's clock.
 
-use crate::coded::Coded;
 use hamlet_overlay::base::digest::SegmentNumber;
 use std::collections::VecDeque;
 
@@ -10,7 +9,7 @@ const SEGMENTS: usize = 16;
 const PAUSE_MS: u64 = 5000;
 
 #[derive(Default)]
-pub(super) struct Rate {
+pub(crate) struct Rate {
     /// The newest segment, and when it was cut.
     newest: Option<(SegmentNumber, u64)>,
     /// The bytes and the milliseconds of the last ones.
@@ -18,20 +17,23 @@ pub(super) struct Rate {
 }
 
 impl Rate {
-    /// Takes a segment of this length, as often as it comes.
-    pub fn measure(&mut self, coded: &Coded, bytes: usize) {
-        if self
-            .newest
-            .is_some_and(|(number, _)| coded.number <= number)
-        {
+    /// Takes a segment that was cut at this time and has this length, as often as it comes.
+    pub fn measure(&mut self, number: SegmentNumber, cut_unix_ms: u64, bytes: usize) {
+        if self.newest.is_some_and(|(newest, _)| number <= newest) {
             return;
         }
-        if let Some((_, cut_ms)) = self.newest.replace((coded.number, coded.cut_unix_ms))
-            && let Some(ms @ ..PAUSE_MS) = coded.cut_unix_ms.checked_sub(cut_ms)
+        if let Some((before, cut_ms)) = self.newest.replace((number, cut_unix_ms))
+            && before + 1 == number
+            && let Some(ms @ ..PAUSE_MS) = cut_unix_ms.checked_sub(cut_ms)
         {
             self.segments.truncate(SEGMENTS - 1);
             self.segments.push_front((bytes, ms));
         }
+    }
+
+    /// Whether one keyframe does not dominate it.
+    pub fn is_settled(&self) -> bool {
+        2 * self.segments.len() >= SEGMENTS
     }
 
     pub fn bytes_per_s(&self) -> f64 {

@@ -1,0 +1,229 @@
+//! One budget for all that a node sends: the measured capacity of its uplink, within its upload limit. Rates are in bytes per second.
+//!
+//! 1. Other traffic, such as that of peers and of players, takes what the driver reports.
+//! 2. Roots get up to two fifths of the rest, and chats a tenth.
+//! 3. Tabs that are served keep their share, and repairs are sent while the backlog is short.
+//! 4. Downloads get what is left, and a tenth in any case.
+//! 5. A tab that waits is served from what downloads have lately left unused.
+
+use super::{
+    Hub, Outgoing,
+    uplink::{FULL, Load, Uplink},
+};
+use crate::planner::{PLAN_EVERY, Scarcity};
+use hamlet_overlay::base::time::{Duration, Time};
+
+const FOR_ROOTS: f64 = 0.4;
+const FOR_SIGNALLING: f64 = 0.25;
+const FOR_CHATS: f64 = 0.1;
+const FOR_DOWNLOADS: f64 = 0.1;
+/// What the signalling of a pair takes, and what the transport adds to a small message.
+const PAIR_BYTES: f64 = 2800.0;
+const PACKET_BYTES: usize = 70;
+/// A tab that other tabs carry gets repairs only while the backlog is shorter than this, unless many depend on it.
+const REPAIR_BACKLOG: Duration = Duration::from_millis(150);
+/// The uplink counts as short for this long after a tab has had to wait.
+const SHORT_FOR: Duration = Duration::from_secs(900);
+/// Measured rates are those of about this time.
+const SMOOTHING: Duration = Duration::from_secs(2);
+/// What downloads have taken stays reserved for about this time.
+const PEAK_FADES: Duration = Duration::from_secs(20);
+/// A load this far above the upload limit is an overload.
+const OVER_LIMIT: f64 = 1.1;
+
+#[derive(Default)]
+struct Meter {
+    bytes: usize,
+    bytes_per_s: f64,
+}
+
+impl Meter {
+    fn advance(&mut self, by: Duration) {
+        let weight = (by.as_secs_f64() / SMOOTHING.as_secs_f64()).min(1.0);
+        let rate = std::mem::take(&mut self.bytes) as f64 / by.as_secs_f64();
+        self.bytes_per_s += weight * (rate - self.bytes_per_s);
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Budget {
+    pub uplink: Uplink,
+    limit: Option<f64>,
+    others: f64,
+    /// What goes to tabs and is not measured on their paths: signalling, headers, and repairs for those without headers.
+    aside: Meter,
+    chats: Meter,
+    downloads: Meter,
+    downloads_peak: f64,
+    /// What tabs were last planned to take.
+    pub load: f64,
+    /// Whether downloads have just taken nearly all that they may.
+    pub downloads_wait: bool,
+    short_until: Time,
+    updated_at: Time,
+}
+
+impl Budget {
+    fn in_all(&self) -> Option<f64> {
+        self.uplink
+            .budget()
+            .into_iter()
+            .chain(self.limit)
+            .reduce(f64::min)
+    }
+
+    /// The same without what probing has added.
+    fn proven(&self) -> Option<f64> {
+        self.uplink
+            .measured_budget()
+            .into_iter()
+            .chain(self.limit)
+            .reduce(f64::min)
+    }
+
+    /// All but downloads and the stripes of tabs.
+    fn fixed(&self) -> f64 {
+        self.others + self.aside.bytes_per_s + self.chats.bytes_per_s
+    }
+
+    /// What the stripes of tabs may take; `None` without a known limit.
+    pub fn for_tabs(&self) -> Option<f64> {
+        Some(self.in_all()? - self.fixed() - self.downloads_peak)
+    }
+
+    fn for_downloads(&self) -> Option<f64> {
+        let in_all = self.in_all()?;
+        Some((in_all - self.fixed() - self.load).max(FOR_DOWNLOADS * in_all))
+    }
+
+    /// The same without what probing has added, and without downloads.
+    pub fn proven_for_tabs(&self) -> Option<f64> {
+        Some((self.proven()? - self.fixed()).max(0.0))
+    }
+
+    pub fn spare(&self) -> Option<f64> {
+        Some((self.for_tabs()? - self.load).max(0.0))
+    }
+
+    pub fn measured(&self) -> Option<f64> {
+        self.uplink.measured()
+    }
+
+    /// What an audience has that makes up this share of the demand, and whose stripes have this rate.
+    pub fn scarcity(&self, now: Time, share: f64, copy: f64) -> Option<Scarcity> {
+        let budget = share * (self.proven()? - self.others).max(0.0);
+        Some(Scarcity {
+            copies: share * self.for_tabs()?.max(0.0) / copy,
+            roots: FOR_ROOTS * budget / copy,
+            pairs: ((FOR_SIGNALLING * budget * PLAN_EVERY.as_secs_f64() / PAIR_BYTES) as usize)
+                .max(4),
+            is_short: self.is_short(now),
+            is_congested: self.uplink.is_congested(now),
+        })
+    }
+
+    pub fn is_short(&self, now: Time) -> bool {
+        now < self.short_until
+    }
+
+    pub fn note_shortage(&mut self, now: Time) {
+        self.short_until = now + SHORT_FOR;
+    }
+
+    /// Whether tabs that take this much have to be fewer. Downloads give way first.
+    pub fn is_overloaded(&self, load: f64) -> bool {
+        let rate = load + self.fixed();
+        self.uplink.is_overloaded(rate) || self.limit.is_some_and(|it| rate > OVER_LIMIT * it)
+    }
+
+    /// Whether a repair would come too late, and delay everybody.
+    pub fn is_full(&self) -> bool {
+        self.uplink.is_behind(FULL)
+    }
+
+    pub fn grants_repair(&self, is_urgent: bool) -> bool {
+        let is_over_limit = self
+            .limit
+            .is_some_and(|it| self.load + self.fixed() + self.aside.bytes as f64 > it);
+        match is_urgent {
+            true => !self.is_full(),
+            false => !self.uplink.is_behind(REPAIR_BACKLOG) && !is_over_limit,
+        }
+    }
+
+    /// Counts a message for a tab, whose path may be measured.
+    pub fn count_outgoing(&mut self, outgoing: &Outgoing, is_measured: bool) {
+        let bytes = match outgoing.payload_bytes {
+            0 => outgoing.message.len() + PACKET_BYTES,
+            bytes => bytes,
+        };
+        self.uplink.count_sent(bytes);
+        if outgoing.payload_bytes == 0 || !is_measured {
+            self.aside.bytes += bytes;
+        }
+    }
+
+    /// Takes what the paths to tabs show, and whether any tab needs more.
+    pub fn update(&mut self, now: Time, mut load: Load, is_needed: bool) {
+        let took = now
+            .since(std::mem::replace(&mut self.updated_at, now))
+            .max(PLAN_EVERY);
+        self.downloads_wait = self
+            .for_downloads()
+            .is_some_and(|it| self.downloads.bytes as f64 > 0.75 * it * took.as_secs_f64());
+        for meter in [&mut self.aside, &mut self.chats, &mut self.downloads] {
+            meter.advance(took);
+        }
+        let kept = 1.0 - (took.as_secs_f64() / PEAK_FADES.as_secs_f64()).min(1.0);
+        self.downloads_peak = self.downloads.bytes_per_s.max(self.downloads_peak * kept);
+        self.uplink
+            .count_sent((self.others * took.min(SMOOTHING).as_secs_f64()) as usize);
+        load.carried += self.fixed() + self.downloads.bytes_per_s;
+        self.uplink.update(now, &load, is_needed);
+    }
+
+    /// The last tab has left, and with it what was measured on their paths.
+    pub fn forget_tabs(&mut self) {
+        (self.uplink, self.load, self.short_until) = Default::default();
+    }
+}
+
+impl<K> Hub<K> {
+    /// Tells it the node's upload limit.
+    pub fn set_limit(&mut self, bits_per_s: Option<u64>) {
+        self.budget.limit = bits_per_s.map(|it| it as f64 / 8.0);
+    }
+
+    /// Tells it what the node sends to peers and to other players.
+    pub fn set_other_traffic(&mut self, bits_per_s: u64) {
+        self.budget.others = bits_per_s as f64 / 8.0;
+    }
+
+    /// Counts bytes of a page's files, or of other downloads.
+    pub fn count_download(&mut self, bytes: usize) {
+        self.budget.downloads.bytes += bytes;
+        self.budget.uplink.count_sent(bytes);
+    }
+
+    /// Counts bytes that go to readers of chats.
+    pub fn count_chat(&mut self, bytes: usize) {
+        self.budget.chats.bytes += bytes;
+        self.budget.uplink.count_sent(bytes);
+    }
+
+    /// What tabs and chats leave to that other traffic; `None` while the uplink has no known limit.
+    pub fn other_bits_per_s(&self) -> Option<u64> {
+        let budget = &self.budget;
+        Some((8.0 * (budget.proven()? - budget.fixed() + budget.others - budget.load)) as u64)
+    }
+
+    /// The rate that downloads may have together; `None` while the uplink has no known limit.
+    pub fn download_bits_per_s(&self) -> Option<u64> {
+        Some((8.0 * self.budget.for_downloads()?) as u64)
+    }
+
+    /// The same for the readers of chats.
+    pub fn chat_bits_per_s(&self) -> Option<u64> {
+        Some((8.0 * FOR_CHATS * self.budget.in_all()?) as u64)
+    }
+}

@@ -1,0 +1,192 @@
+//! What a tab sends to its receivers.
+//!
+//! * **forwarding**: a stripe has come, or the segment can be decoded without it → it goes to the stripe's receivers, as one burst.
+//! * **repairs**: a receiver's request is answered as soon as it can be, from the upload that the receivers leave.
+
+use super::{Output, Tab, allowance, window::Invalid};
+use crate::{
+    message::{PairId, ToRelay, ToTab},
+    stream::Stream,
+};
+use bytes::Bytes;
+use hamlet_overlay::base::{
+    bucket::Bucket,
+    digest::SegmentNumber,
+    set::{Set64, ShardSet},
+    time::Time,
+};
+use std::collections::VecDeque;
+
+/// The most requests of a receiver that wait for their segments.
+const WANTS: usize = 8;
+/// The most credit for repairs, in stripes.
+const CREDIT: usize = 8;
+
+/// A tab to which this one relays a stripe.
+pub(super) struct Receiver {
+    pub stripe: u8,
+    pub is_open: bool,
+    wants: VecDeque<(SegmentNumber, ShardSet)>,
+    /// The last burst that it was asked to time, and the bytes of that.
+    burst: Option<(SegmentNumber, usize)>,
+    allowance: Bucket,
+}
+
+impl Receiver {
+    pub fn new(stripe: u8) -> Receiver {
+        Receiver {
+            stripe,
+            is_open: false,
+            wants: VecDeque::new(),
+            burst: None,
+            allowance: allowance(),
+        }
+    }
+}
+
+impl Tab {
+    pub(super) fn on_receiver(
+        &mut self,
+        now: Time,
+        stream: &Stream,
+        id: PairId,
+        bytes: &[u8],
+    ) -> Result<(), Invalid> {
+        let has_trees = self.has_trees();
+        let Some(receiver) = self.receivers.get_mut(&id) else {
+            return Ok(());
+        };
+        if !has_trees || !receiver.allowance.take(1, now) {
+            return Err(Invalid);
+        }
+        match ToRelay::decode(bytes).map_err(|_| Invalid)? {
+            ToRelay::Want(segment, shards) => {
+                let stripe = stream.stripe_of(shards.iter().next().ok_or(Invalid)?);
+                if !shards.without(stream.shards_of(stripe)).is_empty() {
+                    return Err(Invalid);
+                }
+                if receiver.wants.len() == WANTS {
+                    receiver.wants.pop_front();
+                }
+                receiver.wants.push_back((segment, shards));
+                self.answer(stream, segment);
+            }
+            ToRelay::Dispersion(segment, micros) => {
+                if let Some((_, bytes)) = receiver.burst.take_if(|(it, _)| *it == segment) {
+                    self.speed.take_sample(bytes, micros);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A segment begins.
+    pub(super) fn earn_repair_credit(&mut self, stream: &Stream) {
+        let spare = self.limit(stream).saturating_sub(self.open_receivers());
+        self.repair_credit = CREDIT.min(self.repair_credit + usize::from(spare));
+    }
+
+    /// Sends what has become possible of a segment.
+    pub(super) fn pass_on(&mut self, stream: &Stream, segment: SegmentNumber) {
+        let Some(assembly) = self
+            .window
+            .get(segment)
+            .filter(|_| !self.receivers.is_empty())
+        else {
+            return;
+        };
+        let is_complete = |stripe: &u8| {
+            assembly.deficit(stream) == 0
+                || stream.shards_of(*stripe).without(assembly.have).is_empty()
+        };
+        let stripes = Set64::below(stream.trees()).without(assembly.forwarded);
+        let stripes: Set64 = stripes.iter().filter(is_complete).collect();
+        assembly.forwarded = assembly.forwarded.union(stripes);
+        for stripe in stripes.iter() {
+            self.forward(stream, segment, stripe);
+        }
+        if !stripes.is_empty() {
+            self.answer(stream, segment);
+        }
+    }
+
+    fn forward(&mut self, stream: &Stream, segment: SegmentNumber, stripe: u8) -> Option<()> {
+        let mut receivers = self.receivers_of(Set64::one(stripe));
+        let (count, assembly) = (receivers.len(), self.window.get(segment)?);
+        let turn = segment.checked_rem(count as u64)?;
+        let (claim, shards) = (
+            assembly.claim,
+            assembly.shards(stream, stream.shards_of(stripe))?,
+        );
+        let bytes = count * shards.iter().map(|it| it.bytes.len()).sum::<usize>();
+        let messages: Vec<Bytes> = match self.has_trees() {
+            true => vec![ToTab::Stripe(claim, shards).encode()],
+            false => shards
+                .into_iter()
+                .map(|it| ToTab::Shard(it).encode())
+                .collect(),
+        };
+        if self.has_trees() {
+            receivers[turn as usize..].rotate_left(1);
+            let last = receivers[count - 1];
+            self.receivers.get_mut(&last)?.burst = Some((segment, bytes));
+            self.give(last, ToTab::Burst(segment).encode());
+        }
+        for id in receivers {
+            messages.iter().for_each(|it| self.give(id, it.clone()));
+        }
+        Some(())
+    }
+
+    /// Answers the requests for a segment that can be answered now.
+    fn answer(&mut self, stream: &Stream, segment: SegmentNumber) {
+        let Some(assembly) = self.window.get(segment) else {
+            return;
+        };
+        let mut answers = Vec::new();
+        for (&id, receiver) in self
+            .receivers
+            .iter_mut()
+            .filter(|(_, it)| !it.wants.is_empty())
+        {
+            receiver.wants.retain(|&(number, wanted)| {
+                let is_affordable = number == segment && answers.len() < self.repair_credit;
+                let shards = is_affordable
+                    .then(|| assembly.shards(stream, wanted))
+                    .flatten();
+                let waits = shards.is_none();
+                answers.extend(shards.map(|it| (id, ToTab::Stripe(assembly.claim, it).encode())));
+                waits
+            });
+        }
+        self.repair_credit -= answers.len();
+        for (id, answer) in answers {
+            self.give(id, answer);
+        }
+    }
+
+    /// Tells the receivers of the stripes that it lacks at a segment's deadline.
+    pub(super) fn excuse(&mut self, segment: SegmentNumber) {
+        let has_trees = self.has_trees();
+        let Some(assembly) = self.window.get(segment).filter(|_| has_trees) else {
+            return;
+        };
+        let (claim, lacking) = (assembly.claim, Set64(!assembly.forwarded.0));
+        for id in self.receivers_of(lacking) {
+            self.give(id, ToTab::Stripe(claim, Vec::new()).encode());
+        }
+    }
+
+    fn receivers_of(&self, stripes: Set64) -> Vec<PairId> {
+        let open = self
+            .receivers
+            .iter()
+            .filter(|(_, it)| it.is_open && stripes.contains(it.stripe));
+        open.map(|(id, _)| *id).collect()
+    }
+
+    fn give(&mut self, to: PairId, message: Bytes) {
+        self.counts.given_bytes += message.len() as u64;
+        self.outputs.push_back(Output::ToPeer(to, message));
+    }
+}

@@ -1,0 +1,168 @@
+//! Tabs that carry themselves, while the node's uplink is scarce. `crate::tests` has what holds for all versions.
+
+use super::{Input, Mode, Output, Tab};
+use crate::{
+    coded::Coded,
+    message::{PairId, Reason, Role, ToNode, ToRelay, ToTab},
+    tests::{K, PAYLOAD, coded, cut_at, from_node, give, played, tab, to_node},
+};
+use bytes::Bytes;
+use hamlet_overlay::base::set::ShardSet;
+
+/// The pairs in which the tab relays begin with this number. Those in which it receives have the numbers of their stripes.
+const RECEIVER: PairId = 10;
+
+/// A tab since segment 5, with relays of these stripes, and so many receivers of stripe 0.
+fn in_trees(stripes: &[u8], receivers: PairId) -> Tab {
+    let mut tab = tab(Mode::Relay, 1);
+    let relays = stripes
+        .iter()
+        .map(|it| (PairId::from(*it), Role::Receiver, *it));
+    let pairs: Vec<_> = relays
+        .chain((0..receivers).map(|it| (RECEIVER + it, Role::Relay, 0)))
+        .collect();
+    let messages = pairs
+        .iter()
+        .map(|&(id, role, stripe)| ToTab::Pair(id, role, stripe));
+    let messages = [ToTab::Scarce(true), ToTab::Newest(5)]
+        .into_iter()
+        .chain(messages);
+    from_node(&mut tab, 0, messages.map(|it| it.encode()));
+    give(&mut tab, 0, pairs.iter().map(|it| Input::Opened(it.0)));
+    tab
+}
+
+/// A relay's message with these shards. Each stripe has one.
+fn stripe(coded: &Coded, shards: ShardSet) -> Bytes {
+    let shards = coded.shards(shards).map(|it| match ToTab::decode(&it) {
+        Ok(ToTab::Shard(shard)) => shard,
+        other => panic!("{other:?}"),
+    });
+    match ToTab::decode(&coded.header) {
+        Ok(ToTab::Header(claim)) => ToTab::Stripe(claim, shards.collect()).encode(),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn relayed(tab: &mut Tab, ms: u64, coded: &Coded, stripes: &[u8]) -> Vec<Output> {
+    let each = stripes
+        .iter()
+        .map(|it| Input::FromPeer((*it).into(), stripe(coded, ShardSet::one(*it))));
+    give(tab, ms, each)
+}
+
+#[test]
+fn parity_stands_in_for_a_stripe_and_the_tab_still_relays_that() {
+    let (mut tab, segment) = (in_trees(&[0, 1, 2, 3, K], 1), coded(1, 5, PAYLOAD));
+    let outputs = relayed(&mut tab, 0, &segment, &[1, 2, 3, K]);
+    assert_eq!(played(&outputs), [PAYLOAD]);
+    assert!(outputs.contains(&Output::ToPeer(
+        RECEIVER,
+        stripe(&segment, ShardSet::one(0))
+    )));
+}
+
+#[test]
+fn a_relay_brings_only_headers_that_the_source_has_signed_since_the_tab_came() {
+    for (key, number, plays, is_dropped) in [
+        (1, 5, true, false),
+        (2, 5, false, true),
+        (1, 4, false, false),
+    ] {
+        let outputs = relayed(
+            &mut in_trees(&[0, 1, 2, 3], 0),
+            0,
+            &coded(key, number, PAYLOAD),
+            &[0, 1, 2, 3],
+        );
+        assert_eq!(played(&outputs).len(), usize::from(plays), "{key} {number}");
+        assert_eq!(
+            outputs.contains(&to_node(ToNode::Close(0, Reason::Invalid))),
+            is_dropped
+        );
+    }
+}
+
+#[test]
+fn a_missing_stripe_is_requested_from_relays_at_once_and_from_the_node_last() {
+    let (mut tab, segment) = (in_trees(&[1, 2, 3], 0), coded(1, 5, PAYLOAD));
+    let (of_relay, of_node) = (
+        ToRelay::Want(5, ShardSet::one(0)).encode(),
+        to_node(ToNode::Want(5, ShardSet::one(0))),
+    );
+    let asked = |outputs: Vec<Output>| {
+        let relay = (1..4).find(|it| outputs.contains(&Output::ToPeer(*it, of_relay.clone())));
+        (relay, outputs.contains(&of_node))
+    };
+    assert_eq!(
+        asked(relayed(&mut tab, 0, &segment, &[1, 2, 3])),
+        (Some(3), false)
+    );
+    assert_eq!(asked(give(&mut tab, 300, [Input::Wake])), (Some(1), false));
+    assert_eq!(asked(give(&mut tab, 650, [Input::Wake])), (Some(2), true));
+    let answer = Input::FromPeer(2, stripe(&segment, ShardSet::one(0)));
+    assert_eq!(played(&give(&mut tab, 700, [answer])), [PAYLOAD]);
+}
+
+#[test]
+fn a_request_is_answered_once_it_can_be_and_only_from_spare_upload() {
+    let (mut tab, segment) = (in_trees(&[0, 1, 2, 3], 1), coded(1, 5, PAYLOAD));
+    let want = Input::FromPeer(RECEIVER, ToRelay::Want(5, ShardSet::one(K)).encode());
+    let answer = Output::ToPeer(RECEIVER, stripe(&segment, ShardSet::one(K)));
+    let answers = |outputs: Vec<Output>| outputs.iter().filter(|it| **it == answer).count();
+    assert_eq!(answers(give(&mut tab, 0, [want.clone()])), 0);
+    assert_eq!(answers(relayed(&mut tab, 0, &segment, &[0, 1, 2, 3])), 1);
+    // It gives one stream until it knows its uplink, and its receiver takes one of the four stripes.
+    assert_eq!(answers(give(&mut tab, 0, vec![want; 20])), 2);
+}
+
+#[test]
+fn a_relay_that_lacks_its_stripe_says_so_and_is_kept_longer() {
+    for (is_starved, dropped_at) in [(false, 8), (true, 45)] {
+        let mut tab = in_trees(&[0, 1, 2, 3], 1);
+        relayed(&mut tab, 0, &coded(1, 5, PAYLOAD), &[0, 1, 2, 3]);
+        let dropped = (6..100).find(|&number| {
+            let (segment, ms) = (coded(1, number, PAYLOAD), 500 * (number - 5));
+            let excuse = stripe(&segment, ShardSet::EMPTY);
+            relayed(&mut tab, ms, &segment, &[1, 2, 3]);
+            give(
+                &mut tab,
+                ms,
+                is_starved.then(|| Input::FromPeer(0, excuse.clone())),
+            );
+            let outputs = give(&mut tab, ms + 400, [Input::Wake]);
+            assert!(outputs.contains(&Output::ToPeer(RECEIVER, excuse)));
+            outputs.contains(&to_node(ToNode::Close(0, Reason::Late)))
+        });
+        assert_eq!(dropped, Some(dropped_at));
+    }
+}
+
+#[test]
+fn a_tab_gives_70_percent_of_what_most_receivers_measure_and_eight_streams_at_most() {
+    // Three stripes of 8 bytes in 10 ms are twenty times the stream's 120 bytes a second.
+    for (micros, lie, capacity) in [
+        (50_000, 1, 10),
+        (50_000, u32::MAX, 10),
+        (10_000, 10_000, 30),
+    ] {
+        let (mut tab, mut told) = (in_trees(&[0, 1, 2, 3], 3), None);
+        for number in 5..40 {
+            let ms = 250 * number;
+            let mut outputs = relayed(&mut tab, ms, &cut_at(1, number, PAYLOAD, ms), &[0, 1, 2, 3]);
+            let is_timing =
+                |id: &PairId| outputs.contains(&Output::ToPeer(*id, ToTab::Burst(number).encode()));
+            let timing = (RECEIVER..RECEIVER + 3).find(is_timing).unwrap();
+            let report = ToRelay::Dispersion(number, if timing == RECEIVER { lie } else { micros });
+            outputs.extend(give(
+                &mut tab,
+                ms,
+                [Input::FromPeer(timing, report.encode())],
+            ));
+            told = (0..64)
+                .find(|it| outputs.contains(&to_node(ToNode::Capacity(Some(*it)))))
+                .or(told);
+        }
+        assert_eq!(told, Some(capacity), "{micros} {lie}");
+    }
+}

@@ -1,0 +1,69 @@
+//! What is measured of an audience.
+
+use super::{Audience, Figures};
+use hamlet_overlay::base::time::Duration;
+
+/// A segment is on time if it is played this long after its cut at most. The second limit is that of large audiences.
+pub(super) const DEADLINE: Duration = Duration::from_millis(1500);
+pub(super) const LATE_DEADLINE: Duration = Duration::from_secs(3);
+/// How often queues and the node's upload are sampled: out of step with segments.
+pub(super) const SAMPLE_EVERY: Duration = Duration::from_millis(1010);
+
+#[derive(Default)]
+pub(super) struct Tally {
+    /// The segments that were cut while tabs watched or waited, and the latencies of those that they could show.
+    pub owed: u64,
+    pub latencies: Vec<Duration>,
+    /// The shards of such segments that the node has sent, and those that the tabs have played.
+    pub shards_from_node: u64,
+    pub shards_played: u64,
+    pub first_frames: Vec<Duration>,
+    pub queues: Vec<Duration>,
+    /// What the nodes had sent at each sample, and what had come through the office's line.
+    pub sent_bytes: Vec<u64>,
+    pub office_bytes: Vec<u64>,
+}
+
+impl Tally {
+    pub fn figures(mut self, audience: &Audience) -> Figures {
+        for all in [
+            &mut self.latencies,
+            &mut self.queues,
+            &mut self.first_frames,
+        ] {
+            all.sort_unstable();
+        }
+        let percentile_ms = |all: &[Duration], percent: usize| {
+            all.get(all.len() * percent / 100)
+                .map_or(0, |it| it.as_millis() as u64)
+        };
+        let within = |limit| {
+            self.latencies.partition_point(|it| *it <= limit) as f64 / self.owed.max(1) as f64
+        };
+        let stream_bytes = audience.bits_per_s as f64 / 8.0 * SAMPLE_EVERY.as_secs_f64();
+        let streams = |sums: &[u64], hosts: usize| -> Vec<f64> {
+            let each = sums
+                .windows(2)
+                .map(|two| (two[1] - two[0]) as f64 / stream_bytes / hosts as f64);
+            each.collect()
+        };
+        let mean = |all: &[f64]| all.iter().sum::<f64>() / all.len().max(1) as f64;
+        let uploads = streams(&self.sent_bytes, audience.nodes.max(1));
+        Figures {
+            seed: audience.seed,
+            from_peers_ratio: (1.0
+                - self.shards_from_node as f64 / self.shards_played.max(1) as f64)
+                .max(0.0),
+            on_time_ratio: within(DEADLINE),
+            within_3_s_ratio: within(LATE_DEADLINE),
+            latency_p50_ms: percentile_ms(&self.latencies, 50),
+            latency_p99_ms: percentile_ms(&self.latencies, 99),
+            first_frame_p95_ms: percentile_ms(&self.first_frames, 95),
+            node_upload_streams: mean(&uploads),
+            node_peak_streams: uploads.iter().copied().fold(0.0, f64::max),
+            uplink_queue_p99_ms: percentile_ms(&self.queues, 99),
+            office_download_streams: (audience.office > 0)
+                .then(|| mean(&streams(&self.office_bytes, 1))),
+        }
+    }
+}
