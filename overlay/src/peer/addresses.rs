@@ -141,6 +141,8 @@ impl Peer {
 
     fn tell_addresses(&mut self, to: &[PeerId], records: Vec<AddressRecord>) {
         let body: Bytes = wire::encode(&records).into();
-        self.context.tell(to, &Message::Addresses, body);
+        let mut to = to.to_vec();
+        to.retain(|peer| !self.is_uninvited(*peer));
+        self.context.tell(&to, &Message::Addresses, body);
     }
 }

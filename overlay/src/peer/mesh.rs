@@ -182,7 +182,11 @@ impl Peer {
                 allowance,
             },
         );
+        let was_uninvited = self.is_uninvited(from);
         self.context.links.admit(link, watches);
+        if was_uninvited {
+            self.introduce(from);
+        }
         self.streams.review_soon(&mut self.context);
         Ok(())
     }

@@ -175,7 +175,9 @@ impl Peer {
 
     /// The connected peers that understand messages of this version.
     pub fn understanding(&self, version: Version) -> Vec<PeerId> {
-        self.context.links.understanding(version)
+        let mut peers = self.context.links.understanding(version);
+        peers.retain(|peer| !self.is_uninvited(*peer));
+        peers
     }
 
     /// The amount of data that it holds now.

@@ -152,6 +152,11 @@ impl Peer {
                 Ok(())
             }
             Message::Prove(names) => self.on_prove(from, &names),
+            Message::EpochRequest { .. } | Message::Learning | Message::Channel(_)
+                if self.is_uninvited(from) =>
+            {
+                Err(Refusal::NotOwed)
+            }
             Message::Learning => {
                 self.context.output(Output::Learning(from, body));
                 Ok(())

@@ -7,7 +7,7 @@ use crate::{
     network::{
         admission::{Admission, Credential},
         genesis::{Founder, Genesis, Parameters, Publisher},
-        lineage::RULES,
+        lineage::{RULES, Rules, TERMS},
         location::LocationClaim,
     },
 };
@@ -25,6 +25,15 @@ fn founder(authority: &SimulatedAuthority) -> Peer {
 
 /// The founder of this number.
 fn founder_of(authority: &SimulatedAuthority, number: u8) -> Peer {
+    founder_under(authority, number, Admission::Open, 0)
+}
+
+fn founder_under(
+    authority: &SimulatedAuthority,
+    number: u8,
+    admission: Admission,
+    rules: Rules,
+) -> Peer {
     let genesis = Genesis {
         name: "open".to_owned(),
         parameters: Parameters::for_peers(8),
@@ -39,9 +48,9 @@ fn founder_of(authority: &SimulatedAuthority, number: u8) -> Peer {
             stream: id(0),
             max_bits_per_s: 1_000_000,
         }],
-        admission: Admission::Open,
+        admission,
         follows: Vec::new(),
-        rules: 0,
+        rules,
     };
     let network = genesis.found().unwrap();
     let setup = Setup {
@@ -114,6 +123,34 @@ fn said(peer: &mut Peer) -> (Told, Learned) {
         }
     }
     (told, learned)
+}
+
+#[test]
+fn a_visitor_without_an_invitation_learns_no_address_and_is_kept_from_applications() {
+    let authority = SimulatedAuthority::new([3; 32]);
+    let invited = Admission::Invitation { by: vec![id(0)] };
+    for (admission, is_served) in [(Admission::Open, true), (invited, false)] {
+        let (mut peer, now) = (founder_under(&authority, 1, admission, TERMS), Time::ZERO);
+        let addresses = vec!["/ip4/203.0.113.7/udp/4711/quic-v1".to_owned()];
+        peer.handle(
+            now,
+            Input::Addresses {
+                unix_ms: 5,
+                addresses,
+            },
+        );
+        peer.handle(now, Input::Visitor(id(9)));
+        peer.handle(now, Input::Connected(id(9), VERSION));
+        let is_told = said(&mut peer).0.iter().any(|(to, _)| to.contains(&id(9)));
+        let is_listed = peer.understanding(VERSION).contains(&id(9));
+        assert_eq!([is_told, is_listed], [is_served; 2]);
+        for message in [Message::EpochRequest { epoch: 0 }, Message::Learning] {
+            let frame = message.frame();
+            peer.handle(now, Input::Frame { from: id(9), frame });
+        }
+        let refused = peer.report().refused.get(&Refusal::NotOwed).copied();
+        assert_eq!(refused, (!is_served).then_some(2));
+    }
 }
 
 #[test]

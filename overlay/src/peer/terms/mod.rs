@@ -25,6 +25,7 @@ use crate::{
     cluster::Start,
     io::{Event, Output},
     network::{
+        admission::Admission,
         genesis::Network,
         roster::{Mutant, Term},
     },
@@ -86,6 +87,15 @@ impl Peer {
         let has_shown = |link| context.is_admitted(link);
         (network.lists(peer) || context.links.find(peer).is_some_and(has_shown))
             && !network.excludes(peer)
+    }
+
+    /// Whether a linked peer has yet to show its invitation. Until then it learns no addresses, and applications do not hear of it.
+    /// Only in a network with an owner do all versions show theirs.
+    pub(super) fn is_uninvited(&self, peer: PeerId) -> bool {
+        let network = &self.context.view.founding;
+        matches!(network.admitted().policy, Admission::Invitation { .. })
+            && network.owner().is_some()
+            && !self.is_admitted(peer)
     }
 
     /// Takes part in roll calls from now on, if the network has an owner.
