@@ -15,7 +15,7 @@ Summary: The programs hamlet and hamlet-lab: peer-to-peer live video that tolera
 License-Expression: MIT OR Apache-2.0
 """
 # For a double click. The window stays open, so that an error can be read.
-GO_LIVE = b'@"%~dp0hamlet.exe" live %*\r\n@pause\r\n'
+GO_LIVE = b'@"%~dp0hamlet.exe" live --open %*\r\n@pause\r\n'
 
 
 def copy(files: list[Path], folder: Path) -> None:

@@ -6,6 +6,7 @@
 //! | [`http`] | the HTTP server: page, players, commands and Durable Streams |
 //! | `tabs` | the browser tabs that verify and relay: their planners, and STUN |
 //! | `channel`, `audience`, `edges` | the channel of `hamlet live`, the count of its viewers, and the other nodes that serve them |
+//! | `recordings` | the stored shows of its streams, and their recorders |
 //! | `uplink`, `pacer` | one budget for all that the node sends, and the pace of downloads within it |
 //! | [`kafka`] | the Kafka gateway |
 //! | [`client`] | the HTTP client with which commands reach a running node |
@@ -18,6 +19,7 @@ pub mod http;
 pub mod kafka;
 mod pacer;
 pub mod peer_numbers;
+pub(crate) mod recordings;
 pub mod service;
 pub(crate) mod tabs;
 mod uplink;

@@ -1,20 +1,18 @@
 //! A running peer with its publisher, its players and its figures.
 
 use crate::{
-    api::{channel::Channel, peer_numbers::PeerNumbers, tabs::Tabs},
+    api::{channel::Channel, peer_numbers::PeerNumbers, recordings::Recordings, tabs::Tabs},
     chat::Chats,
     config::uri::{self, StreamUri, WrongStream},
-    diagnosis::{Diagnoses, Diagnosis, Raised, Reason},
+    diagnosis::Diagnoses,
     driver::{PeerHandle, tally::Tally},
     error::{Failure, Kind},
     learning::Learning,
     media::{
-        archive::{Archive, Retention},
+        archive::Archive,
         ingest::Publisher,
         playback::{Playback, UNWATCHED},
     },
-    storage::data::Folder,
-    tasks::{blocking, vital},
     tickets::Tickets,
     topics::Topics,
 };
@@ -25,14 +23,12 @@ use hamlet_overlay::network::{
 use hamlet_tabs::stream::Stream;
 use prometheus_client::registry::Registry;
 use std::{
-    collections::BTreeMap,
     net::SocketAddr,
     sync::{Arc, OnceLock},
     time::Duration,
 };
 use tokio::{
-    sync::{Mutex, Notify, watch},
-    task::JoinSet,
+    sync::{Notify, watch},
     time::timeout,
 };
 use tracing::warn;
@@ -54,9 +50,7 @@ pub struct Service {
     tabs: Arc<Tabs>,
     chats: Chats,
     channel: OnceLock<Arc<Channel>>,
-    /// For one that cannot be opened, the diagnosis.
-    archives: OnceLock<BTreeMap<StreamNumber, Result<Arc<Archive>, Raised>>>,
-    recorders: Mutex<JoinSet<()>>,
+    recordings: OnceLock<Recordings>,
     diagnoses: Diagnoses,
     topics: Topics,
     /// Why the numbers of its segments cannot be stored, if they cannot.
@@ -82,14 +76,13 @@ impl Service {
                 .as_ref()
                 .map(|it| it.diagnoses().clone())
                 .unwrap_or_default(),
-            recorders: Mutex::default(),
             publisher,
             learning: None,
             tickets: None,
             tabs: Arc::new(Tabs::new(None)),
             chats: Chats::default(),
             channel: OnceLock::new(),
-            archives: OnceLock::new(),
+            recordings: OnceLock::new(),
             topics: Topics::without("a demonstration has no topics"),
             store: None,
             ended: Notify::new(),
@@ -152,46 +145,18 @@ impl Service {
             .ok_or_else(|| Failure::new(Kind::Refused, text))
     }
 
-    /// Opens the stored shows of each of the network's present streams, and records within these limits if there are any. Without
-    /// its archive a stream is live all the same.
-    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-    pub(crate) async fn keep(&self, folder: &Folder, retention: &Retention) -> Result<(), Failure> {
-        let (network, mut archives) = (self.handle.network(), BTreeMap::new());
-        for stream in uri::certified(&network) {
-            let (path, limits) = (folder.video(network.id(), stream), retention.clone());
-            let open =
-                move || (limits.is_set() || path.exists()).then(|| Archive::open(path, limits));
-            let Some(opened) = blocking(open).await else {
-                continue;
-            };
-            let opened = opened.map(Arc::new).map_err(|error| {
-                let says = format!("shows are neither recorded nor replayed: {error}");
-                self.diagnoses.raise(Diagnosis::new(
-                    Reason::NotRecording,
-                    says,
-                    "mend that, and start again",
-                ))
-            });
-            if let Some(archive) = opened.clone().ok().filter(|it| it.is_recording()) {
-                let recorder = archive.record(
-                    self.playback.record(stream).await?,
-                    self.handle.clone(),
-                    self.diagnoses.clone(),
-                );
-                self.recorders
-                    .lock()
-                    .await
-                    .spawn(vital("recording", recorder));
-            }
-            archives.insert(stream, opened);
-        }
-        self.archives.get_or_init(|| archives);
-        Ok(())
+    /// Lets the node store shows, unless it does.
+    pub(crate) fn open_recordings(&self, recordings: Recordings) -> &Recordings {
+        self.recordings.get_or_init(|| recordings)
+    }
+
+    pub(crate) fn recordings(&self) -> Option<&Recordings> {
+        self.recordings.get()
     }
 
     /// The stored shows of a stream.
-    pub(crate) fn archive(&self, stream: StreamNumber) -> Option<&Arc<Archive>> {
-        self.archives.get()?.get(&stream)?.as_ref().ok()
+    pub(crate) fn archive(&self, stream: StreamNumber) -> Option<Arc<Archive>> {
+        self.recordings()?.archive(stream)
     }
 
     pub(crate) fn diagnoses(&self) -> &Diagnoses {
@@ -309,8 +274,9 @@ impl Service {
             if let Some(channel) = self.channel() {
                 channel.clone().save_changes().await;
             }
-            let mut recorders = self.recorders.lock().await;
-            while recorders.join_next().await.is_some() {}
+            if let Some(recordings) = self.recordings() {
+                recordings.finished().await;
+            }
         };
         if timeout(STORE_TIMEOUT, stored).await.is_err() {
             warn!("the disk does not respond, so the end of the show is not stored");

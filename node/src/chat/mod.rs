@@ -11,7 +11,7 @@ mod history;
 mod readers;
 mod room;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub(crate) use {
     history::{Cursor, History, Update},

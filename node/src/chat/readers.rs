@@ -52,6 +52,14 @@ impl Readers {
         self.table().count()
     }
 
+    /// How many read from a public address.
+    pub fn at(&self, address: IpAddr) -> usize {
+        self.table()
+            .by_address
+            .get(&Some(address))
+            .map_or(0, BTreeSet::len)
+    }
+
     fn table(&self) -> MutexGuard<'_, Table> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -14,7 +14,11 @@ use hamlet_overlay::base::{bucket::Bucket, hash::Domain, identity::Ed25519Signer
 use hamlet_tabs::{chat::sign, stream::Stream};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{collections::BTreeMap, net::IpAddr, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    path::PathBuf,
+};
 use tokio::sync::watch;
 
 /// In characters.
@@ -45,7 +49,7 @@ pub(crate) struct Post {
     pub text: String,
 }
 
-/// What the streamer does. All but the first two name a message.
+/// What the streamer or a moderator does. All but the first two name a message.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Moderation {
@@ -54,8 +58,10 @@ pub(crate) enum Moderation {
     Delete(u64),
     /// For ten minutes.
     Mute(u64),
-    /// It also deletes the author's messages.
+    /// It also deletes the messages from the author's browser.
     Ban(u64),
+    /// Lifts the mute or the ban from the others at the author's address.
+    Spare(u64),
     /// Ends the mute or the ban.
     Unban(u64),
 }
@@ -95,6 +101,20 @@ impl Author {
     fn is(&self, other: &Author) -> bool {
         self.keys.iter().any(|it| other.keys.contains(it))
     }
+
+    fn token(&self) -> Option<Key> {
+        self.keys
+            .iter()
+            .copied()
+            .find(|it| matches!(it, Key::Token(_)))
+    }
+
+    fn address(&self) -> Option<IpAddr> {
+        self.keys.iter().find_map(|key| match key {
+            Key::Address(address) => Some(*address),
+            Key::Token(_) => None,
+        })
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -122,6 +142,7 @@ struct Stored {
 /// Its methods take the time in milliseconds since 1970, by a clock that never goes back.
 pub(crate) struct Room {
     path: PathBuf,
+    site: String,
     stored: Stored,
     source: (Stream, Ed25519Signer),
     history: watch::Sender<History>,
@@ -150,7 +171,7 @@ fn skeleton(name: &str) -> String {
 }
 
 impl Room {
-    /// Opens the chat of the channel at this site; without bans, if its file is damaged.
+    /// The chat of the channel at this site, still closed; without bans, if its file is damaged.
     #[expect(clippy::disallowed_methods, reason = "only at the start")]
     pub fn open(
         path: PathBuf,
@@ -169,13 +190,8 @@ impl Room {
                 *address = Visitor::at(*address).0;
             }
         }
-        history.send_modify(|it| {
-            it.rules = Some(Rules {
-                site,
-                slow_s: stored.slow_s,
-            })
-        });
         Room {
+            site,
             path,
             stored,
             source,
@@ -188,6 +204,22 @@ impl Room {
             slow_until: 0,
             _damaged: damaged,
         }
+    }
+
+    /// Opens the chat to viewers, or closes it and forgets its messages.
+    pub fn set_open(&mut self, is_open: bool) {
+        let rules = is_open.then(|| Rules {
+            site: self.site.clone(),
+            slow_s: self.stored.slow_s,
+        });
+        if is_open != self.is_open() {
+            let messages = BTreeMap::new();
+            self.history.send_replace(History { rules, messages });
+        }
+    }
+
+    pub fn is_open(&self) -> bool {
+        self.history.borrow().is_open()
     }
 
     /// Takes a viewer's message in the channel of the streamer with this name.
@@ -334,9 +366,18 @@ impl Room {
             Moderation::Mute(id) => drop(self.ban(now, id, Some(now + MUTE_MS))?),
             Moderation::Ban(id) => {
                 let banned = self.ban(now, id, None)?;
-                let stays = |id: &u64| self.authors.get(id).is_none_or(|it| !it.is(&banned));
+                let stays = |id: &u64| {
+                    self.authors
+                        .get(id)
+                        .is_none_or(|it| it.token() != banned.token())
+                };
                 self.history
                     .send_modify(|it| it.messages.retain(|id, _| stays(id)));
+            }
+            Moderation::Spare(id) => {
+                if let Some(ban) = self.stored.bans.get_mut(&id) {
+                    ban.author.keys = Vec::from_iter(ban.author.token());
+                }
             }
             Moderation::Unban(id) => drop(self.stored.bans.remove(&id)),
         }
@@ -373,7 +414,11 @@ impl Room {
             Failure::new(Kind::Input, "This message is too old; choose a newer one.")
         })?;
         let bans = &mut self.stored.bans;
-        bans.retain(|_, it| it.holds(now) && it.author.keys != author.keys);
+        bans.retain(|_, it| {
+            it.holds(now)
+                && it.author.keys != author.keys
+                && it.author.keys != Vec::from_iter(author.token())
+        });
         if bans.len() >= MAX_BANS {
             return Err(Failure::new(
                 Kind::Input,
@@ -390,9 +435,42 @@ impl Room {
         Ok(author.clone())
     }
 
-    /// What the streamer sees of those who are muted or banned.
-    pub fn bans(&self, now: u64) -> Value {
+    /// How many others share an author's address: those who have written lately, or else those who read.
+    fn others(&self, author: &Author, readers: impl Fn(IpAddr) -> usize) -> usize {
+        author.address().map_or(0, |address| {
+            let there = self
+                .authors
+                .values()
+                .filter(|it| it.address() == Some(address));
+            let mut tokens: BTreeSet<_> = there.map(Author::token).collect();
+            tokens.remove(&author.token());
+            tokens.len().max(readers(address).saturating_sub(1))
+        })
+    }
+
+    /// For each of these messages, how many others a ban of its author would hit, if any.
+    pub fn neighbours(
+        &self,
+        messages: impl Iterator<Item = u64>,
+        readers: impl Fn(IpAddr) -> usize,
+    ) -> BTreeMap<u64, usize> {
+        let counts =
+            messages.filter_map(|id| Some((id, self.others(self.authors.get(&id)?, &readers))));
+        counts.filter(|(_, others)| *others > 0).collect()
+    }
+
+    /// What moderators see of those who are muted or banned.
+    pub fn bans(&self, now: u64, readers: impl Fn(IpAddr) -> usize) -> Value {
+        let describe = |(id, ban): (&u64, &Ban)| {
+            serde_json::json!({
+                "id": id,
+                "name": ban.author.name,
+                "until_unix_ms": ban.until_unix_ms,
+                "holds_for_address": ban.author.address().is_some(),
+                "others": self.others(&ban.author, &readers),
+            })
+        };
         let bans = self.stored.bans.iter().filter(|(_, it)| it.holds(now));
-        bans.map(|(id, it)| serde_json::json!({ "id": id, "name": it.author.name, "until_unix_ms": it.until_unix_ms })).collect()
+        bans.map(describe).collect()
     }
 }

@@ -5,24 +5,19 @@ use hamlet_overlay::base::{
 };
 use hamlet_tabs::stream::Stream;
 use proptest::prelude::*;
-use tempfile::{TempDir, tempdir};
+use std::path::Path;
+use tempfile::tempdir;
 
-fn open(folder: &TempDir) -> (Room, watch::Sender<History>) {
+pub(crate) fn open(folder: &Path) -> (Room, watch::Sender<History>) {
     let (signer, history) = (
         Ed25519Signer::from_secret(&[1; 32]),
         watch::Sender::default(),
     );
     let source = (Stream::new(Hash([2; 32]), signer.id(), 16, 40), signer);
-    (
-        Room::open(
-            folder.path().join("chat.json"),
-            String::new(),
-            source,
-            history.clone(),
-            &Default::default(),
-        ),
-        history,
-    )
+    let (path, diagnoses) = (folder.join("chat.json"), Default::default());
+    let mut room = Room::open(path, String::new(), source, history.clone(), &diagnoses);
+    room.set_open(true);
+    (room, history)
 }
 
 /// Posts at this time, with this token and from this host.
@@ -45,7 +40,7 @@ fn names_and_texts_are_visible_lines_and_none_is_the_streamers() {
         ("[night\u{200b}OWL]", "a", Err(Refusal::Reserved)),
         ("Ann", &"ü".repeat(301), Err(Refusal::Text)),
     ] {
-        let (mut room, history) = open(&folder);
+        let (mut room, history) = open(folder.path());
         let post = Post {
             token: String::new(),
             name: name.into(),
@@ -70,7 +65,7 @@ fn a_flood_of_a_minute_is_limited_by_token_by_address_and_in_total() {
         (0, 6000, 200, 944),
     ] {
         let folder = tempdir().unwrap();
-        let (mut room, history) = open(&folder);
+        let (mut room, history) = open(folder.path());
         room.moderate(0, "", Moderation::SlowS(slow_s)).unwrap();
         let taken = (0..6000)
             .filter(|it| post(&mut room, 10 * it, it % tokens, (it % hosts) as u8).is_ok());
@@ -82,7 +77,7 @@ fn a_flood_of_a_minute_is_limited_by_token_by_address_and_in_total() {
 #[test]
 fn a_mute_ends_and_a_ban_outlasts_a_restart_a_new_token_or_a_new_address() {
     let folder = tempdir().unwrap();
-    let (mut room, history) = open(&folder);
+    let (mut room, history) = open(folder.path());
     for (ms, author) in [(1, 1), (2, 2), (2000, 1)] {
         post(&mut room, ms, author.into(), author).unwrap();
     }
@@ -90,12 +85,33 @@ fn a_mute_ends_and_a_ban_outlasts_a_restart_a_new_token_or_a_new_address() {
     room.moderate(3000, "", Moderation::Mute(2)).unwrap();
     assert_eq!(history.borrow().cursor(), [2].into());
     room.saver()().unwrap();
-    let (mut room, _) = open(&folder);
+    let (mut room, _) = open(folder.path());
     assert_eq!(post(&mut room, 4000, 2, 2), Err(Refusal::Muted(10)));
     let later = [(2, 2), (1, 9), (9, 1)].map(|(token, host)| post(&mut room, 603_000, token, host));
     assert_eq!(later, [Ok(()), Err(Refusal::Banned), Err(Refusal::Banned)]);
     room.moderate(603_000, "", Moderation::Unban(1)).unwrap();
     assert_eq!(post(&mut room, 603_000, 1, 1), Ok(()));
+}
+
+#[test]
+fn a_ban_removes_only_its_authors_messages_and_can_spare_the_others_at_the_address() {
+    let folder = tempdir().unwrap();
+    let (mut room, history) = open(folder.path());
+    for (ms, token, host) in [(1, 1, 1), (2, 2, 1), (3, 3, 2), (1500, 2, 1)] {
+        post(&mut room, ms, token, host).unwrap();
+    }
+    let others = |readers| Vec::from_iter(room.neighbours([2, 3].into_iter(), |_| readers));
+    assert_eq!(
+        [others(1), others(30)],
+        [vec![(2, 1)], vec![(2, 29), (3, 29)]]
+    );
+    room.moderate(2000, "", Moderation::Ban(2)).unwrap();
+    assert_eq!(history.borrow().cursor(), [1, 3].into());
+    assert_eq!(room.bans(2000, |_| 0)[0]["others"], 1);
+    assert_eq!(post(&mut room, 3000, 1, 1), Err(Refusal::Banned));
+    room.moderate(3000, "", Moderation::Spare(2)).unwrap();
+    let later = [1, 2].map(|token| post(&mut room, 4000, token, 1));
+    assert_eq!(later, [Ok(()), Err(Refusal::Banned)]);
 }
 
 #[test]
@@ -113,18 +129,18 @@ fn an_address_uses_free_places_of_readers_and_yields_them_first() {
             None,
         ]
         .map(fill);
-        assert_eq!(all.each_ref().map(Vec::len), [200, 50, 104]);
+        assert_eq!(all.each_ref().map(Vec::len), [200, 50, 103]);
         let kept = all
             .each_ref()
             .map(|all| all.iter().filter(|it| it.has_place()).count());
-        assert_eq!(kept, [50, 50, 104]);
+        assert_eq!(kept, [51, 50, 103]);
     }
 }
 
 #[test]
 fn beyond_the_budget_slow_mode_starts_says_so_and_ends() {
     let folder = tempdir().unwrap();
-    let (mut room, history) = open(&folder);
+    let (mut room, history) = open(folder.path());
     let slow_s = || history.borrow().rules.as_ref().unwrap().slow_s;
     room.limit(0, Some(200));
     assert_eq!((post(&mut room, 0, 0, 0), slow_s()), (Ok(()), 0));
@@ -147,7 +163,7 @@ fn a_released_ban_of_an_ipv6_subnet_holds_for_its_home() {
     };
     let from = crate::tickets::Visitor::at("2001:db8:0:9::1".parse().unwrap());
     assert_eq!(
-        open(&folder).0.post(1, "", &post, Some(from.0)),
+        open(folder.path()).0.post(1, "", &post, Some(from.0)),
         Err(Refusal::Banned)
     );
 }
@@ -156,7 +172,7 @@ proptest! {
     #[test]
     fn a_copy_catches_up_whatever_updates_are_lost(steps in prop::collection::vec((0..300_u64, any::<bool>()), 0..300)) {
         let folder = tempdir().unwrap();
-        let ((mut room, history), mut copy, mut cursor) = (open(&folder), History::default(), Cursor::new());
+        let ((mut room, history), mut copy, mut cursor) = (open(folder.path()), History::default(), Cursor::new());
         for (second, (deleted, arrives)) in (1..).zip(steps) {
             post(&mut room, 1000 * second, 0, 0).unwrap();
             room.moderate(0, "", Moderation::Delete(1000 * deleted)).unwrap();

@@ -41,6 +41,8 @@ pub struct NewNetwork {
     pub(crate) port: u16,
     pub(crate) http_port: u16,
     pub(crate) max_rate: Rate,
+    /// Whether its folder is marked as that of a private channel.
+    pub(crate) is_private: bool,
 }
 
 impl NewNetwork {
@@ -49,6 +51,7 @@ impl NewNetwork {
             name: None,
             admit,
             rules: None,
+            is_private: false,
             host: Ipv4Addr::LOCALHOST.into(),
             port: 0,
             http_port: DEFAULT_HTTP.port(),
@@ -141,7 +144,11 @@ impl NewNetwork {
             };
         }
         let network = genesis.found().map_err(wrong)?;
-        peer.write(folder, 0, &genesis::to_text(&network))?;
+        peer.write(
+            folder,
+            0,
+            &genesis::to_marked_text(&network, self.is_private),
+        )?;
         Ok((peer, network))
     }
 }

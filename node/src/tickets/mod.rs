@@ -147,6 +147,30 @@ pub struct Wanted {
     pub with: Option<Vec<PeerId>>,
 }
 
+impl Wanted {
+    /// For as many viewers as there are seats at this node and those that offer theirs.
+    pub(crate) fn for_all(stream: StreamNumber, lasts: Duration) -> Wanted {
+        Wanted {
+            stream,
+            viewers: None,
+            lasts,
+            site: None,
+            with: None,
+        }
+    }
+}
+
+/// The tabs of tickets whose ids agree in the upper half relay to each other.
+pub(crate) fn audience_of(ticket_id: u64) -> u64 {
+    ticket_id >> 32
+}
+
+/// A random id for a ticket of this audience.
+pub(crate) fn id_in_audience(audience: u64) -> Result<u64, Failure> {
+    let lower = getrandom::u32().map_err(|error| Failure::new(Kind::Failed, error))?;
+    Ok(audience << 32 | u64::from(lower))
+}
+
 /// Why somebody may not watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
@@ -267,7 +291,7 @@ impl Tickets {
         self.write_as(id, wanted, relays)
     }
 
-    /// The same with this id. Tickets with one id share their viewer limit, and their tabs relay to each other.
+    /// The same with this id. Tickets with one id share their viewer limit, and are revoked together.
     pub(crate) fn write_as(
         &self,
         id: u64,
@@ -300,6 +324,36 @@ impl Tickets {
             hosts,
         };
         Ok(Ticket::sign(self.setup.network, &self.setup.signer, terms))
+    }
+
+    /// A ticket with the id and the expiry of another, for the nodes that serve the channel now.
+    pub(crate) fn renew(&self, ticket: &Ticket, relays: bool) -> Result<Ticket, Failure> {
+        let wanted = Wanted {
+            with: Some(self.serving()),
+            ..Wanted::for_all(ticket.terms.stream, LONGEST)
+        };
+        Ok(self.with_hosts(ticket, self.hosts(&wanted, relays)?))
+    }
+
+    /// The same for all nodes that the streamer has chosen. Revoking it tells each of them, also one that is away.
+    pub(crate) fn with_chosen_nodes(&self, ticket: &Ticket) -> Ticket {
+        let chosen = self
+            .chosen()
+            .into_iter()
+            .filter(|(node, _)| ticket.host(*node).is_none());
+        let chosen = chosen.map(|(node, site)| {
+            Host::new(node, 0, site.map_or(node.to_string(), |it| it.to_string()))
+        });
+        let hosts = ticket.terms.hosts.iter().cloned().chain(chosen);
+        self.with_hosts(ticket, hosts.take(Ticket::HOSTS_MAX).collect())
+    }
+
+    fn with_hosts(&self, ticket: &Ticket, hosts: Vec<Host>) -> Ticket {
+        let terms = Terms {
+            hosts,
+            ..ticket.terms
+        };
+        Ticket::sign(self.setup.network, &self.setup.signer, terms)
     }
 
     /// This node and those that may stand beside it in a ticket, with all their seats.
@@ -679,7 +733,7 @@ fn seats_of_address(seats: u16, room: Room) -> usize {
         .into()
 }
 
-fn unix_s() -> u32 {
+pub(crate) fn unix_s() -> u32 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |since| since.as_secs() as u32)
 }

@@ -1,9 +1,12 @@
-// The streamer's page. Its key stands behind the # of its address.
+// The admin page. The key behind the # of its address is the streamer's, or that of the moderators.
 
-import { byId, field, onSubmit, report, request, write } from "../channel/dom.js";
+import { byId, field, report, request, write } from "../channel/dom.js";
 import { showAudience, showDiagnoses, showHealth } from "./health.js";
-import { showChat, showRecordings } from "./lists.js";
+import { mountChat, showChat } from "./moderation.js";
 import { mountProfile, showProfile } from "./profile.js";
+import { showRecordings } from "./recordings.js";
+import { mountSetup, showSetup } from "./setup.js";
+import { mountSharing, showSharing } from "./sharing.js";
 
 const ASK_EVERY_MS = 1500;
 
@@ -16,22 +19,42 @@ const ASK_EVERY_MS = 1500;
  * @property {Record<string, string | null>} advice
  * @property {{ reason: string, says: string, remedy: string }[]} diagnoses
  * @property {boolean} recording
- * @property {import("../chat/connection.js").Update} history
- * @property {{ id: number, name: string, until_unix_ms: number | null }[]} bans
+ * @property {number | null} free_bytes
+ * @property {boolean} reached_from_outside
+ * @property {string} outside
+ * @property {import("./sharing.js").Link[] | null} links Null unless the channel is private.
+ * @property {string | null} moderator_key
  *
- * @typedef {import("../channel/channel.js").About & Private} Overview The content of `admin.json`.
- * @typedef {(wanted: object | Blob) => Promise<string>} Change A blob is the picture. It resolves to no text.
+ * @typedef {import("../channel/channel.js").About & import("./moderation.js").Chat & Private} Overview The content of `admin.json`.
+ * @typedef {Partial<Record<"address" | "encoder_server" | "encoder_key" | "studio", string> & { unconfirmed: string[] }>} Answer
+ * @typedef {(wanted: object | Blob, onDone?: () => void) => Promise<Answer>} Change A blob is the picture.
  */
 
 const headers = { "x-hamlet-key": location.hash.slice(1).replace(/[.,!)]+$/, "") };
 let asked = 0;
 
 /** @type {Change} */
-async function change(wanted) {
-  if (wanted instanceof Blob) await request("picture", { method: "PUT", headers, body: wanted });
-  else await request("admin.json", { method: "POST", headers, body: JSON.stringify(wanted) });
+async function change(wanted, onDone) {
+  const answer = await (wanted instanceof Blob
+    ? request("picture", { method: "PUT", headers, body: wanted })
+    : request("admin.json", { method: "POST", headers, body: JSON.stringify(wanted) }));
+  onDone?.();
   await refresh(true);
-  return "";
+  return answer.status === 204 ? {} : answer.json();
+}
+
+/** @param {Overview} overview */
+function showAll(overview) {
+  const state = overview.live ? "Live" : overview.phase === "interrupted" ? "Interrupted" : "Offline";
+  write(byId("state"), overview.diagnoses.length ? `${state}, needs attention` : state);
+  byId("state").classList.toggle("live", overview.live);
+  showDiagnoses(overview);
+  showHealth(overview);
+  showSetup(overview);
+  showAudience(overview);
+  showSharing(overview, change);
+  showRecordings(overview, change);
+  showProfile(overview, headers);
 }
 
 /** @param {boolean} hasActed */
@@ -40,30 +63,28 @@ function refresh(hasActed) {
   return report(byId("trouble"), async () => {
     /** @type {Overview} */
     const overview = await (await request("admin.json", { headers })).json();
-    if (number !== asked && !hasActed) return "";
+    if (number !== asked && !hasActed) return;
+    const isStreamer = overview.role === "streamer";
+    document.body.classList.toggle("moderator", !isStreamer);
+    write(byId("heading"), isStreamer ? `Your ${overview.links ? "private " : ""}channel` : "Moderation");
     byId("all").hidden = false;
-    const state = overview.live ? "Live" : overview.phase === "interrupted" ? "Interrupted" : "Offline";
-    write(byId("state"), overview.diagnoses.length ? `${state}, needs attention` : state);
-    byId("state").classList.toggle("live", overview.live);
-    showDiagnoses(overview);
-    showHealth(overview);
-    showAudience(overview);
-    showRecordings(overview, change);
     showChat(overview, change, hasActed);
-    showProfile(overview);
-    return "";
+    if (isStreamer) showAll(overview);
   });
 }
 
 addEventListener("hashchange", () => location.reload());
-mountProfile(change);
-onSubmit("say-form", async () => {
-  await change({ chat: { say: field("say").value } });
-  field("say").value = "";
-  return "";
-});
-byId("slow").onchange = () =>
-  report(byId("chat-says"), () => change({ chat: { slow_s: Number(field("slow").value) } }));
+for (const mount of [mountSetup, mountSharing, mountProfile, mountChat]) mount(change);
+for (const [id, name, says] of [
+  ["chat-on", "chat", "chat-says"],
+  ["recording", "recording", "stored-says"],
+]) {
+  const switched = async () => void (await change({ switch: { name, on: field(id).checked } }));
+  byId(id).onchange = () => report(byId(says), switched);
+}
+for (const address of document.querySelectorAll("input")) {
+  if (address.readOnly) address.onfocus = () => address.select();
+}
 setTimeout(async function poll() {
   if (!document.hidden) await refresh(false);
   setTimeout(poll, ASK_EVERY_MS);

@@ -1,6 +1,6 @@
-// The forms for title, profile and picture, and the addresses to share.
+// The forms for title, profile and picture.
 
-import { byId, field, make, onSubmit, report } from "../channel/dom.js";
+import { byId, field, make, onSubmit, report, request } from "../channel/dom.js";
 
 const LONGEST_SIDE = 1280;
 /** Messengers show no preview of a larger picture. */
@@ -40,25 +40,24 @@ export function mountProfile(change) {
     if (file) await report(byId("picture-says"), () => shrink(file).then(save));
     field("file").value = "";
   };
-  byId("no-picture").onclick = () => report(byId("picture-says"), () => change(new Blob()));
-  for (const address of ["link", "embed", "overlay"].map(field)) address.onfocus = () => address.select();
+  byId("no-picture").onclick = () => report(byId("picture-says"), async () => void (await change(new Blob())));
 }
 
 /** @param {number} unixMs */
 const localTime = (unixMs) =>
   new Date(unixMs - new Date(unixMs).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 
-/** @param {import("./admin.js").Overview} overview */
-export function showProfile({ title, profile: { name, description, links, next_show_unix_ms }, picture, site }) {
+/**
+ * @param {import("./admin.js").Overview} overview
+ * @param {HeadersInit} headers With the key, without which a private channel shows no picture.
+ */
+export function showProfile({ title, profile: { name, description, links, next_show_unix_ms }, picture }, headers) {
   const values = {
     title,
     name,
     description,
     addresses: links.join("\n"),
     planned: next_show_unix_ms ? localTime(next_show_unix_ms) : "",
-    link: `${site}/`,
-    embed: `<iframe src="${site}/embed" width="640" height="400" title="Live video" allow="autoplay; fullscreen" style="border:0;max-width:100%"></iframe>`,
-    overlay: new URL("chat", location.href).href,
   };
   for (const [id, value] of Object.entries(values)) {
     // What is being typed stays, unless the node's value changes.
@@ -66,5 +65,12 @@ export function showProfile({ title, profile: { name, description, links, next_s
     field(id).dataset.stored = value;
   }
   for (const id of ["picture", "no-picture"]) byId(id).hidden = !picture;
-  if (picture && byId("picture").getAttribute("src") !== picture) byId("picture").setAttribute("src", picture);
+  const image = /** @type {HTMLImageElement} */ (byId("picture"));
+  if (!picture || image.dataset.address === picture) return;
+  image.dataset.address = picture;
+  report(byId("picture-says"), async () => {
+    const blob = await (await request(picture, { headers })).blob();
+    URL.revokeObjectURL(image.src);
+    image.src = URL.createObjectURL(blob);
+  });
 }

@@ -33,21 +33,36 @@ const LATE_MS = 3_600_000;
  * @property {{ name: string, description: string, links: string[], next_show_unix_ms: number | null }} profile
  * @property {string | null} picture
  * @property {boolean} chat
+ * @property {boolean} private
  * @property {Recording[] | null} shows Null if the node neither records nor offers any.
  */
 
 /**
- * The fragment of a link to the channel, and its other nodes. It asks until the node answers.
+ * The address of a file of the channel, with the ticket of the page's link if it has one. A private channel needs that.
+ * @param {string} file
+ */
+function withTicket(file) {
+  const [address, ticket] = [new URL(file, location.href), location.hash.match(/^#([\w-]+)/)?.[1]];
+  if (ticket) address.searchParams.set("ticket", ticket);
+  return address.href;
+}
+
+/**
+ * The fragment of a link to the channel, and its other nodes. It asks until the node answers, and never returns if that refuses the link.
  * @param {HTMLElement} says
  * @returns {Promise<{ fragment: string, other_nodes: string[], first_node: string | null }>}
  */
 export async function enter(says) {
   const backoff = new Backoff();
   for (;;) {
-    const answer = await fetch("channel.json", { cache: "no-store" }).catch(() => null);
+    const answer = await fetch(withTicket("channel.json"), { cache: "no-store" }).catch(() => null);
     const entry = await answer?.json().catch(() => null);
     if (entry?.fragment) return entry;
-    says.textContent = entry?.error ?? "Connecting to the node.";
+    write(
+      says,
+      (entry?.error ?? "Connecting to the node.").replace(/^./, (/** @type {string} */ it) => it.toUpperCase()),
+    );
+    if (answer?.status === 403 && entry?.error) await new Promise(() => {});
     const leastMs = answer && retryAfterMs(answer);
     if (leastMs !== null) backoff.fail(leastMs);
     await (backoff.isDue ? new Promise((resolve) => setTimeout(resolve, 2000)) : backoff.wait());
@@ -113,22 +128,27 @@ export class Channel {
   }
 
   async #ask() {
-    this.about = await request("about.json")
+    this.about = await request(withTicket("about.json"))
       .then((answer) => answer.json())
       .catch(() => this.about);
     if (this.about) this.#show(this.about);
   }
 
   /** @param {About} about */
-  #show({ profile: { name, description, links }, picture, shows }) {
+  #show({ title, profile: { name, description, links }, picture, shows }) {
     write(byId("name"), name);
     write(byId("description"), description);
     write(byId("next"), this.nextShow);
     const link = (/** @type {string} */ href) =>
       make("li", {}, make("a", { href, target: "_blank", rel: "me noopener" }, href.replace(/^https?:\/\/|\/$/g, "")));
     fill(byId("links"), [...new Set(links)], String, link);
-    byId("profile").hidden = !(name || description || links.length || this.nextShow);
-    byId("stage").style.setProperty("--picture", picture ? `url("${new URL(picture, location.href)}")` : "none");
+    byId("profile").hidden = !(description || links.length || this.nextShow);
+    document.body.style.setProperty("--picture", picture ? `url("${withTicket(picture)}")` : "none");
+    byId("avatar").hidden = !picture;
+    write(byId("channel"), name);
+    // They are shown before the video has loaded.
+    byId("show").hidden = false;
+    if (!byId("title").textContent) write(byId("title"), title || "Live");
 
     byId("recordings").hidden = !shows?.length;
     const row = () => make("li", {}, make("button", { type: "button" }));

@@ -55,7 +55,7 @@ export function fill(list, items, keyOf, create) {
 /**
  * Runs a form's action once at a time, and shows its result or its error in the form's `output`.
  * @param {string} id
- * @param {() => Promise<string>} act
+ * @param {() => Promise<string | void>} act
  */
 export function onSubmit(id, act) {
   const form = byId(id);
@@ -72,14 +72,14 @@ export function onSubmit(id, act) {
 
 /**
  * @param {HTMLElement} says
- * @param {() => Promise<string>} act
+ * @param {() => Promise<string | void>} act
  */
 export async function report(says, act) {
   const result = await act().catch((error) => error);
   says.classList.toggle("warn", result instanceof Error);
   write(
     says,
-    String(result.message ?? result).replace(/^./, (first) => first.toUpperCase()),
+    String(result?.message ?? result ?? "").replace(/^./, (first) => first.toUpperCase()),
   );
 }
 

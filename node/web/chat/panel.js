@@ -57,7 +57,8 @@ export function mountChat({ ownUrl, servingUrl, fingerprint, isChannel }) {
       // It is forgotten with the page.
     }
     const sent = text.value;
-    await request(`${site}/chat`, { method: "POST", body: JSON.stringify({ ...author, text: sent }) });
+    const ticket = new URL(ownUrl).searchParams.get("ticket");
+    await request(`${site}/chat?ticket=${ticket}`, { method: "POST", body: JSON.stringify({ ...author, text: sent }) });
     text.value = text.value.replace(sent, "");
     return "";
   });

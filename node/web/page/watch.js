@@ -1,5 +1,5 @@
 // The page of a link or a channel: one stream, and nothing else of the node. A link's ticket stands behind the # of the address, which
-// browsers do not send, and a channel gives one to everybody. The page shows it with each request.
+// browsers do not send, and a public channel gives one to everybody. The page shows it with each request.
 
 import { Channel, enter } from '../channel/channel.js';
 import { byId, write } from '../channel/dom.js';
@@ -28,7 +28,11 @@ const STARVED = new Set(['waiting', 'stalled', 'silent']);
 
 const isEmbedded = location.pathname.endsWith('/embed');
 document.body.classList.toggle('embedded', isEmbedded);
+// A corrected address in the same tab is another link.
+addEventListener('hashchange', () => location.reload());
 let timeline;
+/** The number of the recording that the address names, until it plays. */
+let wantedShow = Number(new URLSearchParams(location.search).get('show'));
 const channel = location.pathname.endsWith('/w') ? null : new Channel(replay);
 const { fragment, other_nodes: others, first_node: first } = channel ? await enter(says) : { fragment: location.hash.slice(1) };
 // People paste a link with the end of the sentence in which it stood.
@@ -36,8 +40,6 @@ const [ticket, suffix] = fragment.replace(/([.,!)]|%3E)+$/, '').split('.');
 const sharing = new Sharing(suffix, byId('mark'), byId('sharing'), byId('mode'));
 const about = new Show(sharing.feed, { header: byId('show'), title: byId('title'), audience: byId('audience'), quality: byId('quality') });
 const url = new URL('../live.mp4', import.meta.url);
-// A corrected address in the same tab is another link.
-addEventListener('hashchange', () => location.reload());
 
 /** Storage may be forbidden. */
 function remembered() {
@@ -99,7 +101,7 @@ function toggleSmall() {
 }
 
 async function share() {
-  const link = { title: document.title, url: isEmbedded ? new URL('.', location.href).href : location.href };
+  const link = { title: document.title, url: isEmbedded ? new URL(`.${location.search}${location.hash}`, location.href).href : location.href };
   try {
     if (navigator.share) return await navigator.share(link);
     await navigator.clipboard.writeText(link.url);
@@ -120,6 +122,7 @@ let hadSound = false;
 function showSound() {
   if (sharing.feed) sharing.feed.qualities.isMuted = video.muted;
   write(byId('mute'), video.muted ? 'Unmute' : 'Mute');
+  byId('mute').dataset.icon = video.muted ? 'muted' : 'sound';
   byId('volume').value = video.muted ? 0 : video.volume;
   hadSound ||= !video.muted;
   byId('unmute').hidden = hadSound;
@@ -133,6 +136,20 @@ function replay(show) {
   // The keys go to the player from now on.
   stage.focus();
   stage.scrollIntoView();
+}
+
+/** Plays the recording that the address names, and from then on has the address name what plays. */
+function followAddress(state) {
+  if (!channel?.about || !timeline || !state.about.state) return;
+  if (wantedShow) {
+    const recording = channel.about.shows?.find(({ number }) => number === wantedShow);
+    wantedShow = 0;
+    if (recording) setTimeout(replay, 0, recording);
+    else notice('This recording is hidden or was removed.');
+    return;
+  }
+  const search = state.replay && timeline.kept?.number ? `?show=${timeline.kept.number}` : '';
+  if (search !== location.search && (search || /^\?show=\d+$/.test(location.search))) history.replaceState(null, '', location.pathname + search + location.hash);
 }
 
 let hasChat = false;
@@ -164,10 +181,13 @@ function show(state) {
   write(byId('delay'), state.replay || video.paused ? '' : behind);
   write(byId('time'), state.replay ? `Replay of ${timeOfDay(state.source_unix_ms)}${state.about.state === 'playing' ? ' · the show is live now' : ''}` : (plays && state.shortage) || '');
   write(byId('play'), video.paused ? 'Play' : 'Pause');
+  byId('play').dataset.icon = video.paused ? 'play' : 'pause';
+  byId('play').title = video.paused ? 'Play (space)' : 'Pause (space)';
   showSound();
   sharing.show(state.replay);
   about.update(state, channel?.about, state.replay && timeline.kept?.title);
   showChat(state);
+  followAddress(state);
   const map = byId('way');
   if (!state.nodes || map.dataset.nodes === state.nodes.join()) return;
   map.dataset.nodes = state.nodes.join();

@@ -66,8 +66,8 @@ export class Show {
     const isTrusted = !verified || new URL(url).origin === location.origin;
     const show = signed ?? (isTrusted ? about : { title: channel?.title ?? this.#title, audience: 0 });
     this.#title = show.title;
-    header.hidden = typeof show.title !== "string";
-    write(title, replayed || show.title || channel?.profile.name || "Live");
+    header.hidden = !channel && typeof show.title !== "string";
+    write(title, replayed || (show.title ?? channel?.title) || "Live");
     const tab = `${replayed || show.title || "Live"} · ${channel?.profile.name || "Hamlet"}`;
     if (document.title !== tab) document.title = tab;
     const count = Number(show.audience);

@@ -31,6 +31,8 @@ pub struct Mp4File {
     tracks: BTreeMap<u32, Track>,
     /// The bytes that were handed out.
     length: u64,
+    /// Where the present `mdat` box begins, or 0 for the first.
+    box_start: u64,
 }
 
 impl Default for Mp4File {
@@ -40,6 +42,7 @@ impl Default for Mp4File {
             init: None,
             tracks: BTreeMap::new(),
             length: 0,
+            box_start: 0,
         }
     }
 }
@@ -68,7 +71,18 @@ impl Mp4File {
         self.tracks.values().any(Track::has_several_audio_formats)
     }
 
-    /// Returns the bytes that replace the first ones of the file, and the last bytes to append.
+    /// Ends the present `mdat` box, so that a writer that cannot seek need not hold the whole file. Returns the bytes that replace
+    /// the first ones since the last call, after which [`Mp4File::push`] has to have been called.
+    ///
+    /// # Errors
+    /// If a box cannot be written.
+    pub fn end_box(&mut self) -> Result<Vec<u8>, Error> {
+        let head = self.head()?;
+        self.box_start = self.length;
+        Ok(head)
+    }
+
+    /// Returns the bytes that replace the first ones of the file (or those since [`Mp4File::end_box`]), and the last bytes to append.
     ///
     /// # Errors
     /// If there is nothing to play.
@@ -104,21 +118,23 @@ impl Mp4File {
         Ok((head, tail))
     }
 
-    /// `ftyp`, and the header of an `mdat` with a size of 64 bits.
+    /// The header of an `mdat` with a size of 64 bits, and before the first one `ftyp`.
     fn head(&self) -> Result<Vec<u8>, Error> {
         let mut ftyp = Vec::new();
-        Ftyp {
-            major_brand: b"isom".into(),
-            minor_version: 0,
-            compatible_brands: vec![b"isom".into(), b"mp41".into()],
+        if self.box_start == 0 {
+            Ftyp {
+                major_brand: b"isom".into(),
+                minor_version: 0,
+                compatible_brands: vec![b"isom".into(), b"mp41".into()],
+            }
+            .encode(&mut ftyp)?;
         }
-        .encode(&mut ftyp)?;
-        let size = self.length.saturating_sub(ftyp.len() as u64);
+        let size = (self.length - self.box_start).saturating_sub(ftyp.len() as u64);
         Ok([&ftyp[..], b"\0\0\0\x01mdat", &size.to_be_bytes()].concat())
     }
 
     fn append(&mut self, fragments: &[Fragment]) -> Result<Vec<u8>, Error> {
-        let mut bytes = if self.length == 0 {
+        let mut bytes = if self.length == self.box_start {
             self.head()?
         } else {
             Vec::new()

@@ -1,7 +1,9 @@
 //! The channel of `hamlet live`: what it keeps from one show to the next, and the sources that may begin a show.
 
 pub(crate) mod health;
+pub(crate) mod links;
 pub(crate) mod profile;
+mod stored;
 
 use crate::{
     chat::{Moderation, Room},
@@ -13,40 +15,67 @@ use crate::{
         ts::trailer::{About, MAX_TITLE_BYTES},
     },
     os::clock,
-    storage::data::{Folder, PrivateFileError, read_private, write_private},
+    storage::data::{Folder, write_private},
     tasks::blocking,
     text::one_line,
+    tickets::{audience_of, id_in_audience},
     transport::swarm::is_local,
 };
-use data_encoding::HEXLOWER;
 use hamlet_overlay::{base::hash::Domain, network::view::StreamNumber};
 use health::Samples;
+use links::Links;
 use profile::Identity;
 use serde::{Deserialize, Serialize};
 use std::{
-    fmt, io,
+    fmt,
     net::{IpAddr, UdpSocket},
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
+use stored::{Stored, random_key};
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
-const FORMAT: u32 = 1;
+/// How long a download may take to begin.
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The content of `channel.json`.
-#[derive(Clone, Serialize, Deserialize)]
-struct Stored {
-    format: u32,
-    title: String,
-    /// The stream key of RTMP, and the ticket with which a browser publishes.
-    stream_key: String,
-    studio_ticket: String,
-    /// The key of the streamer's page. Release 0.1.0 has none.
-    #[serde(default)]
-    admin_key: String,
-    ended_unix_ms: Option<u64>,
+/// What `hamlet live` was started with.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Options {
+    pub is_private: bool,
+    pub relays: bool,
+    pub chat: bool,
+    pub recording: bool,
+}
+
+/// A switch of the admin page. It overrides its option until the two agree.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Switch {
+    Chat,
+    Recording,
+}
+
+/// What the admin page says of the machine on which the channel runs.
+#[derive(Clone, Default)]
+pub(crate) struct Setup {
+    pub sources: Sources,
+    pub web_port: u16,
+    /// What to do so that others reach the channel, and its site on the Internet if the router forwards one.
+    pub outside: String,
+    pub forwarded: Option<String>,
+    pub free_bytes: Option<u64>,
+}
+
+/// The secrets with which an encoder and a browser publish.
+#[derive(Clone, Default, Serialize)]
+pub(crate) struct Sources {
+    /// What OBS calls server and stream key; the first is the whole address unless it is one of RTMP.
+    pub encoder_server: Option<String>,
+    pub encoder_key: Option<String>,
+    /// The page from which a browser publishes.
+    pub studio: String,
 }
 
 /// The state of a channel.
@@ -66,6 +95,9 @@ pub(crate) struct ChannelStatus {
     /// Whether the tabs of its page may relay to each other.
     #[serde(default)]
     pub tabs_relay: bool,
+    /// Whether it takes a link to watch.
+    #[serde(default)]
+    pub private: bool,
 }
 
 /// What a browser records, and whether its video is H.264.
@@ -84,7 +116,11 @@ pub(crate) struct Channel {
     state: Mutex<State>,
     identity: Mutex<Identity>,
     samples: Mutex<Samples>,
-    chat: Option<Mutex<Room>>,
+    chat: Mutex<Room>,
+    /// Only a private channel has them.
+    links: Option<Mutex<Links>>,
+    setup: Mutex<Setup>,
+    options: Options,
     /// When it was opened, also in milliseconds since 1970.
     opened: (Instant, u64),
 }
@@ -100,6 +136,8 @@ struct State {
     reached_from_outside: bool,
     /// The id of the tickets that its page gives out.
     ticket_id: u64,
+    /// The downloads that have not begun: token, show, and when each was allowed.
+    downloads: Vec<(String, u64, Instant)>,
 }
 
 /// A title as it is shown: one line without control characters.
@@ -113,12 +151,6 @@ pub(crate) fn parse_title(text: &str) -> Result<String, String> {
     }
 }
 
-fn random<const BYTES: usize>() -> Result<[u8; BYTES], Failure> {
-    let mut bytes = [0; BYTES];
-    getrandom::fill(&mut bytes).map_err(|error| Failure::new(Kind::Failed, error))?;
-    Ok(bytes)
-}
-
 /// The time that it takes to compare hashes tells nothing of a key.
 fn is_same_key(one: &str, other: &str) -> bool {
     Domain::Payload.hash_one(one.as_bytes()) == Domain::Payload.hash_one(other.as_bytes())
@@ -128,76 +160,29 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Stored {
-    /// It outlasts a restart, so that open tabs pair with new ones.
-    fn first_ticket_id(&self) -> u64 {
-        let hash = Domain::Payload.hash_one(format!("ticket id {}", self.studio_ticket).as_bytes());
-        u64::from_be_bytes(std::array::from_fn(|at| hash.0[at]))
-    }
-
-    /// Reads the file, or makes new keys if it is missing.
-    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
-    fn read(path: &Path) -> Result<Stored, Failure> {
-        let text = match read_private(path) {
-            Err(PrivateFileError::Io { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
-                return Ok(Stored {
-                    format: FORMAT,
-                    title: String::new(),
-                    stream_key: HEXLOWER.encode(&random::<12>()?),
-                    studio_ticket: HEXLOWER.encode(&random::<16>()?),
-                    admin_key: String::new(),
-                    ended_unix_ms: None,
-                });
-            }
-            text => text?,
-        };
-        let read = serde_json::from_str::<Stored>(text.trim_start_matches('\u{feff}'));
-        let checked = read.map_err(|error| error.to_string()).and_then(|stored| {
-            let is_key =
-                |key: &str| key.len() >= 16 && key.bytes().all(|it| it.is_ascii_alphanumeric());
-            if stored.format != FORMAT {
-                return Err(format!(
-                    "format {} is that of a newer version",
-                    stored.format
-                ));
-            }
-            if !is_key(&stored.stream_key)
-                || !is_key(&stored.studio_ticket)
-                || !(stored.admin_key.is_empty() || is_key(&stored.admin_key))
-            {
-                return Err("a key needs at least 16 letters and digits".to_owned());
-            }
-            Ok(Stored {
-                title: parse_title(&stored.title)?,
-                ..stored
-            })
-        });
-        checked.map_err(|error| {
-            let text = format!(
-                "{}: {error}; delete the file to get new keys for publishing",
-                path.display()
-            );
-            Failure::new(Kind::Configuration, text)
-        })
-    }
-}
-
 impl Channel {
     /// Opens the channel of a stream in a folder, or creates it. Returns what browsers publish to it, too.
     #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
     pub fn open(
         folder: &Folder,
         stream: StreamNumber,
-        relays: bool,
-        chat: Option<Room>,
+        options: Options,
+        mut chat: Room,
         diagnoses: &Diagnoses,
     ) -> Result<(Channel, mpsc::Receiver<Recording>), Failure> {
         let path = folder.channel();
         let mut stored = Stored::read(&path)?;
-        let is_saved = !stored.admin_key.is_empty();
+        let mut is_saved = !stored.admin_key.is_empty();
         if !is_saved {
-            stored.admin_key = HEXLOWER.encode(&random::<16>()?);
+            stored.admin_key = random_key::<16>()?;
         }
+        for (switch, option) in [
+            (&mut stored.chat, options.chat),
+            (&mut stored.recording, options.recording),
+        ] {
+            is_saved &= switch.take_if(|it| *it == option).is_none();
+        }
+        chat.set_open(stored.chat.unwrap_or(options.chat));
         let state = State {
             ticket_id: stored.first_ticket_id(),
             stored,
@@ -206,17 +191,23 @@ impl Channel {
             live: false,
             audience: 0,
             reached_from_outside: false,
+            downloads: Vec::new(),
         };
         let (recordings, published) = mpsc::channel(1);
         let channel = Channel {
             path: path.into(),
             stream,
-            relays,
+            relays: options.relays,
             recordings,
             state: state.into(),
             identity: Identity::read(folder.path(), diagnoses).into(),
             samples: Mutex::default(),
-            chat: chat.map(Mutex::new),
+            chat: chat.into(),
+            links: options
+                .is_private
+                .then(|| Links::read(folder.links(), diagnoses).into()),
+            setup: Mutex::default(),
+            options,
             opened: (Instant::now(), clock::now_unix_ms()),
         };
         channel.save()?;
@@ -250,6 +241,7 @@ impl Channel {
             audience: state.audience,
             reached_from_outside: state.reached_from_outside,
             tabs_relay: self.relays,
+            private: self.is_private(),
         }
     }
 
@@ -305,8 +297,36 @@ impl Channel {
 
     /// Whether tabs with this ticket may not relay, whatever their page was told before a restart.
     pub fn forbids_relaying(&self, ticket_id: u64) -> bool {
-        let revocations = ticket_id.wrapping_sub(self.state().stored.first_ticket_id());
-        !self.relays && revocations <= u16::MAX.into()
+        !self.relays && audience_of(ticket_id) == audience_of(self.ticket_id())
+    }
+
+    /// An id for the ticket of a new link, whose tabs relay to those of the other links.
+    pub fn new_link_id(&self) -> Result<u64, Failure> {
+        id_in_audience(audience_of(self.ticket_id()))
+    }
+
+    pub fn is_private(&self) -> bool {
+        self.links.is_some()
+    }
+
+    pub fn links(&self) -> Result<MutexGuard<'_, Links>, Failure> {
+        let text = "only a private channel (`hamlet live --private`) names and lists its links";
+        let links = self.links.as_ref().map(lock);
+        links.ok_or_else(|| Failure::new(Kind::Refused, text))
+    }
+
+    /// It blocks, but holds no viewer up.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+    pub fn change_links<T>(
+        &self,
+        change: impl FnOnce(&mut Links) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let _writing = lock(&self.path);
+        let mut links = self.links()?.clone();
+        let result = change(&mut links)?;
+        links.save()?;
+        *self.links()? = links;
+        Ok(result)
     }
 
     /// Has the page give out tickets with another id, since those with this one are revoked.
@@ -333,6 +353,63 @@ impl Channel {
 
     pub fn is_admin_key(&self, key: &str) -> bool {
         is_same_key(key, &self.admin_key())
+    }
+
+    pub fn moderator_key(&self) -> Option<String> {
+        self.state().stored.moderator_key.clone()
+    }
+
+    pub fn is_moderator_key(&self, key: &str) -> bool {
+        self.moderator_key().is_some_and(|it| is_same_key(key, &it))
+    }
+
+    /// Revokes the moderators' key, and makes a new one if there are to be any. It blocks.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+    pub fn set_moderators(&self, exist: bool) -> Result<(), Failure> {
+        let key = exist.then(random_key::<16>).transpose()?;
+        self.change(|stored| stored.moderator_key = key);
+        self.save()
+    }
+
+    /// A token with which a show can be downloaded once.
+    pub fn allow_download(&self, show: u64) -> Result<String, Failure> {
+        let (token, downloads) = (random_key::<16>()?, &mut self.state().downloads);
+        downloads.retain(|(_, other, at)| *other != show && at.elapsed() < DOWNLOAD_TIMEOUT);
+        downloads.push((token.clone(), show, Instant::now()));
+        Ok(token)
+    }
+
+    /// The show of such a token.
+    pub fn redeem_download(&self, token: &str) -> Option<u64> {
+        let downloads = &mut self.state().downloads;
+        let (_, show, at) = downloads
+            .extract_if(.., |it| is_same_key(token, &it.0))
+            .next()?;
+        (at.elapsed() < DOWNLOAD_TIMEOUT).then_some(show)
+    }
+
+    pub fn is_on(&self, switch: Switch) -> bool {
+        let stored = &self.state().stored;
+        match switch {
+            Switch::Chat => stored.chat.unwrap_or(self.options.chat),
+            Switch::Recording => stored.recording.unwrap_or(self.options.recording),
+        }
+    }
+
+    /// Stores a switch, and opens or closes the chat. It blocks.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+    pub fn switch(&self, switch: Switch, is_on: bool) -> Result<(), Failure> {
+        let unless = |option| Some(is_on).filter(|it| *it != option);
+        self.change(|stored| match switch {
+            Switch::Chat => stored.chat = unless(self.options.chat),
+            Switch::Recording => stored.recording = unless(self.options.recording),
+        });
+        lock(&self.chat).set_open(self.is_on(Switch::Chat));
+        self.save()
+    }
+
+    pub fn setup(&self) -> MutexGuard<'_, Setup> {
+        lock(&self.setup)
     }
 
     /// The time by a clock that never goes back.
@@ -373,8 +450,13 @@ impl Channel {
     }
 
     pub fn chat(&self) -> Result<MutexGuard<'_, Room>, Failure> {
-        let chat = self.chat.as_ref().map(lock);
-        chat.ok_or_else(|| Failure::new(Kind::Refused, "this channel runs without --chat"))
+        let chat = Some(lock(&self.chat)).filter(|it| it.is_open());
+        chat.ok_or_else(|| {
+            Failure::new(
+                Kind::Refused,
+                "the chat is off; --chat or the admin page turns it on",
+            )
+        })
     }
 
     fn change(&self, change: impl FnOnce(&mut Stored)) {
@@ -412,20 +494,49 @@ impl fmt::Debug for Channel {
 mod tests {
     use super::*;
 
+    fn open_in(path: PathBuf, options: Options) -> Channel {
+        let folder = Folder::at(path);
+        folder.create().unwrap();
+        let (chat, _) = crate::chat::tests::open(folder.path());
+        Channel::open(&folder, 0, options, chat, &Diagnoses::default())
+            .unwrap()
+            .0
+    }
+
+    #[test]
+    fn a_switch_overrides_its_option_until_the_two_agree() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = |chat| {
+            open_in(
+                folder.path().into(),
+                Options {
+                    chat,
+                    ..Options::default()
+                },
+            )
+        };
+        open(true).switch(Switch::Chat, false).unwrap();
+        let starts = [true, true, false, true].map(|option| open(option).chat().is_ok());
+        assert_eq!(starts, [false, false, false, true]);
+    }
+
     #[test]
     fn a_restart_keeps_the_ticket_id_and_may_forbid_its_tabs_to_relay() {
         let folder = tempfile::tempdir().unwrap();
         let open = |name, relays| {
-            let folder = Folder::at(folder.path().join(name));
-            folder.create().unwrap();
-            Channel::open(&folder, 0, relays, None, &Diagnoses::default())
-                .unwrap()
-                .0
+            open_in(
+                folder.path().join(name),
+                Options {
+                    relays,
+                    ..Options::default()
+                },
+            )
         };
         let (before, after, other) = (open("a", true), open("a", false), open("b", true));
         let id = before.ticket_id();
         assert_eq!(after.ticket_id(), id);
         assert!(after.forbids_relaying(id) && !before.forbids_relaying(id));
+        assert!(after.forbids_relaying(before.new_link_id().unwrap()));
         assert!(!after.forbids_relaying(other.ticket_id()));
     }
 

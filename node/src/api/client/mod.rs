@@ -169,6 +169,14 @@ impl Client {
         self.post("/api/v1/links", json(request)).await
     }
 
+    /// The links of the node's private channel.
+    #[cfg(feature = "app")]
+    pub(crate) async fn links(
+        &self,
+    ) -> Result<Vec<super::http::channel::private::Listed>, Failure> {
+        self.get("/api/v1/links").await
+    }
+
     /// The state of the node's channel, after giving it this title if there is one.
     #[cfg(feature = "app")]
     pub(crate) async fn channel(

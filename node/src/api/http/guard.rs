@@ -34,7 +34,7 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use std::{future::ready, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::time::timeout;
 
-/// On a channel's port this route needs no ticket.
+/// On a public channel's port this route needs no ticket.
 pub(super) const PLAYLIST: &str = "/hls/live.m3u8";
 /// What else everybody may download there, beside the files of pages.
 pub(super) const CHANNEL_DOWNLOADS: [&str; 7] = [
@@ -119,7 +119,7 @@ pub(super) async fn for_viewers(
     };
     let is_open = page::is_file(path)
         || CHANNEL_DOWNLOADS.contains(&path)
-        || matches!(path, "/admin.json" | "/studio.ws");
+        || matches!(path, "/admin.json" | "/download" | "/studio.ws");
     let is_stream =
         (has_ticket(request.uri()) || path == PLAYLIST) && takes_tickets(request.method(), path);
     if !is_open && !is_stream {

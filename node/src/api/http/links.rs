@@ -1,6 +1,9 @@
 //! Links with which others watch a stream in a browser.
 
-use super::api::{ApiState, Body, Refused, bad_request, read, require_token};
+use super::{
+    api::{ApiState, Body, Refused, bad_request, read, require_token},
+    channel::private::{self, Listed},
+};
 use crate::{
     api::service::Service,
     config::{Origin, uri::StreamUri},
@@ -44,6 +47,9 @@ pub(crate) struct LinkRequest {
     pub wish: Wish,
     #[serde(default)]
     pub server_only: bool,
+    /// For a private channel.
+    #[serde(default)]
+    pub name: Option<String>,
 }
 
 /// A link that was given out.
@@ -118,7 +124,11 @@ pub(super) async fn write(
     body: Body,
 ) -> Result<Json<Written>, Refused> {
     require_token(&state, &headers, "giving out a link")?;
-    let LinkRequest { wish, server_only } = read(body)?;
+    let LinkRequest {
+        wish,
+        server_only,
+        name,
+    } = read(body)?;
     let network = state.service.network();
     let key = wish.stream.map(|key| key.parse::<PeerId>()).transpose();
     let uri = key.map_err(bad_request)?.map(|stream| StreamUri {
@@ -141,7 +151,22 @@ pub(super) async fn write(
         site: site.map_err(bad_request)?,
         with: with.transpose().map_err(bad_request)?,
     };
-    let (ticket, link) = issue(&state.service, wanted, !server_only)?;
+    let channel = state.service.channel();
+    let (ticket, link) = if channel.is_some_and(|it| it.is_private() && it.stream() == stream) {
+        let link = private::create(
+            &state.service,
+            name.unwrap_or_default(),
+            wanted,
+            server_only,
+        )
+        .await?;
+        (link.ticket.clone(), Listed::of(&state.service, &link)?.link)
+    } else if name.is_some() {
+        let text = "only the links of a private channel (`hamlet live --private`) have names";
+        return Err(Failure::new(Kind::Input, text).into());
+    } else {
+        issue(&state.service, wanted, !server_only)?
+    };
     // The first viewer need not wait for it.
     state.service.playback().browser(stream).await?;
     let hosts = &ticket.terms.hosts;
@@ -156,21 +181,57 @@ pub(super) async fn write(
     }))
 }
 
-#[expect(clippy::disallowed_methods, reason = "off the runtime")]
+pub(super) async fn list(
+    State(state): State<ApiState>,
+    headers: HeaderMap,
+) -> Result<Json<Vec<Listed>>, Refused> {
+    require_token(&state, &headers, "listing links")?;
+    Ok(Json(private::list(&state.service)?))
+}
+
 pub(super) async fn take_back(
     State(state): State<ApiState>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<TakenBack>, Refused> {
     require_token(&state, &headers, "revoking a link")?;
-    let wish: TakeBack = read(body)?;
-    let ticket: Ticket = wish.link.parse().map_err(bad_request)?;
-    let (tickets, begun) = (tickets(&state.service)?, Instant::now());
-    let (store, revoked) = (tickets.clone(), ticket.clone());
-    blocking(move || store.take_back(&revoked)).await?;
+    let TakeBack { link } = read(body)?;
+    Ok(Json(revoke(&state.service, &link).await?))
+}
+
+/// Revokes a link, which a private channel also finds by its name, and waits a moment for its nodes to confirm.
+#[expect(clippy::disallowed_methods, reason = "off the runtime")]
+pub(super) async fn revoke(service: &Arc<Service>, text: &str) -> Result<TakenBack, Refused> {
+    let (tickets, begun) = (tickets(service)?.clone(), Instant::now());
+    let (parsed, channel) = (
+        text.parse::<Ticket>(),
+        service.channel().filter(|it| it.is_private()),
+    );
+    let listed = channel.and_then(|channel| {
+        let links = channel.links().ok()?;
+        let link = links
+            .named(text)
+            .or_else(|| links.of(parsed.as_ref().ok()?))?;
+        Some((service.clone(), channel.clone(), link.clone()))
+    });
+    let ticket = match (listed, parsed) {
+        (Some((service, channel, link)), _) => {
+            blocking(move || private::revoke(&service, &channel, &link)).await?
+        }
+        (None, Ok(ticket)) => {
+            let tickets = tickets.clone();
+            blocking(move || tickets.take_back(&ticket).map(|()| ticket)).await?
+        }
+        (None, Err(_)) if channel.is_some() => {
+            let text =
+                "this is neither a link nor the name of one; `hamlet link --list` shows them";
+            return Err(Failure::new(Kind::Input, text).into());
+        }
+        (None, Err(error)) => return Err(bad_request(error)),
+    };
     while !tickets.unconfirmed(&ticket).is_empty() && begun.elapsed() < CONFIRMING {
         sleep(CONFIRMING / 100).await;
     }
     let unconfirmed = tickets.unconfirmed(&ticket);
-    Ok(Json(TakenBack { unconfirmed }))
+    Ok(TakenBack { unconfirmed })
 }

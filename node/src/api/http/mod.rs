@@ -81,7 +81,7 @@ pub fn routes(service: Arc<Service>, base: String, token: Option<Token>) -> Rout
         .route("/api/v1/learning/new", post(learning::write))
         .route("/api/v1/learning/steps", post(learning::steps))
         .route("/api/v1/learning/leave", post(learning::leave))
-        .route("/api/v1/links", post(links::write))
+        .route("/api/v1/links", get(links::list).post(links::write))
         .route("/api/v1/links/revoke", post(links::take_back))
         .route("/api/v1/links/take-back", post(links::take_back))
         .route("/metrics", get(api::metrics))

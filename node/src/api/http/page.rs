@@ -24,8 +24,11 @@ const ASSETS: &[(&str, &str)] = assets!["web":
     "/admin/admin.css",
     "/admin/admin.js",
     "/admin/health.js",
-    "/admin/lists.js",
+    "/admin/moderation.js",
     "/admin/profile.js",
+    "/admin/recordings.js",
+    "/admin/setup.js",
+    "/admin/sharing.js",
     "/channel/channel.js",
     "/channel/dom.js",
     "/chat/chat.css",
@@ -38,6 +41,7 @@ const ASSETS: &[(&str, &str)] = assets!["web":
     "/page/demo.js",
     "/page/feed.js",
     "/page/geometry.js",
+    "/page/icons.css",
     "/page/learning.js",
     "/page/map.js",
     "/page/news.js",
@@ -106,8 +110,8 @@ static GZIP: LazyLock<BTreeMap<&str, Vec<u8>>> = LazyLock::new(|| {
 });
 
 /// Lets the page load its own files and nothing else.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
-     media-src 'self' blob:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data: blob:; \
+     media-src 'self' blob:; connect-src 'self'; frame-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// The same for the page of a link, which goes on at other nodes, and may stand in pages of these sites.
 pub(super) fn watch_policy(sites: &str) -> String {

@@ -55,7 +55,8 @@ pub(super) async fn read(
     let tickets = service.tickets().ok_or_else(|| refused(Refusal::Foreign))?;
     let ticket = tickets.check(&request.ticket).map_err(refused)?;
     let number = ticket.terms.stream;
-    let (archive, stream) = (service.archive(number).cloned())
+    let (archive, stream) = service
+        .archive(number)
         .zip(service.stream_for_tabs(number))
         .ok_or_else(stores_nothing)?;
     let show = archive

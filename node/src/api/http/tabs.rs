@@ -22,7 +22,7 @@ use crate::{
         quality::Quality,
     },
     storage::data::Ticket,
-    tickets::{Refusal, Tickets, Viewer, Visitor},
+    tickets::{Refusal, Tickets, Viewer, Visitor, audience_of},
 };
 use axum::{
     Extension,
@@ -301,7 +301,7 @@ impl Session<'_> {
             // Alone in its audience, it is paired with nobody.
             id = getrandom::u64().map_err(|_| End::Closed)?;
         }
-        let link = ((number, id), quality);
+        let link = ((number, audience_of(id)), quality);
         let member = self.tabs.join(
             link,
             stream.in_quality(quality),

@@ -1,6 +1,6 @@
 //! The browser tabs that watch at this node: their [hub](hamlet_tabs::hub), their sockets, and a STUN server.
 //!
-//! Tabs are paired only with those of the same link, so nobody else learns their addresses.
+//! Tabs are paired only with those of the same link, or of the same private channel, so nobody else learns their addresses.
 
 mod sockets;
 mod stun;
@@ -35,7 +35,7 @@ use std::{
 use stun::Stun;
 use tokio::sync::OnceCell;
 
-/// The name of a link's ticket, and the quality that its tabs play.
+/// The stream and [audience](crate::tickets::audience_of) of a link's ticket, and the quality that its tabs play.
 type LinkName = ((StreamNumber, u64), Option<Quality>);
 
 /// The tabs of all links.

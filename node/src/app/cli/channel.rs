@@ -51,5 +51,11 @@ fn text(status: &ChannelStatus) -> String {
         true => "confirmed: somebody on the Internet has opened the page",
         false => "not confirmed: nobody on the Internet has opened the page yet",
     };
-    format!("title     {title}\nshow      {show}\naudience  {audience}\noutside   {outside}\n")
+    let access = match status.private {
+        true => "private; `hamlet link --list` shows its links",
+        false => "public",
+    };
+    format!(
+        "title     {title}\nshow      {show}\naudience  {audience}\naccess    {access}\noutside   {outside}\n"
+    )
 }

@@ -7,10 +7,14 @@ use super::{folder::NodeArguments, output};
 use crate::{
     api::{
         client::Client,
-        http::links::{LinkRequest, TakeBack, TakenBack, Wish, Written},
+        http::{
+            channel::private::Listed,
+            links::{LinkRequest, TakeBack, TakenBack, Wish, Written},
+        },
     },
     config::{LogSettings, Origin, parse_time, uri::StreamUri},
     error::Failure,
+    text::printable,
 };
 use clap::Args;
 use hamlet_overlay::base::identity::PeerId;
@@ -26,13 +30,23 @@ use tracing::{info, warn};
 /// The link opens the video and nothing else of the node, expires, and can be revoked. A source's link also names the
 /// connected nodes that take viewers; in a network that anybody may join, only founders and those of --with. Browser tabs
 /// verify the stream against the source's signature, and relay it to each other. Viewers trust the node that serves the page.
+///
+/// A link of a private channel (`hamlet live --private`) opens its whole page, with chat and recordings, and has a name.
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
     #[command(flatten)]
     offer: Offer,
-    /// Revoke this link
-    #[arg(long, alias = "take-back", value_name = "LINK", conflicts_with_all = ["stream", "lasts", "viewers", "at", "with", "alone", "server_only"])]
+    /// Revoke this link; in a private channel its name will do
+    #[arg(
+        long,
+        alias = "take-back",
+        value_name = "LINK",
+        conflicts_with = "Offer"
+    )]
     revoke: Option<String>,
+    /// List the links of a private channel
+    #[arg(long, conflicts_with_all = ["Offer", "revoke"])]
+    list: bool,
     #[command(flatten)]
     node: NodeArguments,
 }
@@ -40,6 +54,9 @@ pub(super) struct Arguments {
 /// The options of a new link.
 #[derive(Args, Debug)]
 struct Offer {
+    /// Name by which a private channel lists the link, for example who gets it [default: Link 2, Link 3, …]
+    #[arg(long, value_name = "TEXT")]
+    name: Option<String>,
     /// Stream to show; not needed if the network has only one
     #[arg(long, value_name = "URI")]
     stream: Option<StreamUri>,
@@ -71,6 +88,10 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         let taken = node.take_back(&TakeBack { link: link.clone() }).await?;
         return arguments.node.write(&taken, || taken_back(&taken));
     }
+    if arguments.list {
+        let links = node.links().await?;
+        return arguments.node.write(&links, || table(&links));
+    }
     let offer = &arguments.offer;
     let with = offer.with.iter().map(PeerId::to_string);
     let wish = Wish {
@@ -80,7 +101,12 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         site: offer.at.as_ref().map(Origin::to_string),
         with: (offer.alone || !offer.with.is_empty()).then(|| with.collect()),
     };
-    let written = give(&node, wish, offer.server_only).await?;
+    let request = LinkRequest {
+        wish,
+        server_only: offer.server_only,
+        name: offer.name.clone(),
+    };
+    let written = give(&node, request).await?;
     tell_playlist(&written.link);
     match &arguments.node.json {
         Some(path) => output::json(path, &written),
@@ -101,14 +127,20 @@ pub(super) async fn share(
         site: None,
         with: None,
     };
-    let link = give(node, wish, false).await?.link;
+    let request = LinkRequest {
+        wish,
+        server_only: false,
+        name: None,
+    };
+    let link = give(node, request).await?.link;
     tell_playlist(&link);
     print(&link)
 }
 
 /// Players do not send what follows the `#` of a link. The ticket is kept out of log files.
 fn tell_playlist(link: &str) {
-    if let Some((site, fragment)) = link.split_once("/w#").filter(|_| stderr().is_terminal()) {
+    let parts = link.split_once("/w#").or(link.split_once("/#"));
+    if let Some((site, fragment)) = parts.filter(|_| stderr().is_terminal()) {
         let ticket = fragment.split('.').next().unwrap_or_default();
         info!("mpv and VLC open {site}/hls/live.m3u8?ticket={ticket}");
     }
@@ -128,8 +160,8 @@ async fn issue(node: &Client, mut request: LinkRequest) -> Result<Written, Failu
 }
 
 /// Has a link written, and says who can open it.
-async fn give(node: &Client, wish: Wish, server_only: bool) -> Result<Written, Failure> {
-    let written = issue(node, LinkRequest { wish, server_only }).await?;
+async fn give(node: &Client, request: LinkRequest) -> Result<Written, Failure> {
+    let written = issue(node, request).await?;
     let until = output::utc(u64::from(written.until_unix_s) * 1000);
     info!(
         "the link expires at {until}, also for those who are watching then; --for sets how long it lasts"
@@ -156,6 +188,22 @@ async fn give(node: &Client, wish: Wish, server_only: bool) -> Result<Written, F
 fn print(link: &str) -> Result<(), Failure> {
     output::print(&format!("{link}\n"))?;
     output::qr_code(link)
+}
+
+fn table(links: &[Listed]) -> String {
+    let entry = |it: &Listed| {
+        let until = output::utc(u64::from(it.until_unix_s) * 1000);
+        let mode = if it.server_only { ", server only" } else { "" };
+        format!(
+            "{}: expires {until}{mode}\n  {}\n",
+            printable(&it.name),
+            it.link
+        )
+    };
+    match links {
+        [] => "no link works; `hamlet link --name NAME` creates one\n".to_owned(),
+        _ => links.iter().map(entry).collect(),
+    }
 }
 
 fn taken_back(taken: &TakenBack) -> String {

@@ -3,13 +3,16 @@
 use super::{diagnoses, folder::FolderArguments, logs};
 use crate::{
     api::{
+        channel::Switch,
         http::status::{Reason, Status, StreamStatus},
+        recordings::Recordings,
         service::Service,
         tabs::StunAddress,
     },
     config::{
         LogSettings, Overrides, Settings,
         keep::{Keep, parse_keep},
+        uri,
     },
     error::{Failure, Kind},
     media::archive::Retention,
@@ -56,25 +59,42 @@ pub(super) struct ServingArguments {
 }
 
 impl ServingArguments {
+    pub fn retention(&self) -> Retention {
+        Retention {
+            limits: self.keep.clone(),
+            shows: self.keep_shows,
+        }
+    }
+
     pub async fn apply(&self, service: &Service, folder: &Folder) -> Result<(), Failure> {
         if let Some(stun) = &self.stun {
             service.tabs().announce_stun(stun);
         }
-        let retention = Retention {
-            limits: self.keep.clone(),
-            shows: self.keep_shows,
-        };
-        service.keep(folder, &retention).await?;
+        let has_option = self.retention().is_set();
+        let recordings = service.open_recordings(Recordings::new(folder.clone(), self.retention()));
+        let channel = service
+            .channel()
+            .map(|it| (it.stream(), it.is_on(Switch::Recording)));
+        for stream in uri::certified(&service.handle().network()) {
+            let own = channel.filter(|(own, _)| *own == stream);
+            let is_on = own.map_or(has_option, |(_, is_on)| is_on);
+            recordings.switch(service, stream, is_on).await?;
+        }
         let mut diagnoses = service.diagnoses().list().into_iter();
         if diagnoses.any(|it| it.reason == Reason::NotRecording) {
             return Ok(());
         }
-        if retention.is_set() {
-            info!("recording is on; `hamlet shows` lists the recordings");
-        } else if service.channel().is_some() {
-            info!(
-                "recording is off; --keep-shows 5 turns it on. Of stored shows, viewers get only those that you have pinned or unhidden"
-            );
+        match (channel.map(|(_, is_on)| is_on), has_option) {
+            (Some(true), _) | (None, true) => {
+                info!("recording is on; `hamlet shows` lists the recordings")
+            }
+            (Some(false), true) => {
+                info!("recording is off, since it was switched off on the admin page")
+            }
+            (Some(false), false) => info!(
+                "recording is off; --keep-shows 5 or the admin page turns it on. Of stored shows, viewers get only those that you have pinned or unhidden"
+            ),
+            (None, false) => {}
         }
         Ok(())
     }

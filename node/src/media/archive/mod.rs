@@ -5,6 +5,7 @@
 
 #[allow(clippy::disallowed_methods)]
 mod chunk;
+mod export;
 #[allow(clippy::disallowed_methods)]
 mod index;
 mod machine;
@@ -17,7 +18,7 @@ mod tests;
 #[allow(clippy::disallowed_methods)]
 mod writer;
 
-pub(crate) use {retention::Retention, show::Kept};
+pub(crate) use {export::Mp4Export, retention::Retention, show::Kept};
 
 use crate::{
     error::{Failure, Kind, kind_of},
@@ -35,7 +36,10 @@ use show::Show;
 use std::{
     fs, io,
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{
+        Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Instant,
 };
 use tokio::sync::Notify;
@@ -73,6 +77,7 @@ pub(crate) struct Archive {
     /// Held during every change.
     writer: Mutex<Writer>,
     retention: Retention,
+    is_recording: AtomicBool,
     machine: Box<dyn Machine>,
     changed: Notify,
 }
@@ -106,14 +111,19 @@ impl Archive {
             index: index.map_err(|error| failed(&folder, &error))?.into(),
             writer: Mutex::default(),
             folder,
-            retention,
+            is_recording: retention.is_set().into(),
+            retention: retention.or_unlimited(),
             machine,
             changed: Notify::new(),
         })
     }
 
     pub fn is_recording(&self) -> bool {
-        self.retention.is_set()
+        self.is_recording.load(Relaxed)
+    }
+
+    pub fn set_recording(&self, is_on: bool) {
+        self.is_recording.store(is_on, Relaxed);
     }
 
     /// All shows, the newest first.

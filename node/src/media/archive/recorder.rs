@@ -41,8 +41,13 @@ impl Archive {
         let (queue, waiting) = mpsc::unbounded_channel();
         let (room, live) = (Arc::new(Semaphore::new(WAITING_BYTES)), stream.live.clone());
         let take = async {
-            let queue = queue;
+            let (queue, mut is_off) = (queue, false);
             while let Some(played) = stream.player.next().await {
+                // It goes on at a keyframe.
+                is_off = !self.is_recording() || is_off && !played.piece.random_access;
+                if is_off {
+                    continue;
+                }
                 let Ok(room) = room
                     .clone()
                     .try_acquire_many_owned((played.piece.len() + OVERHEAD_BYTES) as u32)
@@ -142,7 +147,7 @@ impl Archive {
                     "make room there, for example with `hamlet shows remove`",
                 );
                 let now = free
-                    .is_ok_and(|it| it < RESERVE)
+                    .is_ok_and(|it| it < RESERVE && self.is_recording())
                     .then(|| diagnoses.raise(full));
                 drop(std::mem::replace(&mut warning, now));
                 sleep(SLOW).await;

@@ -18,9 +18,19 @@ pub(crate) struct Retention {
 
 /// All take the shows, of which the last is being recorded. Most return the place of one whose first chunk is to go.
 impl Retention {
-    /// Whether video is stored at all.
+    /// Whether there is any limit, which turns recording on.
     pub fn is_set(&self) -> bool {
         !self.limits.is_empty() || self.shows.is_some()
+    }
+
+    /// Without limits no show is deleted, not even on a full disk.
+    pub(super) fn or_unlimited(self) -> Retention {
+        let shows = if self.is_set() {
+            self.shows
+        } else {
+            Some(u16::MAX)
+        };
+        Retention { shows, ..self }
     }
 
     /// How far these shows, with so many more bytes, are over the limits on size.

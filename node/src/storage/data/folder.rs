@@ -109,7 +109,10 @@ impl Folder {
             .join(format!("genesis-{}.toml", hex(&old.id().0[..4])));
         let next = self.0.join("genesis.toml.new");
         let written = fs::copy(&path, kept)
-            .and_then(|_| write_synced(&next, genesis::to_text(new).as_bytes()))
+            .and_then(|_| genesis::is_private(&path).map_err(io::Error::other))
+            .and_then(|is_private| {
+                write_synced(&next, genesis::to_marked_text(new, is_private).as_bytes())
+            })
             .and_then(|()| fs::rename(&next, &path))
             .and_then(|()| sync_folder(&path));
         written.map_err(|error| FolderError::Io { path, error })
@@ -149,6 +152,11 @@ impl Folder {
     /// The title and the keys of `hamlet live`.
     pub(crate) fn channel(&self) -> PathBuf {
         self.0.join("channel.json")
+    }
+
+    /// The links of a private channel.
+    pub(crate) fn links(&self) -> PathBuf {
+        self.0.join("links.json")
     }
 
     /// The command that runs its peer.

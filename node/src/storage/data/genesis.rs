@@ -40,6 +40,10 @@ pub enum GenesisFileError {
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
+    /// Set in the folder of a private channel's source, and no part of the network. Releases that would serve the channel to
+    /// everybody refuse the unknown field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    private_channel: bool,
     network: Spanned<String>,
     name: Spanned<String>,
     seed: Spanned<String>,
@@ -132,17 +136,28 @@ struct FounderTable {
 /// # Errors
 /// If it cannot be read, has a mistake, or is not the genesis of the network whose identity it states.
 pub fn read(path: &Path) -> Result<Network, GenesisFileError> {
+    Ok(parse(path, &read_bounded(path)?)?)
+}
+
+fn read_bounded(path: &Path) -> Result<String, GenesisFileError> {
     let read = || -> io::Result<String> {
         if fs::metadata(path)?.len() > BYTES_MAX {
             return Err(io::Error::other("the file is too long for a genesis"));
         }
         read_text(path)
     };
-    let text = read().map_err(|error| GenesisFileError::Read {
+    read().map_err(|error| GenesisFileError::Read {
         path: path.display().to_string(),
         error,
-    })?;
-    Ok(parse(path, &text)?)
+    })
+}
+
+/// Whether a genesis file marks its folder as that of a private channel.
+pub(crate) fn is_private(path: &Path) -> Result<bool, GenesisFileError> {
+    let text = read_bounded(path)?;
+    let file =
+        toml::from_str::<File>(&text).map_err(|error| Mistake::in_toml(path, &text, &error))?;
+    Ok(file.private_channel)
 }
 
 /// Founds the network of a genesis file's text; `path` is for messages.
@@ -231,9 +246,15 @@ fn last<'a>(
 
 /// The text of a genesis file.
 pub fn to_text(network: &Network) -> String {
+    to_marked_text(network, false)
+}
+
+/// The same, with the mark of a [private channel](is_private) if it is one.
+pub(crate) fn to_marked_text(network: &Network, private_channel: bool) -> String {
     let genesis = network.genesis();
     let spanned = |text: String| Spanned::new(0..0, text);
     let file = File {
+        private_channel,
         network: spanned(network.id().to_string()),
         name: spanned(genesis.name.clone()),
         seed: spanned(genesis.seed.to_string()),

@@ -20,13 +20,13 @@ const IMITATES: &str = "{
 }";
 
 /// Fills fields in, and submits their form.
-async fn submit(page: &mut Viewer, fields: &[(&str, &str)]) {
+pub async fn submit(page: &mut Viewer, fields: &[(&str, &str)]) {
     let fields = serde_json::json!(fields);
     let form = format!("document.getElementById({fields}[0][0]).form");
     page.until(&format!("{form}.checkVisibility() && !{form}.ariaBusy && {fields}.map(([id, text]) => document.getElementById(id).value = text) && !{form}.requestSubmit()")).await;
 }
 
-async fn press(page: &mut Viewer, label: &str) {
+pub async fn press(page: &mut Viewer, label: &str) {
     page.until(&format!(
         "!document.querySelector('[aria-label=\"{label}\"]').click()"
     ))

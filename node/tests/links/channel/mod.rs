@@ -1,12 +1,15 @@
 //! A channel, from `hamlet live` to browsers.
 
+mod admin;
 mod chat;
 mod crowd;
 mod guests;
 mod home;
 mod mishaps;
 mod port;
+mod private;
 mod qualities;
+mod recipes;
 mod replay;
 mod rival;
 mod shows;

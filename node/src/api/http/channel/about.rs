@@ -1,8 +1,7 @@
-//! What everybody may know of a channel: its profile, its picture, its public shows, and the preview of its link.
+//! What viewers may know of a channel: its profile, its picture, its public shows, and the preview of its link.
 
 use crate::{
-    api::{channel::Channel, service::Service},
-    config::Origin,
+    api::{channel::Channel, http::links, service::Service},
     error::{Failure, Kind},
 };
 use axum::{
@@ -27,6 +26,7 @@ pub(super) fn describe(channel: &Channel) -> Value {
         "profile": identity.profile,
         "picture": identity.picture.as_ref().map(|it| &it.address),
         "chat": has_chat,
+        "private": status.private,
     })
 }
 
@@ -37,24 +37,48 @@ pub(super) async fn about(State(service): State<Arc<Service>>) -> Result<Respons
     about["shows"] = json!(archive.and_then(|it| {
         Some(it.offered()).filter(|shows| it.is_recording() || !shows.is_empty())
     }));
-    Ok(([(header::CACHE_CONTROL, "no-cache")], Json(about)).into_response())
+    let caching = if channel.is_private() {
+        "private, no-cache"
+    } else {
+        "no-cache"
+    };
+    Ok(([(header::CACHE_CONTROL, caching)], Json(about)).into_response())
 }
 
 pub(super) async fn picture(State(service): State<Arc<Service>>) -> Result<Response, Failure> {
-    let picture = service.own_channel()?.identity().picture.clone();
+    let channel = service.own_channel()?;
+    let caching = if channel.is_private() {
+        "private, max-age=86400"
+    } else {
+        "max-age=86400"
+    };
+    let picture = channel.identity().picture.clone();
     let picture =
         picture.ok_or_else(|| Failure::new(Kind::Refused, "this channel has no picture"))?;
     let headers = [
         (header::CONTENT_TYPE, picture.media_type),
-        (header::CACHE_CONTROL, "max-age=86400"),
+        (header::CACHE_CONTROL, caching),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
     Ok((headers, picture.bytes).into_response())
 }
 
 /// The page's title and Open Graph tags, for clients that run no scripts: messengers, and players such as yt-dlp.
-pub(super) fn preview(channel: &Channel, site: &Origin) -> String {
-    let show = channel.status().title;
+/// They are those of the recording with this number, if viewers get it.
+pub(super) fn preview(service: &Service, recording: Option<u64>) -> Result<String, Failure> {
+    let (channel, site) = (service.own_channel()?, links::tickets(service)?.site()?);
+    let recording = recording.and_then(|number| {
+        let offered = service.archive(channel.stream())?.offered();
+        offered.into_iter().find(|it| it.number == number)
+    });
+    let (show, query, video) = match recording {
+        Some(it) => (it.title, format!("?show={}", it.number), String::new()),
+        None => (
+            channel.status().title,
+            String::new(),
+            format!("{site}/hls/live.m3u8"),
+        ),
+    };
     let identity = channel.identity();
     let or = |text: &str, default: &str| if text.is_empty() { default } else { text }.to_owned();
     let title = format!(
@@ -75,9 +99,9 @@ pub(super) fn preview(channel: &Channel, site: &Origin) -> String {
         ("type", "video.other"),
         ("title", &title),
         ("description", &identity.profile.description),
-        ("url", &format!("{site}/")),
+        ("url", &format!("{site}/{query}")),
         ("image", &image.unwrap_or_default()),
-        ("video", &format!("{site}/hls/live.m3u8")),
+        ("video", &video),
     ];
     let tags = tags.iter().filter(|(_, content)| !content.is_empty());
     let tags: String = tags
@@ -88,8 +112,8 @@ pub(super) fn preview(channel: &Channel, site: &Origin) -> String {
             )
         })
         .collect();
-    format!(
+    Ok(format!(
         r#"<title>{}</title>{tags}<meta name="twitter:card" content="{card}">"#,
         escape(&title)
-    )
+    ))
 }

@@ -1,11 +1,10 @@
-//! What the streamer's page reads and changes. Its key opens nothing else, and comes in a header, which proxies do not log.
+//! What the admin page reads and changes. Its requests carry the streamer's key, or that of the moderators.
 
-use super::about;
+use super::{about, health::health, private};
 use crate::{
     api::{
         channel::{
-            Channel,
-            health::Health,
+            Channel, Switch,
             profile::{MAX_PICTURE_BYTES, Profile},
         },
         http::{
@@ -18,40 +17,60 @@ use crate::{
     error::{Failure, Kind},
     media::archive::Action,
     tasks::blocking,
+    tickets::Wanted,
 };
 use axum::{
     Json,
     body::{Body, to_bytes},
-    extract::{FromRequestParts, State},
-    http::{StatusCode, request::Parts},
+    extract::{ConnectInfo, FromRequestParts, State},
+    http::{HeaderMap, StatusCode, Uri, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use serde::Deserialize;
-use serde_json::json;
-use std::sync::Arc;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
-/// The channel, for a request with the key.
-pub(super) struct Streamer(Arc<Channel>);
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Role {
+    Streamer,
+    Moderator,
+}
 
-impl FromRequestParts<Arc<Service>> for Streamer {
+/// The role whose key a request carries.
+pub(super) fn role(channel: &Channel, headers: &HeaderMap) -> Option<Role> {
+    let key = headers.get("x-hamlet-key")?.to_str().ok()?;
+    let streamer = channel.is_admin_key(key).then_some(Role::Streamer);
+    streamer.or(channel.is_moderator_key(key).then_some(Role::Moderator))
+}
+
+fn forbidden(text: &str) -> Refused {
+    with_status(StatusCode::FORBIDDEN, Kind::Refused, text)
+}
+
+impl Role {
+    fn require_streamer(self) -> Result<(), Refused> {
+        match self {
+            Role::Streamer => Ok(()),
+            Role::Moderator => Err(forbidden("A moderator's link can only moderate the chat.")),
+        }
+    }
+}
+
+impl FromRequestParts<Arc<Service>> for Role {
     type Rejection = Refused;
 
     async fn from_request_parts(
         parts: &mut Parts,
         service: &Arc<Service>,
-    ) -> Result<Streamer, Refused> {
-        let (channel, key) = (
-            service.own_channel()?,
-            parts
-                .headers
-                .get("x-hamlet-key")
-                .and_then(|it| it.to_str().ok()),
-        );
-        let text = "This address lacks the right key. Open the whole one that `hamlet live` prints after \"admin\".";
-        match key.is_some_and(|it| channel.is_admin_key(it)) {
-            true => Ok(Streamer(channel.clone())),
-            false => Err(with_status(StatusCode::FORBIDDEN, Kind::Refused, text)),
-        }
+    ) -> Result<Role, Refused> {
+        role(service.own_channel()?, &parts.headers).ok_or_else(|| {
+            forbidden("This address lacks the right key. Open the whole one that `hamlet live` prints after \"admin\", or ask the streamer for a new link.")
+        })
     }
 }
 
@@ -60,110 +79,174 @@ impl FromRequestParts<Arc<Service>> for Streamer {
 enum Change {
     Title(String),
     Profile(Profile),
-    Show { number: u64, action: Action },
+    Show {
+        number: u64,
+        action: Action,
+    },
     Chat(Moderation),
+    Switch {
+        name: Switch,
+        on: bool,
+    },
+    /// Creates or replaces the moderators' link, or revokes it.
+    Moderators(bool),
+    Link {
+        #[serde(default)]
+        name: String,
+        seconds: u64,
+        #[serde(default)]
+        server_only: bool,
+    },
+    /// By its name.
+    Revoke(String),
+    /// Asks for the address from which this show is downloaded.
+    Download(u64),
+    /// Asks for the secrets with which sources publish.
+    StreamKey {},
 }
 
 pub(super) async fn show(
     State(service): State<Arc<Service>>,
-    Streamer(channel): Streamer,
+    role: Role,
 ) -> Result<Response, Failure> {
-    let (stream, health) = (channel.stream(), health(&service, &channel).await?);
-    let mut all = about::describe(&channel);
-    all["site"] = links::tickets(&service)?.site()?.to_string().into();
-    all["advice"] = json!(health.advice());
-    all["diagnoses"] = json!(diagnoses::all(&service).await?);
-    all["recording"] = service
-        .archive(stream)
-        .is_some_and(|it| it.is_recording())
-        .into();
-    all["health"] = json!(health);
-    all["audience"] = channel.status().audience.into();
-    all["audiences"] = json!(channel.samples().audience);
-    all["shows"] = json!(service.archive(stream).map(|it| it.shows()));
-    all["history"] = json!(
-        service
-            .chats()
-            .of(stream)
-            .borrow()
-            .update(&mut Cursor::new())
-    );
-    all["bans"] = channel
-        .chat()
-        .map_or(json!([]), |it| it.bans(channel.now_unix_ms()));
+    let channel = service.own_channel()?;
+    let mut all = match role {
+        Role::Streamer => overview(&service, channel).await?,
+        Role::Moderator => json!({ "chat": channel.chat().is_ok() }),
+    };
+    let (chats, now) = (service.chats(), channel.now_unix_ms());
+    let history = chats
+        .of(channel.stream())
+        .borrow()
+        .update(&mut Cursor::new());
+    let (bans, neighbours) = channel.chat().map_or((json!([]), json!({})), |chat| {
+        let readers = |address| chats.readers.at(address);
+        let ids = history.added.iter().map(|it| it.id);
+        (
+            chat.bans(now, readers),
+            json!(chat.neighbours(ids, readers)),
+        )
+    });
+    all["role"] = json!(role);
+    all["history"] = json!(history);
+    all["bans"] = bans;
+    all["neighbours"] = neighbours;
     Ok(([NO_STORE], Json(all)).into_response())
 }
 
-pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Health, Failure> {
-    let (tickets, peer) = (links::tickets(service)?, service.handle().status().await?);
-    let encoder = service
-        .playback()
-        .reading(channel.stream())
-        .await
-        .filter(|_| channel.status().live);
-    let (tabs, summary) = (service.tabs().status(), service.tabs().summary());
-    let [to_viewers, to_peers] = channel.samples().uploads(
-        channel.now_unix_ms(),
-        [tickets.sent_bytes(), peer.transport.sent_bytes_total()],
+/// What only the streamer sees.
+async fn overview(service: &Service, channel: &Channel) -> Result<Value, Failure> {
+    let (archive, health) = (
+        service.archive(channel.stream()),
+        health(service, channel).await?,
     );
-    // The peer measures what viewers leave of the uplink.
-    let by_peer = peer
-        .uplink_bits_per_s
-        .zip(to_viewers)
-        .map(|(own, others)| own + others);
-    let uplinks = summary.capacity_bits_per_s.into_iter().chain(by_peer);
-    let fitting_bits_per_s = tabs
-        .fitting_bits_per_s
-        .into_iter()
-        .chain(peer.fitting_bits_per_s)
-        .min();
-    let was_short = channel
-        .samples()
-        .note_shortage(channel.now_unix_ms(), fitting_bits_per_s.is_some());
-    Ok(Health {
-        bits_per_s: encoder.map(|it| it.bits_per_s).filter(|it| *it > 0),
-        keyframe_interval_ms: encoder.and_then(|it| it.keyframe_interval_ms),
-        upload_bits_per_s: to_viewers.zip(to_peers).map(|(one, other)| one + other),
-        uplink_bits_per_s: uplinks.chain(tickets.upload_limit()).min(),
-        fitting_bits_per_s,
-        was_short,
-        store_trouble: service.store_trouble(),
-        is_full: tickets
-            .spare(channel.stream())
-            .is_some_and(|it| it.bits_per_s == 0),
-        tabs_relay: channel.relays,
-        unreached_stun_port: tabs.unreached_stun_port,
-        delivery: service.tabs().delivery() + channel.samples().elsewhere,
-    })
+    let (status, setup) = (channel.status(), channel.setup().clone());
+    let mut all = about::describe(channel);
+    all["site"] = super::public_site(service)?.into();
+    all["advice"] = json!(health.advice());
+    all["diagnoses"] = json!(diagnoses::all(service).await?);
+    all["recording"] = archive.as_ref().is_some_and(|it| it.is_recording()).into();
+    all["health"] = json!(health);
+    all["audience"] = status.audience.into();
+    all["audiences"] = json!(channel.samples().audience);
+    all["shows"] = json!(archive.map(|it| it.shows()));
+    all["reached_from_outside"] = status.reached_from_outside.into();
+    all["outside"] = setup.outside.into();
+    all["free_bytes"] = setup.free_bytes.into();
+    all["links"] = json!(private::list(service).ok());
+    all["moderator_key"] = channel.moderator_key().into();
+    Ok(all)
+}
+
+/// Whether a request was made on this machine, and has passed no reverse proxy.
+fn is_from_this_machine(from: IpAddr, headers: &HeaderMap) -> bool {
+    let names_loopback = |name| {
+        let uri = headers
+            .get(name)
+            .and_then(|it| it.to_str().ok()?.parse::<Uri>().ok());
+        let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
+        let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
+        host.eq_ignore_ascii_case("localhost") || ip.is_ok_and(|it| it.is_loopback())
+    };
+    let is_forwarded = headers.keys().any(|name| {
+        name.as_str().contains("forwarded") || matches!(name.as_str(), "via" | "x-real-ip")
+    });
+    from.to_canonical().is_loopback()
+        && !is_forwarded
+        && names_loopback(header::HOST)
+        && (!headers.contains_key(header::ORIGIN) || names_loopback(header::ORIGIN))
 }
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn change(
     State(service): State<Arc<Service>>,
-    Streamer(channel): Streamer,
+    ConnectInfo(from): ConnectInfo<SocketAddr>,
+    role: Role,
+    headers: HeaderMap,
     body: api::Body,
-) -> Result<StatusCode, Refused> {
-    let change = api::read(body)?;
-    blocking(move || match change {
-        Change::Title(title) => channel.set_title(&title),
-        Change::Profile(profile) => channel.change_identity(|it| it.set_profile(profile)),
-        Change::Show { number, action } => replay::Change {
-            stream: channel.stream(),
-            number,
-            action,
+) -> Result<Response, Refused> {
+    let (channel, change) = (service.own_channel()?.clone(), api::read(body)?);
+    if !matches!(&change, Change::Chat(it) if !matches!(it, Moderation::Say(_))) {
+        role.require_streamer()?;
+    }
+    let (stream, answer) = (channel.stream(), |value| {
+        Ok(([NO_STORE], Json(value)).into_response())
+    });
+    match change {
+        Change::Title(title) => blocking(move || channel.set_title(&title)).await?,
+        Change::Profile(profile) => {
+            blocking(move || channel.change_identity(|it| it.set_profile(profile))).await?;
         }
-        .apply(&service),
-        Change::Chat(moderation) => channel.moderate(moderation),
-    })
-    .await?;
-    Ok(StatusCode::NO_CONTENT)
+        Change::Show { number, action } => {
+            let change = replay::Change {
+                stream,
+                number,
+                action,
+            };
+            blocking(move || change.apply(&service)).await?;
+        }
+        Change::Chat(moderation) => blocking(move || channel.moderate(moderation)).await?,
+        Change::Switch { name, on } => {
+            if let Some(recordings) = service.recordings().filter(|_| name == Switch::Recording) {
+                recordings.switch(&service, stream, on).await?;
+            }
+            blocking(move || channel.switch(name, on)).await?;
+        }
+        Change::Moderators(exist) => blocking(move || channel.set_moderators(exist)).await?,
+        Change::Link {
+            name,
+            seconds,
+            server_only,
+        } => {
+            let wanted = Wanted::for_all(stream, Duration::from_secs(seconds));
+            private::create(&service, name, wanted, server_only).await?;
+        }
+        Change::Revoke(name) => return answer(json!(links::revoke(&service, &name).await?)),
+        Change::Download(number) => {
+            let token = channel.allow_download(number)?;
+            return answer(json!({ "address": format!("download?token={token}") }));
+        }
+        Change::StreamKey {} => {
+            let setup = channel.setup();
+            return match is_from_this_machine(from.ip(), &headers) {
+                true => answer(json!(setup.sources)),
+                false => Err(forbidden(&format!(
+                    "The stream key is shown only on the node's own machine, and not through a proxy. There, open this page at http://localhost:{}/admin with the same key, or read what `hamlet live` has printed.",
+                    setup.web_port
+                ))),
+            };
+        }
+    }
+    Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn set_picture(
-    Streamer(channel): Streamer,
+    State(service): State<Arc<Service>>,
+    role: Role,
     body: Body,
 ) -> Result<StatusCode, Refused> {
+    role.require_streamer()?;
     let too_long = |_| {
         with_status(
             StatusCode::PAYLOAD_TOO_LARGE,
@@ -172,6 +255,7 @@ pub(super) async fn set_picture(
         )
     };
     let bytes = to_bytes(body, MAX_PICTURE_BYTES).await.map_err(too_long)?;
+    let channel = service.own_channel()?.clone();
     blocking(move || channel.change_identity(|it| it.set_picture(&bytes))).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -1,10 +1,13 @@
-//! The routes of a channel: those that everybody may use, on a port of their own, and those of its publisher.
+//! The routes of a channel: those for viewers, on a port of their own, and those of its publisher.
 
 mod about;
 mod admin;
+mod download;
+mod health;
+pub(crate) mod private;
 mod studio;
 
-pub(crate) use admin::health;
+pub(crate) use health::health;
 
 use super::{
     api::{ApiState, Body, NO_STORE, Refused, read, require_token},
@@ -13,16 +16,19 @@ use super::{
     links, media, page,
 };
 use crate::{
-    api::{channel::ChannelStatus, service::Service},
-    error::Failure,
+    api::{
+        channel::{ChannelStatus, links::Link},
+        service::Service,
+    },
+    error::{Failure, Kind},
     storage::data::Ticket,
     tasks::blocking,
     tickets::{LONGEST, Refusal, Wanted},
 };
 use axum::{
-    Json, Router,
+    Extension, Json, Router,
     extract::{ConnectInfo, Request, State},
-    http::{HeaderMap, header},
+    http::{HeaderMap, Uri, header},
     middleware::{self, Next},
     response::{IntoResponse, Redirect, Response},
     routing::get,
@@ -52,6 +58,7 @@ pub(crate) fn routes(service: Arc<Service>) -> Router {
         .route("/chat", get(page::chat).post(chat::post))
         .route("/admin", get(page::admin))
         .route("/admin.json", get(admin::show).post(admin::change))
+        .route("/download", get(download::send))
         .route("/studio", get(page::studio))
         .route("/studio.ws", get(studio::connect))
         .with_state(service.clone())
@@ -61,31 +68,61 @@ pub(crate) fn routes(service: Arc<Service>) -> Router {
             (service.clone(), downloads::Clients::All),
             downloads::pace,
         ))
-        .layer(middleware::from_fn_with_state(service, public_playlist))
+        .layer(middleware::from_fn_with_state(
+            service.clone(),
+            first_playlist,
+        ))
+        .layer(middleware::from_fn_with_state(service, private::gate))
 }
 
-/// Middleware that gives a ticket to a player which asks for the playlist without one.
-async fn public_playlist(
+/// The site that others open: the one that the router forwards, or else the node's own.
+fn public_site(service: &Service) -> Result<String, Failure> {
+    let forwarded = service.own_channel()?.setup().forwarded.clone();
+    forwarded.map_or_else(|| Ok(links::tickets(service)?.site()?.to_string()), Ok)
+}
+
+/// The value of a parameter in a query.
+fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<&'a str> {
+    let mut pairs = uri.query()?.split('&').filter_map(|it| it.split_once('='));
+    pairs.find_map(|(key, value)| (key == name).then_some(value))
+}
+
+/// Middleware that gives a ticket and a number to a new player.
+async fn first_playlist(
     State(service): State<Arc<Service>>,
+    link: Option<Extension<Link>>,
     request: Request,
     next: Next,
 ) -> Result<Response, Refused> {
-    match request.uri().path() == PLAYLIST && !has_ticket(request.uri()) {
-        true => media::playlist_for(&service, &issue(&service)?.0).await,
+    let is_new = match link {
+        Some(_) => parameter(request.uri(), "player").is_none(),
+        None => !has_ticket(request.uri()),
+    };
+    match request.uri().path() == PLAYLIST && is_new {
+        true => media::playlist_for(&service, &issue(&service, link)?.0).await,
         false => Ok(next.run(request).await),
     }
 }
 
-/// A ticket for the channel, and the fragment of its link.
-fn issue(service: &Service) -> Result<(Ticket, String), Failure> {
+/// A ticket for the channel, and the fragment of its link. That of a private channel expires with the viewer's link, and is revoked with it.
+fn issue(service: &Service, link: Option<Extension<Link>>) -> Result<(Ticket, String), Failure> {
     let (channel, tickets) = (service.own_channel()?, links::tickets(service)?);
+    if let Some(Extension(link)) = link {
+        let relays = channel.relays && !link.server_only;
+        let ticket = match link.follows_nodes {
+            true => tickets.renew(&link.ticket, relays)?,
+            false => link.ticket,
+        };
+        let fragment = links::fragment(service, &ticket, relays)?;
+        return Ok((ticket, fragment));
+    }
+    if channel.is_private() {
+        return Err(Failure::new(Kind::Refused, "this channel is private"));
+    }
     loop {
         let wanted = Wanted {
-            stream: channel.stream(),
-            viewers: None,
-            lasts: LONGEST,
-            site: None,
             with: Some(tickets.serving()),
+            ..Wanted::for_all(channel.stream(), LONGEST)
         };
         let id = channel.ticket_id();
         let ticket = tickets.write_as(id, wanted, channel.relays)?;
@@ -100,6 +137,7 @@ fn issue(service: &Service) -> Result<(Ticket, String), Failure> {
 async fn front_page(
     State(service): State<Arc<Service>>,
     ConnectInfo(from): ConnectInfo<SocketAddr>,
+    uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Failure> {
     let text = |name| headers.get(name).and_then(|it| it.to_str().ok());
@@ -109,17 +147,21 @@ async fn front_page(
         service.own_channel()?.visited_from(from.ip());
     }
     let agent = text(header::USER_AGENT);
-    if !agent.is_some_and(|agent| PLAYERS.iter().any(|player| agent.contains(player))) {
-        return Ok(page::channel(&about::preview(
-            service.own_channel()?,
-            links::tickets(&service)?.site()?,
-        )));
+    if agent.is_some_and(|agent| PLAYERS.iter().any(|player| agent.contains(player))) {
+        return Ok(Redirect::temporary("hls/live.m3u8").into_response());
     }
-    Ok(Redirect::temporary("hls/live.m3u8").into_response())
+    if service.own_channel()?.is_private() {
+        return Ok(page::watch().await.into_response());
+    }
+    let show = parameter(&uri, "show").and_then(|it| it.parse().ok());
+    Ok(page::channel(&about::preview(&service, show)?))
 }
 
-async fn ticket(State(service): State<Arc<Service>>) -> Result<Response, Failure> {
-    let ((ticket, fragment), tickets) = (issue(&service)?, links::tickets(&service)?);
+async fn ticket(
+    State(service): State<Arc<Service>>,
+    link: Option<Extension<Link>>,
+) -> Result<Response, Failure> {
+    let ((ticket, fragment), tickets) = (issue(&service, link)?, links::tickets(&service)?);
     let first = tickets.balance(ticket.terms.stream, &tickets.serving());
     let answer = json!({
         "fragment": fragment,

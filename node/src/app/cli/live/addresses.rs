@@ -2,17 +2,24 @@
 
 use super::{Arguments, host::Host, router::Router};
 use crate::{
-    api::service::Service,
+    api::{
+        channel::Sources,
+        http::channel::private::{self, Listed},
+        service::Service,
+    },
     app::cli::output,
     config::Settings,
     error::{Failure, Kind},
     media::ingest::live::{Address, Protocol},
     storage::data::{Contact, Folder, SecretKey},
+    tickets::{LONGEST, Wanted},
     transport::swarm::is_local,
 };
 use hamlet_overlay::network::view::StreamNumber;
 use libp2p::{Multiaddr, multiaddr};
 use serde::Serialize;
+use std::net::{IpAddr, Ipv4Addr};
+use tracing::warn;
 
 /// The port for peers that the folder's network was created with. It has to be the one that is `wanted`.
 pub(super) fn peer_port(folder: &Folder, wanted: Option<u16>) -> Result<u16, Failure> {
@@ -80,21 +87,40 @@ pub(super) struct Addresses {
     watch: String,
     playlist: String,
     join: String,
-    /// What OBS calls server and stream key; the first is the whole address unless it is one of RTMP.
-    encoder_server: Option<String>,
-    encoder_key: Option<String>,
-    /// The page from which a browser publishes.
-    studio: String,
+    #[serde(flatten)]
+    pub sources: Sources,
     /// The streamer's page.
     admin: String,
     /// The page's address on the Internet, if the router forwards one.
     forwarded: Option<String>,
     /// What to do so that others reach the channel.
     outside: String,
+    /// When the link of a private channel expires.
+    link_until_unix_s: Option<u32>,
+}
+
+/// The link that a private channel prints: the one named so, or else a new one for a year.
+async fn main_link(service: &Service) -> Result<Listed, Failure> {
+    const NAME: &str = "Main link";
+    let channel = service.own_channel()?;
+    let known = channel.links()?.named(NAME).cloned();
+    let link = match known {
+        Some(link) => link,
+        None => {
+            private::create(
+                service,
+                NAME.to_owned(),
+                Wanted::for_all(channel.stream(), LONGEST),
+                false,
+            )
+            .await?
+        }
+    };
+    Listed::of(service, &link)
 }
 
 impl Addresses {
-    pub fn of(
+    pub async fn of(
         arguments: &Arguments,
         service: &Service,
         settings: &Settings,
@@ -114,26 +140,52 @@ impl Addresses {
         let site = settings.site.as_ref();
         // Browsers give the camera only to pages of HTTPS or of their own machine, and keys are safe only there.
         let studio = site.filter(|it| it.is_secure()).map(ToString::to_string);
-        let studio = studio.unwrap_or_else(|| format!("http://localhost:{}", router.web_port));
+        let own = arguments
+            .web_ip()
+            .filter(|it| *it != IpAddr::from(Ipv4Addr::LOCALHOST));
+        let own = own.map_or("localhost".to_owned(), |it| Host::Ip(it).to_string());
+        let studio = studio.unwrap_or_else(|| format!("http://{own}:{}", router.web_port));
         let channel = service.own_channel()?;
         let key = encoder
             .filter(|it| it.protocol == Protocol::Rtmp)
             .and_then(Address::secret);
         let is_secure = settings.tls_cert.is_some();
         let server = |address| encoder_server(address, &host, is_secure);
+        let link = match channel.is_private() {
+            true => Some(main_link(service).await?),
+            false => None,
+        };
+        let secret = link
+            .as_ref()
+            .and_then(|it| it.link.split_once('#'))
+            .map(|it| it.1);
+        let fragment = secret.map(|it| format!("#{it}")).unwrap_or_default();
+        let ticket = secret.and_then(|it| it.split('.').next());
+        let query = ticket.map(|it| format!("?ticket={it}")).unwrap_or_default();
         Ok(Addresses {
-            watch: site.map(|site| format!("{site}/")).unwrap_or_default(),
+            watch: site
+                .map(|site| format!("{site}/{fragment}"))
+                .unwrap_or_default(),
             playlist: site
-                .map(|site| format!("{site}/hls/live.m3u8"))
+                .map(|site| format!("{site}/hls/live.m3u8{query}"))
                 .unwrap_or_default(),
             join: join.to_string(),
-            encoder_server: encoder.map(server),
-            encoder_key: key.map(str::to_owned),
-            studio: format!("{studio}/studio#{}", channel.studio_ticket()),
+            sources: Sources {
+                encoder_server: encoder.map(server),
+                encoder_key: key.map(str::to_owned),
+                studio: format!("{studio}/studio#{}", channel.studio_ticket()),
+            },
+            link_until_unix_s: link.as_ref().map(|it| it.until_unix_s),
             admin: format!("{studio}/admin#{}", channel.admin_key()),
-            forwarded: router.link(is_secure),
+            forwarded: router.link(is_secure).map(|it| it + &fragment),
             outside: router.advice(port, is_secure),
         })
+    }
+
+    pub fn open_admin_page(&self) {
+        if let Err(error) = open::that_detached(&self.admin) {
+            warn!("cannot start a browser ({error}); open the address after \"admin\" yourself");
+        }
     }
 
     #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
@@ -142,13 +194,18 @@ impl Addresses {
             watch,
             playlist,
             join,
-            studio,
+            sources:
+                Sources {
+                    encoder_server,
+                    encoder_key,
+                    studio,
+                },
             admin,
             outside,
             ..
         } = self;
         let outside = outside.replace('\n', "\n          ");
-        let encoder = match (&self.encoder_server, &self.encoder_key) {
+        let encoder = match (encoder_server, encoder_key) {
             (Some(server), Some(key)) => {
                 format!("OBS       Settings, Stream, Custom: server {server}, stream key {key}\n")
             }
@@ -157,8 +214,16 @@ impl Addresses {
         };
         output::print(&format!("watch     {watch}\n"))?;
         output::qr_code(watch)?;
+        let mut invitation = "";
+        if let Some(until) = self.link_until_unix_s {
+            invitation = "\n          A node needs an invitation: hamlet invite KEY";
+            output::print(&format!(
+                "private   Whoever has this link can watch until {}. Create and revoke\n          links on the admin page, or with `hamlet link`.\n",
+                output::utc(u64::from(until) * 1000)
+            ))?;
+        }
         output::print(&format!(
-            "HLS       {playlist}\njoin      hamlet node --join {join}\n{encoder}camera    {studio} (keep it secret)\nadmin     {admin} (keep it secret)\noutside   not confirmed. {outside}\n"
+            "HLS       {playlist}\njoin      hamlet node --join {join}{invitation}\n{encoder}camera    {studio} (keep it secret)\nadmin     {admin} (keep it secret)\noutside   not confirmed. {outside}\n"
         ))
     }
 }

@@ -1,8 +1,11 @@
-//! Raises the diagnoses of a channel that come from its figures.
+//! Raises the diagnoses of a channel that come from its figures, and keeps its free disk space up to date.
 
 use crate::{
     api::{channel::Channel, http::channel::health, service::Service},
     diagnosis::{Diagnosis, Raised, Reason},
+    os::disk,
+    storage::data::Folder,
+    tasks::blocking,
 };
 use std::{convert::Infallible, time::Duration};
 use tokio::time::sleep;
@@ -41,5 +44,14 @@ pub(super) async fn run(service: &Service, channel: &Channel) -> Infallible {
             .map(|it| service.diagnoses().raise(it))
             .collect();
         drop(std::mem::replace(&mut raised, now));
+    }
+}
+
+pub(super) async fn watch_disk(folder: &Folder, channel: &Channel) -> Infallible {
+    loop {
+        let path = folder.path().to_owned();
+        let space = blocking(move || disk::space(path)).await;
+        channel.setup().free_bytes = space.ok().map(|it| it.available_space());
+        sleep(LOOK_EVERY).await;
     }
 }

@@ -6,6 +6,7 @@ mod checkup;
 #[allow(clippy::disallowed_methods)]
 pub(super) mod file;
 mod host;
+mod listen;
 mod router;
 mod shows;
 
@@ -15,7 +16,7 @@ use super::{
 };
 use crate::{
     api::{
-        channel::{Channel, parse_title},
+        channel::{Channel, Options, Switch, parse_title},
         http::{
             Server, channel,
             proxy::{TrustedProxies, parse_network},
@@ -28,8 +29,7 @@ use crate::{
     error::{Failure, Kind},
     node::{founding::NewNetwork, running::Node, start::Http},
     os::signals,
-    os::sockets::listen_everywhere,
-    storage::data::{Folder, FolderError, SecretKey},
+    storage::data::{Folder, FolderError, SecretKey, genesis},
     tasks::blocking,
     tickets::most_viewers,
     tls::Certificate,
@@ -42,6 +42,7 @@ use clap::{Arg, Args};
 use hamlet_overlay::base::identity::{Ed25519Signer, PeerId};
 use host::Host;
 use ipnet::IpNet;
+use listen::WebAddress;
 use router::Router;
 use shows::Shows;
 use std::{
@@ -61,13 +62,15 @@ const EXAMPLES: &str = "\
 Examples:
   hamlet live --title 'Friday night'        waits for OBS, or for a browser with a camera
   hamlet live --chat --keep-shows 5         with a chat and recordings
+  hamlet live --private                     only for those who have a secret link
   hamlet live --clip                        a test video
   hamlet live film.mp4 --qualities 720p,360p --keep 2h
   hamlet live --host tv.example.org --acme --rtmp 0.0.0.0:1935     on a server";
 
 /// What `-h` shows.
-const FOR_STREAMERS: [&str; 11] = [
+const FOR_STREAMERS: [&str; 12] = [
     "input",
+    "private",
     "clip",
     "qualities",
     "title",
@@ -85,9 +88,9 @@ fn shorten_help(option: Arg) -> Arg {
     option.hide_short_help(!is_shown)
 }
 
-/// Go live: run a public channel, and print the link to watch it
+/// Go live: run a channel, and print the link to watch it
 ///
-/// The first time, this creates a network that anybody may join. It runs the node until Ctrl-C, serves the channel's page, and
+/// The first time, this creates a network that anybody may join, unless it is --private. It runs the node until Ctrl-C, serves the channel's page, and
 /// publishes the input. It also takes an encoder such as OBS, and a browser with a camera: whoever begins to send takes over until it stops. Between
 /// shows the page says when the last one ended. The same command always gives the same addresses.
 ///
@@ -101,6 +104,12 @@ pub(super) struct Arguments {
     /// Title of the show [default: the last one]
     #[arg(long, value_name = "TEXT", value_parser = parse_title, allow_hyphen_values = true)]
     title: Option<String>,
+    /// Create a private channel: viewers need a secret link, and nodes an invitation. It stays private for good. See `hamlet link`
+    #[arg(long)]
+    private: bool,
+    /// Open the admin page in a browser
+    #[arg(long)]
+    open: bool,
     /// Let viewers chat; you moderate on the admin page
     #[arg(long)]
     chat: bool,
@@ -124,9 +133,12 @@ pub(super) struct Arguments {
     /// Reverse proxy whose X-Forwarded-For names the viewer: an IP address, or a network such as 10.0.0.0/8. May be repeated
     #[arg(long, env = "HAMLET_TRUSTED_PROXY", value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_network)]
     trusted_proxy: Vec<IpNet>,
-    /// Port of the channel's page, on all addresses: TCP, and UDP for STUN [default: 8480; 443 with --acme]
+    /// Port of the channel's page: TCP, and UDP for STUN [default: 8480; 443 with --acme]
     #[arg(long, value_name = "PORT")]
     web_port: Option<u16>,
+    /// Serve the page only on this IP address, for example 127.0.0.1 behind a reverse proxy. STUN stays on all [default: all addresses]
+    #[arg(long, env = "HAMLET_WEB_LISTEN", value_name = "ADDRESS")]
+    web_listen: Option<WebAddress>,
     /// Port for viewers who run a node, both UDP and TCP. It is chosen once, when the network is created [default: 4711]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
@@ -152,16 +164,20 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     let interrupted = signals::interrupted();
     refuse_running(&arguments.folder.folder())?;
     arguments.refuse_shared_port()?;
+    let is_private = arguments.is_private()?;
     let misnamed = arguments.folder.config_path().with_added_extension("txt");
     if misnamed.exists() {
         warn!("{} is not read; save it without .txt", misnamed.display());
     }
     let acme = arguments.acme()?;
-    let port = arguments.web_port();
-    let failed = |error| cannot_listen(&error, port, "--web-port");
-    let listener = listen_everywhere(port).map_err(failed)?;
-    let address = listener.local_addr().map_err(failed)?;
-    let router = Router::ask(&arguments, address.port(), &arguments.settings()?).await;
+    let (listener, address) = arguments.listen()?;
+    let router = Router::ask(
+        &arguments,
+        address.port(),
+        is_private,
+        &arguments.settings()?,
+    )
+    .await;
     let mut running = None;
     let channel = async {
         let (node, settings) = running.insert(arguments.start(address, acme.as_ref()).await?);
@@ -193,8 +209,22 @@ impl Arguments {
         self.host.clone().unwrap_or_else(Host::this)
     }
 
-    fn web_port(&self) -> u16 {
-        self.web_port.unwrap_or(if self.acme { 443 } else { 8480 })
+    /// Whether the folder's channel is private, or the new one is to be.
+    #[expect(clippy::disallowed_methods, reason = "only at the start")]
+    fn is_private(&self) -> Result<bool, Failure> {
+        let folder = self.folder.folder();
+        if !folder.genesis().exists() {
+            return Ok(self.private);
+        }
+        let is_private = genesis::is_private(&folder.genesis())?;
+        if self.private && !is_private {
+            let text = format!(
+                "the network in {} was created without --private, and cannot be made private: its viewers' nodes and tickets would stay valid. Create a private channel in a new folder: hamlet live --private --folder FOLDER",
+                folder.path().display()
+            );
+            return Err(Failure::new(Kind::Configuration, text));
+        }
+        Ok(is_private)
     }
 
     fn settings(&self) -> Result<Settings, Failure> {
@@ -253,7 +283,7 @@ impl Arguments {
         Err(Failure::new(Kind::Configuration, problem))
     }
 
-    /// Creates the network if the folder has none, and starts its node. Viewers are served at this address.
+    /// Creates the network if the folder has none, and starts its node. Tabs find STUN at this address, which has the page's port.
     #[expect(clippy::disallowed_methods, reason = "only at the start")]
     async fn start(
         &self,
@@ -272,10 +302,13 @@ impl Arguments {
             let any = (Ipv4Addr::UNSPECIFIED, port);
             let free = UdpSocket::bind(any).and_then(|_| std::net::TcpListener::bind(any));
             free.map_err(|error| cannot_listen(&error, port, "--port"))?;
-            NewNetwork::open()
-                .host(host.ip().await?)
-                .port(port)
-                .create(&folder)?;
+            let mut network = if self.private {
+                NewNetwork::invite_only()
+            } else {
+                NewNetwork::open()
+            };
+            network.is_private = self.private;
+            network.host(host.ip().await?).port(port).create(&folder)?;
         }
         let port = addresses::peer_port(&folder, self.port)?;
         let mut settings = self.settings()?;
@@ -298,8 +331,15 @@ impl Arguments {
                 "an upload limit of {limit}/s is too low for any viewer; write its unit, for example 20Mbit"
             );
         }
+        self.warn_of_bypass(&settings);
         if settings.site.is_none() {
-            settings.site = Some(host.site(address.port(), settings.tls_cert.is_some())?);
+            let bound = self.web_ip().filter(|_| self.host.is_none()).map(Host::Ip);
+            settings.site = Some(
+                bound
+                    .as_ref()
+                    .unwrap_or(&host)
+                    .site(address.port(), settings.tls_cert.is_some())?,
+            );
         }
         if settings.addresses.is_empty() && self.host.is_some() {
             settings.addresses = host.multiaddresses(port).into();
@@ -311,24 +351,23 @@ impl Arguments {
         Ok((node, settings))
     }
 
-    fn chat(&self, service: &Service, settings: &Settings) -> Result<Option<Room>, Failure> {
+    fn chat(&self, service: &Service, settings: &Settings) -> Result<Room, Failure> {
         let (folder, number) = (self.folder.folder(), addresses::own_stream(service)?);
-        let Some((site, stream)) = settings
-            .site
-            .as_ref()
-            .zip(service.stream_for_tabs(number))
-            .filter(|_| self.chat)
-        else {
-            return Ok(None);
-        };
+        let stream = service.stream_for_tabs(number);
+        let stream =
+            stream.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;
         let signer = Ed25519Signer::from_secret(&SecretKey::read(&folder.key())?.secret());
-        Ok(Some(Room::open(
+        Ok(Room::open(
             folder.chat(),
-            site.to_string(),
+            settings
+                .site
+                .as_ref()
+                .map(ToString::to_string)
+                .unwrap_or_default(),
             (stream, signer),
             service.chats().of(number),
             service.diagnoses(),
-        )))
+        ))
     }
 
     /// Runs the channel until a source that was named fails.
@@ -345,10 +384,16 @@ impl Arguments {
     ) -> Result<(), Failure> {
         let (folder, service) = (self.folder.folder(), node.service());
         let stream = addresses::own_stream(service)?;
+        let options = Options {
+            is_private: self.is_private()?,
+            relays: !self.server_only,
+            chat: self.chat,
+            recording: self.serving.retention().is_set(),
+        };
         let (channel, recordings) = Channel::open(
             &folder,
             stream,
-            !self.server_only,
+            options,
             self.chat(service, settings)?,
             service.diagnoses(),
         )?;
@@ -359,8 +404,10 @@ impl Arguments {
         if let Some(title) = &self.title {
             channel.set_title(title)?;
         }
-        if self.chat {
+        if channel.is_on(Switch::Chat) {
             info!("the chat is on; moderate it on the admin page");
+        } else if self.chat {
+            info!("the chat is off, since it was switched off on the admin page");
         }
         self.serving.apply(service, &folder).await?;
         // The first viewer need not wait for it.
@@ -372,7 +419,12 @@ impl Arguments {
         let proxies = TrustedProxies::new(self.trusted_proxy.clone());
         let _server =
             Server::open_for_viewers(listener, settings.certificate()?, sites, proxies, routes)?;
-        let addresses = Addresses::of(self, service, settings, router, shows.encoder())?;
+        let addresses = Addresses::of(self, service, settings, router, shows.encoder()).await?;
+        channel.setup().sources = addresses.sources.clone();
+        channel.setup().web_port = router.web_port;
+        if self.open {
+            addresses.open_admin_page();
+        }
         let json = self.json.clone();
         // A terminal that is paused holds up no show.
         let printed = blocking(move || match json {
@@ -382,12 +434,13 @@ impl Arguments {
         let port = addresses::peer_port(&folder, None)?;
         let status = async || Status::of(service, "").await.ok();
         tokio::select! {
-                    Err(failure) = printed => Err(failure),
-        failure = shows.publish() => Err(failure),
-                    never = diagnoses::log(status, matters) => match never {},
-                    never = router.log_changes(port, settings.tls_cert.is_some()) => match never {},
-                    never = checkup::run(service, channel) => match never {},
-                }
+            Err(failure) = printed => Err(failure),
+            failure = shows.publish() => Err(failure),
+            never = diagnoses::log(status, matters) => match never {},
+            never = router.follow(channel, port, settings.tls_cert.is_some()) => match never {},
+            never = checkup::run(service, channel) => match never {},
+            never = checkup::watch_disk(&folder, channel) => match never {},
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::{Arguments, acme::CHALLENGE_PORT, host::Host};
 use crate::{
+    api::channel::Channel,
     config::Settings,
     transport::{
         TransportKind::{Quic, Tcp},
@@ -28,14 +29,24 @@ pub(super) struct Router {
     pub web_port: u16,
     host: Host,
     has_proxy: bool,
+    is_private: bool,
+    /// Whether the page is served only to this machine.
+    is_on_loopback: bool,
 }
 
 impl Router {
     /// Maps the ports, if that is allowed. A `--host` within the LAN, a reverse proxy or a tunnel keeps them closed.
-    pub async fn ask(arguments: &Arguments, web_port: u16, settings: &Settings) -> Router {
+    pub async fn ask(
+        arguments: &Arguments,
+        web_port: u16,
+        is_private: bool,
+        settings: &Settings,
+    ) -> Router {
+        let is_on_loopback = arguments.web_ip().is_some_and(|it| it.is_loopback());
         let has_proxy = !arguments.trusted_proxy.is_empty();
         let is_wanted = settings.upnp
             && !has_proxy
+            && !is_on_loopback
             && settings.site.is_none()
             && match &arguments.host {
                 Some(host) => host.ip().await.is_ok_and(|ip| !is_local(ip)),
@@ -56,6 +67,8 @@ impl Router {
             web_port,
             host: arguments.host(),
             has_proxy,
+            is_private,
+            is_on_loopback,
         }
     }
 
@@ -94,6 +107,10 @@ impl Router {
                 "Point your reverse proxy at port {}. Tabs that relay need that port\nfor UDP, and viewers who run a node need --host and port {peer_port}.",
                 self.web_port
             ),
+            _ if self.is_on_loopback => "Only this machine reaches the page (--web-listen). Others need a reverse proxy\nor a tunnel, which you name with --site and --trusted-proxy.".to_owned(),
+            (Some(link), Some(ip), Some(_)) if self.is_private => format!(
+                "Your router forwards {link}: the admin page has your links with that address.\nFor viewers who run a node, add --host {ip}."
+            ),
             (Some(link), Some(ip), Some(_)) => format!(
                 "Your router forwards {link}: give out that link.\nFor viewers who run a node, add --host {ip}."
             ),
@@ -112,17 +129,22 @@ impl Router {
         }
     }
 
-    /// Logs the advice whenever it changes.
-    pub async fn log_changes(&self, peer_port: u16, is_secure: bool) -> Infallible {
-        let (mut mapping, mut told) = (self.mappings.first(), self.advice(peer_port, is_secure));
-        while mapping.changed().await.is_ok() {
-            let advice = self.advice(peer_port, is_secure);
-            if advice != told {
-                info!("{}", advice.replace('\n', " "));
-                told = advice;
+    /// Keeps the advice on the admin page up to date, and logs it whenever it changes.
+    pub async fn follow(&self, channel: &Channel, peer_port: u16, is_secure: bool) -> Infallible {
+        let mut mapping = self.mappings.first();
+        loop {
+            let advice = self.advice(peer_port, is_secure).replace('\n', " ");
+            let before = std::mem::replace(&mut channel.setup().outside, advice.clone());
+            if !before.is_empty() && before != advice {
+                info!("{advice}");
+            }
+            channel.setup().forwarded = self
+                .link(is_secure)
+                .map(|it| it.trim_end_matches('/').to_owned());
+            if mapping.changed().await.is_err() {
+                return pending().await;
             }
         }
-        pending().await
     }
 
     pub async fn close(self) {

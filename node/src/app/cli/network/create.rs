@@ -175,6 +175,7 @@ impl Init {
             port: basics.port,
             http_port: basics.http_port,
             max_rate: rate,
+            is_private: false,
         };
         let (peer, network) = new.create(&folder)?;
         let contact = Contact {

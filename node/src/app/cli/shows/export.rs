@@ -4,11 +4,10 @@ use super::hours;
 use crate::{
     app::cli::output,
     error::{Failure, Kind, kind_of},
-    media::archive::{Archive, Hole},
+    media::archive::{Archive, Hole, Mp4Export},
     os::{disk, signals},
 };
-use hamlet_media::export::{Error, Mp4File};
-use hamlet_overlay::io::Segment;
+use hamlet_media::export::Error;
 use std::{
     fs::{self, File},
     io::{self, Seek, Write},
@@ -34,7 +33,7 @@ pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<
         .to_ascii_lowercase()
         .to_str()
     {
-        Some("mp4" | "m4v" | "m4a") => Some(Mp4File::default()),
+        Some("mp4" | "m4v" | "m4a") => Some(Mp4Export::default()),
         Some("ts") => None,
         _ => return refuse("the name has to end with .mp4 or .ts"),
     };
@@ -57,7 +56,7 @@ pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<
 fn write(
     archive: &Archive,
     number: u64,
-    mut mp4: Option<Mp4File>,
+    mut mp4: Option<Mp4Export>,
     mut file: File,
     name: &Path,
 ) -> Result<(), Failure> {
@@ -73,7 +72,7 @@ fn write(
         .iter()
         .find(|it| it.number == number)
         .map_or(1, |it| it.bytes);
-    let (mut last, mut bytes, mut told) = (None, 0, Instant::now());
+    let (mut bytes, mut told) = (0, Instant::now());
     let holes = archive.read_show(number, |header, payload| {
         bytes += payload.len() as u64;
         if told.elapsed() > PROGRESS_EVERY {
@@ -83,17 +82,7 @@ fn write(
         let Some(mp4) = &mut mp4 else {
             return file.write_all(&payload).map_err(failed);
         };
-        let segment = Segment {
-            stream: header.stream,
-            number: header.segment,
-            payload: vec![payload],
-            random_access: header.random_access,
-            discontinuity: last
-                .replace(header.segment)
-                .is_some_and(|last| last + 1 != header.segment),
-            cut_unix_ms: header.cut_unix_ms,
-        };
-        file.write_all(&mp4.push(&segment).map_err(unfit)?)
+        file.write_all(&mp4.push(header, payload).map_err(unfit)?)
             .map_err(failed)
     })?;
     for hole in holes {
@@ -111,7 +100,7 @@ fn write(
             }
         }
     }
-    if let Some(mp4) = mp4 {
+    if let Some(mp4) = mp4.map(|it| it.file) {
         if mp4.has_several_audio_formats() {
             warn!(
                 "the audio's sample rate or channels change within this show, and browsers play the rest at a wrong pitch; for them, convert the file with `ffmpeg -i FILE.mp4 -c:v copy converted.mp4`"

@@ -1,0 +1,53 @@
+//! Gathers the figures of a show.
+
+use crate::{
+    api::{
+        channel::{Channel, health::Health},
+        http::links,
+        service::Service,
+    },
+    error::Failure,
+};
+
+pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Health, Failure> {
+    let (tickets, peer) = (links::tickets(service)?, service.handle().status().await?);
+    let encoder = service
+        .playback()
+        .reading(channel.stream())
+        .await
+        .filter(|_| channel.status().live);
+    let (tabs, summary) = (service.tabs().status(), service.tabs().summary());
+    let [to_viewers, to_peers] = channel.samples().uploads(
+        channel.now_unix_ms(),
+        [tickets.sent_bytes(), peer.transport.sent_bytes_total()],
+    );
+    // The peer measures what viewers leave of the uplink.
+    let by_peer = peer
+        .uplink_bits_per_s
+        .zip(to_viewers)
+        .map(|(own, others)| own + others);
+    let uplinks = summary.capacity_bits_per_s.into_iter().chain(by_peer);
+    let fitting_bits_per_s = tabs
+        .fitting_bits_per_s
+        .into_iter()
+        .chain(peer.fitting_bits_per_s)
+        .min();
+    let was_short = channel
+        .samples()
+        .note_shortage(channel.now_unix_ms(), fitting_bits_per_s.is_some());
+    Ok(Health {
+        bits_per_s: encoder.map(|it| it.bits_per_s).filter(|it| *it > 0),
+        keyframe_interval_ms: encoder.and_then(|it| it.keyframe_interval_ms),
+        upload_bits_per_s: to_viewers.zip(to_peers).map(|(one, other)| one + other),
+        uplink_bits_per_s: uplinks.chain(tickets.upload_limit()).min(),
+        fitting_bits_per_s,
+        was_short,
+        store_trouble: service.store_trouble(),
+        is_full: tickets
+            .spare(channel.stream())
+            .is_some_and(|it| it.bits_per_s == 0),
+        tabs_relay: channel.relays,
+        unreached_stun_port: tabs.unreached_stun_port,
+        delivery: service.tabs().delivery() + channel.samples().elsewhere,
+    })
+}

@@ -1,0 +1,99 @@
+//! The stored shows of a node's streams, and the tasks that record them.
+
+use super::service::Service;
+use crate::{
+    diagnosis::{Diagnosis, Raised, Reason},
+    error::Failure,
+    media::archive::{Archive, Retention},
+    storage::data::Folder,
+    tasks::{blocking, vital},
+};
+use hamlet_overlay::network::view::StreamNumber;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+use tokio::task::JoinSet;
+
+/// For an archive that cannot be opened, the diagnosis.
+type Archives = BTreeMap<StreamNumber, Result<Arc<Archive>, Raised>>;
+
+#[derive(Debug)]
+pub(crate) struct Recordings {
+    folder: Folder,
+    retention: Retention,
+    archives: Mutex<Archives>,
+    /// The streams that have a recorder, and these. It is locked while a stream is switched.
+    recorders: tokio::sync::Mutex<(BTreeSet<StreamNumber>, JoinSet<()>)>,
+}
+
+impl Recordings {
+    pub fn new(folder: Folder, retention: Retention) -> Recordings {
+        Recordings {
+            folder,
+            retention,
+            archives: Mutex::default(),
+            recorders: tokio::sync::Mutex::default(),
+        }
+    }
+
+    pub fn archive(&self, stream: StreamNumber) -> Option<Arc<Archive>> {
+        self.archives().get(&stream)?.as_ref().ok().cloned()
+    }
+
+    /// Opens the stored shows of a stream, and starts or stops recording it. Without its archive a stream is live all the same.
+    pub async fn switch(
+        &self,
+        service: &Service,
+        stream: StreamNumber,
+        is_on: bool,
+    ) -> Result<(), Failure> {
+        let (recorded, tasks) = &mut *self.recorders.lock().await;
+        if self.archive(stream).is_none() {
+            self.open(service, stream, is_on).await;
+        }
+        let Some(archive) = self.archive(stream) else {
+            return Ok(());
+        };
+        archive.set_recording(is_on);
+        if is_on && recorded.insert(stream) {
+            let recorder = archive.record(
+                service.playback().record(stream).await?,
+                service.handle().clone(),
+                service.diagnoses().clone(),
+            );
+            tasks.spawn(vital("recording", recorder));
+        }
+        Ok(())
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
+    async fn open(&self, service: &Service, stream: StreamNumber, creates: bool) {
+        let path = self.folder.video(service.handle().network().id(), stream);
+        let retention = self.retention.clone();
+        let open = move || (creates || path.exists()).then(|| Archive::open(path, retention));
+        let opened = blocking(open).await.map(|opened| {
+            opened.map(Arc::new).map_err(|error| {
+                service.diagnoses().raise(Diagnosis::new(
+                    Reason::NotRecording,
+                    format!("shows are neither recorded nor replayed: {error}"),
+                    "mend that, and start again",
+                ))
+            })
+        });
+        match opened {
+            Some(opened) => self.archives().insert(stream, opened),
+            None => self.archives().remove(&stream),
+        };
+    }
+
+    /// Waits until all is written, after the peer has stopped.
+    pub async fn finished(&self) {
+        let (_, tasks) = &mut *self.recorders.lock().await;
+        while tasks.join_next().await.is_some() {}
+    }
+
+    fn archives(&self) -> MutexGuard<'_, Archives> {
+        self.archives.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,324 @@
+//! A private channel: what strangers get, and what its links open until they are revoked.
+
+use super::chat::{press, submit};
+use crate::support::{
+    live::Live,
+    town::{self, free_ports, run, text, wait},
+    viewer::{PATIENCE, PLAYS, SMALL, Viewer},
+};
+use serde_json::{Value, json};
+use std::{
+    collections::BTreeSet,
+    fs,
+    io::{Read, Write},
+    net::TcpStream,
+    path::{Path, PathBuf},
+};
+
+const UPGRADE: &str = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
+
+/// The status and the body of the answer to a request with these lines of headers. An upgrade has no body.
+pub fn request(at: &str, method: &str, path: &str, headers: &str, body: &[u8]) -> (u16, Vec<u8>) {
+    let mut socket = TcpStream::connect(at).unwrap();
+    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    // Only an upgrade needs HTTP/1.1, whose bodies may come in chunks.
+    let (version, length) = (u8::from(headers == UPGRADE), body.len());
+    let head = format!(
+        "{method} {path} HTTP/1.{version}\r\nHost: {at}\r\nContent-Length: {length}\r\n{headers}\r\n"
+    );
+    socket.write_all(&[head.as_bytes(), body].concat()).unwrap();
+    let mut answer = Vec::new();
+    while !answer.ends_with(b"\r\n\r\n") {
+        answer.push(0);
+        socket
+            .read_exact(answer.last_chunk_mut::<1>().unwrap())
+            .unwrap();
+    }
+    let head = text(&answer).to_lowercase();
+    let (status, mut body) = (head[9..12].parse().unwrap(), Vec::new());
+    let length = head
+        .lines()
+        .find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
+    if status != 101 {
+        socket
+            .take(length.unwrap_or(u64::MAX))
+            .read_to_end(&mut body)
+            .unwrap();
+    }
+    (status, body)
+}
+
+/// The header with the key that stands at the end of this address.
+pub fn key_of(address: &str) -> String {
+    format!("X-Hamlet-Key: {}\r\n", address.rsplit('#').next().unwrap())
+}
+
+/// Makes a change on the admin page, and returns the answer.
+pub fn change(live: &Live, change: &Value) -> Value {
+    let (key, body) = (key_of(live.address("admin")), change.to_string());
+    let (status, answer) = request(live.at(), "POST", "/admin.json", &key, body.as_bytes());
+    assert!(status < 300, "{change}: {}", text(&answer));
+    serde_json::from_slice(&answer).unwrap_or_default()
+}
+
+fn link(live: &Live, words: &[&str]) -> String {
+    let written = live.ask(&[&["link"], words].concat());
+    written["link"].as_str().unwrap().to_owned()
+}
+
+pub fn ticket_of(link: &str) -> &str {
+    let fragment = link.rsplit('#').next().unwrap();
+    fragment.split('.').next().unwrap()
+}
+
+fn files(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path());
+    let own = entries.filter(|it| !it.ends_with("node_modules") && !it.ends_with("target"));
+    own.flat_map(|it| if it.is_dir() { files(&it) } else { vec![it] })
+        .collect()
+}
+
+/// Every string in the sources of the HTTP server that looks like a path, so that a new route is among them.
+fn routes() -> BTreeSet<String> {
+    let sources = files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/api/http"));
+    let mut routes = BTreeSet::new();
+    for source in sources.iter().map(|it| fs::read_to_string(it).unwrap()) {
+        let is_path = |it: &&str| {
+            it.bytes()
+                .all(|it| it.is_ascii_alphanumeric() || b"/.-_{}*".contains(&it))
+        };
+        let paths = source
+            .split("\"/")
+            .skip(1)
+            .filter_map(|it| it.split('"').next());
+        routes.extend(
+            paths
+                .filter(is_path)
+                .map(|it| format!("/{it}").replace(['{', '}', '*'], "")),
+        );
+    }
+    routes
+}
+
+#[test]
+fn without_a_valid_link_every_route_refuses_or_serves_a_file_of_the_program() {
+    let mut live = Live::new(&[
+        "--private",
+        "--clip",
+        "--chat",
+        "--keep-shows",
+        "1",
+        "--title",
+        "Confidential",
+    ]);
+    let (key, picture) = (
+        key_of(live.address("admin")),
+        b"\x89PNG\r\n\x1a\nConfidential",
+    );
+    assert_eq!(request(live.at(), "PUT", "/picture", &key, picture).0, 204);
+    let [expired, revoked] = [["--for", "1s"], ["--name", "Ex"]].map(|it| link(&live, &it));
+    let renewed = request(
+        live.at(),
+        "GET",
+        &format!("/channel.json?ticket={}", ticket_of(&revoked)),
+        "",
+        b"",
+    );
+    let renewed = serde_json::from_slice::<Value>(&renewed.1).unwrap()["fragment"].take();
+    live.ask(&["link", "--revoke", "ex"]);
+    let before = live.addresses.clone();
+    live.start(&["--clip", "--chat", "--keep-shows", "1"]);
+    assert_eq!(live.addresses, before);
+    wait("a link to expire", || {
+        (live.ask(&["link", "--list"]).as_array()?.len() == 1).then_some(())
+    });
+
+    let post = json!({ "token": "a", "name": "Ann", "text": "Hello" }).to_string();
+    let ask = |method: &str, route: &str, headers: &str, ticket: &str| {
+        let path = format!("{route}?player=1&at_unix_ms=0&token=0{ticket}");
+        let body = if method == "GET" { "" } else { &post };
+        request(live.at(), method, &path, headers, body.as_bytes())
+    };
+    let with = |link: &str| format!("&ticket={}", ticket_of(link));
+    let (routes, valid) = (routes(), with(live.address("watch")));
+    for (method, route, headers, status) in [
+        ("GET", "/about.json", "", 200),
+        ("GET", "/channel.json", "", 200),
+        ("GET", "/picture", "", 200),
+        ("GET", "/hls/live.m3u8", "", 200),
+        ("GET", "/live.json", "", 200),
+        ("GET", "/replay", "", 200),
+        ("GET", "/live.ws", UPGRADE, 101),
+        ("GET", "/chat.ws", UPGRADE, 101),
+        ("POST", "/chat", "", 204),
+    ] {
+        assert!(routes.contains(route), "{route}");
+        wait(route, || {
+            (ask(method, route, headers, &valid).0 == status).then_some(())
+        });
+    }
+
+    let web = files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("web"));
+    let web: BTreeSet<Vec<u8>> = web.iter().map(|it| fs::read(it).unwrap()).collect();
+    let tickets = [
+        String::new(),
+        with(&expired),
+        with(&revoked),
+        with(renewed.as_str().unwrap()),
+    ];
+    for (route, ticket) in routes
+        .iter()
+        .flat_map(|it| tickets.iter().map(move |ticket| (it, ticket)))
+    {
+        for (method, headers) in [("GET", ""), ("GET", UPGRADE), ("POST", ""), ("PUT", "")] {
+            let (status, body) = ask(method, route, headers, ticket);
+            let is_refusal =
+                matches!(status, 307 | 403..=405) && !text(&body).contains("Confidential");
+            assert!(
+                is_refusal || status == 200 && web.contains(&body),
+                "{method} {route} {ticket}: {status} {}",
+                text(&body)
+            );
+        }
+    }
+}
+
+#[test]
+fn a_public_channel_is_not_made_private_and_a_private_one_survives_a_recovery() {
+    let mut public = Live::new(&[]);
+    public.stop();
+    let (code, _, error) = run(public.town.on(0, &["live", "--private"]));
+    assert!(code == 3 && error.contains("--private --folder"), "{error}");
+
+    let mut private = Live::new(&["--private"]);
+    private.stop();
+    let (code, _, error) = run(private.town.on(0, &["network", "recover"]));
+    assert_eq!(code, 0, "{error}");
+    fs::remove_file(private.town.peer(0).join("channel.json")).unwrap();
+    private.start(&[]);
+    let status = |path: &str| request(private.at(), "GET", path, "", b"").0;
+    assert_eq!(status("/about.json"), 403);
+    assert_eq!(
+        status(&format!(
+            "/about.json?ticket={}",
+            ticket_of(private.address("watch"))
+        )),
+        200
+    );
+}
+
+#[test]
+fn a_node_needs_an_invitation_and_learns_of_a_revocation_that_it_has_missed() {
+    let mut live = Live::new(&["--private"]);
+    let (at, join) = (
+        format!("127.0.0.1:{}", free_ports(1)),
+        live.address("join").to_owned(),
+    );
+    let words = [
+        "node",
+        "--join",
+        &join,
+        "--viewers",
+        "9",
+        "--require-token",
+        "--http",
+        &at,
+    ];
+    let (code, _, error) = run(live.at_viewer("friend", &words));
+    assert_eq!(code, 3, "{error}");
+    let key = &error.split("hamlet invite ").nth(1).unwrap()[..64];
+    let invitation = run(live.town.on(0, &["invite", key])).1;
+    let file = live.town.path("friend/hamlet.toml");
+    let settings = fs::read_to_string(&file).unwrap();
+    fs::write(
+        file,
+        format!("invitation = \"{}\"\n{settings}", invitation.trim()),
+    )
+    .unwrap();
+    live.start(&["--clip", "--with", key]);
+    let start = || live.town.start("friend", live.at_viewer("friend", &words));
+    let friend = start();
+
+    let [first, second] = ["First", "Second"].map(|name| {
+        let path = format!(
+            "/channel.json?ticket={}",
+            ticket_of(&link(&live, &["--name", name]))
+        );
+        wait("a ticket that names the friend", || {
+            let entry: Value =
+                serde_json::from_slice(&request(live.at(), "GET", &path, "", b"").1).ok()?;
+            entry["other_nodes"]
+                .get(0)
+                .and(entry["fragment"].as_str().map(str::to_owned))
+        })
+    });
+    let status = |ticket: &str| {
+        request(
+            &at,
+            "GET",
+            &format!("/live.mp4?after=&player=1{ticket}"),
+            "",
+            b"",
+        )
+        .0
+    };
+    let [first, second] = [first, second].map(|it| format!("&ticket={it}"));
+    wait("video at the friend", || {
+        (status(&first) == 200).then_some(())
+    });
+    assert_eq!(status(""), 401);
+    live.ask(&["link", "--revoke", "First"]);
+    wait("the revocation", || (status(&first) == 403).then_some(()));
+    wait("the other link", || (status(&second) == 200).then_some(()));
+
+    friend.stop();
+    let unconfirmed = live.ask(&["link", "--revoke", "Second"])["unconfirmed"].take();
+    assert_eq!(unconfirmed.as_array().unwrap().len(), 1);
+    let _friend = start();
+    wait("the friend", || {
+        town::ask(live.at_viewer("friend", &["status"]))
+    });
+    wait("the missed revocation", || {
+        (status(&second) == 403).then_some(())
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
+async fn viewers_of_two_links_relay_until_one_is_revoked_on_the_admin_page() {
+    let live = Live::new(&["--private", "--clip", "--chat", "--title", "Confidential"]);
+    let mut admin = Viewer::open(live.address("admin"), "confirm = () => true").await;
+    submit(&mut admin, &[("link-name", "Ann <b>")]).await;
+    admin.says("shared", "Ann <b>").await;
+    let address = admin.until("document.getElementById('link').value").await;
+    let mut stays = live.playing().await;
+    // This tab ignores that the node has ended its session, and keeps its connections to other tabs.
+    let stubborn = "WebSocket = class extends WebSocket {
+        set onclose(_) {}
+        set onmessage(take) { super.onmessage = event => /revoked/.test(event.data) ? (window.told = true) : take(event); }
+    }; RTCPeerConnection.prototype.close = RTCDataChannel.prototype.close = () => {};";
+    let mut ann = Viewer::open(address.as_str().unwrap(), &format!("{stubborn}{SMALL}")).await;
+    ann.until(&format!("{PLAYS} && player.state().sharing.relays > 0"))
+        .await;
+    submit(&mut ann, &[("chat-name", "Ann"), ("chat-text", "Hello")]).await;
+    stays.says("messages", "Ann: Hello").await;
+    stays.until("player.state().sharing.receivers > 0").await;
+
+    press(&mut admin, "Revoke Ann <b>").await;
+    ann.until("window.told").await;
+    stays.until("player.state().sharing.receivers === 0").await;
+    ann.until("player.state().state !== 'playing'").await;
+    stays.until(PLAYS).await;
+
+    for (address, says) in [
+        (address.as_str().unwrap(), "was revoked"),
+        (&format!("http://{}/", live.at()), "is private"),
+    ] {
+        ann.page = ann.browser.open(address, "").await.unwrap();
+        ann.says("says", says).await;
+    }
+    let embed = link(&live, &["--server-only"]).replace("/#", "/embed#");
+    ann.page = ann.browser.open(&embed, SMALL).await.unwrap();
+    ann.says("sharing", "through the server only").await;
+    ann.until(PLAYS).await;
+}

@@ -1,0 +1,69 @@
+// The recordings, with a row of buttons for each, and the switch for recording.
+
+import { byId, dateAndTime, duration, field, fill, make, report, write } from "../channel/dom.js";
+import { size } from "./health.js";
+import { addressOf } from "./sharing.js";
+
+/**
+ * @typedef {import("./admin.js").Overview} Overview
+ * @typedef {import("./admin.js").Change} Change
+ */
+
+/** @param {import("../channel/channel.js").Recording} show */
+function describe(show) {
+  const facts = [
+    dateAndTime(show.from_unix_ms),
+    duration(show.to_unix_ms - show.from_unix_ms),
+    size(show.bytes),
+    show.public ? "visible" : "hidden",
+    show.pinned && "pinned",
+    show.sound_check && !show.looped && "sound check",
+    show.looped && "looped file",
+    show.trimmed && "without its beginning",
+    show.missing_ms > 0 && `${Math.ceil(show.missing_ms / 1000)} s not recorded`,
+  ];
+  return facts.filter(Boolean).join(" · ");
+}
+
+/**
+ * @param {string} action
+ * @param {number} number
+ * @param {Change} change
+ */
+async function act(action, number, change) {
+  if (action === "download") {
+    const { address } = await change({ download: number });
+    make("a", { href: address, download: "" }).click();
+  } else if (action !== "remove" || confirm(`Delete show ${number} for good?`)) {
+    await change({ show: { number, action } });
+  }
+}
+
+/**
+ * @param {Overview} overview
+ * @param {Change} change
+ */
+export function showRecordings(overview, change) {
+  const { shows, recording, free_bytes: free } = overview;
+  field("recording").checked = recording;
+  write(byId("free"), free === null ? "" : `${size(free)} free on the disk`);
+  const on = "Viewers can replay a show until you hide it.";
+  const off = shows?.length ? "While recording is off, viewers get only shows that you have pinned or unhidden." : "";
+  write(byId("stored-hint"), recording ? on : off);
+  const buttons = () => make("span", {}, ...[0, 1, 2, 3].map(() => make("button", { type: "button" })));
+  const create = () => make("li", {}, make("p", {}, make("a", { target: "_blank" }), make("small", {})), buttons());
+  for (const [row, show] of fill(byId("stored"), shows ?? [], ({ number }) => number, create)) {
+    const [title, facts] = /** @type {HTMLElement[]} */ ([...row.children[0].children]);
+    const address = show.public && addressOf(overview, `?show=${show.number}`);
+    write(title, `${show.number}. ${show.title || "Untitled"}`);
+    write(facts, describe(show));
+    if (address) title.setAttribute("href", address);
+    else title.removeAttribute("href");
+    const labels = ["Download", show.pinned ? "Unpin" : "Pin", show.public ? "Hide" : "Unhide", "Remove"];
+    for (const [at, button] of row.querySelectorAll("button").entries()) {
+      write(button, labels[at]);
+      button.ariaLabel = `${labels[at]} show ${show.number}`;
+      button.onclick = () => report(byId("stored-says"), () => act(labels[at].toLowerCase(), show.number, change));
+    }
+  }
+}

@@ -1,0 +1,92 @@
+// The addresses to give out: the channel's, those of a private channel's links, and the moderators'.
+
+import { byId, dateAndTime, field, fill, make, onSubmit, report, write } from "../channel/dom.js";
+
+/**
+ * @typedef {import("./admin.js").Overview} Overview
+ * @typedef {import("./admin.js").Change} Change
+ * @typedef {{ name: string, link: string, until_unix_s: number, server_only: boolean }} Link
+ */
+
+/** The name of the link whose addresses are shown. */
+let chosen = "";
+
+/** @param {Overview} overview */
+const chosenLink = ({ links }) => links?.find(({ name }) => name === chosen) ?? links?.[0];
+
+/**
+ * The address of one of the channel's pages; empty if a private channel has no link.
+ * @param {Overview} overview
+ * @param {string} page
+ * @param {string} [site]
+ */
+export function addressOf(overview, page, site) {
+  const link = overview.links ? chosenLink(overview)?.link : `${overview.site}/`;
+  return link ? new URL(page + new URL(link).hash, site ?? link).href : "";
+}
+
+/** @param {Change} change */
+export function mountSharing(change) {
+  onSubmit("link-form", async () => {
+    const name = field("link-name").value.trim().replace(/\s+/g, " ");
+    const [seconds, server_only] = [Number(field("link-lasts").value), field("link-server-only").checked];
+    await change({ link: { name, seconds, server_only } }, () => {
+      [chosen, field("link-name").value] = [name, ""];
+    });
+    return "Created. Its addresses are above.";
+  });
+  const moderators = (/** @type {boolean} */ exist) => () =>
+    report(byId("moderators-says"), async () => void (await change({ moderators: exist })));
+  byId("add-moderators").onclick = moderators(true);
+  byId("revoke-moderators").onclick = moderators(false);
+}
+
+/**
+ * @param {string} name
+ * @param {Change} change
+ */
+async function revoke(name, change) {
+  if (!confirm(`Revoke "${name}"? Its viewers stop within seconds.`)) return "";
+  const { unconfirmed } = await change({ revoke: name });
+  return unconfirmed?.length ? `Revoked. These nodes are told when they return: ${unconfirmed.join(", ")}` : "Revoked.";
+}
+
+/**
+ * @param {Overview} overview
+ * @param {Change} change
+ */
+export function showSharing(overview, change) {
+  const [{ links, site, moderator_key: key }, link] = [overview, chosenLink(overview)];
+  const embed = addressOf(overview, "embed");
+  const values = {
+    link: addressOf(overview, "./"),
+    playlist: embed && addressOf(overview, "hls/live.m3u8").replace(/#([^.]*).*/, "?ticket=$1"),
+    embed:
+      embed &&
+      `<iframe src="${embed}" width="640" height="400" title="Live video" allow="autoplay; fullscreen" style="border:0;max-width:100%"></iframe>`,
+    overlay: addressOf(overview, "chat", location.href),
+    moderators: key ? `${site}/admin#${key}` : "",
+  };
+  for (const [id, value] of Object.entries(values)) if (field(id).value !== value) field(id).value = value;
+  byId("page").setAttribute("href", addressOf(overview, "./", location.href) || "./");
+  write(byId("shared"), links ? (link?.name ?? "no link works") : "anybody can watch");
+  byId("private").hidden = !links;
+  byId("add-moderators").hidden = Boolean(key);
+  byId("with-moderators").hidden = !key;
+
+  const create = (/** @type {Link} */ { name, until_unix_s: until, server_only: isDirect }) => {
+    const facts = make("small", {}, `expires ${dateAndTime(1000 * until)}${isDirect ? " · server only" : ""}`);
+    const show = make("button", { type: "button", ariaLabel: `Show ${name}` }, "Show");
+    const onclick = () => report(byId("links-says"), () => revoke(name, change));
+    const remove = make("button", { type: "button", ariaLabel: `Revoke ${name}`, onclick }, "Revoke");
+    return make("li", {}, make("p", {}, make("bdi", {}, name), facts), make("span", {}, show, remove));
+  };
+  for (const [row, { name }] of fill(byId("link-list"), links ?? [], ({ link }) => link, create)) {
+    row.classList.toggle("chosen", name === link?.name);
+    /** @type {HTMLElement} */ (row.querySelector("button")).onclick = () => {
+      chosen = name;
+      showSharing(overview, change);
+      field("link").focus();
+    };
+  }
+}
