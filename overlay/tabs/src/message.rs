@@ -62,6 +62,18 @@ pub enum Reason {
     Declined,
 }
 
+/// Whom a tab asks first for shards that are late.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum RepairSource {
+    /// The node, whose uplink carries all tabs.
+    Node,
+    /// Its relays and the node, whose uplink is scarce but has room for repairs.
+    Both,
+    /// Its relays.
+    Relays,
+}
+
 /// A message from a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -82,9 +94,8 @@ pub enum ToTab {
     Signal(PairId, String),
     /// The tab has waited, and is served from the next segment on. Those before stay incomplete.
     Resume,
-    /// Whether the node's uplink is scarce, so that the tab asks its relays for repairs first. A node that knows version
-    /// [`TREES`] says this after the welcome, and whenever it changes.
-    Scarce(bool),
+    /// Whom the tab is to ask for repairs. A node that knows version [`TREES`] says this after the welcome, and whenever it changes.
+    Repairs(RepairSource),
     /// The newest segment, now and then in place of its header.
     Newest(SegmentNumber),
     /// From a relay: shards of a segment with its header. Without shards it says that the relay still lacks them itself.

@@ -1,9 +1,11 @@
 //! Tabs behind NAT, in network namespaces.
 
-use super::show::{Show, from_peers, states};
+use super::show::{Show, film, from_peers, states};
 use crate::support::{
     benchmark::target,
     hosts::{Host, Internet, Nat},
+    live::Live,
+    town::wait,
     viewer::{PLAYS, SMALL, Viewer},
     wall_clock::{Window, now, since},
 };
@@ -81,4 +83,29 @@ async fn tabs_relay_through_nat_and_one_with_a_slow_uplink_backs_off() {
     let begun = now();
     let [_, _, p95, _] = slow.ping_ms(&source, 60);
     backs_off(&since(begun), &viewers[0].state().await, 1, p95);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes a minute"]
+async fn three_tabs_behind_one_nat_draw_little_more_than_one_stream() {
+    let mut internet = Internet::new();
+    let (mut live, home) = (
+        Live::on(internet.public()),
+        internet.home(Nat::PortRestricted),
+    );
+    let (film, host) = (film(&live.town), live.host.outside.clone());
+    live.start(&[film.to_str().unwrap(), "--loop", "--host", &host]);
+    let mut viewers = Vec::new();
+    for _ in 0..3 {
+        viewers.push(playing(&home, live.address("watch")).await);
+    }
+    let tabs = || live.ask(&["status"])["tabs"].take();
+    wait("them to feed each other", || {
+        (tabs()["from_peers_ratio"].as_f64() > Some(0.6)).then_some(())
+    });
+    let (before, begun) = (states(&mut viewers).await, now());
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    let streams = 3.0 * (1.0 - from_peers(&before, &states(&mut viewers).await));
+    let says = format!("three tabs behind one NAT draw {streams:.2} streams (at most 1.6)");
+    target(&since(begun), streams <= 1.6, says);
 }

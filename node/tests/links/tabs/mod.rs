@@ -1,5 +1,6 @@
 //! Tabs that verify a stream and relay it to each other, in real browsers.
 
+mod chain;
 mod firefox;
 mod homes;
 mod rival;

@@ -7,7 +7,7 @@ use crate::support::{
     viewer::{PLAYS, Viewer},
 };
 use serde_json::Value;
-use std::process::Command;
+use std::{path::PathBuf, process::Command};
 
 /// Keeps the video small, and lets a test make its tab Byzantine by setting `fault`.
 pub const FAULTS: &str = "{
@@ -21,6 +21,13 @@ pub const FAULTS: &str = "{
 /// 2.5 Mbit/s in frames that are small enough for many tabs on one machine.
 const FILM: &str = "-v error -f lavfi -i testsrc2=size=160x90:rate=15:duration=8 -c:v libx264 -g 15 -bf 0 \
     -pix_fmt yuv420p -b:v 2400k -maxrate 2400k -bufsize 600k -nal-hrd cbr";
+
+pub fn film(town: &Town) -> PathBuf {
+    let (film, mut encoder) = (town.path("film.ts"), Command::new(tool("ffmpeg")));
+    encoder.args(FILM.split(' ')).arg(&film);
+    assert_eq!(run(encoder).0, 0);
+    film
+}
 
 pub struct Show {
     _processes: [Process; 2],
@@ -42,9 +49,7 @@ impl Show {
         init.arg(town.peer(0));
         let (code, _, error) = run(host.runs(init));
         assert_eq!(code, 0, "{error}");
-        let (film, mut encoder) = (town.path("film.ts"), Command::new(tool("ffmpeg")));
-        encoder.args(FILM.split(' ')).arg(&film);
-        assert_eq!(run(encoder).0, 0);
+        let film = film(&town);
         let http = format!("{}:{}", host.outside, town.http_port);
         let node = town.start("node", host.runs(town.on(0, &["node", "--http", &http])));
         wait("the node", || ask(host.runs(town.on(0, &["status"]))));

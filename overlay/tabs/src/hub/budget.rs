@@ -10,13 +10,18 @@ use super::{
     Hub, Outgoing,
     uplink::{FULL, Load, Uplink},
 };
-use crate::planner::{PLAN_EVERY, Scarcity};
+use crate::{
+    message::RepairSource,
+    planner::{PLAN_EVERY, Scarcity},
+};
 use hamlet_overlay::base::time::{Duration, Time};
 
 const FOR_ROOTS: f64 = 0.4;
 const FOR_SIGNALLING: f64 = 0.25;
 const FOR_CHATS: f64 = 0.1;
 const FOR_DOWNLOADS: f64 = 0.1;
+/// A budget of this share of what tabs play leaves room for repairs.
+const FOR_REPAIRS: f64 = 0.15;
 /// What the signalling of a pair takes, and what the transport adds to a small message.
 const PAIR_BYTES: f64 = 2800.0;
 const PACKET_BYTES: usize = 70;
@@ -57,6 +62,8 @@ pub(super) struct Budget {
     downloads_peak: f64,
     /// What tabs were last planned to take.
     pub load: f64,
+    /// What they would take if none relayed.
+    pub demand: f64,
     /// Whether downloads have just taken nearly all that they may.
     pub downloads_wait: bool,
     short_until: Time,
@@ -124,6 +131,15 @@ impl Budget {
 
     pub fn is_short(&self, now: Time) -> bool {
         now < self.short_until
+    }
+
+    pub fn repair_source(&self, now: Time) -> RepairSource {
+        let has_room = |budget: f64| budget >= FOR_REPAIRS * self.demand;
+        match self.proven_for_tabs() {
+            _ if !self.is_short(now) => RepairSource::Node,
+            Some(budget) if has_room(budget) => RepairSource::Both,
+            _ => RepairSource::Relays,
+        }
     }
 
     pub fn note_shortage(&mut self, now: Time) {

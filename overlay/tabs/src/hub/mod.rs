@@ -25,7 +25,7 @@ pub use report::{Bottleneck, Condition, Summary};
 
 use crate::{
     coded::Coded,
-    message::{TREES, ToNode, ToTab},
+    message::{RepairSource, TREES, ToNode, ToTab},
     planner::{Output, PLAN_EVERY, Planner, Standing, TabId, Violation},
     rate::Rate,
     stream::Stream,
@@ -68,7 +68,7 @@ struct Session<K> {
     waits: bool,
     starves_since: Option<Time>,
     /// What it was told of the uplink, and for how many segments it has got no header.
-    knows_scarcity: Option<bool>,
+    repair_source: Option<RepairSource>,
     headers_withheld: u64,
     /// Whether shards were withheld since the last keyframe.
     is_interrupted: bool,
@@ -132,7 +132,7 @@ impl<K: Copy + Ord> Hub<K> {
             version,
             address: None,
             starves_since: None,
-            knows_scarcity: None,
+            repair_source: None,
             headers_withheld: 0,
             outbox: Outbox::default(),
             path: Path::default(),
@@ -148,7 +148,7 @@ impl<K: Copy + Ord> Hub<K> {
             self.admit(now);
         }
         self.post(now, audience);
-        self.announce_scarcity(now, id);
+        self.announce_repair_source(now, id);
     }
 
     /// A number that stands for a tab's public address. Tabs with the same one feed each other first, if they can.
@@ -291,23 +291,28 @@ impl<K: Copy + Ord> Hub<K> {
                 .filter(|_| copy(audience) > 0.0);
             audience.planner.plan_within(now, scarcity);
         }
-        let is_scarce = Some(self.budget.is_short(now));
+        let rates = self
+            .audiences
+            .values()
+            .map(|it| it.planner.len() as f64 * it.rate.bytes_per_s());
+        self.budget.demand = rates.sum();
+        let source = Some(self.budget.repair_source(now));
         let unaware = self
             .sessions
             .iter()
-            .filter(|(_, it)| it.audience.1 && it.knows_scarcity != is_scarce);
+            .filter(|(_, it)| it.audience.1 && it.repair_source != source);
         for id in unaware.map(|(id, _)| *id).collect::<Vec<_>>() {
-            self.announce_scarcity(now, id);
+            self.announce_repair_source(now, id);
         }
         for audience in self.audiences.keys().copied().collect::<Vec<_>>() {
             self.post(now, audience);
         }
     }
 
-    fn announce_scarcity(&mut self, now: Time, id: TabId) {
+    fn announce_repair_source(&mut self, now: Time, id: TabId) {
         if let Some(session) = self.sessions.get_mut(&id).filter(|it| it.audience.1) {
-            let is_scarce = *session.knows_scarcity.insert(self.budget.is_short(now));
-            session.outbox.signal(ToTab::Scarce(is_scarce).encode());
+            let source = *session.repair_source.insert(self.budget.repair_source(now));
+            session.outbox.signal(ToTab::Repairs(source).encode());
             self.ready.insert(id);
         }
     }
@@ -428,7 +433,7 @@ impl<K> Session<K> {
             self.repaired_share = 0.0;
         }
         let has_header = !shards.is_empty()
-            || self.knows_scarcity != Some(true)
+            || self.repair_source.is_none_or(|it| it == RepairSource::Node)
             || planner.len() <= SMALL_AUDIENCE;
         if has_header {
             self.path.begin(now, offer.at);

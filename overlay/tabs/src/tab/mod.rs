@@ -24,7 +24,10 @@ mod window;
 pub(crate) use window::SKIP_AFTER;
 
 use crate::{
-    message::{DISPLACING, MAX_RECEIVERS, MAX_TO_NODE_BYTES, PairId, Reason, Role, ToNode, ToTab},
+    message::{
+        DISPLACING, MAX_RECEIVERS, MAX_TO_NODE_BYTES, PairId, Reason, RepairSource, Role, ToNode,
+        ToTab,
+    },
     stream::{Fingerprint, MAX_STRIPES, MAX_TREES, Stream},
 };
 use bytes::Bytes;
@@ -142,8 +145,8 @@ pub struct Tab {
     hears_node: bool,
     stream: Option<Stream>,
     window: Window,
-    /// Whether its node's uplink is scarce; `None` if the node does not know version [`TREES`](crate::message::TREES).
-    is_scarce: Option<bool>,
+    /// `None` if the node does not know version [`TREES`](crate::message::TREES).
+    repair_source: Option<RepairSource>,
     /// The first segment that the node has named, and the last one that it has named without a header.
     first: Option<SegmentNumber>,
     announced: Option<SegmentNumber>,
@@ -172,7 +175,7 @@ impl Tab {
             hears_node: false,
             stream: None,
             window: Window::default(),
-            is_scarce: None,
+            repair_source: None,
             first: None,
             announced: None,
             relays: BTreeMap::new(),
@@ -266,11 +269,12 @@ impl Tab {
     }
 
     fn has_trees(&self) -> bool {
-        self.is_scarce.is_some()
+        self.repair_source.is_some()
     }
 
     fn is_scarce(&self) -> bool {
-        self.is_scarce == Some(true)
+        self.repair_source
+            .is_some_and(|it| it != RepairSource::Node)
     }
 
     fn timeout(&self) -> Duration {
@@ -294,7 +298,7 @@ impl Tab {
         let pairs = relays.chain(std::mem::take(&mut self.receivers).into_keys());
         self.outputs.extend(pairs.map(Output::Close));
         (self.hears_node, self.stream, self.told) = (false, None, None);
-        (self.is_scarce, self.first, self.announced) = (None, None, None);
+        (self.repair_source, self.first, self.announced) = (None, None, None);
         self.window = Window::default();
         self.speed.forget_stream();
         self.uplink.forget_delays();
@@ -352,7 +356,7 @@ impl Tab {
             }
             ToTab::Signal(..) => {}
             ToTab::Resume => self.window.give_up(),
-            ToTab::Scarce(is_scarce) => self.is_scarce = Some(is_scarce),
+            ToTab::Repairs(source) => self.repair_source = Some(source),
             ToTab::Newest(number) => {
                 self.first.get_or_insert(number);
                 if self.window.newest() < self.announced.replace(number) {

@@ -2,12 +2,13 @@
 //!
 //! * **from the node**: shards are missing at their deadline, or their relay is gone → request them, once.
 //! * **from relays**, while the node's uplink is scarce: too few stripes are expected when a segment begins, or have come by its
-//!   deadline → request one more from each of so many relays. They answer once they have decoded the segment.
+//!   deadline → request one more from each of so many relays. They answer once they have decoded the segment. A node that has
+//!   room for repairs is asked at the deadline too.
 //! * **retries** go to other relays, and to the node as well.
 
 use super::{Output, Tab};
 use crate::{
-    message::{PairId, ToNode, ToRelay},
+    message::{PairId, RepairSource, ToNode, ToRelay},
     stream::Stream,
 };
 use hamlet_overlay::base::{
@@ -129,7 +130,7 @@ impl Tab {
         if is_scarce && !is_retry {
             self.stop_expecting(now, stream, segment, have);
         }
-        if is_retry || !has_asked {
+        if is_retry || !has_asked || self.repair_source == Some(RepairSource::Both) {
             let missing = stream.data_shards().without(have).lowest(deficit);
             self.note_request(segment, missing);
             self.tell(ToNode::Want(segment, missing));

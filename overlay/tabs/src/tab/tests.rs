@@ -24,9 +24,12 @@ fn in_trees(stripes: &[u8], receivers: PairId) -> Tab {
     let messages = pairs
         .iter()
         .map(|&(id, role, stripe)| ToTab::Pair(id, role, stripe));
-    let messages = [ToTab::Scarce(true), ToTab::Newest(5)]
-        .into_iter()
-        .chain(messages);
+    let messages = [
+        ToTab::Repairs(crate::message::RepairSource::Relays),
+        ToTab::Newest(5),
+    ]
+    .into_iter()
+    .chain(messages);
     from_node(&mut tab, 0, messages.map(|it| it.encode()));
     give(&mut tab, 0, pairs.iter().map(|it| Input::Opened(it.0)));
     tab
