@@ -14,7 +14,7 @@ pub struct Allowance {
 }
 
 impl Allowance {
-    /// No limit, for clusters without liars.
+    /// No limit, for clusters without Byzantine members.
     pub const ALL: Allowance = Allowance {
         at_once: u32::MAX,
         per_second: u32::MAX,

@@ -38,5 +38,5 @@ pub trait Application {
 
 /// Bytes that are no snapshot of this application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the bytes are no snapshot of this application; do all members run the same version?")]
+#[error("invalid snapshot for this application; do all members run the same version?")]
 pub struct BadSnapshot;

@@ -9,7 +9,7 @@ use crate::{
 use std::{collections::VecDeque, sync::Arc};
 
 /// How many peers with invalid signatures a [`Checker`] remembers.
-const MAX_LIARS: usize = 256;
+const MAX_BYZANTINE: usize = 256;
 
 /// One signature to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -49,13 +49,13 @@ pub struct Verdict {
 /// already.
 #[derive(Clone, Debug, Default)]
 pub struct Checker {
-    liars: VecDeque<PeerId>,
+    adversaries: VecDeque<PeerId>,
 }
 
 impl Checker {
     /// Carries out a check, unless its sender has failed one before.
     pub fn run(&mut self, check: &Check, verifier: &dyn Verifier) -> Verdict {
-        if check.by.is_some_and(|by| self.liars.contains(&by)) {
+        if check.by.is_some_and(|by| self.adversaries.contains(&by)) {
             let valid = vec![false; check.items.len()];
             return Verdict {
                 id: check.id,
@@ -63,10 +63,10 @@ impl Checker {
             };
         }
         let verdict = check.run(verifier);
-        if let Some(liar) = check.by.filter(|_| !verdict.is_good()) {
-            self.liars.push_back(liar);
-            if self.liars.len() > MAX_LIARS {
-                self.liars.pop_front();
+        if let Some(adversary) = check.by.filter(|_| !verdict.is_good()) {
+            self.adversaries.push_back(adversary);
+            if self.adversaries.len() > MAX_BYZANTINE {
+                self.adversaries.pop_front();
             }
         }
         verdict

@@ -42,7 +42,7 @@ impl Evidence {
     /// under one id convict their signer, whether or not there ever was an epoch with this id.
     ///
     /// Only votes of a view count, since they are on disk before they are sent. Seals do not: a member makes them from
-    /// what it executed. In a cluster with too many liars, an honest member whose disk lost unsynced records can be
+    /// what it executed. In a cluster with too many Byzantine members, an honest member whose disk lost unsynced records can be
     /// brought to sign two.
     pub fn proves(&self, network: Hash, epoch: Hash, verifier: &dyn Verifier) -> bool {
         let of_views = |vote: &Vote| !matches!(vote, Vote::Seal(_));

@@ -31,7 +31,7 @@ pub struct Settings {
     /// votes; and a quarter of that after the first command came. If more members sent commands than may be faulty, it
     /// waits a quarter as long.
     pub pace: Duration,
-    /// How many bytes of commands that are new here it takes from each fellow member. Commands beyond that come in a
+    /// How many bytes of commands that are new here it takes from each cluster member. Commands beyond that come in a
     /// block, or are sent again later.
     pub intake: Allowance,
     /// How many bytes it sends to each peer that is behind.
@@ -63,7 +63,7 @@ impl Default for Settings {
 pub enum Input {
     /// The wake-up that the replica asked for has come.
     Wake,
-    /// A message came over the link with a fellow member, whose key the transport has checked.
+    /// A message came over the link with a cluster member, whose key the transport has checked.
     Message {
         /// The sender.
         from: Member,

@@ -15,7 +15,7 @@ use std::{path::PathBuf, time::Duration};
 
 /// Show which peers would be removed for giving too little, and what giving less earns
 ///
-/// Members report how many of the last 16 shards each fellow gave them of those it owed. Every second, this takes the median of
+/// Members report how many of the last 16 shards each cluster member gave them of those it owed. Every second, this takes the median of
 /// the reports on each peer. Byzantine members report the worst: that honest peers gave nothing, and Byzantine ones everything.
 /// Nobody is removed, so every peer is watched to the end. The first table counts the peers whose median ever fell below a
 /// threshold; the protocol removes them below 4. The second shows the mean share of shards that medians lack, and the bytes that
@@ -41,7 +41,7 @@ const THRESHOLDS: [u8; 6] = [2, 4, 6, 8, 10, 12];
 const PUT_OUT: u8 = 4;
 /// How long accounts take to fill.
 const FILLING: Duration = Duration::from_secs(20);
-/// Shards that a peer owes a fellow in an hour, at four segments a second, half of whose shards are owed.
+/// Shards that a peer owes a cluster member in an hour, at four segments a second, half of whose shards are owed.
 const OWED_PER_HOUR: f64 = 7_200.0;
 
 /// The figures of one world.

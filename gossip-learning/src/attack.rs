@@ -8,7 +8,7 @@ use serde::{
 };
 use std::str::FromStr;
 
-/// A lie. Liars follow the protocol but for what is said here.
+/// A lie. Byzantine peers follow the protocol but for what is said here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Attack {
@@ -68,7 +68,7 @@ impl Attack {
         }
     }
 
-    /// Whether the liars watch the honest models.
+    /// Whether the Byzantine peers watch the honest models.
     pub(crate) fn needs_knowledge(self) -> bool {
         use Attack::{Dissensus, Gaussian, HugeWeights, InnerProduct, LittleIsEnough};
         [
@@ -81,7 +81,7 @@ impl Attack {
         .contains(&self)
     }
 
-    /// Until which round a liar that replays takes new models in.
+    /// Until which round a Byzantine peer that replays takes new models in.
     pub(crate) fn freezes_after(self) -> u32 {
         match self {
             Attack::StaleReplay => 3,
@@ -166,7 +166,7 @@ impl FromStr for Tactic {
     }
 }
 
-/// The liars' knowledge of the honest models of one kind.
+/// The Byzantine peers' knowledge of the honest models of one kind.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Knowledge {
     mean: Vec<f32>,
@@ -218,7 +218,7 @@ impl Knowledge {
     }
 }
 
-/// A liar's information when it sends.
+/// A Byzantine peer's information when it sends.
 pub(crate) struct Scene<'a> {
     pub(crate) knowledge: &'a Knowledge,
     /// The receiver's newest model.
@@ -294,7 +294,7 @@ pub(crate) fn forge(
 pub(crate) fn stranger(peer: u32, world: World<'_>) -> usize {
     let peers = world.partition.peers();
     let own = world.partition.community(peer as usize);
-    // A stride that shares no factor with most sizes, so that liars do not all copy one victim.
+    // A stride that shares no factor with most sizes, so that Byzantine peers do not all copy one victim.
     let candidates = (1..=64).map(|step| (peer as usize + step * 7919) % peers);
     let mut other = candidates.filter(|other| world.partition.community(*other) != own);
     other.next().unwrap_or(peer as usize)

@@ -102,7 +102,7 @@ pub fn decode(bytes: &[u8]) -> Result<Decoded<'_>, TextError> {
 }
 
 const NO_TEXT: &str =
-    "a zero byte, so this is no text: save a spreadsheet as CSV, unpack an archive";
+    "a zero byte, so this is not text: save a spreadsheet as CSV, unpack an archive";
 
 fn wrong(before: &[u8], problem: &'static str) -> TextError {
     let line = 1 + before.iter().filter(|byte| **byte == b'\n').count() as u64;

@@ -89,7 +89,7 @@
 //! | `Mutant::OF_SUCCESSION` | `Mutant::OF_RECONFIGURATION` |
 //! | `Link`, `Relink`, `Open`, `Record`, `Sync`, `Rewrite` and `Drop` of `Output` and `Step` | `Output::Write` and `Step::Write`, with a `reconfiguration::Write` |
 //! | `Message::Tenure`, `Petition`, `Herald`, `Behind`, `Progress` | `Location`, `SubmitForMe`, `EpochAnnounce`, `EpochRequest`, `EpochProof` |
-//! | `Order::Tenure`, `Saying::Turn` | `Order::Location`, `Saying::EndEpoch` |
+//! | `Order::Tenure`, `Saying::Turn` | `ClusterCommand::Location`, `LogEntry::EndEpoch` |
 //! | `Context::of(charter)` | `Context::of(config, numbers)` |
 //! | `Input::Connected` and `TransportEvent::Connected` | they also have the peer's message version |
 //! | `hamlet_simulator::learning` | `hamlet-lab learn-overlay`, in the crate `hamlet-learning-lab` |

@@ -1,11 +1,14 @@
-//! Names of the first release, for programs that were written for it. Nothing in this crate uses them.
+//! Names of earlier releases, for programs that were written for them. Nothing in this crate uses them.
 
 #![allow(deprecated)]
 
 use crate::{
-    base::identity::PeerId,
+    base::{digest::SegmentNumber, identity::PeerId, set::SlotSet},
     cluster::state::{ClusterState, Neighbour},
+    message::ShardWants,
     network::location::LocationClaim,
+    stream::duty::Rotation,
+    topic::ReplicaSet,
 };
 use hamlet_consensus::epoch::EpochConfig;
 
@@ -41,6 +44,26 @@ impl ClusterState {
     #[deprecated(note = "use `locations`")]
     pub fn tenures(&self) -> impl Iterator<Item = &LocationClaim> {
         self.locations()
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `replicas`")]
+    pub fn keepers(&self) -> ReplicaSet {
+        self.replicas()
+    }
+}
+
+impl Rotation {
+    #[doc(hidden)]
+    #[deprecated(note = "use `owes_cluster_member`")]
+    pub fn owes_fellow(
+        self,
+        shard: (SegmentNumber, u8),
+        parity: u8,
+        member: (SlotSet, &ShardWants),
+        refused: bool,
+    ) -> bool {
+        self.owes_cluster_member(shard, parity, member, refused)
     }
 }
 

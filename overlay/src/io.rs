@@ -4,7 +4,7 @@ pub use crate::message::{Class, Refusal};
 
 use crate::{
     base::{digest::Equivocation, identity::PeerId, time::Time, wire::Frame},
-    cluster::{Agreed, Step, card::Card, order::Order},
+    cluster::{Agreed, Step, card::Card, command::ClusterCommand},
     message::{Channel, Version},
     network::{
         evidence::{Evidence, Kind},
@@ -44,7 +44,7 @@ pub enum Input {
     /// Only relay a stream from now on.
     Unsubscribe(StreamNumber),
     /// Propose this order to the peer's cluster.
-    Propose(Order),
+    Propose(ClusterCommand),
     /// Send this to a connected peer that understands learning, after everything else. The peer itself does not look
     /// into it.
     Learning(PeerId, Bytes),

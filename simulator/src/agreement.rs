@@ -12,7 +12,7 @@ use hamlet_consensus::{
     hash::Hash,
     identity::{Signer, Verifier},
     member::{Member, MemberSet},
-    test_kit::{CheapKeys, Course, Ledger, Machine, Wish, World},
+    test_kit::{CheapKeys, Course, Effect, Ledger, Machine, World},
     time::Time,
 };
 use std::{mem, sync::Arc, time::Duration};
@@ -86,14 +86,14 @@ impl Machine for Node {
         self.replica.handle(now, input);
     }
 
-    fn next(&mut self, now: Time, keys: &dyn Verifier) -> Option<Wish<Self>> {
+    fn next(&mut self, now: Time, keys: &dyn Verifier) -> Option<Effect<Self>> {
         Some(match self.replica.next(now, keys)? {
-            Wish::Say(to, message) if self.real => {
-                Wish::Say(to, Words::Bytes(message.encode().into()))
+            Effect::Say(to, message) if self.real => {
+                Effect::Say(to, Words::Bytes(message.encode().into()))
             }
-            Wish::Say(to, message) => Wish::Say(to, Words::Message(message)),
-            Wish::Wake(at) => Wish::Wake(at),
-            Wish::Other(output) => Wish::Other(output),
+            Effect::Say(to, message) => Effect::Say(to, Words::Message(message)),
+            Effect::Wake(at) => Effect::Wake(at),
+            Effect::Other(output) => Effect::Other(output),
         })
     }
 

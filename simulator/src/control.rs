@@ -6,7 +6,7 @@ use hamlet_consensus::{
 };
 use hamlet_overlay::{
     base::wire::Frame,
-    cluster::order::{Order, Saying},
+    cluster::command::{ClusterCommand, LogEntry},
     io::Class,
     message::Message,
     network::view::StreamNumber,
@@ -109,8 +109,8 @@ fn of_agreement(message: &agreement::Message, of_commands: &mut dyn FnMut(Kind, 
     match message {
         Said::Proposal(proposal) => {
             for command in &proposal.block.commands {
-                let (_, ordered) = of_command(command);
-                of_commands(ordered, command.payload.len() as u64);
+                let (_, submitted) = of_command(command);
+                of_commands(submitted, command.payload.len() as u64);
             }
             "proposal"
         }
@@ -141,34 +141,34 @@ fn of_agreement(message: &agreement::Message, of_commands: &mut dyn FnMut(Kind, 
 
 /// The two kinds of a command: where members tell each other of it, and where it stands in a block.
 fn of_command(command: &Command) -> (Kind, Kind) {
-    let Ok(order) = hamlet_consensus::wire::decode(&command.payload) else {
+    let Ok(command) = hamlet_consensus::wire::decode(&command.payload) else {
         return ("command_malformed", "block_malformed");
     };
-    let said = match order {
-        Order::Said(said) => said.saying,
-        Order::Neighbour(_) => return ("command_neighbour", "block_neighbour"),
-        Order::Ask(_) => return ("command_ask", "block_ask"),
-        Order::Walks(_) => return ("command_walks", "block_walks"),
-        Order::Claim(_) => return ("command_claim", "block_claim"),
-        Order::Evidence(_) => return ("command_evidence", "block_evidence"),
-        Order::Location(_) => return ("command_tenure", "block_tenure"),
+    let said = match command {
+        ClusterCommand::Said(said) => said.saying,
+        ClusterCommand::Neighbour(_) => return ("command_neighbour", "block_neighbour"),
+        ClusterCommand::Ask(_) => return ("command_ask", "block_ask"),
+        ClusterCommand::Walks(_) => return ("command_walks", "block_walks"),
+        ClusterCommand::Claim(_) => return ("command_claim", "block_claim"),
+        ClusterCommand::Evidence(_) => return ("command_evidence", "block_evidence"),
+        ClusterCommand::Location(_) => return ("command_tenure", "block_tenure"),
     };
     match said {
-        Saying::EndEpoch { .. } => ("command_turn", "block_turn"),
-        Saying::Beacon(what) => match *what {
+        LogEntry::EndEpoch { .. } => ("command_turn", "block_turn"),
+        LogEntry::Beacon(what) => match *what {
             Contribution::Dealing(_) => ("command_dealing", "block_dealing"),
             Contribution::Share(_) => ("command_share", "block_share"),
         },
-        Saying::Key(_) => ("command_key", "block_key"),
-        Saying::Silent(_) => ("command_silent", "block_silent"),
-        Saying::Given(_) => ("command_given", "block_given"),
-        Saying::Note { .. }
-        | Saying::Wants(_)
-        | Saying::Leave
-        | Saying::Lost { .. }
-        | Saying::Weak
-        | Saying::Topics(_)
-        | Saying::Executes(_) => ("command_other", "block_other"),
+        LogEntry::Key(_) => ("command_key", "block_key"),
+        LogEntry::Silent(_) => ("command_silent", "block_silent"),
+        LogEntry::Given(_) => ("command_given", "block_given"),
+        LogEntry::Note { .. }
+        | LogEntry::Wants(_)
+        | LogEntry::Leave
+        | LogEntry::Lost { .. }
+        | LogEntry::Weak
+        | LogEntry::Topics(_)
+        | LogEntry::Executes(_) => ("command_other", "block_other"),
     }
 }
 

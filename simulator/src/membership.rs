@@ -53,7 +53,7 @@ impl Membership {
     }
 
     /// Whether two peers are in one cluster.
-    pub fn are_fellows(&self, one: usize, other: usize) -> bool {
+    pub fn share_cluster(&self, one: usize, other: usize) -> bool {
         self.home[one] == self.home[other]
     }
 
@@ -94,7 +94,7 @@ impl Membership {
         directory: &Directory,
     ) {
         for &mover in movers {
-            let elsewhere = (0..self.home.len()).filter(|&peer| !self.are_fellows(peer, mover));
+            let elsewhere = (0..self.home.len()).filter(|&peer| !self.share_cluster(peer, mover));
             let elsewhere: Vec<usize> = elsewhere.collect();
             if !elsewhere.is_empty() {
                 self.home
@@ -129,5 +129,13 @@ impl Membership {
                 neighbours: neighbours.collect(),
             }),
         }
+    }
+}
+
+impl Membership {
+    #[doc(hidden)]
+    #[deprecated(note = "use `share_cluster`")]
+    pub fn are_fellows(&self, one: usize, other: usize) -> bool {
+        self.share_cluster(one, other)
     }
 }

@@ -11,7 +11,7 @@ use hamlet_consensus::{
     time::Time,
     vote::Vote,
 };
-use society::{Fate, Order, Society};
+use society::{ClusterCommand, Fate, Society};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// Bytes before each message between members: the epoch's name.
@@ -101,21 +101,21 @@ pub fn run(setup: Setup, changes: u64) -> Turnover {
         let newest = spare.clone();
         spare = (members.splice(silent..silent + spare.len(), [])).collect();
         members.extend(&newest);
-        let order = Order::Change(CLUSTER, number, members.clone(), Fate::Alone);
+        let command = ClusterCommand::Change(CLUSTER, number, members.clone(), Fate::Alone);
         // Any member that stays may want it.
-        let order = Input::Submit(vec![order.encode()]);
-        world.input(place(members[silent]), order);
+        let command = Input::Submit(vec![command.encode()]);
+        world.input(place(members[silent]), command);
         let has_begun = |world: &World<_, _>, peer: &u8| {
             let peer: &EpochManager<Society> = world.machine(place(*peer));
             let replica = peer.replica();
             replica.is_some_and(|replica| replica.epoch().number() > number)
         };
-        let patience = Duration::from_secs(3600);
-        let begun = world.pass_until(patience, |world| {
+        let timeout = Duration::from_secs(3600);
+        let begun = world.pass_until(timeout, |world| {
             newest.iter().any(|peer| has_begun(world, peer))
         });
         newcomers += world.now().since(wanted_at);
-        let all = world.pass_until(patience, |world| {
+        let all = world.pass_until(timeout, |world| {
             members[silent..].iter().all(|peer| has_begun(world, peer))
         });
         assert!(begun && all, "the members do not change");

@@ -1,5 +1,6 @@
 //! Quantities as people write them, on the command line and in scenarios: `1Mbit`, `20..100`.
 
+use hamlet_overlay::base::duration;
 use serde::{
     Deserialize, Deserializer, Serialize,
     de::{self, MapAccess, Visitor, value::MapAccessDeserializer},
@@ -82,9 +83,9 @@ pub struct Rate {
     pub bits_per_s: u64,
 }
 
-/// The text is no rate.
+/// An invalid bit rate.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is no bit rate: write bits per second, or 500kbit, 1.5Mbit, 1Gbit")]
+#[error("invalid bit rate `{0}`: expected bits per second, or 500kbit, 1.5Mbit, 1Gbit")]
 pub struct ParseRateError(String);
 
 impl FromStr for Rate {
@@ -111,14 +112,14 @@ impl fmt::Display for Rate {
 
 as_text!(Rate);
 
-/// A stretch of milliseconds, as in `20..100`, or one number of them.
+/// A range of milliseconds, as in `20..100`, or one number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Milliseconds(pub RangeInclusive<Duration>);
 
-/// The text is no stretch of milliseconds.
+/// An invalid range of milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{0}` is no stretch of milliseconds: write the lowest and the highest as in 20..100, or one number"
+    "invalid latency range `{0}`: expected the lowest and the highest in milliseconds, as in 20..100, or one number"
 )]
 pub struct ParseMillisecondsError(String);
 
@@ -128,10 +129,7 @@ impl FromStr for Milliseconds {
     fn from_str(text: &str) -> Result<Milliseconds, ParseMillisecondsError> {
         let (low, high) = text.split_once("..").unwrap_or((text, text));
         let time = |part: &str| {
-            let ms: f64 = part.trim().trim_end_matches("ms").parse().ok()?;
-            (0.0..=3_600_000.0)
-                .contains(&ms)
-                .then(|| Duration::from_secs_f64(ms / 1000.0))
+            duration::parse(part, Some(Duration::from_millis(1))).filter(|it| it.as_secs() <= 3600)
         };
         match (time(low), time(high)) {
             (Some(low), Some(high)) if low <= high => Ok(Milliseconds(low..=high)),
@@ -158,10 +156,12 @@ pub fn rate_of_leaving(text: &str) -> Result<f64, String> {
 
 /// A time in seconds, more than none and at most a day.
 pub fn seconds(text: &str) -> Result<Duration, String> {
-    match text.parse::<f64>() {
-        Ok(seconds) if seconds > 0.0 && seconds <= 86_400.0 => Ok(Duration::from_secs_f64(seconds)),
-        _ => Err("a number of seconds above 0, at most 86400".to_owned()),
-    }
+    let time = duration::parse(text, Some(duration::SECOND));
+    time.filter(|it| !it.is_zero() && *it <= Duration::from_secs(86_400))
+        .ok_or_else(|| {
+            "expected a number of seconds above 0, at most 86400, or such a duration as 1.5h"
+                .to_owned()
+        })
 }
 
 #[cfg(test)]

@@ -277,8 +277,8 @@ impl Field {
                     break;
                 }
                 Capture::Shove => {
-                    let fellow = around.find(|next| self.captured[*next as usize]);
-                    at = fellow.unwrap_or(drawn);
+                    let cluster_member = around.find(|next| self.captured[*next as usize]);
+                    at = cluster_member.unwrap_or(drawn);
                 }
             }
         }

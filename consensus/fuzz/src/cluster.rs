@@ -17,8 +17,8 @@ use std::{
 };
 
 pub const MEMBERS: u8 = 4;
-/// The searcher has this member's key: it counts as the signer of any bytes. So a search gets as far as one liar can.
-pub const LIAR: u8 = 3;
+/// The searcher has this member's key: it counts as the signer of any bytes. So a search gets as far as one Byzantine member can.
+pub const BYZANTINE: u8 = 3;
 /// A peer outside.
 pub const CLIENT: PeerId = PeerId([9; 32]);
 /// How many commands were ordered.
@@ -51,7 +51,7 @@ impl Signer for Tags {
 
 impl Verifier for Tags {
     fn verify(&self, by: PeerId, statement: Statement<'_>, signature: &Signature) -> bool {
-        by == id(LIAR) || *signature == tag(by, statement)
+        by == id(BYZANTINE) || *signature == tag(by, statement)
     }
 }
 

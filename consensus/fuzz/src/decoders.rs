@@ -1,6 +1,6 @@
 //! Bytes that are decoded and checked by themselves.
 
-use super::cluster::{COMMANDS, LIAR, RECORDED, Tags, epoch, id};
+use super::cluster::{BYZANTINE, COMMANDS, RECORDED, Tags, epoch, id};
 use hamlet_consensus::{
     Message,
     block::BlockId,
@@ -46,7 +46,7 @@ pub fn proof(bytes: &[u8]) {
     }
 }
 
-/// Contradicting votes of the liar, and a pair that is no evidence.
+/// Contradicting votes of the Byzantine member, and a pair that is no evidence.
 pub fn evidences() -> Vec<Vec<u8>> {
     let block = |hash| BlockId {
         view: 3,
@@ -80,7 +80,7 @@ pub fn evidences() -> Vec<Vec<u8>> {
     };
     // Of honest members only the pair that is no evidence: nobody has the others.
     let honest = evidence(0).into_iter().skip(pairs.len() - 1);
-    evidence(LIAR).into_iter().chain(honest).collect()
+    evidence(BYZANTINE).into_iter().chain(honest).collect()
 }
 
 /// No honest member is convicted.
@@ -88,7 +88,7 @@ pub fn evidence(bytes: &[u8]) {
     if let Ok(evidence) = wire::decode::<Evidence>(bytes)
         && evidence.verify(&epoch(), &Tags(0))
     {
-        assert_eq!(evidence.culprit, id(LIAR), "{evidence:?}");
+        assert_eq!(evidence.culprit, id(BYZANTINE), "{evidence:?}");
         assert!(evidence.first.vote.contradicts(&evidence.second.vote));
     }
 }

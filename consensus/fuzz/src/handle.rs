@@ -1,6 +1,6 @@
 //! A replica with any inputs in any order.
 
-use super::cluster::{CLIENT, LIAR, MEMBERS, RECORDED, Tags, id, replica};
+use super::cluster::{BYZANTINE, CLIENT, MEMBERS, RECORDED, Tags, id, replica};
 use hamlet_consensus::{
     Input, Message, Output, Replica, command::Command, epoch::Height, test_kit::Notes, time::Time,
     vote::Vote,
@@ -137,7 +137,7 @@ impl Subject {
                     }
                     _ => {}
                 },
-                Output::Evidence(evidence) => assert_eq!(evidence.culprit, id(LIAR)),
+                Output::Evidence(evidence) => assert_eq!(evidence.culprit, id(BYZANTINE)),
                 _ => {}
             }
         }

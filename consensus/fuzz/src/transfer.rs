@@ -1,6 +1,6 @@
 //! Messages about epochs, and a member that gets them.
 
-use super::cluster::{CLIENT, LIAR, MEMBERS, Tags, epoch, id};
+use super::cluster::{BYZANTINE, CLIENT, MEMBERS, Tags, epoch, id};
 use hamlet_consensus::{
     Settings, Terms,
     epoch::EpochConfig,
@@ -18,7 +18,7 @@ use std::{sync::Arc, time::Duration};
 /// The most outputs of one message.
 const OUTPUTS_MAX: usize = 100;
 
-/// A transition that all but the liar signed, or one to the liar alone that it signed in everybody's name.
+/// A transition that all but the Byzantine member signed, or one to the Byzantine member alone that it signed in everybody's name.
 fn transition(honest: bool) -> EpochTransition {
     let epoch = epoch();
     let config = EpochConfig {
@@ -26,13 +26,13 @@ fn transition(honest: bool) -> EpochTransition {
         terms: Terms::default(),
         members: match honest {
             true => vec![id(0), id(1), CLIENT],
-            false => vec![id(LIAR)],
+            false => vec![id(BYZANTINE)],
         },
         ..epoch.config().clone()
     };
     let signers = MemberSet::below((MEMBERS - 1).into());
     end_epoch(&epoch, 6, vec![config], signers, |member| {
-        Tags(if honest { member } else { LIAR })
+        Tags(if honest { member } else { BYZANTINE })
     })
 }
 
@@ -75,7 +75,7 @@ pub fn transfer(bytes: &[u8]) {
         return;
     };
     assert_eq!(Transfer::decode(&transfer.encode()).as_ref(), Ok(&transfer));
-    for from in [id(LIAR), CLIENT] {
+    for from in [id(BYZANTINE), CLIENT] {
         hear(from, transfer.clone());
     }
 }

@@ -52,7 +52,7 @@ pub struct Impossible;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
     /// There is no such member.
-    #[error("its sender is no member of this round")]
+    #[error("its sender is not a member of this round")]
     NotAMember,
     /// The dealings are fixed, or the value is known.
     #[error("it comes too late")]

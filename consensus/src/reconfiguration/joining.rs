@@ -65,15 +65,15 @@ impl Joining {
 
     /// When the next question is due. Answers get twice the time once all peers were asked in vain. A late answer of a
     /// peer asked before is as good.
-    pub fn due(&self, patience: Duration) -> Time {
+    pub fn due(&self, timeout: Duration) -> Time {
         let rounds = self.vain.checked_div(self.candidates.len()).unwrap_or(0);
-        let patience = patience * (1 << rounds.min(6));
-        self.asked.map_or(Time::ZERO, |asked| asked + patience)
+        let timeout = timeout * (1 << rounds.min(6));
+        self.asked.map_or(Time::ZERO, |asked| asked + timeout)
     }
 
     /// The question to ask now, if the last one was not answered in time: it goes to the next peer.
-    pub fn ask(&mut self, now: Time, patience: Duration) -> Option<(PeerId, Transfer)> {
-        if now < self.due(patience) {
+    pub fn ask(&mut self, now: Time, timeout: Duration) -> Option<(PeerId, Transfer)> {
+        if now < self.due(timeout) {
             return None;
         }
         if self.asked.is_some() {
@@ -163,10 +163,10 @@ mod tests {
         };
         let (before, epoch) = (found(0, EpochStart::default()), found(1, start));
         let mut joining = Joining::new(Arc::new(epoch), &before, PeerId([0; 32]), None);
-        let patience = Duration::from_secs(1);
-        let (first, _) = joining.ask(Time::ZERO, patience).unwrap();
-        let late = Time::ZERO + patience;
-        let (second, _) = joining.ask(late, patience).unwrap();
+        let timeout = Duration::from_secs(1);
+        let (first, _) = joining.ask(Time::ZERO, timeout).unwrap();
+        let late = Time::ZERO + timeout;
+        let (second, _) = joining.ask(late, timeout).unwrap();
         assert_ne!(first, second);
         assert!(joining.on_pieces(late, first, pieces).is_some());
         let done = joining.on_piece(late, first, 0, &state);

@@ -5,7 +5,7 @@
 //! they are: without IO, without a clock. The application decides when an epoch ends.
 //!
 //! **Log split**: both epochs that follow begin with the same state, and a command that did not run goes with the
-//! member that submitted it. A liar can submit it in the other cluster too, so if that matters the application binds
+//! member that submitted it. A Byzantine member can submit it in the other cluster too, so if that matters the application binds
 //! commands to a cluster.
 //!
 //! # Why it is safe
@@ -39,9 +39,9 @@
 //! as long as a member of an epoch that it remembers is there.
 //!
 //! *Under synchrony* members leave an epoch at different times, while an honest one may be behind, alone with up to `f`
-//! liars, who make a quorum with it. Whoever leaves first sends the end to all who did not sign it, and stays for 2Δ. A
+//! Byzantine members, who make a quorum with it. Whoever leaves first sends the end to all who did not sign it, and stays for 2Δ. A
 //! member that heard of the end builds nothing past it; one that makes a view void before that is answered by members
-//! that are still there. This remains of the bound: at any time at most `f` members of an epoch are liars or have
+//! that are still there. This remains of the bound: at any time at most `f` members of an epoch are Byzantine members or have
 //! crashed, and a member that left the network counts as crashed for those still behind.
 
 mod chain;
@@ -278,7 +278,7 @@ impl<A: Application + Clone> EpochManager<A> {
             (self.retiring.iter())
                 .map(|retiring| retiring.running.alarm.min(retiring.due()))
                 .min(),
-            (self.joining.as_ref()).map(|joining| joining.due(self.patience())),
+            (self.joining.as_ref()).map(|joining| joining.due(self.timeout())),
             self.wants_to_seek().then_some(self.seek.0),
             self.early.due(),
         ];

@@ -39,7 +39,7 @@ pub(super) enum Pending {
 
 impl<A: Application + Clone> EpochManager<A> {
     /// How long to wait for an answer.
-    pub(super) fn patience(&self) -> Duration {
+    pub(super) fn timeout(&self) -> Duration {
         self.settings.delay * 4
     }
 
@@ -55,7 +55,7 @@ impl<A: Application + Clone> EpochManager<A> {
                 self.tell_what_followed(from, name);
             }
         } else if self.member.is_some() && self.chain.newest().position(from).is_some() {
-            let ask_at = self.now + self.patience();
+            let ask_at = self.now + self.timeout();
             self.early.keep(from, name, message, ask_at);
         } else if self.may_cause(from) {
             self.say(from, Transfer::Follow(tag(self.newest())));
@@ -71,7 +71,7 @@ impl<A: Application + Clone> EpochManager<A> {
         let greets = matches!(message, Message::Greeting);
         before.is_some_and(|epoch| tag(epoch) == name)
             && !greets
-            && self.now < self.went_on + self.patience()
+            && self.now < self.went_on + self.timeout()
     }
 
     /// Asks what followed, if others began an epoch long ago and this peer has not come to it.
@@ -337,8 +337,8 @@ impl<A: Application + Clone> EpochManager<A> {
 
     /// Asks for the first state of the newest epoch, when that is due.
     pub(super) fn join(&mut self) {
-        let (now, patience) = (self.now, self.patience());
-        let question = (self.joining.as_mut()).and_then(|joining| joining.ask(now, patience));
+        let (now, timeout) = (self.now, self.timeout());
+        let question = (self.joining.as_mut()).and_then(|joining| joining.ask(now, timeout));
         if let Some((to, question)) = question {
             self.say(to, question);
         }
@@ -429,10 +429,10 @@ impl<A: Application + Clone> EpochManager<A> {
     }
 
     /// A message of this peer failed its check, as no honest one's does.
-    pub(super) fn turn_away(&mut self, liar: PeerId) {
+    pub(super) fn turn_away(&mut self, adversary: PeerId) {
         let until = self.now + TURNED_AWAY;
-        if let Some(liar) = self.visitors.of(liar, self.now) {
-            liar.asked.shut_until(until);
+        if let Some(adversary) = self.visitors.of(adversary, self.now) {
+            adversary.asked.shut_until(until);
         }
     }
 }

@@ -232,7 +232,7 @@ impl<A: Application> Replica<A> {
         }
     }
 
-    /// Certificates came from a fellow member.
+    /// Certificates came from a cluster member.
     pub(super) fn on_certificates(&mut self, from: Member, certificates: &[Certificate]) {
         self.compare_with_commits(from, certificates);
         self.admit(from, certificates.to_vec(), Rests::Nothing);

@@ -4,9 +4,9 @@
 //! commands**: everybody who hears of a notarized block waits for its commands, or the few that do could never bring it
 //! to a commit.
 //!
-//! **Command intake** bounds a flood. A liar can send other commands to each fellow, and all get ordered: 16 KiB a
+//! **Command intake** bounds a flood. A Byzantine member can send other commands to each cluster member, and all get ordered: 16 KiB a
 //! second in the long run. As a leader it can also fill a block of 256 KiB, once in `n` views, and each honest leader's
-//! view lasts a quarter of a pace at least. With 10 liars among 32 members and a pace of 1 s that is at most 625 KiB a
+//! view lasts a quarter of a pace at least. With 10 Byzantine members among 32 members and a pace of 1 s that is at most 625 KiB a
 //! second (`tests/replicas/flood.rs`). Honest commands have their turn in every block.
 
 use super::Replica;
@@ -132,7 +132,7 @@ impl<A: Application> Replica<A> {
         });
     }
 
-    /// Commands that a fellow member forwards.
+    /// Commands that a cluster member forwards.
     pub(super) fn on_commands(&mut self, from: Member, commands: &[Command]) {
         for command in commands {
             // Checked first, so that a flood costs no hashes. A command that does not fit is sent again later.
@@ -165,7 +165,7 @@ impl<A: Application> Replica<A> {
             (MAX_COMMANDS - commands.len()).min(REPEATED_FOR_OTHERS),
         );
         for command in self.pool.oldest_of_others(me, first, room) {
-            // Fellows count these as this member's, so half of the allowance is left for its own. Otherwise a flood
+            // Cluster members count these as this member's, so half of the allowance is left for its own. Otherwise a flood
             // that one member hears of first would silence it.
             let time = self.time_for(&command) * 2;
             if self.may_bring(me, time) {
@@ -194,7 +194,7 @@ impl<A: Application> Replica<A> {
             return Err(Refusal::Moot);
         }
         if from == self.me && !self.pool.is_of(from, &id) {
-            // A fellow sent it first. It is this member's own all the same, and goes with it into the next epoch.
+            // A cluster member sent it first. It is this member's own all the same, and goes with it into the next epoch.
             self.pool.remove(&id);
         }
         if self.pool.is_empty() {

@@ -62,8 +62,8 @@ impl<A: Application> Replica<A> {
         }
     }
 
-    /// Takes over suspected leaders of the epoch before, and the work and failed checks that fellows caused there.
-    /// Otherwise liars could start afresh with every epoch.
+    /// Takes over suspected leaders of the epoch before, and the work and failed checks that cluster members caused there.
+    /// Otherwise Byzantine members could start afresh with every epoch.
     pub(crate) fn go_on_from(&mut self, before: &Replica<A>) {
         for (was, peer) in (0..).zip(before.epoch.members()) {
             let Some(is) = self.epoch.position(*peer) else {

@@ -1,7 +1,7 @@
-//! Fellow members: their last status, and how much work they may cause.
+//! Cluster members: their last status, and how much work they may cause.
 //!
 //! **Distrust of invalid senders**: honest members check all they pass on, so a message that fails its check convicts
-//! its sender. A liar costs its fellows the checks of one message and of a few votes, however long it stays.
+//! its sender. A Byzantine member costs its cluster members the checks of one message and of a few votes, however long it stays.
 
 use crate::{
     allowance::Caused,
@@ -34,7 +34,7 @@ struct Peer {
     lies: u32,
 }
 
-/// All fellow members.
+/// All cluster members.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Peers {
     peers: Vec<Peer>,

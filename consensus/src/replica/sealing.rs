@@ -178,7 +178,7 @@ impl<A: Application> Replica<A> {
         };
         let height = seal.height();
         let tip = self.log.height();
-        // Nobody knows ahead with which height the epoch ends. A liar can claim any, so their number is limited.
+        // Nobody knows ahead with which height the epoch ends. A Byzantine member can claim any, so their number is limited.
         let ends = seal.successors.is_some()
             && (self.seals.shares.contains_key(&height) || self.seals.shares.len() < MAX_WANTED);
         let ahead = height > tip

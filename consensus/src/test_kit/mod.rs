@@ -17,4 +17,6 @@ pub use keys::{CheapKeys, CheapSigner};
 pub use ledger::Ledger;
 pub use notes::Notes;
 pub use signing::{certify, end_epoch};
-pub use world::{Course, Machine, Wish, World};
+#[doc(hidden)]
+pub use world::Effect as Wish;
+pub use world::{Course, Effect, Machine, World};

@@ -24,7 +24,7 @@ pub trait Machine: Sized {
     /// Takes in an input.
     fn handle(&mut self, now: Time, input: Self::Input);
     /// Its next wish. Signatures are checked at once.
-    fn next(&mut self, now: Time, keys: &dyn Verifier) -> Option<Wish<Self>>;
+    fn next(&mut self, now: Time, keys: &dyn Verifier) -> Option<Effect<Self>>;
     /// The input for the wake-up that it asked for.
     fn wake() -> Self::Input;
     /// The input for a message.
@@ -32,7 +32,7 @@ pub trait Machine: Sized {
 }
 
 /// An output, sorted by what the world does with it.
-pub enum Wish<M: Machine> {
+pub enum Effect<M: Machine> {
     /// Send this message to these.
     Say(MemberSet, M::Words),
     /// Wake it then, instead of when it asked before.
@@ -137,12 +137,12 @@ impl<M: Machine, C: Course<M>> World<M, C> {
         let (mut said, mut alarm) = (Vec::new(), None);
         while let Some(wish) = node.machine.next(start, &*self.keys) {
             match wish {
-                Wish::Say(to, words) => {
+                Effect::Say(to, words) => {
                     self.course.said(place, to, &words);
                     said.push((to, words));
                 }
-                Wish::Wake(at) => alarm = Some(at),
-                Wish::Other(output) => self.course.wanted(place, output),
+                Effect::Wake(at) => alarm = Some(at),
+                Effect::Other(output) => self.course.wanted(place, output),
             }
         }
         let from = node.number;
@@ -210,16 +210,16 @@ impl<A: Application> Machine for Replica<A> {
         Replica::handle(self, now, input);
     }
 
-    fn next(&mut self, now: Time, keys: &dyn Verifier) -> Option<Wish<Self>> {
+    fn next(&mut self, now: Time, keys: &dyn Verifier) -> Option<Effect<Self>> {
         loop {
             return Some(match self.poll()? {
                 io::Output::Check(check) => {
                     self.handle(now, io::Input::Checked(check.run(keys)));
                     continue;
                 }
-                io::Output::Send { to, message } => Wish::Say(to, message),
-                io::Output::WakeAt(at) => Wish::Wake(at),
-                other => Wish::Other(other),
+                io::Output::Send { to, message } => Effect::Say(to, message),
+                io::Output::WakeAt(at) => Effect::Wake(at),
+                other => Effect::Other(other),
             });
         }
     }
@@ -242,7 +242,7 @@ impl<A: Application + Clone> Machine for EpochManager<A> {
         EpochManager::handle(self, now, input);
     }
 
-    fn next(&mut self, now: Time, keys: &dyn Verifier) -> Option<Wish<Self>> {
+    fn next(&mut self, now: Time, keys: &dyn Verifier) -> Option<Effect<Self>> {
         loop {
             return Some(match self.poll()? {
                 reconfiguration::Output::Check(name, check) => {
@@ -250,10 +250,10 @@ impl<A: Application + Clone> Machine for EpochManager<A> {
                     continue;
                 }
                 reconfiguration::Output::Send(to, parcel) => {
-                    Wish::Say(to.iter().map(|to| to.0[0]).collect(), parcel)
+                    Effect::Say(to.iter().map(|to| to.0[0]).collect(), parcel)
                 }
-                reconfiguration::Output::WakeAt(at) => Wish::Wake(at),
-                other => Wish::Other(other),
+                reconfiguration::Output::WakeAt(at) => Effect::Wake(at),
+                other => Effect::Other(other),
             });
         }
     }

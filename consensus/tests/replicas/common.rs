@@ -10,7 +10,7 @@ use hamlet_consensus::{
     io::Reply,
     member::{Member, MemberSet},
     message::{Proposal, Welcome},
-    test_kit::{CheapKeys, CheapSigner, Course, Machine, Notes, Wish, World},
+    test_kit::{CheapKeys, CheapSigner, Course, Effect, Machine, Notes, World},
     time::Time,
     vote::{SignedVote, Vote},
 };
@@ -95,11 +95,11 @@ impl One {
         self.replica.handle(self.now, input);
         while let Some(wish) = self.replica.next(self.now, &KEYS) {
             match wish {
-                Wish::Say(to, message) => self.sent.push((to, (*message).clone())),
-                Wish::Other(Output::Record(record)) => self.disk.push(record),
-                Wish::Other(Output::Rewrite(records)) => self.disk = records,
-                Wish::Other(Output::Asynchrony { absent, .. }) => self.alarms.push(absent),
-                Wish::Other(Output::Evidence(evidence)) => {
+                Effect::Say(to, message) => self.sent.push((to, (*message).clone())),
+                Effect::Other(Output::Record(record)) => self.disk.push(record),
+                Effect::Other(Output::Rewrite(records)) => self.disk = records,
+                Effect::Other(Output::Asynchrony { absent, .. }) => self.alarms.push(absent),
+                Effect::Other(Output::Evidence(evidence)) => {
                     assert!(evidence.verify(&self.epoch, &KEYS));
                     self.evidence += 1;
                 }

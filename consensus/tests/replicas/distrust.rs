@@ -1,4 +1,4 @@
-//! How many signature checks liars can cause.
+//! How many signature checks Byzantine members can cause.
 
 use crate::common::{
     KEYS,
@@ -109,9 +109,9 @@ fn forged(number: u64) -> Message {
 #[test]
 fn after_a_bad_certificate_nothing_of_its_sender_is_checked() {
     let mut member = Busy::start();
-    for liar in 4..7 {
+    for adversary in 4..7 {
         for number in 0..100 {
-            member.hear(liar, forged(number));
+            member.hear(adversary, forged(number));
         }
     }
     // One message of each.

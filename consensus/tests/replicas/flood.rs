@@ -12,7 +12,7 @@ use hamlet_consensus::{
 };
 use std::{sync::Arc, time::Duration};
 
-const LIAR: u8 = 3;
+const BYZANTINE: u8 = 3;
 const SECONDS: usize = 60;
 const TICKS: usize = 4 * SECONDS;
 
@@ -29,7 +29,7 @@ fn junk(height: u64, to: u8, tick: usize) -> Message {
     Message::Commands((0..MAX_COMMANDS).map(command).collect())
 }
 
-/// The bytes that are ordered and forwarded while the liar sends each member other commands four times a second, and
+/// The bytes that are ordered and forwarded while the Byzantine member sends each member other commands four times a second, and
 /// does not propose.
 fn flooded(intake: Allowance) -> (usize, usize) {
     let mut cluster = cluster(Settings {
@@ -37,15 +37,15 @@ fn flooded(intake: Allowance) -> (usize, usize) {
         intake,
         ..Settings::default()
     });
-    cluster.course.silent = MemberSet::one(LIAR);
+    cluster.course.silent = MemberSet::one(BYZANTINE);
     for tick in 0..TICKS {
-        for member in 0..LIAR {
+        for member in 0..BYZANTINE {
             let height = cluster.machine(member.into()).height();
             let message = Arc::new(junk(height, member, tick));
             cluster.input(
                 member.into(),
                 Input::Message {
-                    from: LIAR,
+                    from: BYZANTINE,
                     message,
                 },
             );
@@ -135,7 +135,7 @@ fn repeated_questions_for_the_log_get_few_answers() {
         cluster.input(
             0,
             Input::Message {
-                from: LIAR,
+                from: BYZANTINE,
                 message,
             },
         );

@@ -8,7 +8,7 @@ use hamlet_consensus::{
     hash::{Domain, Hash},
     identity::Signer,
     reconfiguration::{EpochManager, Input, Leap, MAX_CHAIN, Output, Transfer, tag},
-    test_kit::{Machine, Stores, Wish},
+    test_kit::{Effect, Machine, Stores},
     time::Time,
 };
 use std::sync::Arc;
@@ -70,7 +70,7 @@ fn start(disk: &Stores) -> EpochManager<Restless> {
 fn drive(peer: &mut EpochManager<Restless>, disk: &mut Stores, input: Input) {
     peer.handle(Time::ZERO, input);
     while let Some(wish) = peer.next(Time::ZERO, &Ed25519Verifier) {
-        if let Wish::Other(Output::Write(write)) = wish {
+        if let Effect::Other(Output::Write(write)) = wish {
             disk.write(write);
         }
     }

@@ -80,7 +80,7 @@ fn a_block_is_finalized_after_two_bounds_and_on_a_preference_at_once() {
     assert!(quick.voted(Vote::Finalize(a.id())) && quick.replica.view() == 2);
 }
 
-/// One member settled a block and two liars nullified the next view: the others left the first view before its clock
+/// One member settled a block and two Byzantine members nullified the next view: the others left the first view before its clock
 /// had run, and could build neither on its block nor past it.
 #[test]
 fn a_block_is_settled_by_those_who_were_moved_past_its_view() {
@@ -148,7 +148,7 @@ fn certificates_of_a_void_view_are_sent_to_all_and_waited_for() {
     assert!(member.voted(Vote::Notarize(next.id())));
 }
 
-/// A member commits a block with the liars' votes.
+/// A member commits a block with the Byzantine members' votes.
 fn commits(member: &mut One) -> (SoundBlock, Message) {
     let epoch = member.epoch.clone();
     let (a, _) = two(&epoch);
@@ -165,7 +165,7 @@ fn shown(member: &One, to: Member, what: &Message) -> bool {
     member.sent.iter().any(it)
 }
 
-/// One of 200,000 schedules broke agreement. A block was committed with the liars' votes, and a member that had not
+/// One of 200,000 schedules broke agreement. A block was committed with the Byzantine members' votes, and a member that had not
 /// seen that passed over its view, also with their votes. Members that had executed the block did not tell it.
 #[test]
 fn a_member_that_passes_over_an_executed_view_gets_the_commit() {
@@ -441,7 +441,7 @@ impl Split {
         }
     }
 
-    /// The commit certificate that the liar can make with a member's `Finalize`.
+    /// The commit certificate that the Byzantine member can make with a member's `Finalize`.
     fn commit(&self, at: usize) -> Option<Certificate> {
         let (member, block) = (&self.honest[at], self.blocks[at].id());
         let both: MemberSet = [member.replica.me(), 1].into_iter().collect();

@@ -120,7 +120,7 @@ fn commands_after_a_change_run_once_in_the_next_epoch() {
     assert_eq!(state(&world, 3), None, "put out");
 }
 
-/// An honest member that is behind would be alone in the old epoch with the liars, who make a quorum with it. So
+/// An honest member that is behind would be alone in the old epoch with the Byzantine members, who make a quorum with it. So
 /// members tell it the end before they leave, and stay for 2Δ.
 #[test]
 fn under_synchrony_who_leaves_tells_the_end_and_stays_for_twice_the_bound() {

@@ -67,9 +67,9 @@ fn certificates_of_another_epoch_prove_nothing() {
     assert_eq!(member.replica.height(), 1);
 }
 
-/// tari-ootle 2459: votes aggregated by view without the content let one liar poison a certificate.
+/// tari-ootle 2459: votes aggregated by view without the content let one Byzantine member poison a certificate.
 #[test]
-fn a_liars_vote_for_another_block_spoils_nobodys_certificate() {
+fn an_adversarys_vote_for_another_block_spoils_nobodys_certificate() {
     let (a, b) = (block(1, start(), b"a"), block(1, start(), b"b"));
     let mut member = One::start(0);
     member.hear_vote(3, Vote::Notarize(b.id()));
@@ -100,7 +100,7 @@ fn a_voter_abandons_its_block_only_with_proof() {
     assert_eq!(
         member.votes(),
         [Vote::Notarize(a.id())],
-        "one contrary vote may be a liar's"
+        "one contrary vote may be a Byzantine member's"
     );
     member.hear_vote(3, Vote::Nullify(1));
     assert_eq!(member.votes(), [Vote::Notarize(a.id()), Vote::Abandon(1)]);

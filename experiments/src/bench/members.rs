@@ -4,6 +4,7 @@ use super::finish;
 use crate::{Outcome, interrupt};
 use clap::Args;
 use hamlet_consensus::Model;
+use hamlet_overlay::base::duration;
 use hamlet_runner::table::columns;
 use hamlet_simulator::torture::members::{Setting, measure};
 use std::{path::PathBuf, time::Duration};
@@ -19,7 +20,7 @@ use std::{path::PathBuf, time::Duration};
 #[command(verbatim_doc_comment)]
 pub struct Arguments {
     /// For how long members change, in seconds of the network's time.
-    #[arg(long, value_name = "SECONDS", default_value_t = 40, value_parser = clap::value_parser!(u16).range(8..=600))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 40, value_parser = duration::seconds::<u16>(8..=600))]
     seconds: u16,
     /// Write the figures as JSON, `-` for the standard output.
     #[arg(long, value_name = "PATH")]

@@ -1,9 +1,10 @@
-//! Where liars come to sit: how many clusters they capture in an hour, and how far they get in one that they all want to join.
+//! Where Byzantine peers come to sit: how many clusters they capture in an hour, and how far they get in one that they all want to join.
 
 use super::{finish, share};
 use crate::{Outcome, interrupt};
 use clap::Args;
 use hamlet_consensus::FaultModel;
+use hamlet_overlay::base::duration;
 use hamlet_runner::table::columns;
 use hamlet_simulator::placement::{Crossing, Placed, Placement, Policy, Settings};
 use serde::Serialize;
@@ -49,10 +50,10 @@ pub struct Arguments {
     #[arg(long, value_name = "SHARE,…", value_delimiter = ',', default_value = "0.2,0.3", value_parser = share)]
     byzantine: Vec<f64>,
     /// How much time is modelled, in minutes.
-    #[arg(long, value_name = "MINUTES", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    #[arg(long, value_name = "MINUTES", default_value_t = 60, value_parser = duration::minutes::<u32>(1..=10_000))]
     minutes: u32,
     /// How long a lease lasts, in minutes.
-    #[arg(long, value_name = "MINUTES", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    #[arg(long, value_name = "MINUTES", default_value_t = 10, value_parser = duration::minutes::<u32>(1..=1_000))]
     lease_minutes: u32,
     /// This share of the honest peers leaves every minute, and as many join.
     #[arg(long, value_name = "SHARE", default_value_t = 0.01, value_parser = share)]
@@ -209,7 +210,7 @@ fn model(arguments: &Arguments, case: Case, seed: u64) -> Placement {
     })
 }
 
-/// The clusters that liars hold after a while; nothing if Ctrl-C was pressed meanwhile.
+/// The clusters that Byzantine peers hold after a while; nothing if Ctrl-C was pressed meanwhile.
 fn hold(arguments: &Arguments, case: Case) -> Option<Held> {
     let mut row = Held {
         byzantine_ratio: case.byzantine,
@@ -251,7 +252,7 @@ fn hold(arguments: &Arguments, case: Case) -> Option<Held> {
     Some(row)
 }
 
-/// How far liars get who all want to come to one cluster; nothing if Ctrl-C was pressed meanwhile.
+/// How far Byzantine peers get who all want to come to one cluster; nothing if Ctrl-C was pressed meanwhile.
 fn attack(arguments: &Arguments, case: Case) -> Option<Attacked> {
     let mut row = Attacked {
         byzantine_ratio: case.byzantine,

@@ -3,6 +3,7 @@
 use super::{finish, share};
 use crate::{Outcome, interrupt};
 use clap::Args;
+use hamlet_overlay::base::duration;
 use hamlet_runner::table::columns;
 use hamlet_simulator::placement::terms::{Capture, Model, Strategy};
 use serde::Serialize;
@@ -34,10 +35,10 @@ pub struct Arguments {
     #[arg(long, value_name = "SHARE", default_value_t = 0.2, value_parser = share)]
     byzantine: f64,
     /// How much time is modelled, in minutes.
-    #[arg(long, value_name = "MINUTES", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    #[arg(long, value_name = "MINUTES", default_value_t = 60, value_parser = duration::minutes::<u64>(1..=10_000))]
     minutes: u64,
     /// How long a walk takes, in seconds: a dozen epochs.
-    #[arg(long, value_name = "SECONDS", default_value_t = 24, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 24, value_parser = duration::seconds::<u64>(1..=3_600))]
     walk_seconds: u64,
     /// How many seeds, from --seed on. Few clusters are half Byzantine, so that share needs many.
     #[arg(long, value_name = "COUNT", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]

@@ -65,7 +65,7 @@ impl Kept {
         for (number, line) in (1..).zip(text[..whole].lines()) {
             let Line { scenario, run, build } = serde_json::from_str(line).map_err(|problem| {
                 let problem = format!(
-                    "line {number} is no result of a world ({problem}); name another file, or delete that line"
+                    "invalid result in line {number} ({problem}); name another file, or delete that line"
                 );
                 io::Error::new(io::ErrorKind::InvalidData, problem)
             })?;

@@ -333,7 +333,7 @@ kind = "none"
         assert_eq!(rows.len(), 4);
         assert_eq!(
             rows[0].results["runs"], rows[2].results["runs"],
-            "both without liars"
+            "both without Byzantine peers"
         );
         assert_eq!(rows[3].results["seeds"], serde_json::json!([1, 2]));
 

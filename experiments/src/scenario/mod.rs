@@ -81,7 +81,7 @@ pub struct Scenario {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub packets: Option<Packets>,
     /// The parameters of the network.
-    pub parameters: Wishes,
+    pub parameters: WantedParameters,
     /// The behaviour of the first stream's source.
     pub source: SourceSettings,
     /// The properties of links.
@@ -112,7 +112,7 @@ pub struct Scenario {
 /// Parameters of a network that somebody asks for; the others are as suits it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Wishes {
+pub struct WantedParameters {
     /// The largest cluster allowed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub g: Option<u8>,
@@ -187,7 +187,7 @@ impl Default for Scenario {
             attack: None,
             wait_s: None,
             packets: None,
-            parameters: Wishes::default(),
+            parameters: WantedParameters::default(),
             source: SourceSettings::default(),
             links: LinkSettings::default(),
             churn: Churn::default(),
@@ -332,7 +332,7 @@ impl Scenario {
 
     /// What it asks of agreement although its clusters agree on nothing.
     fn ineffective(&self) -> impl Iterator<Item = Wrong> {
-        let Wishes {
+        let WantedParameters {
             epoch_ms,
             lease_ms,
             silence_ms,

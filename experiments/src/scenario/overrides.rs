@@ -10,6 +10,7 @@ use crate::{
     warning::warn,
 };
 use clap::{Arg, Args, CommandFactory, Parser};
+use hamlet_overlay::base::duration;
 use hamlet_simulator::{
     behaviour::{AdversarySpec, Attack, Kind},
     churn::Sessions,
@@ -95,20 +96,20 @@ pub struct Overrides {
     #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(Rules).range(..=i64::from(RULES)))]
     rules: Option<Rules>,
     /// How long an epoch of a cluster lasts at least [default: 4000]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u32>(0..=u32::MAX.into()))]
     epoch_ms: Option<u32>,
     /// How long a member keeps its place until it walks again [default: for ever]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u32>(0..=u32::MAX.into()))]
     lease_ms: Option<u32>,
     /// How long a member may be silent before it is evicted [default: for ever]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u32>(0..=u32::MAX.into()))]
     silence_ms: Option<u32>,
     /// Clusters assume that messages take at most this long, and tolerate a larger minority of faulty members for it; 0: they
     /// assume nothing [default: 0]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u64>(0..=u64::MAX))]
     synchrony_ms: Option<u64>,
     /// How much of the stream one segment holds [default: 250]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u16>(0..=u16::MAX.into()))]
     segment_ms: Option<u16>,
     /// What links carry: messages, or packets under the node's congestion control [default: messages]
     #[arg(long, value_enum, value_name = "MODEL")]

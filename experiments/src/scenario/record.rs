@@ -1,6 +1,6 @@
 //! What results say about their world, so that it can be run again.
 
-use super::{LinkModel, Scenario, Signer, Wishes};
+use super::{LinkModel, Scenario, Signer, WantedParameters};
 use hamlet_simulator::{
     Parameters,
     churn::Sessions,
@@ -73,7 +73,7 @@ impl Scenario {
                 LinkModel::Messages
             }),
             packets,
-            parameters: Wishes {
+            parameters: WantedParameters {
                 g: Some(parameters.g_max),
                 g_min: Some(parameters.g_min),
                 h: Some(parameters.h),
@@ -83,7 +83,7 @@ impl Scenario {
                 fault_model: Some(parameters.fault_model),
                 ..match settings.membership {
                     Membership::Fixed => self.parameters,
-                    Membership::Dynamic => Wishes {
+                    Membership::Dynamic => WantedParameters {
                         epoch_ms: Some(parameters.epoch_ms),
                         lease_ms: parameters.lease_ms,
                         silence_ms: parameters.silence_ms,

@@ -63,9 +63,9 @@ pub fn run(arguments: Arguments) -> Outcome {
         .ok_or("these models were not learned from a table, so no columns can be asked about")?;
     let mut question = BTreeMap::new();
     for item in &arguments.profile {
-        let (column, value) = item
-            .split_once('=')
-            .ok_or_else(|| format!("`{item}` is no COLUMN=VALUE, as in YearsCodedJob=10"))?;
+        let (column, value) = item.split_once('=').ok_or_else(|| {
+            format!("invalid question `{item}`: expected COLUMN=VALUE, as in YearsCodedJob=10")
+        })?;
         question.insert(column.to_owned(), value.to_owned());
     }
     let encoded = encoder.encode(&question)?;

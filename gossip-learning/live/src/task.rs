@@ -72,9 +72,9 @@ pub struct Terms {
     pub encoder: Encoder,
 }
 
-/// The wishes for a new task.
+/// The choices for a new task.
 #[derive(Clone, Copy, Debug)]
-pub struct Wish<'a> {
+pub struct NewTask<'a> {
     /// The column to learn, or `log10(COLUMN)`.
     pub label: &'a str,
     /// The model, as [`Plan::model`] has it.
@@ -131,7 +131,7 @@ struct File {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TaskError {
     /// It is something else, or was changed.
-    #[error("this is no learning task: {0}. `hamlet learn new` makes one")]
+    #[error("invalid learning task: {0}. `hamlet learn new` makes one")]
     NotATask(String),
     /// It belongs to another network.
     #[error(
@@ -145,7 +145,7 @@ pub enum TaskError {
     },
     /// There can be no such task.
     #[error("{0}")]
-    Wish(String),
+    NewTask(String),
     /// A table is none, or does not fit the task.
     #[error(transparent)]
     Data(#[from] DataError),
@@ -163,7 +163,7 @@ impl Task {
     /// When the table has no such label or nothing to learn from, or the model does not fit.
     pub fn of(
         survey: &Source,
-        wish: &Wish<'_>,
+        wish: &NewTask<'_>,
         now_unix_ms: u64,
         network: &Network,
         signer: &dyn Signer,
@@ -188,7 +188,7 @@ impl Task {
     /// # Errors
     /// When they contradict each other, or their text is too long.
     pub fn sign(terms: Terms, network: &Network, signer: &dyn Signer) -> Result<Task, TaskError> {
-        terms.check().map_err(TaskError::Wish)?;
+        terms.check().map_err(TaskError::NewTask)?;
         let text = wire::encode(&terms);
         let task = Task {
             name: name(network.id(), signer.id(), &text),
@@ -199,7 +199,7 @@ impl Task {
         };
         match task.text().len() <= MAX_TEXT_BYTES {
             true => Ok(task),
-            false => Err(TaskError::Wish(
+            false => Err(TaskError::NewTask(
                 "this takes too many columns, categories or parameters to describe: leave some out"
                     .to_owned(),
             )),
@@ -297,7 +297,7 @@ impl Task {
 }
 
 impl Terms {
-    /// Terms to learn from rows like these, with a [model](Wish::model) and the length of a [round](Wish::round) if one is
+    /// Terms to learn from rows like these, with a [model](NewTask::model) and the length of a [round](NewTask::round) if one is
     /// wished.
     ///
     /// # Errors
@@ -309,7 +309,7 @@ impl Terms {
         now_unix_ms: u64,
         network: &Network,
     ) -> Result<Terms, TaskError> {
-        let wrong = |error: &dyn fmt::Display| TaskError::Wish(error.to_string());
+        let wrong = |error: &dyn fmt::Display| TaskError::NewTask(error.to_string());
         let encoder = encoder.ok_or_else(|| {
             wrong(&"a LIBSVM file has no columns to describe: take a table with named columns")
         })?;
@@ -371,7 +371,7 @@ impl Terms {
     /// When the table does not fit.
     pub fn rows(&self, table: &Source, name: &str) -> Result<(Rows, Vec<String>), TaskError> {
         match table {
-            _ if self.is_own() => Err(TaskError::Wish(
+            _ if self.is_own() => Err(TaskError::NewTask(
                 "only its owner can read this task's model: take part from Python, `hamlet.join`"
                     .to_owned(),
             )),
@@ -379,7 +379,7 @@ impl Terms {
                 let (rows, notes) = self.encoder.rows(table, self.labels, &self.classes)?;
                 Ok((shuffled(&rows), notes))
             }
-            Source::Sparse(_) => Err(TaskError::Wish(format!(
+            Source::Sparse(_) => Err(TaskError::NewTask(format!(
                 "{name}: a LIBSVM file has no named columns"
             ))),
         }
@@ -495,6 +495,10 @@ fn statement(network: Hash, text: &[u8]) -> Statement<'_> {
         text,
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "use `NewTask`")]
+pub type Wish<'a> = NewTask<'a>;
 
 #[cfg(test)]
 mod tests {

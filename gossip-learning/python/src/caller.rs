@@ -19,8 +19,8 @@ pub struct Caller<'a> {
     pub round: u32,
     /// The kind of the models that learn.
     pub kind: Kind,
-    /// Whether models may go wrong without anybody's mistake, since liars sent some of what they were merged from.
-    pub has_liars: bool,
+    /// Whether models may go wrong without anybody's mistake, since Byzantine peers sent some of what they were merged from.
+    pub has_adversaries: bool,
     /// Whether rows have several labels, so that the trainer tells how far models miss them.
     pub has_many_labels: bool,
 }
@@ -52,7 +52,7 @@ impl Trainer for Caller<'_> {
             for (step, (model, learned)) in steps.iter().zip(both) {
                 if vector::dot(learned, learned).is_finite() {
                     model.copy_from_slice(learned);
-                } else if !self.has_liars {
+                } else if !self.has_adversaries {
                     let problem = "its step gave parameters that are not finite numbers: take a smaller lr, or scale X";
                     let (round, peer) = (self.round, step.peer);
                     return Err(PyValueError::new_err(format!(

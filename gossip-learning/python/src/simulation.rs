@@ -389,7 +389,7 @@ impl Simulation {
             task: self.stage.data.task,
             round,
             kind: Kind::Global,
-            has_liars: arena.settings().byzantine > 0.0,
+            has_adversaries: arena.settings().byzantine > 0.0,
             has_many_labels: self.has_many_labels,
         }
     }

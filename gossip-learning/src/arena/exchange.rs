@@ -24,7 +24,7 @@ impl Arena {
         (desk, post): (&mut Desk, &mut Post),
         rng: &mut ChaCha8Rng,
     ) -> Result<(), E> {
-        self.brief_liars(desk);
+        self.brief_adversaries(desk);
         self.send_all(world, attack.is_some(), (desk, post), rng);
         if let Some(attack) = attack {
             self.forge_all(attack, (desk, post), rng)?;

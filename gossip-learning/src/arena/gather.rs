@@ -124,7 +124,7 @@ fn one_by_one(
 }
 
 /// Merges the own model with those held. The merged one is as old as the own one, or as the median of
-/// those merged if that is more: so liars who are fewer than half cannot set the age, and models that
+/// those merged if that is more: so Byzantine peers who are fewer than half cannot set the age, and models that
 /// waited in the inbox do not make the merged one younger.
 fn together(
     how: Together<'_>,

@@ -71,10 +71,10 @@ impl Arena {
             Some(Way::Together { rule, fit, .. }) if !accepted.is_empty() => {
                 let (share, has_margin) = (self.assumed_share(), self.has_margin || *fit);
                 let f = |count| byzantine_among(count, share, has_margin);
-                let liars = f(accepted.len());
+                let adversaries = f(accepted.len());
                 if *fit {
                     accepted.sort_by(|a, b| a.loss.total_cmp(&b.loss));
-                    accepted.truncate(accepted.len() - liars.min(accepted.len() / 2));
+                    accepted.truncate(accepted.len() - adversaries.min(accepted.len() / 2));
                 }
                 let plane = &self.planes[slot];
                 let own =
@@ -83,7 +83,8 @@ impl Arena {
                 let others =
                     others.map(|came| came.weights(&self.flight, plane.newest_all(), out.len()));
                 let all: Vec<&[f32]> = own.into_iter().chain(others).collect();
-                let (count, liars) = if self.options.leaves_gaps() && rule.is_coordinatewise() {
+                let (count, adversaries) = if self.options.leaves_gaps() && rule.is_coordinatewise()
+                {
                     out.copy_from_slice(plane.newest(peer as usize));
                     let letters = accepted.iter().filter_map(|came| came.letter);
                     let gaps = letters.map(|letter| self.flight.gaps(&letter, out.len()));
@@ -91,12 +92,13 @@ impl Arena {
                     let carriers = among_carriers(rule, (&all, &gaps), f, out, &mut desk.scratch);
                     (carriers + usize::from(own.is_some()), f(carriers))
                 } else {
-                    rule.aggregate(&all, 0, liars, out, &mut desk.scratch);
-                    (all.len(), liars)
+                    rule.aggregate(&all, 0, adversaries, out, &mut desk.scratch);
+                    (all.len(), adversaries)
                 };
                 self.supplement.tally.merges += 1;
-                self.supplement.tally.plain_merges += u64::from(rule.is_mean_of(count, liars));
-                self.supplement.addendum.short_merges += u64::from(rule.lowers(count, liars));
+                self.supplement.tally.plain_merges +=
+                    u64::from(rule.is_mean_of(count, adversaries));
+                self.supplement.addendum.short_merges += u64::from(rule.lowers(count, adversaries));
             }
             _ => {
                 let oldest = accepted.iter().map(|came| came.age).fold(own_age, u32::max);

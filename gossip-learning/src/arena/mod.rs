@@ -128,8 +128,8 @@ impl Arena {
         let planes: Vec<Plane> = planes.collect();
         let mut rng = random::stream(settings.seed, ROUND_ZERO);
         let mut byzantine = vec![false; peers];
-        let liars = (settings.byzantine * peers as f64).round() as usize;
-        byzantine[..liars.min(peers)].fill(true);
+        let adversaries = (settings.byzantine * peers as f64).round() as usize;
+        byzantine[..adversaries.min(peers)].fill(true);
         random::shuffle(&mut rng, &mut byzantine);
         let rows = (0..peers).map(|peer| world.partition.rows(peer).len());
         let records = match world.links {

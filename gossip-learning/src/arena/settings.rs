@@ -87,7 +87,7 @@ pub struct Settings {
     pub churn: Option<Churn>,
     /// The share of the peers that lie.
     pub byzantine: f64,
-    /// The attack of the liars.
+    /// The attack of the Byzantine peers.
     pub attack: Option<Attack>,
     /// How honest peers merge, if not pairwise.
     pub defence: Option<Defence>,
@@ -107,7 +107,7 @@ impl SettingsError {
 }
 
 impl Settings {
-    /// Models walk, merge with the last one received and learn, in a network without faults or liars.
+    /// Models walk, merge with the last one received and learn, in a network without faults or Byzantine peers.
     pub fn usual(learner: Learner, seed: u64) -> Settings {
         Settings {
             learner,
@@ -200,9 +200,9 @@ impl Settings {
             self.churn.is_none_or(|c| 0.0 < c.online && c.online < 1.0 && c.sigma >= 0.0),
                 "the share online is between 0 and 1, and the sessions' deviation not negative";
             (0.0..=0.5).contains(&self.byzantine),
-                "the share of liars is from 0 to 0.5: beyond half, nothing can tell who lies";
+                "the share of Byzantine peers is from 0 to 0.5: beyond half, nothing can tell who lies";
             self.byzantine == 0.0 || self.attack.is_some(),
-                "liars need an attack: name one, or set their share to 0";
+                "Byzantine peers need an attack: name one, or set their share to 0";
             self.defence.as_ref().is_none_or(|d| (1..=MAX_INBOX).contains(&d.models)),
                 "a defence counts 1 to 64 received models";
             !self.sampling.needs_links() || world.links.is_some(),

@@ -102,7 +102,7 @@ fn rounds_taken_together_learn_through_failures_as_well() {
     assert!(measures.local.own_mean < 0.08, "{measures:?}");
 }
 
-/// A small neural network that learns among liars in rounds taken together.
+/// A small neural network that learns among Byzantine peers in rounds taken together.
 fn network(attack: Attack, defence: Option<Way>) -> Settings {
     let learner = Learner::Perceptron(Perceptron {
         features: 4,

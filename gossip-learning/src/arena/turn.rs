@@ -26,7 +26,7 @@ pub(super) struct Desk {
     owing: Vec<u32>,
     /// The message in hand.
     pub(super) message: Vec<f32>,
-    /// A liar's message while it is made.
+    /// A Byzantine peer's message while it is made.
     forged: Vec<f32>,
     /// A second model, for rules that need one.
     pub(super) spare: Vec<f32>,
@@ -53,7 +53,7 @@ impl Arena {
             return;
         }
         let (mut desk, mut rng) = self.begin();
-        self.brief_liars(&desk);
+        self.brief_adversaries(&desk);
         let order = std::mem::take(&mut desk.order);
         let start = f64::from(self.round - 1);
         for (turn, &peer) in order.iter().enumerate() {
@@ -118,8 +118,8 @@ impl Arena {
         honest
     }
 
-    /// Lets liars look at the honest models, if their attack uses them.
-    pub(super) fn brief_liars(&mut self, desk: &Desk) {
+    /// Lets Byzantine peers look at the honest models, if their attack uses them.
+    pub(super) fn brief_adversaries(&mut self, desk: &Desk) {
         let watches = self.settings.attack.is_some_and(Attack::needs_knowledge);
         if !watches || self.settings.byzantine == 0.0 {
             return;

@@ -21,14 +21,14 @@ const FEW: usize = 20;
 const ROWS_EACH: usize = 5;
 
 /// A column to learn, or its logarithm.
-pub(super) struct Wish {
+pub(super) struct LabelColumn {
     pub column: usize,
     pub logarithm: bool,
 }
 
-impl Wish {
+impl LabelColumn {
     /// The label that `text` names: a column, or `log10(COLUMN)`.
-    pub fn of(table: &Table, text: &str) -> Result<Wish, DataError> {
+    pub fn of(table: &Table, text: &str) -> Result<LabelColumn, DataError> {
         if text.is_empty() {
             let columns = listed(table.column_names());
             let problem = format!("--label is missing: the columns are {columns}");
@@ -48,7 +48,7 @@ impl Wish {
             .and_then(|rest| rest.strip_suffix(')'));
         // A column may be called so.
         let inner = inner.filter(|_| !is_column);
-        Ok(Wish {
+        Ok(LabelColumn {
             column: table.find(inner.unwrap_or(text), "take as label")?,
             logarithm: inner.is_some(),
         })

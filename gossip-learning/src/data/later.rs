@@ -4,7 +4,7 @@ use super::{
     DataError, Encoder, Table,
     columns::{self, ABSENT, Taken, Use, Values},
     encoder::named,
-    labels::Wish,
+    labels::LabelColumn,
     shown,
 };
 use crate::{Row, Rows, Task, text::count};
@@ -22,7 +22,7 @@ impl Encoder {
         task: Task,
         classes: &[String],
     ) -> Result<(Rows, Vec<String>), DataError> {
-        let wish = Wish::of(table, self.label())?;
+        let wish = LabelColumn::of(table, self.label())?;
         let is_number = |numbers: bool| if numbers { Use::Label } else { Use::Community };
         let mut uses = vec![(wish.column, is_number(task == Task::Regression))];
         for code in &self.columns {
@@ -69,7 +69,7 @@ impl Encoder {
                     let class = class(classes, name).ok_or_else(|| {
                         let known = super::listed(classes);
                         wrong(format!(
-                            "`{}` is no class of the task: {known}",
+                            "invalid class `{}` for this task: {known}",
                             shown(name)
                         ))
                     })?;
@@ -185,7 +185,10 @@ mod tests {
         assert_eq!(read.labels(), [1.0, -1.0]);
         for (text, problem) in [
             ("age,colour,pay\n1,red,5\n2,red,6\n", "no column `old`"),
-            ("age,colour,pay,old\n1,red,5,maybe\n", "`maybe` is no class"),
+            (
+                "age,colour,pay,old\n1,red,5,maybe\n",
+                "invalid class `maybe`",
+            ),
             (
                 "age,colour,pay,old\nx,red,5,yes\ny,red,5,no\n",
                 "`age`: holds names",

@@ -3,7 +3,7 @@
 use super::{
     DataError, Encoder, Missing, Prepared, Recipe, Split, Summary, Table,
     columns::{self, Column, Taken, Use, Values},
-    labels::Wish,
+    labels::LabelColumn,
     shown, split,
 };
 use crate::{Dataset, Rows, text::count};
@@ -33,7 +33,7 @@ impl Table {
         recipe.check(&self.source)?;
         let mut summary = Summary::new(&self.source);
         self.tell(&mut summary);
-        let wish = Wish::of(self, &recipe.label)?;
+        let wish = LabelColumn::of(self, &recipe.label)?;
         let by = recipe.by.as_deref();
         let by = by
             .map(|by| self.find(by, "take as community"))
@@ -104,8 +104,8 @@ impl Table {
         }
         if let [first, others @ ..] = &self.asides[..] {
             summary.left_out(match others.len() {
-                0 => format!("line {first}, which is no row"),
-                more => format!("line {first} and {more} more, which are no rows"),
+                0 => format!("line {first}, which is not a row"),
+                more => format!("line {first} and {more} more, which are not rows"),
             });
         }
     }

@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_liar_tells_is_bounded_and_opens_no_gate() {
+    fn what_an_adversary_tells_is_bounded_and_opens_no_gate() {
         let mut links = Links::new(1, 50);
         links.replace([2, 3, 9].into_iter());
         links.hear(2, vec![3], Vec::new());
@@ -213,11 +213,11 @@ mod tests {
             (0..9000).map(|name| (name, 1)).collect(),
         );
         links.count();
-        // The liar has no support, and nothing is told on from too far away.
+        // The Byzantine peer has no support, and nothing is told on from too far away.
         assert_eq!(links.reached.len(), 2);
         links.hear(3, vec![2, 9], (0..9000).map(|name| (name, 1)).collect());
         links.count();
-        // A liar with support can only say that there are more peers, which closes the receiver's gate.
+        // A Byzantine peer with support can only say that there are more peers, which closes the receiver's gate.
         assert!(!links.tries());
         assert!(links.reached.len() <= 2 * MAX_LINKS);
     }

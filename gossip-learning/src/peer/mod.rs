@@ -16,7 +16,7 @@
 //! - **Reach of local models**: with its links a peer names the peers that it reaches over links with support. A peer
 //!   that reaches fewer than the task's `reach` also takes local models from its other links, if they fit its own rows
 //!   no worse than its own model does ([`Sampling::Triangles`](crate::sampler::Sampling::Triangles)): nothing else ties
-//!   communities of small cliques together. A liar can name peers that do not exist, and so close the gate for its
+//!   communities of small cliques together. A Byzantine peer can name peers that do not exist, and so close the gate for its
 //!   neighbours, but not open it.
 //! - **No triangles**: where links say nothing about who is alike, as inside the overlay's clusters, a peer
 //!   [judges models by fit](GossipPeer::judging_by_fit) instead: local ones by its own rows, global ones by a jury of what

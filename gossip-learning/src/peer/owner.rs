@@ -72,7 +72,7 @@ pub enum WrongAnswer {
     },
     /// A step ended in numbers that are none.
     #[error(
-        "a step made a parameter that is no finite number: take a smaller learning rate, and look for NaN in the rows"
+        "a step made a parameter that is not a finite number: take a smaller learning rate, and look for NaN in the rows"
     )]
     NotFinite,
 }

@@ -105,7 +105,7 @@ fn links_told(links: &[PeerName]) -> Message {
 }
 
 #[test]
-fn a_liar_cannot_vouch_for_itself() {
+fn an_adversary_cannot_vouch_for_itself() {
     let mut peer = GossipPeer::new(terms(), Rows::dense(1), 1);
     peer.link([2, 3, 9]);
     peer.receive(9, links_told(&[1, 2, 3, 9])).unwrap();
@@ -172,9 +172,9 @@ fn small_cliques_learn_from_sisters_that_fit_and_not_from_the_other_half() {
     assert!(together < 1.0, "{together}");
 }
 
-/// Peers 0 to 9 hold the label 0, peers 10 to 19 the label 10; all are linked, and the first `liars` say that the label is
+/// Peers 0 to 9 hold the label 0, peers 10 to 19 the label 10; all are linked, and the first `adversaries` say that the label is
 /// higher than they know. The largest error of the honest peers' local models, and that of their mean global one.
-fn without_triangles(liars: u64) -> [f32; 2] {
+fn without_triangles(adversaries: u64) -> [f32; 2] {
     let label = |peer: u64| if peer < 10 { 0.0 } else { 10.0 };
     let step = Step::Settling {
         most: 0.002,
@@ -200,7 +200,7 @@ fn without_triangles(liars: u64) -> [f32; 2] {
             peers[from as usize].round_with(round, &to);
             while let Some((to, mut message)) = peers[from as usize].poll() {
                 if let Message::Model { weights, .. } = &mut message
-                    && from < liars
+                    && from < adversaries
                 {
                     weights[0] += 4.0;
                 }
@@ -210,9 +210,9 @@ fn without_triangles(liars: u64) -> [f32; 2] {
         }
     }
     let says = |peer: u64, kind| peers[peer as usize].model(kind).0[0];
-    let off = (liars..20).map(|peer| (says(peer, Kind::Local) - label(peer)).abs());
-    let sum: f32 = (liars..20).map(|peer| says(peer, Kind::Global)).sum();
-    let mean = sum / (20 - liars) as f32;
+    let off = (adversaries..20).map(|peer| (says(peer, Kind::Local) - label(peer)).abs());
+    let sum: f32 = (adversaries..20).map(|peer| says(peer, Kind::Global)).sum();
+    let mean = sum / (20 - adversaries) as f32;
     [off.fold(0.0, f32::max), (mean - 5.0).abs()]
 }
 

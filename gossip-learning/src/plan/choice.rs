@@ -36,7 +36,7 @@ impl<'a> Choice<'a> {
             return Ok(otherwise);
         };
         let (_, value) = self.settings.remove(place);
-        let problem = |_| self.wrong(format!("`{value}` is no {key}"));
+        let problem = |_| self.wrong(format!("invalid {key} `{value}`"));
         value.parse().map_err(problem)
     }
 

@@ -90,7 +90,7 @@ impl Plan<'_> {
     /// The first option whose value makes no sense.
     pub fn settings(&self, learner: Learner, seed: u64) -> Planned<Settings> {
         let attack = self.tactic()?.map(Tactic::attack);
-        // The attack `none` is the same run without liars.
+        // The attack `none` is the same run without Byzantine peers.
         let nobody = self.attack.is_some() && attack.is_none();
         let byzantine = self.byzantine.unwrap_or(0.0);
         let defence = self.defence(byzantine)?;

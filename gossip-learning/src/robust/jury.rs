@@ -8,7 +8,7 @@
 //! - **excess length**: it is longer than three times the jury's median length (after Sun et al. 2019,
 //!   arXiv 1911.07963);
 //! - **companions**: two of the jury or more lie off the centre in its direction, at a cosine above .6. Honest steps
-//!   come from different rows, colluding liars repeat themselves (Fung, Yoon and Beschastnikh 2020, arXiv
+//!   come from different rows, colluding Byzantine peers repeat themselves (Fung, Yoon and Beschastnikh 2020, arXiv
 //!   1808.04866). Random directions among d parameters have cosines of deviation 1/√d: the cosine has to exceed three
 //!   of these as well, so models of fewer than nine parameters are never refused for it;
 //! - **undone learning**: its part along the centre lies below the jury's median by more than three median absolute
@@ -62,7 +62,7 @@ pub enum Objection {
 }
 
 /// Judges a model and its age by those in `jury`, and by the `own` model as far as their centre goes. Returns
-/// the age that it may claim: its own, but not much more than the jury's median, so that liars who are fewer than half
+/// the age that it may claim: its own, but not much more than the jury's median, so that Byzantine peers who are fewer than half
 /// cannot set it. An empty jury objects to nothing.
 ///
 /// # Errors

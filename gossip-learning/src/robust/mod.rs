@@ -1,4 +1,4 @@
-//! Merging models of which some were sent by liars.
+//! Merging models of which some were sent by Byzantine peers.
 //!
 //! A [`Rule`] makes one model of the own one and several received ones, of which at most `f` are
 //! assumed to be wrong in any way. The classic rules want more than 2f models (Bulyan 4f + 3); where
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn two_liars_of_eleven_move_every_rule_but_the_mean_little() {
+    fn two_adversaries_of_eleven_move_every_rule_but_the_mean_little() {
         let honest: Vec<Vec<f32>> = (0..9)
             .map(|i| vec![1.0 + 0.1 * i as f32, -2.0, 0.5])
             .collect();

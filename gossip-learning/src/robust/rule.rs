@@ -66,14 +66,14 @@ pub enum Radius {
     /// The same always.
     Fixed(f32),
     /// The median of the distances of the received models from the own one: it shrinks as models
-    /// agree, and liars who are fewer than half cannot widen it.
+    /// agree, and Byzantine peers who are fewer than half cannot widen it.
     Median,
 }
 
 /// The text names no rule.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{0}` is no defence: write mean, clip[:radius=R], median, trimmed-mean, krum[:short=2], multi-krum[:short=2,best=M], bulyan[:short=2], geometric-median[:smoothing=0.001,steps=16], sieve[:reach=3], or nnm+ in front of one of them, or acute+ in front of all that"
+    "invalid defence `{0}`: expected mean, clip[:radius=R], median, trimmed-mean, krum[:short=2], multi-krum[:short=2,best=M], bulyan[:short=2], geometric-median[:smoothing=0.001,steps=16], sieve[:reach=3], or nnm+ in front of one of them, or acute+ in front of all that"
 )]
 pub struct ParseRuleError(String);
 

@@ -1,6 +1,6 @@
 //! Sorting out what lies far along the direction in which the models vary most.
 //!
-//! Liars who work together, each within the honest spread of every single parameter, still push the
+//! Byzantine peers who work together, each within the honest spread of every single parameter, still push the
 //! same way: along that direction they stand apart, and they give it the greatest variance. So the
 //! filter of Diakonikolas et al. (2017, arXiv 1703.00893): find the direction, take the farthest model
 //! out, again and again, until nothing stands out.
@@ -8,7 +8,7 @@
 use super::{Scratch, distance::nearer};
 use crate::vector::squared_distance;
 
-/// Steps of the power method; what separates liars separates fast.
+/// Steps of the power method; what separates Byzantine peers separates fast.
 const POWER_STEPS: usize = 8;
 
 /// Leaves the places of the models that remain in `scratch.chosen`: more than half of them. Taken out is

@@ -18,7 +18,7 @@ use hamlet_overlay::{
     },
     cluster::{
         card::Card,
-        order::{Ask, EpochProof, Order, Said, Saying},
+        command::{Ask, ClusterCommand, EpochProof, LogEntry, Said},
     },
     message::{
         Extension, Message, Notice, Proof, RootReport, ShardOffer, ShardWants, Subscription,
@@ -253,11 +253,11 @@ pub fn evidence(bytes: &[u8]) {
     assert!(!evidence.to_string().is_empty());
 }
 
-/// An order that a peer asks its fellows to submit.
+/// A command that a peer asks its cluster members to submit.
 fn petition() -> Vec<u8> {
-    let saying = Saying::Lost { nonce: [3; 16] };
-    let said = Said::sign(network().id(), &Gullible(id(2)), 0, 0, 1, saying);
-    encode(&Order::Said(Box::new(said)))
+    let log_entry = LogEntry::Lost { nonce: [3; 16] };
+    let said = Said::sign(network().id(), &Gullible(id(2)), 0, 0, 1, log_entry);
+    encode(&ClusterCommand::Said(Box::new(said)))
 }
 
 /// A peer's card.
@@ -271,7 +271,7 @@ pub fn card() -> Card {
 fn ask() -> Vec<u8> {
     let (network, signer) = (network().id(), Gullible(id(2)));
     let ask = Ask::sign(network, &signer, card(), Credential::Work(3), 0, 0);
-    encode(&Order::Ask(Box::new(ask)))
+    encode(&ClusterCommand::Ask(Box::new(ask)))
 }
 
 /// Walks that come from a neighbour.

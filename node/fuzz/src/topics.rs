@@ -12,13 +12,13 @@ use hamlet_overlay::{
         time::Time,
     },
     network::genesis::Network,
-    topic::{Keepers, Leaf, Ledger, Manifest, Standing, Topic, tree::Edge},
+    topic::{Leaf, Ledger, Manifest, ReplicaSet, Standing, Topic, tree::Edge},
 };
 use hamlet_topics::{
     batch::{Batch, Record},
-    keeper::{Input, Keeper},
     message::{Message, Tree},
     proof::{Certified, Checkpoint, Excerpt, Receipt},
+    replica::{Input, TopicReplica},
     store::Memory,
 };
 use std::sync::{Arc, LazyLock};
@@ -107,7 +107,7 @@ pub fn message(bytes: &[u8]) {
             has_raised_limits: true,
             ..Ledger::default()
         }),
-        keepers: Keepers {
+        keepers: ReplicaSet {
             network: Hash::default(),
             cluster: 0,
             epoch: 0,
@@ -118,15 +118,18 @@ pub fn message(bytes: &[u8]) {
         heard: vec![other],
     };
     let mut store = Memory::new();
-    let mut keeper = Keeper::open(Time::ZERO, &mut store, me, Arc::new(Ed25519Verifier)).unwrap();
+    let mut replica =
+        TopicReplica::open(Time::ZERO, &mut store, me, Arc::new(Ed25519Verifier)).unwrap();
     for input in [
         Input::Standing(Some(standing)),
         Input::Message(other, bytes.to_vec().into()),
     ] {
-        keeper.step(Time::ZERO, 0, &mut store, vec![input]).unwrap();
+        replica
+            .step(Time::ZERO, 0, &mut store, vec![input])
+            .unwrap();
     }
-    let page = keeper
-        .shelves()
+    let page = replica
+        .topic_logs()
         .next()
         .unwrap()
         .read(&store, 0, usize::MAX, usize::MAX)
@@ -250,5 +253,5 @@ fn with_checksum(request: &[u8]) -> Vec<u8> {
 /// A request holds no more records than a change can.
 pub fn kafka(bytes: &[u8]) {
     let count = hamlet_node::kafka::count_records(&with_checksum(bytes));
-    assert!(count <= Some(hamlet_topics::keeper::MAX_WRITE_BYTES));
+    assert!(count <= Some(hamlet_topics::replica::MAX_WRITE_BYTES));
 }

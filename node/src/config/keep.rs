@@ -33,7 +33,7 @@ pub(crate) fn parse_keep(text: &str) -> Result<Keep, &'static str> {
         .map(Keep::Bytes)
         .or(parse_time(text).ok().map(Keep::Time));
     let keep = keep.filter(|keep| !matches!(*keep, Keep::Bytes(0) | Keep::Time(Duration::ZERO)));
-    keep.ok_or("write a whole number above 0 with s, m, h or d, or with kB, MB or GB")
+    keep.ok_or("expected a duration above 0 such as 1.5h (s, m, h or d), or a whole number with kB, MB or GB")
 }
 
 #[cfg(test)]
@@ -44,6 +44,10 @@ mod tests {
     fn sizes_are_not_taken_for_times() {
         assert_eq!(parse_keep("5 MB"), Ok(Keep::Bytes(5_000_000)));
         assert_eq!(parse_keep("5m"), Ok(Keep::Time(Duration::from_secs(300))));
+        assert_eq!(
+            parse_keep("1.5h"),
+            Ok(Keep::Time(Duration::from_secs(5400)))
+        );
         for unclear in ["5M", "5", "0d", "1.5GB", "-1"] {
             assert!(parse_keep(unclear).is_err(), "{unclear}");
         }

@@ -2,6 +2,7 @@
 
 use super::Rate;
 use clap::Args;
+use hamlet_overlay::base::duration;
 use hamlet_overlay::network::admission::MAX_BITS;
 use std::str::FromStr;
 
@@ -42,25 +43,25 @@ pub struct Tuning {
     #[arg(long, value_name = "RATE")]
     pub total_rate: Option<Rate>,
     /// Minutes after which a peer has to move to another cluster [default: never]
-    #[arg(long, value_name = "MINUTES")]
+    #[arg(long, value_name = "MINUTES", value_parser = duration::minutes::<u16>(0..=u16::MAX.into()))]
     pub lease_minutes: Option<u16>,
     /// Minutes for which a peer that provably cheated is barred from all clusters [default: 60]
-    #[arg(long, value_name = "MINUTES", value_parser = clap::value_parser!(u16).range(1..=10_080))]
+    #[arg(long, value_name = "MINUTES", value_parser = duration::minutes::<u16>(1..=10_080))]
     pub bar_minutes: Option<u16>,
     /// Seconds of silence after which a cluster removes a member [default: 30; never if --admit is closed]
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = duration::seconds::<u16>(0..=u16::MAX.into()))]
     pub silence_seconds: Option<u16>,
     /// Length of a stream's segments in milliseconds [default: 250]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u16>(0..=u16::MAX.into()))]
     pub segment_ms: Option<u16>,
     /// Shortest time in milliseconds between two changes of a cluster's members; an append to a topic takes about a quarter of it
     /// [default: 400 in a closed network, else 4000]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u32>(0..=u32::MAX.into()))]
     pub epoch_ms: Option<u32>,
     /// Let clusters tolerate faults in just under half of their members instead of a third. This relies on every honest message being received
     /// and stored within this many milliseconds: if one is not, members may contradict each other. Use it only where nobody can delay
     /// messages
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u64>(0..=u64::MAX))]
     pub synchrony_ms: Option<u64>,
     /// Fewest members of a cluster: `g_min` in the genesis [default: half of --cluster-max; 4 if peers may join]
     #[arg(long = "cluster-min", alias = "g-min", value_name = "COUNT")]

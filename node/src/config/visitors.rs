@@ -74,7 +74,7 @@ impl Origin {
         match path.chars().all(is_plain) && site.len() <= SITE_BYTES_MAX {
             true => Ok(Origin(site)),
             false => Err(format!(
-                "{path:?} is no plain path; write for example https://example.org/tv"
+                "invalid path {path:?}: expected a plain one, as in https://example.org/tv"
             )),
         }
     }

@@ -59,7 +59,7 @@ pub(super) fn restore(config: &DriverConfig, opened: Opened) -> Result<Opened, J
             .is_some()
     });
     let roster = roster.ok_or_else(|| {
-        unusable("this is no roster that the network's owner has signed".to_owned())
+        unusable("invalid roster: expected one that the network's owner has signed".to_owned())
     })?;
     journal.begin_term(roster.encode(), true)?;
     let content = journal.load()?;

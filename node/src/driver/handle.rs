@@ -9,7 +9,7 @@ use bytes::Bytes;
 use hamlet_consensus::reconfiguration::Way;
 use hamlet_overlay::{
     base::{digest::Claim, identity::PeerId, time::Time},
-    cluster::order::{Order, Saying},
+    cluster::command::{ClusterCommand, LogEntry},
     io::{self, Cut, Event, Segment},
     message::{CHANNELS, Channel, Version},
     network::{
@@ -60,7 +60,7 @@ pub(super) enum Request {
     Claim(StreamNumber, SegmentNumber, oneshot::Sender<Option<Claim>>),
     Status(oneshot::Sender<PeerStatus>),
     Receptions(oneshot::Sender<BTreeMap<StreamNumber, Reception>>),
-    Say(Saying, oneshot::Sender<Option<Order>>),
+    Say(LogEntry, oneshot::Sender<Option<ClusterCommand>>),
     Agreement(oneshot::Sender<AgreementStatus>),
     Learn(mpsc::Sender<(PeerId, Bytes)>),
     Teach(PeerId, Bytes),
@@ -166,9 +166,9 @@ impl PeerHandle {
         self.ask(Request::Receptions).await
     }
 
-    /// Submits a statement to the peer's cluster. Returns the order, if the peer is a member.
-    pub async fn say(&self, saying: Saying) -> Result<Option<Order>, Stopped> {
-        self.ask(|answer| Request::Say(saying, answer)).await
+    /// Submits a statement to the peer's cluster. Returns the command, if the peer is a member.
+    pub async fn say(&self, log_entry: LogEntry) -> Result<Option<ClusterCommand>, Stopped> {
+        self.ask(|answer| Request::Say(log_entry, answer)).await
     }
 
     /// The status of agreement in the peer's cluster.

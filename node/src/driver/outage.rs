@@ -19,7 +19,7 @@ use tokio::{task::JoinSet, time::sleep};
 /// How often opening the journal is tried.
 const AGAIN: Duration = Duration::from_secs(5);
 /// The first pause if it failed again soon, since every return costs the peer its links for a moment.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The time without a journal.
 pub(super) struct Outage {
@@ -37,7 +37,7 @@ impl Outage {
             path,
             attempt: JoinSet::new(),
         };
-        outage.try_in(if soon { PATIENCE } else { AGAIN });
+        outage.try_in(if soon { TIMEOUT } else { AGAIN });
         outage
     }
 

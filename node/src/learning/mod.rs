@@ -47,7 +47,7 @@ use tokio::{
 /// How often models are saved.
 const KEEP_EVERY: Duration = Duration::from_secs(10);
 /// How long the owner of a model waits for something to do before it asks again.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The learning tasks of a node.
 #[derive(Debug)]
@@ -251,7 +251,7 @@ impl Learning {
                 }
             }
         };
-        timeout(PATIENCE, waiting).await.unwrap_or(Ok(None))
+        timeout(TIMEOUT, waiting).await.unwrap_or(Ok(None))
     }
 
     async fn run(self: Arc<Learning>, mut frames: mpsc::Receiver<(PeerId, Bytes)>) {

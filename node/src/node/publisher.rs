@@ -91,7 +91,7 @@ impl Publisher {
 
     /// The highest rate at which this node may publish, if it may. Waits a moment for a roster that allows the one `asked` for.
     pub(crate) async fn allowed_rate(&self, asked: Option<Rate>) -> Result<Option<Rate>, Error> {
-        self.in_task(async move |publisher| publisher.certificate(asked).await)
+        self.in_task(async move |publisher| publisher.max_rate(asked).await)
             .await
     }
 

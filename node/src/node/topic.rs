@@ -6,7 +6,7 @@ use crate::{
 };
 use bytes::Bytes;
 use hamlet_overlay::topic::{Action, Append, Conditions, Policy, Refusal};
-use hamlet_topics::{batch, shelf::Shelf};
+use hamlet_topics::{batch, topic_log::TopicLog};
 use std::{fmt, ops::Range, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -153,7 +153,7 @@ impl Topic {
 
     pub(super) async fn open(topics: &Topics, name: &str) -> Result<Topic, Error> {
         wait_for_quorum(topics).await;
-        if topics.view()?.shelf(name).is_err() {
+        if topics.view()?.topic_log(name).is_err() {
             // Another member may have created it a moment ago.
             topics.read_barrier().await.map_err(|error| {
                 let text = format!(
@@ -163,27 +163,27 @@ impl Topic {
             })?;
         }
         let view = topics.view()?;
-        let shelf = view.shelf(name).map_err(|error| {
+        let topic_log = view.topic_log(name).map_err(|error| {
             let failure = error.into_failure();
             Error::new(failure.kind, format!("{name}: {failure}"))
         })?;
         Ok(Topic {
             topics: topics.clone(),
             name: name.to_owned(),
-            id: shelf.id,
-            is_table: shelf.policy.table,
+            id: topic_log.id,
+            is_table: topic_log.policy.table,
         })
     }
 
     /// What this node holds of it.
-    fn shelf<'a>(&self, view: &'a View) -> Result<&'a Shelf, Error> {
+    fn topic_log<'a>(&self, view: &'a View) -> Result<&'a TopicLog, Error> {
         let name = &self.name;
-        let shelf = view.shelf(name).map_err(TopicError::into_failure)?;
-        if shelf.id != self.id {
+        let topic_log = view.topic_log(name).map_err(TopicError::into_failure)?;
+        if topic_log.id != self.id {
             let text = format!("topic {name} was deleted and created again; open the new one");
             return Err(Error::new(Kind::Refused, text));
         }
-        Ok(shelf)
+        Ok(topic_log)
     }
 
     /// Appends records, all or none, and returns their offsets once a quorum has them on disk.
@@ -205,7 +205,7 @@ impl Topic {
         if self.is_table && items.iter().any(|record| record.key.is_none()) {
             return Err(Error::new(Kind::Input, "the records of a table need a key"));
         }
-        self.shelf(&*self.topics.view()?)?;
+        self.topic_log(&*self.topics.view()?)?;
         let append = Action::Append(Append {
             topic: self.name.clone(),
             items,
@@ -225,7 +225,7 @@ impl Topic {
     /// # Errors
     /// If the topic was deleted, or the node has stopped.
     pub fn offsets(&self) -> Result<Range<u64>, Error> {
-        let offsets = self.shelf(&*self.topics.view()?)?.offsets;
+        let offsets = self.topic_log(&*self.topics.view()?)?.offsets;
         Ok(offsets.first..offsets.next)
     }
 
@@ -237,27 +237,27 @@ impl Topic {
     pub async fn read(&self, mut offset: u64) -> Result<Vec<Record>, Error> {
         let name = &self.name;
         loop {
-            let has_more = |shelf: &Shelf| {
-                shelf.id != self.id
-                    || shelf.is_whole() && (shelf.closed || shelf.offsets.next > offset)
+            let has_more = |topic_log: &TopicLog| {
+                topic_log.id != self.id
+                    || topic_log.is_whole() && (topic_log.closed || topic_log.offsets.next > offset)
             };
             let view = self.topics.wait_for(name, START_TIMEOUT, has_more).await?;
-            let shelf = self.shelf(&view)?;
-            let first = shelf.offsets.first;
+            let topic_log = self.topic_log(&view)?;
+            let first = topic_log.offsets.first;
             if offset < first {
                 let text = format!(
                     "offset {offset} of {name} has expired; the first that is kept is {first}"
                 );
                 return Err(Error::new(Kind::Refused, text));
             }
-            let read = move |shelf: &Shelf, store: &dyn hamlet_topics::store::Read| {
-                shelf.read(store, offset, usize::MAX, PAGE_BYTES)
+            let read = move |topic_log: &TopicLog, store: &dyn hamlet_topics::store::Read| {
+                topic_log.read(store, offset, usize::MAX, PAGE_BYTES)
             };
             let page = view
                 .read(name, read)
                 .await
                 .map_err(TopicError::into_failure)?;
-            if !page.records.is_empty() || shelf.closed && page.next >= view.end(shelf) {
+            if !page.records.is_empty() || topic_log.closed && page.next >= view.end(topic_log) {
                 return Ok(page.records.into_iter().map(Record::stored).collect());
             }
             if page.next == offset {
@@ -279,8 +279,10 @@ impl Topic {
                 .await
                 .map_err(TopicError::into_failure)?,
         );
-        self.shelf(&view)?;
-        let found = view.read(&self.name, move |shelf, store| shelf.get(store, &key));
+        self.topic_log(&view)?;
+        let found = view.read(&self.name, move |topic_log, store| {
+            topic_log.get(store, &key)
+        });
         Ok(found
             .await
             .map_err(TopicError::into_failure)?

@@ -5,7 +5,7 @@ use crate::{
     error::{Failure, Kind},
 };
 use hamlet_overlay::topic::Refusal;
-use hamlet_topics::{keeper::WriteError, store::StoreError};
+use hamlet_topics::{replica::WriteError, store::StoreError};
 
 /// Why something cannot be done with a topic. Each door says it in its own way.
 #[derive(Clone, Debug, thiserror::Error)]

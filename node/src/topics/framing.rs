@@ -73,7 +73,7 @@ impl Framing {
         match self {
             Framing::Lines | Framing::Lengths => Ok(Record::of(bytes)),
             Framing::Json => serde_json::from_slice(&bytes).map_err(|error| {
-                format!("this is no record like {{\"key\": \"a\", \"value\": \"b\"}} ({error})")
+                format!("invalid record: expected one like {{\"key\": \"a\", \"value\": \"b\"}} ({error})")
             }),
             Framing::Keyed => {
                 let tab = bytes.iter().position(|byte| *byte == b'\t');

@@ -2,7 +2,7 @@
 //!
 //! | module | what is in it |
 //! | --- | --- |
-//! | `disk`, `thread` | the file, and the thread that drives [`hamlet_topics::keeper`] on it |
+//! | `disk`, `thread` | the file, and the thread that drives [`hamlet_topics::replica`] on it |
 //! | `freshness` | whether that is what the cluster has now |
 //! | `space` | when the file is compacted, and when the disk counts as full |
 //! | `names` | names for any text, and names that are reserved |
@@ -39,8 +39,8 @@ use hamlet_overlay::{
 };
 use hamlet_topics::{
     batch::{MAX_RECORD_BYTES, Record},
-    keeper::{MAX_WRITE_BYTES, Packed, TICK},
-    shelf::Shelf,
+    replica::{MAX_WRITE_BYTES, Packed, TICK},
+    topic_log::TopicLog,
 };
 use names::Reserved;
 use std::{
@@ -62,7 +62,7 @@ use view::Request;
 const ROOM_BYTES: usize = 4 * MAX_WRITE_BYTES;
 const LEAST_BYTES: usize = 16 << 10;
 /// How long a change waits for room, a reader of a table for the records before, and a receipt for signatures.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The topics of a node's cluster.
 #[derive(Clone)]
@@ -144,7 +144,7 @@ impl Topics {
 
     /// Waits until the file is closed, once the peer has stopped.
     pub async fn stopped(&self) {
-        let _ = timeout(PATIENCE, self.requests.closed()).await;
+        let _ = timeout(TIMEOUT, self.requests.closed()).await;
     }
 
     /// The topics now.
@@ -174,26 +174,26 @@ impl Topics {
         &self,
         name: &str,
         longest: Duration,
-        is_so: impl Fn(&Shelf) -> bool,
+        is_so: impl Fn(&TopicLog) -> bool,
     ) -> Result<Arc<View>, Failure> {
-        self.wait(longest, |view| view.shelf(name).map_or(true, &is_so))
+        self.wait(longest, |view| view.topic_log(name).map_or(true, &is_so))
             .await
     }
 
     /// The topics once this member holds all of a table that it knows of now.
     pub async fn table(&self, name: &str) -> Result<Arc<View>, TopicError> {
         let view = self.view()?;
-        if !view.shelf(name)?.policy.table {
+        if !view.topic_log(name)?.policy.table {
             return Err(Failure::new(
                 Kind::Input,
-                format!("{name} is no table; create one with --table"),
+                format!("{name} is not a table; create one with --table"),
             )
             .into());
         }
-        let end = view.end(view.shelf(name)?);
-        let is_level = |shelf: &Shelf| shelf.offsets.next >= end && shelf.is_whole();
-        let view = self.wait_for(name, PATIENCE, is_level).await?;
-        match is_level(view.shelf(name)?) {
+        let end = view.end(view.topic_log(name)?);
+        let is_level = |topic_log: &TopicLog| topic_log.offsets.next >= end && topic_log.is_whole();
+        let view = self.wait_for(name, TIMEOUT, is_level).await?;
+        match is_level(view.topic_log(name)?) {
             true => Ok(view),
             false => Err(Failure::new(
                 Kind::Unreachable,
@@ -205,22 +205,22 @@ impl Topics {
 
     /// The topics once a quorum has signed a root over this offset of one.
     pub async fn certified(&self, name: &str, offset: u64) -> Result<Arc<View>, TopicError> {
-        let covers = |shelf: &Shelf| {
-            shelf
+        let covers = |topic_log: &TopicLog| {
+            topic_log
                 .certified
                 .as_ref()
                 .is_some_and(|it| it.checkpoint.next > offset)
         };
         let (begun, mut view) = (Instant::now(), self.view()?);
-        while !covers(view.shelf(name)?) {
-            if begun.elapsed() > PATIENCE {
+        while !covers(view.topic_log(name)?) {
+            if begun.elapsed() > TIMEOUT {
                 let text = format!(
                     "no quorum has signed for offset {offset}: too few members may be up (see `hamlet cluster show`)"
                 );
                 return Err(Failure::new(Kind::Unreachable, text).into());
             }
             self.requests
-                .send(Request::Certify(view.shelf(name)?.id))
+                .send(Request::Certify(view.topic_log(name)?.id))
                 .await
                 .map_err(|_| Stopped)?;
             view = self.wait_for(name, TICK, covers).await?;
@@ -270,7 +270,7 @@ impl Topics {
             .room
             .clone()
             .acquire_many_owned(packed.bytes().max(LEAST_BYTES) as u32);
-        let room = timeout(PATIENCE, room)
+        let room = timeout(TIMEOUT, room)
             .await
             .map_err(|_| Refusal::Busy)?
             .map_err(|_| Stopped)?;

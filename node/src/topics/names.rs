@@ -6,7 +6,7 @@ use crate::{
     storage::data::Folder,
 };
 use hamlet_overlay::{base::hash::Domain, network::genesis::Network, topic::is_name};
-use hamlet_topics::shelf::Shelf;
+use hamlet_topics::topic_log::TopicLog;
 use std::{collections::BTreeMap, path::PathBuf};
 
 /// How many characters of a text stand in its name, and how many digits of its hash.
@@ -46,11 +46,11 @@ impl Reserved {
             .iter()
             .map(|earlier| folder.topics(*earlier));
         let names = files.filter(|path| path.exists()).flat_map(|path| {
-            let shelves = Disk::open(&path).and_then(|disk| Shelf::all(&disk.read()?));
-            shelves
+            let topic_logs = Disk::open(&path).and_then(|disk| TopicLog::all(&disk.read()?));
+            topic_logs
                 .into_iter()
                 .flatten()
-                .map(move |shelf| (shelf.name, path.clone()))
+                .map(move |topic_log| (topic_log.name, path.clone()))
         });
         Reserved(names.collect())
     }

@@ -1,4 +1,4 @@
-//! The thread that drives a keeper: all that waits goes into one step, and so into one write to the disk.
+//! The thread that drives a replica: all that waits goes into one step, and so into one write to the disk.
 
 use super::{
     disk::{Content, Disk},
@@ -14,12 +14,12 @@ use crate::{
 use bytes::Bytes;
 use hamlet_overlay::{
     base::identity::{Ed25519Verifier, PeerId, Signer},
-    cluster::order::Saying,
+    cluster::command::LogEntry,
     message::Channel,
     topic::{Offsets, Standing},
 };
 use hamlet_topics::{
-    keeper::{Input, Keeper, Output, TICK},
+    replica::{Input, Output, TICK, TopicReplica},
     store::Stored,
 };
 use std::{
@@ -81,8 +81,8 @@ impl Thread {
 
     fn keep(&mut self, runtime: &Handle) -> Stored {
         let mut disk = Disk::open(&self.path)?;
-        let (mut keeper, _) = disk.change(|store| {
-            Keeper::open(
+        let (mut replica, _) = disk.change(|store| {
+            TopicReplica::open(
                 self.handle.now(),
                 store,
                 self.signer.clone(),
@@ -90,11 +90,11 @@ impl Thread {
             )
         })?;
         self.standing.mark_changed();
-        let record_bytes = keeper.shelves().map(|shelf| shelf.bytes).sum();
+        let record_bytes = replica.topic_logs().map(|topic_log| topic_log.bytes).sum();
         let mut space = Space::new(&self.path, record_bytes, self.signer.id().0[0]);
         let (mut is_full, mut freshness, mut has_to_report) = (false, Freshness::default(), false);
         while let Ok(mut inputs) = runtime.block_on(
-            self.gather(keeper.shelves().count() > 0 || disk.garbage() > 0 || has_to_report),
+            self.gather(replica.topic_logs().count() > 0 || disk.garbage() > 0 || has_to_report),
         ) {
             if std::mem::replace(&mut is_full, space.is_full()) != is_full {
                 inputs.push(Input::Full(is_full));
@@ -108,12 +108,12 @@ impl Thread {
                 .iter()
                 .any(|input| matches!(input, Input::Standing(_) | Input::Full(_)));
             let (outputs, is_changed) =
-                disk.change(|store| keeper.step(self.handle.now(), unix_ms(), store, inputs))?;
-            has_to_report = freshness.follow(keeper.standing(), self.signer.id());
+                disk.change(|store| replica.step(self.handle.now(), unix_ms(), store, inputs))?;
+            has_to_report = freshness.follow(replica.standing(), self.signer.id());
             // First, so that a writer reads what it wrote.
             if has_news || is_changed {
                 self.show(
-                    &keeper,
+                    &replica,
                     Arc::new(Ok(disk.read()?).into()),
                     freshness.is_current(),
                     is_full,
@@ -124,7 +124,7 @@ impl Thread {
             }
             if space.is_due(disk.garbage(), is_full) {
                 let content = Arc::new(OnceLock::new());
-                self.show(&keeper, content.clone(), freshness.is_current(), is_full);
+                self.show(&replica, content.clone(), freshness.is_current(), is_full);
                 let compacted = compact(&mut disk);
                 content.get_or_init(|| disk.read());
                 if compacted? {
@@ -140,17 +140,17 @@ impl Thread {
     /// Gives readers a new view.
     fn show(
         &self,
-        keeper: &Keeper,
+        replica: &TopicReplica,
         content: Arc<OnceLock<Stored<Content>>>,
         is_current: bool,
         is_full: bool,
     ) {
-        let shelves = keeper
-            .shelves()
-            .map(|shelf| (shelf.name.clone(), shelf.clone()));
+        let topic_logs = replica
+            .topic_logs()
+            .map(|topic_log| (topic_log.name.clone(), topic_log.clone()));
         let view = View {
-            shelves: shelves.collect(),
-            standing: keeper.standing().cloned(),
+            shelves: topic_logs.collect(),
+            standing: replica.standing().cloned(),
             content,
             is_current,
             is_full,
@@ -196,7 +196,9 @@ impl Thread {
         for output in outputs {
             match output {
                 Output::Send(to, body) => self.handle.send(Channel::Topics, to, body).await?,
-                Output::Say(order) => drop(self.handle.say(Saying::Topics(Box::new(order))).await?),
+                Output::Say(command) => {
+                    drop(self.handle.say(LogEntry::Topics(Box::new(command))).await?)
+                }
                 Output::Damaged(topic, Offsets { first, next }) => tracing::error!(
                     "{}: offsets {first} to {} of {topic} are damaged; fetching them from other members. Check this disk",
                     self.path.display(),

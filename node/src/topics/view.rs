@@ -4,9 +4,9 @@ use super::{disk::Content, error::TopicError};
 use crate::error::{Failure, Kind};
 use hamlet_overlay::topic::{Offsets, Refusal, Standing, Topic};
 use hamlet_topics::{
-    keeper::Packed,
-    shelf::Shelf,
+    replica::Packed,
     store::{Read, StoreError, Stored},
+    topic_log::TopicLog,
 };
 use std::{
     collections::BTreeMap,
@@ -24,8 +24,8 @@ pub fn unix_ms() -> u64 {
 
 /// The topics of a node as of one moment.
 pub struct View {
-    /// What is on its disk, by name.
-    pub shelves: BTreeMap<String, Shelf>,
+    /// The logs of its topics, by name.
+    pub shelves: BTreeMap<String, TopicLog>,
     /// What its cluster has agreed on, while the peer is a member.
     pub standing: Option<Standing>,
     /// Readers wait for it while the file is compacted.
@@ -52,13 +52,13 @@ pub(super) enum Request {
 
 impl View {
     /// What is on the disk of a topic, unless its life is over.
-    pub fn shelf(&self, name: &str) -> Result<&Shelf, TopicError> {
+    pub fn topic_log(&self, name: &str) -> Result<&TopicLog, TopicError> {
         let lives = self
             .agreed(name)
             .and_then(Topic::ends_unix_ms)
             .is_none_or(|end| end > unix_ms());
         match self.shelves.get(name) {
-            Some(shelf) if lives => Ok(shelf),
+            Some(topic_log) if lives => Ok(topic_log),
             Some(_) => Err(Refusal::Unknown.into()),
             None => Err(self
                 .check_current()
@@ -68,7 +68,7 @@ impl View {
 
     /// Fails if the cluster may have agreed on more than this member knows.
     pub(crate) fn check_current(&self) -> Result<(), Failure> {
-        let text = "this peer cannot tell what its cluster has now: it is no member, hears too few members, or is catching up (see `hamlet cluster show`)";
+        let text = "this peer cannot tell what its cluster has now: it is not a member, hears too few members, or is catching up (see `hamlet cluster show`)";
         match self.is_current && self.standing.is_some() {
             true => Ok(()),
             false => Err(Failure::new(Kind::Unreachable, text)),
@@ -77,7 +77,7 @@ impl View {
 
     /// Whether the store lacks nothing before its ends, and has room.
     pub(crate) fn is_sound(&self) -> bool {
-        !self.is_full && self.shelves.values().all(Shelf::is_whole)
+        !self.is_full && self.shelves.values().all(TopicLog::is_whole)
     }
 
     /// Whether the cluster takes large records, and commits with metadata.
@@ -91,31 +91,31 @@ impl View {
     }
 
     /// The offset after a topic's last record, whether that is here yet or not.
-    pub fn end(&self, shelf: &Shelf) -> u64 {
-        self.agreed(&shelf.name)
-            .map_or(shelf.offsets.next, |topic| topic.next)
+    pub fn end(&self, topic_log: &TopicLog) -> u64 {
+        self.agreed(&topic_log.name)
+            .map_or(topic_log.offsets.next, |topic| topic.next)
     }
 
     /// Reads a topic from the disk, on a thread that may wait for it.
     pub async fn read<T: Send + 'static>(
         self: &Arc<Self>,
         name: &str,
-        with: impl FnOnce(&Shelf, &dyn Read) -> Stored<T> + Send + 'static,
+        with: impl FnOnce(&TopicLog, &dyn Read) -> Stored<T> + Send + 'static,
     ) -> Result<T, TopicError> {
         let (view, name) = (self.clone(), name.to_owned());
         let read = move || {
-            let (shelf, content) = (view.shelf(&name)?, view.content.wait());
+            let (topic_log, content) = (view.topic_log(&name)?, view.content.wait());
             match content
                 .as_ref()
                 .map_err(StoreError::clone)
-                .and_then(|content| with(shelf, content))
+                .and_then(|content| with(topic_log, content))
             {
                 Err(StoreError::Damaged) => {
                     // If the thread is too busy, the next reader tells it.
                     drop(
                         view.damage
                             .upgrade()
-                            .map(|thread| thread.try_send(Request::Repair(shelf.id))),
+                            .map(|thread| thread.try_send(Request::Repair(topic_log.id))),
                     );
                     let text = format!(
                         "records of {name} are damaged on this member's disk, and are being fetched from others; try again, or see the node's log"
@@ -128,5 +128,13 @@ impl View {
         tokio::task::spawn_blocking(read)
             .await
             .map_err(|error| Failure::new(Kind::Failed, error))?
+    }
+}
+
+impl View {
+    #[doc(hidden)]
+    #[deprecated(note = "use `topic_log`")]
+    pub fn shelf(&self, name: &str) -> Result<&TopicLog, TopicError> {
+        self.topic_log(name)
     }
 }

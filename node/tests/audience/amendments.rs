@@ -186,7 +186,7 @@ fn an_amendment_that_cannot_be_names_cause_and_remedy() {
         "its own key",
     );
     let remove = ["network", "publisher", "remove", &viewer.key()];
-    assert_fails(show.at_source(&remove), 7, "no publisher");
+    assert_fails(show.at_source(&remove), 7, "not a publisher");
     assert_fails(
         show.at_source(&["network", "recover"]),
         7,

@@ -32,7 +32,7 @@ fn demo(arguments: &[&str]) -> Shown {
 }
 
 #[test]
-fn it_streams_past_liars_and_the_dead_and_says_what_it_measured() {
+fn it_streams_past_adversaries_and_the_dead_and_says_what_it_measured() {
     // Clusters of four: at worst half of one is silent or dead.
     let shown = demo(&[
         "--peers=16",

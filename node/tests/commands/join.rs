@@ -68,17 +68,23 @@ fn who_is_invited_watches_at_once_and_walks_to_a_place() {
     let around = newcomer.ask(&["peers"]).unwrap();
     let around = around.as_array().unwrap();
     assert!(around.iter().all(|peer| peer["peer"] != key));
-    let fellows = around.iter().filter(|peer| peer["fellow"] == true);
-    let fellows: Vec<&Value> = fellows.collect();
-    assert!(fellows.iter().all(|peer| peer["cluster"] == cluster));
-    // A fellow that crashes is removed by the others.
+    let cluster_members = around.iter().filter(|peer| peer["fellow"] == true);
+    let cluster_members: Vec<&Value> = cluster_members.collect();
+    assert!(
+        cluster_members
+            .iter()
+            .all(|peer| peer["cluster"] == cluster)
+    );
+    // A cluster member that crashes is removed by the others.
     let mut others = (1..PEERS).filter(|&peer| {
         let key = town.key(peer);
-        fellows.iter().any(|fellow| fellow["peer"] == key)
+        cluster_members
+            .iter()
+            .any(|cluster_member| cluster_member["peer"] == key)
     });
     let crashed = others.next().unwrap();
     founders[crashed] = None;
-    let members = fellows.len();
+    let members = cluster_members.len();
     newcomer.wait_for_part("member", |shown| {
         shown["members"].as_array().unwrap().len() == members
     });
@@ -87,7 +93,7 @@ fn who_is_invited_watches_at_once_and_walks_to_a_place() {
     assert!(log.as_array().unwrap().iter().any(is_removal), "{log}");
     // It comes back, and gets a place.
     founders[crashed] = Some(town.node(crashed));
-    wait("the crashed fellow to have a place again", || {
+    wait("the crashed cluster member to have a place again", || {
         let shown = town.ask(crashed, &["cluster", "show"])?;
         (shown["part"] == "member").then_some(())
     });

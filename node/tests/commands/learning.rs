@@ -1,4 +1,4 @@
-//! Nodes that learn together as processes: salaries of two countries, liars among the peers, one node killed.
+//! Nodes that learn together as processes: salaries of two countries, Byzantine peers among the peers, one node killed.
 
 use crate::support::town::{Process, Town, run, wait};
 use hamlet_gossip_learning::{
@@ -24,7 +24,7 @@ const SIX: [&str; 6] = [
     "United States",
     "United States!",
 ];
-const LIAR: usize = 5;
+const BYZANTINE: usize = 5;
 const QUICK: [&str; 2] = ["--round", "0.25"];
 const TWELVE: [&str; 12] = [
     "Canada",
@@ -202,7 +202,7 @@ fn nodes_learn_of_people_like_them_and_of_everybody_whoever_lies_or_crashes() {
     assert!(age(&after) >= before, "{after}");
     // India earns a tenth of the United States: one model for both is wrong for either.
     wait("good models", || {
-        let good = (0..LIAR).all(|peer| {
+        let good = (0..BYZANTINE).all(|peer| {
             let country = &learners.countries[peer..=peer];
             learners.models(peer).is_some_and(|kept| {
                 let own = learners.error(&kept.local.0, country);
@@ -220,11 +220,11 @@ fn nodes_learn_of_people_like_them_and_of_everybody_whoever_lies_or_crashes() {
     };
     assert!(2.0 * answer(0) < answer(3), "{} {}", answer(0), answer(3));
     // Who lies is refused by those that it wants to teach.
-    let liar = learners.town.key(LIAR);
+    let adversary = learners.town.key(BYZANTINE);
     wait("a refusal", || {
         let heard = learners.shown(3)?;
         let mut partners = heard["partners"].as_array()?.iter();
-        let heard = partners.find(|one| one["peer"] == liar[..])?;
+        let heard = partners.find(|one| one["peer"] == adversary[..])?;
         (heard["refused"].as_u64()? > 0).then_some(())
     });
 }

@@ -23,7 +23,7 @@ use tokio::{
 };
 
 /// How long anything may take before a test gives it up.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// Pictures that come before and after the source was away: more than before alone.
 const PICTURES: &str = "240";
 const CLIP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/assets/clip.ts");
@@ -57,7 +57,7 @@ impl Demonstration {
             BufReader::new(process.stdout.as_mut().unwrap()),
             String::new(),
         );
-        timeout(PATIENCE, printed.read_line(&mut page))
+        timeout(TIMEOUT, printed.read_line(&mut page))
             .await
             .unwrap()
             .unwrap();
@@ -80,7 +80,7 @@ impl Demonstration {
         assert_eq!(self.process.try_wait().unwrap(), None, "it ended early");
         let id = self.process.id().unwrap().to_string();
         assert!(run("kill".as_ref(), &id).await.status.success());
-        let ended = timeout(PATIENCE, self.process.wait()).await;
+        let ended = timeout(TIMEOUT, self.process.wait()).await;
         // With 1 it says that a segment was late.
         assert!(matches!(ended.unwrap().unwrap().code(), Some(0 | 1)));
     }
@@ -93,7 +93,7 @@ async fn run(program: &Path, words: &str) -> Output {
         .stdin(Stdio::null())
         .kill_on_drop(true)
         .output();
-    timeout(PATIENCE, command).await.expect("it ends").unwrap()
+    timeout(TIMEOUT, command).await.expect("it ends").unwrap()
 }
 
 /// Reads some seconds of a stream with all of ffmpeg's decoders, which must find nothing wrong.
@@ -146,7 +146,7 @@ async fn the_page_plays_the_stream_in_mid_stream() {
     let begun = Instant::now();
     // Three times, each later than the one before in time and pictures.
     while seen.len() < 3 {
-        assert!(begun.elapsed() < PATIENCE, "{seen:?}");
+        assert!(begun.elapsed() < TIMEOUT, "{seen:?}");
         sleep(Duration::from_millis(300)).await;
         let expression = "(() => { const video = document.querySelector('video'); return video && [video.currentTime, video.getVideoPlaybackQuality().totalVideoFrames, video.error?.message ?? '']; })()";
         let value = browser.evaluate(&page, expression).await.unwrap();
@@ -181,7 +181,7 @@ async fn the_page_says_who_lost_its_place_and_why() {
             assert!(news.contains("peer "), "{news}");
             break;
         }
-        assert!(begun.elapsed() < PATIENCE, "{news}");
+        assert!(begun.elapsed() < TIMEOUT, "{news}");
         sleep(Duration::from_millis(500)).await;
     }
     demonstration.stop().await;
@@ -191,7 +191,7 @@ async fn the_page_says_who_lost_its_place_and_why() {
 async fn holds(browser: &mut Browser, page: &Page, expression: &str) {
     let begun = Instant::now();
     while browser.evaluate(page, expression).await.unwrap() != true {
-        if begun.elapsed() > PATIENCE {
+        if begun.elapsed() > TIMEOUT {
             let said = "document.querySelector('.stage')?.innerText ?? document.body.innerText";
             let said = browser.evaluate(page, said).await.unwrap();
             panic!("{expression} does not come true: {said}");
@@ -212,7 +212,7 @@ async fn until(browser: &mut Browser, page: &Page, states: &[&str], after: f64) 
             return time;
         }
         assert!(
-            begun.elapsed() < PATIENCE,
+            begun.elapsed() < TIMEOUT,
             "{states:?} after {after}: {value}"
         );
         sleep(Duration::from_millis(200)).await;
@@ -425,7 +425,7 @@ async fn a_playlist_plays_and_goes_on_when_its_source_returns() {
     };
     // A busy machine may stall a player; a wrong playlist stalls every one.
     let plays_through = async { while stalls_of_a_player().await != 0 {} };
-    timeout(PATIENCE, plays_through)
+    timeout(TIMEOUT, plays_through)
         .await
         .expect("a player without a stall");
 
@@ -505,11 +505,11 @@ async fn leaves_and_returns(ffmpeg: &Path, format: &str, url: &str) {
     let about = format!("{}/live.json", demonstration.base);
     let begun = Instant::now();
     while !get(&about).await.contains("\"playing\"") {
-        assert!(begun.elapsed() < PATIENCE, "nothing comes by {url}");
+        assert!(begun.elapsed() < TIMEOUT, "nothing comes by {url}");
         sleep(Duration::from_millis(200)).await;
         if let Some(status) = encoder.try_wait().unwrap() {
             // It may have come before anybody listened.
-            assert!(begun.elapsed() < PATIENCE, "{status}");
+            assert!(begun.elapsed() < TIMEOUT, "{status}");
             encoder = publisher(ffmpeg, format, url);
         }
     }
@@ -517,14 +517,14 @@ async fn leaves_and_returns(ffmpeg: &Path, format: &str, url: &str) {
     encoder.kill().await.unwrap();
     sleep(Duration::from_secs(1)).await;
     let mut encoder = publisher(ffmpeg, format, url);
-    let watched = timeout(PATIENCE, viewer.wait_with_output());
+    let watched = timeout(TIMEOUT, viewer.wait_with_output());
     tokio::pin!(watched);
     let output = loop {
         tokio::select! {
             output = &mut watched => break output.expect("all pictures come").unwrap(),
             status = encoder.wait() => {
                 // The port takes a moment to be listened on again.
-                assert!(begun.elapsed() < PATIENCE, "{status:?}");
+                assert!(begun.elapsed() < TIMEOUT, "{status:?}");
                 sleep(Duration::from_millis(200)).await;
                 encoder = publisher(ffmpeg, format, url);
             }

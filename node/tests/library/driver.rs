@@ -124,7 +124,7 @@ async fn a_stream_without_players_is_dropped_and_can_be_played_again() {
         let mut player = playback.play(0).await.unwrap();
         // Longer than a stream is received without a player.
         for _ in 0..10 {
-            let played = timeout(PATIENCE, player.next()).await.unwrap();
+            let played = timeout(TIMEOUT, player.next()).await.unwrap();
             let number = played.expect("the stream goes on").piece.number;
             assert!(before.is_none_or(|before| number > before), "{number}");
             before = Some(number);
@@ -136,7 +136,7 @@ async fn a_stream_without_players_is_dropped_and_can_be_played_again() {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        timeout(PATIENCE, over).await.expect("it ends");
+        timeout(TIMEOUT, over).await.expect("it ends");
     }
     publishing.abort();
 }

@@ -24,7 +24,7 @@ use std::{
 use tokio::{sync::broadcast, time::timeout};
 
 /// How long anything may take before a test gives it up.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 /// The rate of the source's certificate, in bits per second.
 pub const MAX_BITS_PER_S: u64 = 4_000_000;
 
@@ -104,7 +104,7 @@ pub async fn start(network: &Arc<Network>, number: usize, publish_from: u64) -> 
             }
         }
     };
-    let started = timeout(PATIENCE, started).await.expect("the port is free");
+    let started = timeout(TIMEOUT, started).await.expect("the port is free");
     started.expect("the peer starts")
 }
 
@@ -131,7 +131,7 @@ pub async fn linked(peer: &PeerHandle, missing: usize) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(PATIENCE, all).await.expect("the links come up");
+    timeout(TIMEOUT, all).await.expect("the links come up");
 }
 
 /// The payload of the segment with this place in the stream.
@@ -152,7 +152,7 @@ pub fn cut(place: usize) -> Cut {
 
 /// The number of the next segment that a peer hands out, whose bytes are as they should be.
 pub async fn next(segments: &mut broadcast::Receiver<Arc<Segment>>, first: u64) -> u64 {
-    let segment = timeout(PATIENCE, segments.recv())
+    let segment = timeout(TIMEOUT, segments.recv())
         .await
         .expect("a segment comes")
         .expect("the peer goes on");

@@ -18,7 +18,7 @@ use hamlet_overlay::{
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::timeout;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const NETWORK: Hash = Hash([7; 32]);
 
 fn secret(number: u8) -> [u8; 32] {
@@ -92,7 +92,7 @@ fn send(swarm: &mut Swarm, to: PeerId, parcel: Parcel) {
 }
 
 async fn next(swarm: &mut Swarm) -> TransportEvent {
-    timeout(PATIENCE, swarm.next())
+    timeout(TIMEOUT, swarm.next())
         .await
         .expect("the transport says something")
         .expect("the transport goes on")
@@ -354,7 +354,7 @@ async fn a_released_peer_that_is_wanted_again_is_connected_at_once() {
                 );
             }
         };
-        assert!(timeout(PATIENCE, rounds).await.is_ok(), "{kind:?}");
+        assert!(timeout(TIMEOUT, rounds).await.is_ok(), "{kind:?}");
     }
 }
 
@@ -448,7 +448,7 @@ async fn until(swarm: &Swarm, counted: impl Fn(&TransportReport) -> bool) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(PATIENCE, looking).await.expect("it is counted");
+    timeout(TIMEOUT, looking).await.expect("it is counted");
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ mod wine;
 use crate::support::{
     tools::tool,
     town::{Process, Town, run, wait},
-    viewer::PATIENCE,
+    viewer::TIMEOUT,
 };
 use hamlet_node::app::bench::browser::Browser;
 use serde_json::Value;
@@ -45,7 +45,7 @@ fn link(town: &Town, at: &str, words: &[&str]) -> (String, String) {
 /// The status and the beginning of the answer to a request.
 fn ask(at: &str, method: &str, path: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(at).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let head = format!("{method} {path} HTTP/1.1\r\nHost: {at}\r\nConnection: close\r\n\r\n");
     stream.write_all(head.as_bytes()).unwrap();
     let mut answer = Vec::new();
@@ -155,7 +155,7 @@ async fn a_browser_shows_the_stream_behind_a_link() {
             if is_so(&seen) {
                 return;
             }
-            assert!(begun.elapsed() < PATIENCE, "{what}: {seen}");
+            assert!(begun.elapsed() < TIMEOUT, "{what}: {seen}");
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };

@@ -14,7 +14,7 @@ use std::{
 use tokio::time::sleep;
 
 /// How long the page may take.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 /// Keeps the video small, since it is drawn without a GPU.
 pub const SMALL: &str = "addEventListener('load', () => Object.assign(video.style, { width: '160px', height: '90px' }))";
 pub const PLAYS: &str = "player.state().state === 'playing' && player.state().frames > 10";
@@ -98,7 +98,7 @@ pub async fn until(browser: &mut Browser, page: &Page, expression: &str) -> Valu
             .await
         {
             Ok(value) if !value.is_null() => return value,
-            _ if begun.elapsed() < PATIENCE => sleep(Duration::from_millis(100)).await,
+            _ if begun.elapsed() < TIMEOUT => sleep(Duration::from_millis(100)).await,
             _ => panic!(
                 "gave up waiting for {expression}: {:?}",
                 browser

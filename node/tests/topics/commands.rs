@@ -1,13 +1,13 @@
 //! What people do with topics, and what they do wrong.
 
-use super::keepers::{Keepers, lines};
+use super::replicas::{ReplicaSet, lines};
 use crate::support::town::{Town, run, wait};
 use serde_json::Value;
 use std::fs;
 
 #[test]
 fn records_are_read_from_any_offset_at_any_member() {
-    let net = Keepers::new(4, &["prices --keep 7d --writers members"]);
+    let net = ReplicaSet::new(4, &["prices --keep 7d --writers members"]);
     assert_eq!(
         net.ok(
             0,
@@ -89,7 +89,7 @@ fn records_are_read_from_any_offset_at_any_member() {
 
 #[test]
 fn a_receipt_holds_without_a_node_and_only_as_it_was_written() {
-    let mut net = Keepers::new(4, &["log"]);
+    let mut net = ReplicaSet::new(4, &["log"]);
     net.ok(0, "topic produce log --receipt r.json", lines(0..300_000));
     net.nodes.clear();
     let verify = "topic verify r.json --genesis town/genesis.toml";
@@ -128,7 +128,7 @@ fn a_receipt_holds_without_a_node_and_only_as_it_was_written() {
 
 #[test]
 fn a_table_has_the_newest_value_of_each_key() {
-    let net = Keepers::new(1, &["prices --table"]);
+    let net = ReplicaSet::new(1, &["prices --table"]);
     let many: String = (0..2_500)
         .map(|number| format!("k{number:04}\t{number}\n"))
         .collect();
@@ -174,7 +174,7 @@ fn a_table_has_the_newest_value_of_each_key() {
 
 #[test]
 fn records_expire_at_every_member_though_nobody_writes() {
-    let net = Keepers::new(4, &["brief --keep 2s"]);
+    let net = ReplicaSet::new(4, &["brief --keep 2s"]);
     net.ok(0, "topic produce brief", lines(0..5));
     for peer in 0..4 {
         net.until(peer, "topic show brief", |out| {

@@ -1,16 +1,16 @@
 //! Disk space comes back, and damage is repaired.
 
-use super::keepers::{Keepers, ballast, lines};
+use super::replicas::{ReplicaSet, ballast, lines};
 use crate::support::{tools::unshare, town::wait};
 use std::{fs, os::unix::fs::MetadataExt};
 
-fn megabytes(net: &Keepers) -> u64 {
+fn megabytes(net: &ReplicaSet) -> u64 {
     net.file(0).metadata().unwrap().blocks() * 512 / 1_000_000
 }
 
 #[test]
 fn space_comes_back_after_deletion_and_expiry() {
-    let net = Keepers::new(1, &["small", "large", "short --keep 6s"]);
+    let net = ReplicaSet::new(1, &["small", "large", "short --keep 6s"]);
     let (small, large) = (ballast(1_000), ballast(24_000));
     net.ok(0, "topic produce small", &small);
     for topic in ["large", "short"] {
@@ -28,7 +28,7 @@ fn space_comes_back_after_deletion_and_expiry() {
 
 #[test]
 fn a_cold_key_does_not_keep_the_replaced_values_around_it() {
-    let net = Keepers::new(1, &["table --table"]);
+    let net = ReplicaSet::new(1, &["table --table"]);
     let values = ballast(24_000);
     let key = |line: usize| match line % 50 {
         0 => format!("cold-{line:05}"),
@@ -51,7 +51,7 @@ fn a_cold_key_does_not_keep_the_replaced_values_around_it() {
 
 #[test]
 fn a_damaged_batch_is_logged_and_fetched_again() {
-    let mut net = Keepers::new(4, &["log", "table --table"]);
+    let mut net = ReplicaSet::new(4, &["log", "table --table"]);
     let records = ballast(300);
     for topic in ["log", "table"] {
         net.ok(0, &format!("topic produce {topic}"), &records);
@@ -81,7 +81,7 @@ fn a_damaged_batch_is_logged_and_fetched_again() {
 #[ignore = "needs root"]
 #[cfg(target_os = "linux")]
 fn a_disk_that_fills_up_is_read_and_recovers_by_expiry() {
-    let mut net = Keepers::new(1, &["kept", "short --keep 8s"]);
+    let mut net = ReplicaSet::new(1, &["kept", "short --keep 8s"]);
     net.ok(0, "topic produce kept", lines(0..10));
     net.nodes[0].take().unwrap().stop();
     // Only the file of topics lies on the small disk, in a mount namespace that ends with the node.

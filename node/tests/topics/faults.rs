@@ -1,12 +1,12 @@
 //! Members that are killed, replaced, out of room, or gone for good.
 
-use super::keepers::{Keepers, lines};
+use super::replicas::{ReplicaSet, lines};
 use crate::support::town::{Peer, text, wait};
 use std::{fs, io::Write, process::Stdio};
 
 #[test]
 fn each_line_counts_once_while_one_node_after_the_other_is_killed() {
-    let mut net = Keepers::new(5, &["log"]);
+    let mut net = ReplicaSet::new(5, &["log"]);
     let mut command = net.command(0, "topic produce log --wait 90s");
     let mut producer = command
         .stdin(Stdio::piped())
@@ -39,7 +39,7 @@ fn each_line_counts_once_while_one_node_after_the_other_is_killed() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_full_disk_and_a_new_member_catch_up() {
-    let mut net = Keepers::new(4, &["log"]);
+    let mut net = ReplicaSet::new(4, &["log"]);
     net.nodes[3] = None;
     let limited = net
         .town
@@ -78,7 +78,7 @@ fn a_full_disk_and_a_new_member_catch_up() {
 
 #[test]
 fn a_member_stays_until_others_hold_the_records_or_operators_insist() {
-    let mut net = Keepers::new(1, &["log"]);
+    let mut net = ReplicaSet::new(1, &["log"]);
     net.ok(0, "topic produce log", "a");
     let mut new = Peer::new(&net.town, "town/peer-1");
     let card = new.create(&["--cluster", "0"]);
@@ -107,7 +107,7 @@ fn a_member_stays_until_others_hold_the_records_or_operators_insist() {
 
 #[test]
 fn without_a_quorum_reading_goes_on_until_operators_continue_the_topic() {
-    let mut net = Keepers::new(7, &["log"]);
+    let mut net = ReplicaSet::new(7, &["log"]);
     net.nodes.truncate(5);
     net.ok(0, "topic produce log --receipt old.json", lines(0..10));
     net.nodes.truncate(2);

@@ -1,6 +1,6 @@
 //! The limits that real clients meet: large records, and many producers and cursors.
 
-use super::keepers::{Keepers, ballast};
+use super::replicas::{ReplicaSet, ballast};
 use std::fs;
 
 /// So many lines of 1,000,000 bytes that hardly compress.
@@ -12,7 +12,7 @@ pub fn large(count: usize) -> Vec<String> {
 
 #[test]
 fn large_records_are_written_proven_and_fetched_again() {
-    let mut net = Keepers::new(4, &["log", "table --table"]);
+    let mut net = ReplicaSet::new(4, &["log", "table --table"]);
     let lines = large(10);
     let log = lines.join("small\n");
     let keyed = lines.iter().enumerate();
@@ -44,7 +44,7 @@ fn large_records_are_written_proven_and_fetched_again() {
 
 #[test]
 fn a_fence_and_a_slow_producer_outlast_many_others() {
-    let net = Keepers::new(1, &["t"]);
+    let net = ReplicaSet::new(1, &["t"]);
     let append = |id, epoch, number| net.append(0, "t", id, epoch, number);
     assert_eq!([append("fenced", 2, 0), append("slow", 0, 0)], [200; 2]);
     net.others(0, "t", 300);

@@ -3,8 +3,8 @@
 mod commands;
 mod disks;
 mod faults;
-mod keepers;
 mod limits;
 mod pipes;
+mod replicas;
 mod streams;
 mod upgrade;

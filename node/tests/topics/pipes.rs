@@ -1,6 +1,6 @@
 //! Programs between topics.
 
-use super::keepers::{Keepers, lines};
+use super::replicas::{ReplicaSet, lines};
 use crate::support::town::wait;
 use std::{
     fs,
@@ -24,9 +24,9 @@ const NUMBER: &str = r#"read -r key count <"$HAMLET_STATE"
     done"#;
 
 fn count_once_through(kills: u64) {
-    let mut net = Keepers::new(4, &["in"]);
+    let mut net = ReplicaSet::new(4, &["in"]);
     fs::write(net.town.path("number"), NUMBER).unwrap();
-    let pipe = |net: &Keepers, peer| {
+    let pipe = |net: &ReplicaSet, peer| {
         net.town.start(
             "pipe",
             net.command(peer, "topic pipe in out --state kept --stay -- sh number"),
@@ -83,7 +83,7 @@ fn each_record_counts_once_through_200_kills() {
 
 #[test]
 fn a_program_that_fails_is_stopped_at_its_record() {
-    let net = Keepers::new(1, &["in"]);
+    let net = ReplicaSet::new(1, &["in"]);
     net.ok(0, "topic produce in", lines(0..40));
     for (name, failure, says) in [
         ("dies", "exit 3", "exit status: 3"),
@@ -137,7 +137,7 @@ fn a_program_that_fails_is_stopped_at_its_record() {
 
 #[test]
 fn a_flow_tells_how_it_does_and_where_a_record_came_from() {
-    let net = Keepers::new(1, &["in"]);
+    let net = ReplicaSet::new(1, &["in"]);
     let flow = "\u{feff}[last]\r\nfrom = 'twice'\r\nrun = 'cat'\r\nformat = 'lengths'\r\nprocesses = 2\r\n[twice]\r\nfrom = 'in'\r\nrun = 'sed p'";
     fs::write(net.town.path("flow.toml"), flow).unwrap();
     for numbers in [0..2, 2..5] {
@@ -168,7 +168,7 @@ fn a_flow_tells_how_it_does_and_where_a_record_came_from() {
 #[test]
 #[ignore = "prints figures"]
 fn figures_of_a_pipe_and_its_standby() {
-    let mut net = Keepers::new(4, &["in"]);
+    let mut net = ReplicaSet::new(4, &["in"]);
     net.ok(
         0,
         "topic produce in",
@@ -203,7 +203,7 @@ fn figures_of_a_pipe_and_its_standby() {
 
 #[test]
 fn a_flow_from_windows_and_a_failed_pipeline_give_no_wrong_output() {
-    let net = Keepers::new(1, &["in"]);
+    let net = ReplicaSet::new(1, &["in"]);
     net.ok(0, "topic produce in", lines(0..10));
     let flow = |text: &str| fs::write(net.town.path("flow.toml"), text).unwrap();
     flow("[out]\r\nfrom = 'in'\r\nrun = \"\"\"\r\ngrep -v 9\r\n\"\"\"\r\n");
@@ -220,7 +220,7 @@ fn a_flow_from_windows_and_a_failed_pipeline_give_no_wrong_output() {
 
 #[test]
 fn an_outage_makes_a_pipe_wait_and_skip_nothing() {
-    let net = Keepers::new(1, &["in"]);
+    let net = ReplicaSet::new(1, &["in"]);
     let (away, program) = (
         net.town.path("away"),
         "while read -r line; do [ ! -e away ] || exit 1; echo $line; done",
@@ -244,7 +244,7 @@ fn an_outage_makes_a_pipe_wait_and_skip_nothing() {
 
 #[test]
 fn a_pipe_says_when_its_input_has_expired_or_is_another_topic() {
-    let net = Keepers::new(1, &["in --keep 1kB", "again"]);
+    let net = ReplicaSet::new(1, &["in --keep 1kB", "again"]);
     net.ok(0, "topic produce in", lines(0..900));
     net.ok(0, "topic cursor in out 1", "");
     net.ok(0, "topic produce in", lines(900..1_800));

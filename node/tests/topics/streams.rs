@@ -1,6 +1,6 @@
 //! What Durable Streams tells of the end of a topic. Its conformance suite runs in `clients/check`.
 
-use super::keepers::{Keepers, ballast, lines};
+use super::replicas::{ReplicaSet, ballast, lines};
 use crate::support::town::wait;
 use std::{
     fs,
@@ -12,7 +12,7 @@ use std::{
 
 /// The head and the body of an answer. With HTTP/1.0 the body is not chunked.
 pub fn ask(
-    net: &Keepers,
+    net: &ReplicaSet,
     peer: usize,
     (method, path): (&str, &str),
     headers: &str,
@@ -33,13 +33,13 @@ pub fn ask(
         .map(|(head, body)| (head.to_owned(), body.to_owned()))
 }
 
-fn get(net: &Keepers, peer: usize, path: &str) -> Option<(String, String)> {
+fn get(net: &ReplicaSet, peer: usize, path: &str) -> Option<(String, String)> {
     ask(net, peer, ("GET", path), "", "")
 }
 
 #[test]
 fn a_member_that_catches_up_or_is_cut_off_never_says_up_to_date() {
-    let mut net = Keepers::new(4, &["a", "t"]);
+    let mut net = ReplicaSet::new(4, &["a", "t"]);
     net.ok(0, "topic produce a", ballast(8_000));
     net.ok(0, "topic produce t", lines(0..1_000));
     net.until(3, "topic consume t", |out| out == lines(0..1_000));
@@ -68,7 +68,7 @@ fn a_member_that_catches_up_or_is_cut_off_never_says_up_to_date() {
 #[test]
 fn one_answer_holds_a_whole_stream_of_any_name() {
     const JSON: &str = "content-type: application/json\r\n";
-    let net = Keepers::new(1, &[]);
+    let net = ReplicaSet::new(1, &[]);
     let records = ballast(3_000);
     let values = serde_json::to_string(&records.lines().collect::<Vec<_>>()).unwrap();
     let (head, _) = ask(&net, 0, ("PUT", "chat/room"), JSON, &values).unwrap();
@@ -87,7 +87,7 @@ fn one_answer_holds_a_whole_stream_of_any_name() {
 
 #[test]
 fn appends_that_overtake_each_other_count_in_their_order() {
-    let net = Keepers::new(1, &["t"]);
+    let net = ReplicaSet::new(1, &["t"]);
     thread::scope(|scope| {
         for number in (0..3).rev() {
             let headers = format!(

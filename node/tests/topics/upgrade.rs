@@ -1,8 +1,8 @@
 //! Topics that the release 6464ab9 wrote, and its nodes beside this version's.
 
 use super::{
-    keepers::{Keepers, lines},
     limits::large,
+    replicas::{ReplicaSet, lines},
 };
 use crate::support::{
     tools::hamlet,
@@ -16,11 +16,11 @@ const RECORDED: &str = "tests/upgrade/6464ab9/topics.tar.gz";
 const TOPICS: [&str; 2] = ["log", "table --table"];
 
 /// A network whose nodes are the program that HAMLET_OLD names.
-fn old_network(peers: usize) -> Keepers {
+fn old_network(peers: usize) -> ReplicaSet {
     let mut town = Town::at(free_ports(2 * peers as u16), peers);
     town.program = PathBuf::from(env::var_os("HAMLET_OLD").expect("HAMLET_OLD names a release"));
     town.make(peers, &["--epoch-ms", "400"]);
-    let net = Keepers::of(town, peers, &TOPICS);
+    let net = ReplicaSet::of(town, peers, &TOPICS);
     net.ok(0, "topic produce log", lines(0..3_000));
     net.ok(0, "topic cursor log reader 2990", "");
     for changes in ["a\t1\nb\t1", "a\t2\nb\t2\nc\t1", "c"] {
@@ -31,7 +31,7 @@ fn old_network(peers: usize) -> Keepers {
 }
 
 /// All that it was given is there, and the limits are raised.
-fn goes_on(net: &Keepers) {
+fn goes_on(net: &ReplicaSet) {
     let large = large(1).concat();
     wait("raised limits", || {
         (net.run(0, "topic produce log", &large).0 == 0).then_some(())
@@ -53,7 +53,7 @@ fn released_topics_open_whole_and_take_up_the_raised_limits() {
     archive.unpack(town.peer(0)).unwrap();
     let free = "node --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0";
     let node = town.start("node", town.on(0, &free.split(' ').collect::<Vec<_>>()));
-    let net = Keepers {
+    let net = ReplicaSet {
         nodes: vec![Some(node)],
         town,
     };

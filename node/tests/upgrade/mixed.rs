@@ -3,14 +3,16 @@
 //! The other version is the program that HAMLET_OLD names; `run` builds one and begins these tests.
 
 use crate::support::{
+    live::Live,
     tools::hamlet,
-    town::{Process, Town, free_ports, wait},
+    town::{Process, Town, free_ports, run, wait},
 };
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
     env, fs,
     path::{Path, PathBuf},
+    process::Command,
     time::Instant,
 };
 
@@ -175,4 +177,16 @@ fn old_nodes_are_replaced_by_new_ones() {
 #[ignore = "is run by `node/tests/upgrade/run`"]
 fn new_nodes_are_replaced_by_old_ones() {
     replace_all(&hamlet(), &old());
+}
+
+#[test]
+#[ignore = "is run by node/tests/upgrade/run"]
+fn a_released_program_refuses_the_folder_of_a_private_channel() {
+    let mut live = Live::new(&["--private"]);
+    live.stop();
+    let mut node = Command::new(old());
+    node.args(["node", "--folder"]).arg(live.town.peer(0));
+    node.env("HAMLET_NO_UPNP", "1");
+    let (code, _, error) = run(node);
+    assert!(code == 3 && error.contains("private_channel"), "{error}");
 }

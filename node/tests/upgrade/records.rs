@@ -9,7 +9,7 @@ use hamlet_node::{
     control::evidence::bytes,
     journal::{Home, Met},
 };
-use hamlet_overlay::{cluster::order::Nonce, network::evidence::Evidence};
+use hamlet_overlay::{cluster::command::Nonce, network::evidence::Evidence};
 use std::collections::BTreeSet;
 
 fn again<T: serde::Serialize + serde::de::DeserializeOwned>(bytes: &[u8]) -> Vec<u8> {

@@ -3,6 +3,7 @@
 pub mod bucket;
 pub mod coding;
 pub mod digest;
+pub mod duration;
 pub mod hash;
 pub mod identity;
 pub(crate) mod random;

@@ -1,6 +1,6 @@
 //! When this member does its part for the next epoch's beacon.
 
-use super::{Agreement, order::Saying, ordered::Ordered};
+use super::{Agreement, command::LogEntry, submitted::Submitted};
 use crate::base::time::{Duration, Time};
 use hamlet_consensus::beacon::SecretKey;
 
@@ -16,9 +16,9 @@ pub(super) struct BeaconPart {
     stage: (u64, bool),
     since: Time,
     /// Its last contribution.
-    said: Ordered,
+    said: Submitted,
     /// When it last registered its key.
-    shown: Ordered,
+    shown: Submitted,
     /// When it has to act.
     due: Time,
 }
@@ -29,8 +29,8 @@ impl BeaconPart {
             secret,
             stage: (u64::MAX, false),
             since: Time::ZERO,
-            said: Ordered::default(),
-            shown: Ordered::default(),
+            said: Submitted::default(),
+            shown: Submitted::default(),
             due: Time::ZERO,
         }
     }
@@ -61,17 +61,17 @@ impl Agreement {
             self.beacon.due = self.stall.keys_from;
         } else if !registered {
             if self.beacon.shown.again_at(height) <= now {
-                self.beacon.shown = Ordered::new(height, now + AGAIN);
+                self.beacon.shown = Submitted::new(height, now + AGAIN);
                 let key = self.beacon.secret.register(self.network, self.me);
-                let order = self.say(Saying::Key(key));
-                self.propose(now, &order);
+                let command = self.say(LogEntry::Key(key));
+                self.propose(now, &command);
             }
             self.beacon.due = self.beacon.shown.again_at(height);
         }
         let Some(turn) = turn else { return };
         if self.beacon.stage != (epoch, turn.is_fixed) {
             self.beacon.stage = (epoch, turn.is_fixed);
-            (self.beacon.since, self.beacon.said) = (now, Ordered::default());
+            (self.beacon.since, self.beacon.said) = (now, Submitted::default());
         }
         // Once the dealings are fixed, walks come too late for this epoch, and nobody is taken in. So members deal only
         // when it may end.
@@ -81,12 +81,12 @@ impl Agreement {
         };
         let at = (begins + STEP * turn.after as u32).max(self.beacon.said.again_at(height));
         if at <= now {
-            self.beacon.said = Ordered::new(height, now + AGAIN);
+            self.beacon.said = Submitted::new(height, now + AGAIN);
             let state = self.state();
             let due = state.and_then(|state| state.contribution(self.me, &self.beacon.secret));
             if let Some(contribution) = due {
-                let order = self.say(Saying::Beacon(Box::new(contribution)));
-                self.propose(now, &order);
+                let command = self.say(LogEntry::Beacon(Box::new(contribution)));
+                self.propose(now, &command);
             }
         }
         let again_at = self.beacon.said.again_at(height);

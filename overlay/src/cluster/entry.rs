@@ -35,7 +35,7 @@ pub enum Act {
         /// The member.
         by: PeerId,
         /// The change that it voted for.
-        wish: Wish,
+        wish: MembershipChange,
         /// How many members have voted for it.
         supporters: u8,
         /// How many votes it takes.
@@ -130,18 +130,18 @@ pub enum Reason {
 
 /// A change of the members that operators vote for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Wish {
+pub enum MembershipChange {
     /// Add this peer.
     Add(PeerId),
     /// Remove this one.
     Remove(PeerId),
 }
 
-/// Why an order had no effect.
+/// Why a command had no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Void {
-    /// It is no order.
-    #[error("this is no valid order")]
+    /// It is no command.
+    #[error("invalid command")]
     Nonsense,
     /// It is not signed by a member.
     #[error("no member of this cluster signed this")]
@@ -206,3 +206,6 @@ impl Answer {
         wire::encode(&self)
     }
 }
+
+#[doc(hidden)]
+pub use MembershipChange as Wish;

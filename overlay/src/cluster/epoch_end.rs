@@ -1,6 +1,6 @@
 //! When this member votes to end an epoch: there is a reason, and the epoch has lasted long enough.
 
-use super::{Agreement, beacon_round::STEP, order::Saying, ordered::Ordered};
+use super::{Agreement, beacon_round::STEP, command::LogEntry, submitted::Submitted};
 use crate::base::{
     digest::Claim,
     hash::Hash,
@@ -25,7 +25,7 @@ impl Agreement {
     /// An epoch begins for this member.
     pub(super) fn begin_epoch(&mut self) {
         self.restart_epoch_age();
-        self.epoch_end_voted = Ordered::default();
+        self.epoch_end_voted = Submitted::default();
         self.forget_loss();
         self.changed = true;
         self.beacon.look();
@@ -126,9 +126,9 @@ impl Agreement {
 
     /// Votes to end the epoch, and names the newest segments that it has heard of.
     pub(super) fn vote_epoch_end(&mut self, heads: Vec<Claim>) {
-        self.epoch_end_voted = Ordered::new(self.log_height(), self.now + AGAIN);
+        self.epoch_end_voted = Submitted::new(self.log_height(), self.now + AGAIN);
         let unix_ms = self.unix_now();
-        let order = self.say(Saying::EndEpoch { heads, unix_ms });
-        self.propose(self.now, &order);
+        let command = self.say(LogEntry::EndEpoch { heads, unix_ms });
+        self.propose(self.now, &command);
     }
 }

@@ -1,11 +1,11 @@
-//! When this member reports how much fellows gave it of what they owed.
+//! When this member reports how much cluster members gave it of what they owed.
 
 use super::{
     Agreement,
+    command::LogEntry,
     entry::{Act, Reason},
-    order::Saying,
-    ordered::Ordered,
     state::{ClusterState, gives_too_little},
+    submitted::Submitted,
 };
 use crate::{
     base::{
@@ -44,9 +44,9 @@ impl Agreement {
         let Some(report) = state.and_then(|state| news(state, me, given)) else {
             return;
         };
-        self.reported = Ordered::new(height, self.now + AGAIN);
-        let order = self.say(Saying::Given(report));
-        self.propose(self.now, &order);
+        self.reported = Submitted::new(height, self.now + AGAIN);
+        let command = self.say(LogEntry::Given(report));
+        self.propose(self.now, &command);
     }
 
     /// The members that were evicted for free-riding since the last call. Evictions before this peer became a member
@@ -74,10 +74,10 @@ impl Agreement {
     }
 }
 
-/// A member's new report, if other fellows give it too little than in its last one.
+/// A member's new report, if other cluster members give it too little than in its last one.
 fn news(state: &ClusterState, me: PeerId, given: impl Fn(PeerId) -> u8) -> Option<Vec<u8>> {
     let given = |peer: &PeerId| match *peer == me {
-        true => super::order::REMEMBERED,
+        true => super::command::REMEMBERED,
         false => given(*peer),
     };
     let report: Vec<u8> = state.members().iter().map(given).collect();

@@ -2,8 +2,8 @@
 
 use super::{
     card::Card,
+    command::Nonce,
     entry::{Entry, Void},
-    order::Nonce,
 };
 use crate::{
     base::{identity::PeerId, time::Time, wire::Frame},
@@ -121,7 +121,7 @@ pub enum Agreed {
     Void(crate::base::hash::Hash, Void),
     /// The state was restored from a certified snapshot of this height.
     Restored(Height),
-    /// An order that this member submitted was rejected, or expired before it was decided.
+    /// A command that this member submitted was rejected, or expired before it was decided.
     Rejected(CommandRefusal),
     /// This peer takes part in the epoch of this number from now on.
     Began(u64),

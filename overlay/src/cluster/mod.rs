@@ -6,7 +6,7 @@
 //!
 //! | module | content |
 //! | --- | --- |
-//! | [`order`], [`card`] | commands of the log |
+//! | [`command`], [`card`] | commands of the log |
 //! | [`entry`] | entries that the log shows |
 //! | [`state`] | the replicated state |
 //! | `epoch_end`, `beacon_round` | votes to end an epoch, and the beacon that deals the next slots |
@@ -20,24 +20,26 @@
 //! | `outcome` | the results: steps for this peer's links and disk, and news |
 
 mod beacon_round;
+pub mod command;
 pub mod entry;
 mod epoch_end;
 mod giving;
 mod io;
 mod neighbour_sync;
 mod newcomers;
-pub mod order;
-mod ordered;
 mod outcome;
 mod silence;
 mod stall;
 pub mod state;
 mod statements;
 mod status;
+mod submitted;
 mod view_updates;
 mod walks;
 
 pub use crate::network::card;
+#[doc(hidden)]
+pub use command as order;
 #[doc(hidden)]
 pub use io::AgreementStatus as Standing;
 pub use io::{Agreed, AgreementStatus, Papers, Part, Start, Step};
@@ -58,6 +60,7 @@ use crate::{
 };
 use beacon_round::BeaconPart;
 use bytes::Bytes;
+use command::{ClusterCommand, LogEntry, Nonce, Said};
 use epoch_end::EpochAge;
 use hamlet_consensus::{
     self as consensus, Allowance, Settings,
@@ -69,13 +72,12 @@ use hamlet_consensus::{
 };
 use neighbour_sync::NeighbourSync;
 use newcomers::Newcomers;
-use order::{Nonce, Order, Said, Saying};
-use ordered::Ordered;
 use silence::Silence;
 use stall::{Ahead, Stall};
 use state::ClusterState;
 use statements::Statements;
 use std::{collections::VecDeque, sync::Arc};
+use submitted::Submitted;
 use walks::Walking;
 
 /// How long leaders wait after a commit before they propose again. Nothing here is urgent, and each block costs two
@@ -97,7 +99,7 @@ fn intake_with_topics(parameters: &Parameters, usual: Allowance) -> Allowance {
 }
 
 /// The most bytes that a peer that is behind is sent at once: several times a cluster's state.
-const MAX_AID: u32 = 8 << 20;
+const MAX_CATCH_UP_BYTES: u32 = 8 << 20;
 
 /// One peer's part in its cluster's agreement.
 pub(crate) struct Agreement {
@@ -125,11 +127,11 @@ pub(crate) struct Agreement {
     epoch_min: Duration,
     age: EpochAge,
     /// When it last voted to end the epoch.
-    epoch_end_voted: Ordered,
+    epoch_end_voted: Submitted,
     nonce: Nonce,
     /// Whether it lost its store, and may have forgotten where it took part. If not, the last epoch of this cluster in
     /// which it may have taken part without a record.
-    forgetful: bool,
+    lost_store: bool,
     left: Option<u64>,
     neighbour_sync: NeighbourSync,
     ahead: Option<Box<Ahead>>,
@@ -137,9 +139,9 @@ pub(crate) struct Agreement {
     walking: Walking,
     newcomers: Newcomers,
     silence: Silence,
-    /// When it next checks its fellows' deliveries, and when it last reported them.
+    /// When it next checks its cluster members' deliveries, and when it last reported them.
     report_at: Time,
-    reported: Ordered,
+    reported: Submitted,
     /// The last entry of the log in which it looked for evictions, while it was a member.
     seen_entries: Option<u64>,
     stall: Stall,
@@ -231,7 +233,7 @@ impl Agreement {
                 None => start.settings.intake,
             },
             aid: Allowance {
-                at_once: MAX_AID,
+                at_once: MAX_CATCH_UP_BYTES,
                 ..start.settings.aid
             },
             ..start.settings
@@ -258,9 +260,9 @@ impl Agreement {
             lease_ms: network.parameters().lease_ms,
             epoch_min: network.parameters().epoch(),
             age: EpochAge::default(),
-            epoch_end_voted: Ordered::default(),
+            epoch_end_voted: Submitted::default(),
             nonce: start.nonce,
-            forgetful: start.forgetful,
+            lost_store: start.forgetful,
             left: start.left.get(&cluster).copied(),
             neighbour_sync: NeighbourSync::default(),
             ahead: None,
@@ -269,7 +271,7 @@ impl Agreement {
             newcomers: Newcomers::default(),
             silence,
             report_at: giving::first_report(network.parameters()),
-            reported: Ordered::default(),
+            reported: Submitted::default(),
             seen_entries: None,
             stall: Stall::default(),
             statements: Statements::default(),
@@ -333,19 +335,19 @@ impl Agreement {
     }
 
     /// Signs a statement of this member, for the newest epoch that it knows.
-    pub fn say(&mut self, saying: Saying) -> Order {
+    pub fn say(&mut self, log_entry: LogEntry) -> ClusterCommand {
         let epoch = self.epochs.newest().number();
         // Greater than all earlier numbers, even if statements from before a crash are not executed yet.
         let heard = self.state().map_or(0, |state| state.last_said_by(self.me));
         self.said = self.unix_now().max(heard + 1).max(self.said + 1);
         let (network, signer) = (self.scope, &*self.signer);
-        Order::Said(Box::new(Said::sign(
+        ClusterCommand::Said(Box::new(Said::sign(
             network,
             signer,
             self.cluster,
             epoch,
             self.said,
-            saying,
+            log_entry,
         )))
     }
 
@@ -355,17 +357,17 @@ impl Agreement {
         replica.flat_map(|replica| replica.pending())
     }
 
-    /// Submits an order for others, unless somebody has done so.
-    fn order_once(&mut self, now: Time, order: &Order) {
-        let payload = Bytes::from(encode(order));
+    /// Submits a command for others, unless somebody has done so.
+    fn submit_once(&mut self, now: Time, command: &ClusterCommand) {
+        let payload = Bytes::from(encode(command));
         if self.pending().all(|pending| *pending != payload) {
             self.handle(now, reconfiguration::Input::Submit(vec![payload]));
         }
     }
 
-    /// Submits an order.
-    pub fn propose(&mut self, now: Time, order: &Order) {
-        let payload = Bytes::from(encode(order));
+    /// Submits a command.
+    pub fn propose(&mut self, now: Time, command: &ClusterCommand) {
+        let payload = Bytes::from(encode(command));
         self.handle(now, reconfiguration::Input::Submit(vec![payload]));
     }
 
@@ -441,7 +443,7 @@ impl Agreement {
         self.serve_beacon();
     }
 
-    /// Does everything that is due for a member. `given` tells how many of its last shards a fellow delivered.
+    /// Does everything that is due for a member. `given` tells how many of its last shards a cluster member delivered.
     pub fn act(&mut self, heads: impl Fn() -> Vec<Claim>, given: impl Fn(PeerId) -> u8) {
         self.help_on(heads);
         self.return_to_votes();
@@ -450,7 +452,7 @@ impl Agreement {
         self.tell_silence();
         self.report(given);
         self.ask_for_epoch_proofs();
-        self.order_epoch_proofs();
+        self.submit_epoch_proofs();
         self.ask_for_relief();
         self.call();
         self.offer();

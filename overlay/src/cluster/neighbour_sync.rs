@@ -7,7 +7,7 @@
 use super::{
     Agreement, Outcome,
     card::Card,
-    order::{EpochProof, Order},
+    command::{ClusterCommand, EpochProof},
     state::{ClusterState, Context, Neighbour},
 };
 use crate::{
@@ -33,11 +33,11 @@ const TELL_EVERY: Duration = Duration::from_secs(4);
 const TELL_SOON: Duration = Duration::from_millis(200);
 /// How often a peer gets an answer.
 const ANSWER_EVERY: Duration = Duration::from_secs(1);
-/// How long each member waits for the one before it to submit an order.
+/// How long each member waits for the one before it to submit a command.
 const STEP: Duration = Duration::from_millis(800);
 /// How long it waits for an answer before it asks another peer.
-const PATIENCE: Duration = Duration::from_millis(500);
-/// How long it waits before it submits the order again.
+const TIMEOUT: Duration = Duration::from_millis(500);
+/// How long it waits before it submits the command again.
 const AGAIN: Duration = Duration::from_secs(3);
 /// The most transitions of one answer.
 const MAX_TRANSITIONS: usize = 4;
@@ -79,8 +79,8 @@ struct Told {
     by: BTreeMap<PeerId, EpochProof>,
     /// When to look at them.
     at: Time,
-    /// The log's height when this member submitted one of them, or left that to a fellow.
-    ordered: Option<u64>,
+    /// The log's height when this member submitted one of them, or left that to a cluster member.
+    submitted: Option<u64>,
 }
 
 impl Default for NeighbourSync {
@@ -194,7 +194,7 @@ impl Agreement {
             match (peer, known) {
                 (Some(&peer), Some(known)) if news.ask_at <= now => {
                     news.asked += 1;
-                    news.ask_at = now + PATIENCE;
+                    news.ask_at = now + TIMEOUT;
                     questions.push((peer, Message::EpochRequest { epoch: tag(&known) }));
                 }
                 (Some(_), Some(_)) => {}
@@ -276,14 +276,14 @@ impl Agreement {
             let mut told = self.neighbour_sync.told.remove(&cluster).unwrap_or(Told {
                 by: BTreeMap::new(),
                 at: now,
-                ordered: None,
+                submitted: None,
             });
             let neighbour = self.neighbour(cluster).ok_or(Refusal::NotOwed)?;
             let is_next =
                 |told: &EpochProof| neighbour.next(self.numbers, &told.transition).is_some();
             told.by.retain(|_, told| is_next(told));
             if told.by.is_empty() {
-                (told.at, told.ordered) = (now, None);
+                (told.at, told.submitted) = (now, None);
             }
             if told.by.len() < MAX_PEERS && is_next(&proof) {
                 told.by.insert(from, proof);
@@ -305,7 +305,7 @@ impl Agreement {
     }
 
     /// Submits the next transition of each neighbour, if it is this member's turn and nobody has done so.
-    pub(super) fn order_epoch_proofs(&mut self) {
+    pub(super) fn submit_epoch_proofs(&mut self) {
         let now = self.now;
         let due = |told: &(&u64, &Told)| told.1.at <= now;
         let due = self
@@ -319,7 +319,7 @@ impl Agreement {
                 continue;
             };
             let height = self.log_height();
-            if self.follows_alone() || told.ordered == Some(height) {
+            if self.follows_alone() || told.submitted == Some(height) {
                 // The log stands still. Streams cannot wait for it.
                 for proof in told.by.values() {
                     self.follow_alone(proof);
@@ -336,19 +336,19 @@ impl Agreement {
             let Some((by, proof)) = needed else {
                 continue;
             };
-            // Leave that to a fellow only once: a liar might submit useless proofs again and again.
-            if told.ordered.is_none() && self.is_about_to_follow(proof.transition.ended) {
-                (told.at, told.ordered) = (now + AGAIN, Some(height));
+            // Leave that to a cluster member only once: a Byzantine peer might submit useless proofs again and again.
+            if told.submitted.is_none() && self.is_about_to_follow(proof.transition.ended) {
+                (told.at, told.submitted) = (now + AGAIN, Some(height));
                 self.neighbour_sync.told.insert(cluster, told);
                 continue;
             }
-            let payload = wire::encode(&Order::Neighbour(Box::new(proof.clone())));
+            let payload = wire::encode(&ClusterCommand::Neighbour(Box::new(proof.clone())));
             self.handle(now, reconfiguration::Input::Submit(vec![payload.into()]));
-            // Keep it until it is executed, in case the order is lost.
+            // Keep it until it is executed, in case the command is lost.
             let told = Told {
                 by: [(by, proof)].into(),
                 at: now + AGAIN,
-                ordered: Some(height),
+                submitted: Some(height),
             };
             self.neighbour_sync.told.insert(cluster, told);
             if let Some(news) = self.neighbour_sync.news.get_mut(&cluster) {
@@ -357,11 +357,11 @@ impl Agreement {
         }
     }
 
-    /// Whether a fellow has submitted the end of this epoch of a neighbour.
+    /// Whether a cluster member has submitted the end of this epoch of a neighbour.
     fn is_about_to_follow(&self, ended: Tag) -> bool {
-        self.pending().any(|order| {
-            let order = hamlet_consensus::wire::decode(order);
-            matches!(order, Ok(Order::Neighbour(proof)) if proof.transition.ended == ended)
+        self.pending().any(|command| {
+            let command = hamlet_consensus::wire::decode(command);
+            matches!(command, Ok(ClusterCommand::Neighbour(proof)) if proof.transition.ended == ended)
         })
     }
 

@@ -3,8 +3,8 @@
 
 use super::{
     Agreement,
+    command::{Ask, ClusterCommand, LogEntry},
     neighbour_sync::Recently,
-    order::{Ask, Order, Saying},
 };
 use crate::{
     base::{
@@ -22,14 +22,14 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A new member that was not heard yet is called after 1, 2, 4 and then every 8 s. This many members call at a time.
 const CALL_EVERY: Duration = Duration::from_secs(1);
 const CALLERS: usize = 3;
-/// How often a peer may have an order submitted for it.
+/// How often a peer may have a command submitted for it.
 pub(super) const SUBMIT_EVERY: Duration = Duration::from_secs(1);
 /// The most peers whose submissions are counted; others are refused.
 const MAX_ASKERS: usize = 64;
 
 /// The peers that this member acts for, and when.
 pub(super) struct Newcomers {
-    /// When each peer last had an order submitted for it.
+    /// When each peer last had a command submitted for it.
     submissions: BTreeMap<PeerId, Time>,
     /// Peers that recently asked to be guests here.
     welcomed: Recently,
@@ -58,19 +58,25 @@ impl Default for Newcomers {
 }
 
 impl Agreement {
-    /// Submits an order for a peer that cannot: a fellow that lost its store or leaves, or a peer that wants a place.
-    pub fn submit_for(&mut self, now: Time, from: PeerId, order: Order) -> Result<(), Refusal> {
+    /// Submits a command for a peer that cannot: a cluster member that lost its store or leaves, or a peer that wants a place.
+    pub fn submit_for(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        command: ClusterCommand,
+    ) -> Result<(), Refusal> {
         let member = self.epochs.newest().position(from).is_some();
-        let may = match &order {
-            Order::Said(said) => {
-                let own = matches!(said.saying, Saying::Lost { .. } | Saying::Leave);
+        let may = match &command {
+            ClusterCommand::Said(said) => {
+                let own = matches!(said.saying, LogEntry::Lost { .. } | LogEntry::Leave);
                 member && said.by == from && own
             }
-            Order::Ask(ask) => ask.card.peer == from,
-            Order::Claim(claim) => claim.peer == from,
-            Order::Neighbour(_) | Order::Walks(_) | Order::Evidence(_) | Order::Location(_) => {
-                false
-            }
+            ClusterCommand::Ask(ask) => ask.card.peer == from,
+            ClusterCommand::Claim(claim) => claim.peer == from,
+            ClusterCommand::Neighbour(_)
+            | ClusterCommand::Walks(_)
+            | ClusterCommand::Evidence(_)
+            | ClusterCommand::Location(_) => false,
         };
         if !may {
             return Err(Refusal::NotOwed);
@@ -84,18 +90,18 @@ impl Agreement {
             return Err(Refusal::TooManyRequests);
         }
         self.newcomers.submissions.insert(from, now);
-        if matches!(order, Order::Ask(_)) && now < self.quiet_until() {
+        if matches!(command, ClusterCommand::Ask(_)) && now < self.quiet_until() {
             return Ok(());
         }
         // Otherwise anybody could fill the log in the name of members, and each of them would pass it on.
-        if !self.state().is_some_and(|state| state.has_effect(&order)) {
+        if !self.state().is_some_and(|state| state.has_effect(&command)) {
             return Ok(());
         }
         // In a stalled cluster members would pass the request to each other again and again. Its sender repeats it.
-        if matches!(order, Order::Ask(_)) && self.stalls_at() <= now {
+        if matches!(command, ClusterCommand::Ask(_)) && self.stalls_at() <= now {
             return Ok(());
         }
-        self.order_once(now, &order);
+        self.submit_once(now, &command);
         Ok(())
     }
 

@@ -127,7 +127,7 @@ impl Agreement {
         match Answer::decode(answer)? {
             Answer::Entered(number) => self.state()?.entry(number).cloned().map(Agreed::Entry),
             Answer::Noted => None,
-            Answer::Void(order, why) => Some(Agreed::Void(order, why)),
+            Answer::Void(command, why) => Some(Agreed::Void(command, why)),
         }
     }
 }

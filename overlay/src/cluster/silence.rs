@@ -1,6 +1,6 @@
-//! When this member reports that fellows are silent.
+//! When this member reports that cluster members are silent.
 
-use super::{Agreement, order::Saying, ordered::Ordered};
+use super::{Agreement, command::LogEntry, submitted::Submitted};
 use crate::base::{
     identity::PeerId,
     time::{Duration, Time},
@@ -11,44 +11,46 @@ const AGAIN: Duration = Duration::from_secs(4);
 /// A member that did nothing for this long was asleep, and cannot tell who is silent.
 const ASLEEP: Duration = Duration::from_secs(3);
 
-/// When this member last heard each fellow.
+/// When this member last heard each cluster member.
 pub(super) struct Silence {
-    /// How long a fellow may be silent, if that is limited.
+    /// How long a cluster member may be silent, if that is limited.
     limit: Option<Duration>,
     /// The other members in ascending order, and when each was heard. The times lie apart, since every input looks at all.
-    fellows: Vec<PeerId>,
+    cluster_members: Vec<PeerId>,
     heard: Vec<Time>,
     /// When this member was last active.
     awake: Time,
-    said: Ordered,
+    said: Submitted,
 }
 
 impl Silence {
     pub fn new(limit_ms: Option<u32>) -> Silence {
         Silence {
             limit: limit_ms.map(|ms| Duration::from_millis(ms.into())),
-            fellows: Vec::new(),
+            cluster_members: Vec::new(),
             heard: Vec::new(),
             awake: Time::ZERO,
-            said: Ordered::default(),
+            said: Submitted::default(),
         }
     }
 
     /// A peer was heard.
     pub fn heard_from(&mut self, peer: PeerId, now: Time) {
-        if let Ok(place) = self.fellows.binary_search(&peer) {
+        if let Ok(place) = self.cluster_members.binary_search(&peer) {
             self.heard[place] = now;
         }
     }
 
     /// An epoch of these members begins. The silence of new ones counts from now on.
     pub fn begin(&mut self, members: &[PeerId], me: PeerId, now: Time) {
-        let mut fellows: Vec<PeerId> = members.iter().copied().filter(|peer| *peer != me).collect();
-        fellows.sort_unstable();
-        let since =
-            |peer| (self.fellows.binary_search(peer)).map_or(now, |place| self.heard[place]);
-        self.heard = fellows.iter().map(since).collect();
-        self.fellows = fellows;
+        let mut cluster_members: Vec<PeerId> =
+            members.iter().copied().filter(|peer| *peer != me).collect();
+        cluster_members.sort_unstable();
+        let since = |peer| {
+            (self.cluster_members.binary_search(peer)).map_or(now, |place| self.heard[place])
+        };
+        self.heard = cluster_members.iter().map(since).collect();
+        self.cluster_members = cluster_members;
     }
 
     /// Notes that this member is active. Returns whether it was asleep before.
@@ -61,16 +63,16 @@ impl Silence {
         asleep
     }
 
-    /// The fellows that will have been silent for too long at this time, and since when.
+    /// The cluster members that will have been silent for too long at this time, and since when.
     fn silent(&self, at: Time) -> impl Iterator<Item = (&PeerId, Time)> {
-        let heard = self.fellows.iter().zip(&self.heard);
+        let heard = self.cluster_members.iter().zip(&self.heard);
         let heard = heard.filter_map(|(peer, heard)| Some((peer, *heard + self.limit?)));
         heard.filter(move |(_, since)| *since <= at)
     }
 }
 
 impl Agreement {
-    /// When this member has to report that a fellow became silent, or is heard again.
+    /// When this member has to report that a cluster member became silent, or is heard again.
     pub(super) fn silence_at(&self) -> Time {
         let Some(state) = self.state().filter(|_| self.is_member()) else {
             return Time::NEVER;
@@ -89,7 +91,7 @@ impl Agreement {
         })
     }
 
-    /// Whether a fellow is silent and this member has not reported it in the log.
+    /// Whether a cluster member is silent and this member has not reported it in the log.
     pub(super) fn has_news_of_silence(&self) -> bool {
         let Some(state) = self.state() else {
             return false;
@@ -99,11 +101,11 @@ impl Agreement {
         silent.any(|(peer, _)| !stated.contains(peer))
     }
 
-    fn is_silent(&self, fellow: PeerId) -> bool {
-        (self.silence.silent(self.now)).any(|(peer, _)| *peer == fellow)
+    fn is_silent(&self, cluster_member: PeerId) -> bool {
+        (self.silence.silent(self.now)).any(|(peer, _)| *peer == cluster_member)
     }
 
-    /// Reports its silent fellows, if they have changed.
+    /// Reports its silent cluster members, if they have changed.
     pub(super) fn tell_silence(&mut self) {
         if self.silence.pass(self.now) {
             self.stall.wake_up();
@@ -111,9 +113,9 @@ impl Agreement {
         if self.silence_at() > self.now {
             return;
         }
-        self.silence.said = Ordered::new(self.log_height(), self.now + AGAIN);
+        self.silence.said = Submitted::new(self.log_height(), self.now + AGAIN);
         let silent = self.silence.silent(self.now).map(|(peer, _)| *peer);
-        let order = self.say(Saying::Silent(silent.collect()));
-        self.propose(self.now, &order);
+        let command = self.say(LogEntry::Silent(silent.collect()));
+        self.propose(self.now, &command);
     }
 }

@@ -4,7 +4,7 @@
 //! It asks other clusters for a walk, one after the other. Meanwhile the own log names no newer epochs of the
 //! neighbours, and most of the streams come from these. So the member follows their epochs without the log.
 
-use super::{Agreement, Part, order::EpochProof, state::ClusterState};
+use super::{Agreement, Part, command::EpochProof, state::ClusterState};
 use crate::base::{
     identity::PeerId,
     time::{Duration, Time},
@@ -13,7 +13,7 @@ use hamlet_consensus::epoch::EpochConfig;
 use std::collections::BTreeMap;
 
 /// How long a cluster may decide nothing while this member waits for a decision.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 /// How often it asks another cluster. If it asked more often, several might offer a place.
 const ASK_EVERY: Duration = Duration::from_secs(20);
 /// How many members of that cluster it asks; some may not be linked.
@@ -81,7 +81,7 @@ pub(super) struct Ahead {
 }
 
 impl Agreement {
-    /// Whether this member waits for a decision: to evict a silent fellow, or to end the epoch.
+    /// Whether this member waits for a decision: to evict a silent cluster member, or to end the epoch.
     fn waits(&self) -> bool {
         let reason = self.state().is_some_and(|state| state.has_reason_to_end());
         self.is_member() && (reason || self.has_news_of_silence())
@@ -129,8 +129,8 @@ impl Agreement {
     pub fn stalls_at(&self) -> Time {
         let since = self.stall.waits;
         let bound = self.epochs.newest().terms().model.bound();
-        let patience = PATIENCE + bound.unwrap_or_default() * 8;
-        since.map_or(Time::NEVER, |(since, _)| since + patience)
+        let timeout = TIMEOUT + bound.unwrap_or_default() * 8;
+        since.map_or(Time::NEVER, |(since, _)| since + timeout)
     }
 
     /// Whether this peer needs others to find a place: it has none, as far as it knows, in a cluster that still

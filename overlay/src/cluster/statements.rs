@@ -3,10 +3,10 @@
 
 use super::{
     Agreement,
+    command::{ClusterCommand, LogEntry},
     newcomers::SUBMIT_EVERY,
-    order::{Order, Saying},
-    ordered::Ordered,
     state::{ClusterState, Context},
+    submitted::Submitted,
 };
 use crate::{
     base::{
@@ -32,9 +32,9 @@ const LOCATION_AGAIN: Duration = Duration::from_secs(3);
 pub(super) struct Statements {
     /// When it may report the loss of its store again.
     lost_until: Time,
-    location: Ordered,
-    uplink: Ordered,
-    rules: Ordered,
+    location: Submitted,
+    uplink: Submitted,
+    rules: Submitted,
     may_upgrade: bool,
 }
 
@@ -53,7 +53,7 @@ impl Agreement {
     }
 
     /// Takes part, once this peer cannot have voted in the newest epoch before: that is newer than the last that it
-    /// left or, if it lost its store, an epoch has named its loss number. Until then it asks its fellows to submit its
+    /// left or, if it lost its store, an epoch has named its loss number. Until then it asks its cluster members to submit its
     /// report of the loss.
     pub(super) fn return_to_votes(&mut self) {
         if !self.epochs.abstains() || !self.has_arrived {
@@ -62,7 +62,7 @@ impl Agreement {
         let newest = self.epochs.newest().clone();
         let is_back = |context: Context| context.back.contains(&(self.me, self.nonce));
         let is_back = |config| Context::of(config, self.numbers).is_some_and(is_back);
-        let is_new = !self.forgetful && self.is_member() && self.left < Some(newest.number());
+        let is_new = !self.lost_store && self.is_member() && self.left < Some(newest.number());
         if is_new || self.epochs.chain().configs().any(is_back) {
             return self.handle(self.now, reconfiguration::Input::TakePart);
         }
@@ -70,10 +70,14 @@ impl Agreement {
             return;
         }
         self.statements.lost_until = self.now + SUBMIT_EVERY;
-        let order = self.say(Saying::Lost { nonce: self.nonce });
-        let mut fellows: Vec<PeerId> = newest.members().to_vec();
-        fellows.retain(|peer| *peer != self.me);
-        self.tell(fellows, Message::SubmitForMe, encode(&order).into());
+        let command = self.say(LogEntry::Lost { nonce: self.nonce });
+        let mut cluster_members: Vec<PeerId> = newest.members().to_vec();
+        cluster_members.retain(|peer| *peer != self.me);
+        self.tell(
+            cluster_members,
+            Message::SubmitForMe,
+            encode(&command).into(),
+        );
     }
 
     /// When it has to claim its location: as soon as it takes part.
@@ -101,8 +105,8 @@ impl Agreement {
         let epoch = self.epochs.newest().number();
         let (network, signer) = (self.scope, &*self.signer);
         let claim = LocationClaim::sign(network, signer, self.cluster, epoch, number);
-        self.statements.location = Ordered::new(self.log_height(), self.now + LOCATION_AGAIN);
-        self.propose(self.now, &Order::Location(Box::new(claim)));
+        self.statements.location = Submitted::new(self.log_height(), self.now + LOCATION_AGAIN);
+        self.propose(self.now, &ClusterCommand::Location(Box::new(claim)));
         number
     }
 
@@ -123,9 +127,9 @@ impl Agreement {
     /// Says so, if it is time.
     pub(super) fn ask_for_relief(&mut self) {
         if self.uplink_at() <= self.now {
-            self.statements.uplink = Ordered::new(self.log_height(), self.now + AGAIN);
-            let order = self.say(Saying::Weak);
-            self.propose(self.now, &order);
+            self.statements.uplink = Submitted::new(self.log_height(), self.now + AGAIN);
+            let command = self.say(LogEntry::Weak);
+            self.propose(self.now, &command);
         }
     }
 
@@ -161,9 +165,9 @@ impl Agreement {
     /// Says so, if it is time.
     pub(super) fn offer_rules(&mut self) {
         if self.rules_at() <= self.now {
-            self.statements.rules = Ordered::new(self.log_height(), self.now + AGAIN);
-            let order = self.say(Saying::Executes(self.executes));
-            self.propose(self.now, &order);
+            self.statements.rules = Submitted::new(self.log_height(), self.now + AGAIN);
+            let command = self.say(LogEntry::Executes(self.executes));
+            self.propose(self.now, &command);
         }
     }
 

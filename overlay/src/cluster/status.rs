@@ -11,7 +11,7 @@ use crate::{
 };
 use hamlet_consensus::reconfiguration::{self, Tag, Way};
 
-/// A fellow counts as up for three of its beats.
+/// A cluster member counts as up for three of its beats.
 const HEARD: Duration = Duration::from_secs(3);
 
 impl Agreement {
@@ -24,19 +24,19 @@ impl Agreement {
     pub fn topics(&self) -> Option<Standing> {
         let replica = self.epochs.replica()?;
         let state = replica.application();
-        let (ledger, keepers) = (state.ledger()?.clone(), state.keepers());
+        let (ledger, replicas) = (state.ledger()?.clone(), state.replicas());
         let is_heard = |place| {
             replica
                 .last_heard(place)
                 .is_some_and(|at| self.now.since(at) < HEARD)
         };
         let heard = (0..)
-            .zip(&keepers.members)
+            .zip(&replicas.members)
             .filter(|(place, peer)| **peer != self.me && is_heard(*place));
         let heard = heard.map(|(_, peer)| *peer).collect();
         Some(Standing {
             ledger,
-            keepers,
+            keepers: replicas,
             heard,
         })
     }

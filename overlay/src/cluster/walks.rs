@@ -2,10 +2,10 @@
 
 use super::{
     Agreement, Outcome, Papers, Part,
+    command::{self, Ask, Claim, ClusterCommand},
     neighbour_sync::Recently,
-    order::{self, Ask, Claim, Order},
-    ordered::Ordered,
     state::ClusterState,
+    submitted::Submitted,
 };
 use crate::{
     base::{
@@ -32,7 +32,7 @@ const ASK_WITH_LEFT: u64 = 40;
 pub(super) struct Walking {
     papers: Option<Papers>,
     /// When it last asked for a walk.
-    asked: Ordered,
+    asked: Submitted,
     /// When to fetch each batch, by neighbouring cluster and epoch.
     due: BTreeMap<(u64, u64), Time>,
     answered: Recently,
@@ -42,7 +42,7 @@ impl Walking {
     pub fn new(papers: Option<Papers>) -> Walking {
         Walking {
             papers,
-            asked: Ordered::default(),
+            asked: Submitted::default(),
             due: BTreeMap::new(),
             answered: Recently::default(),
         }
@@ -57,9 +57,9 @@ impl Agreement {
     }
 
     /// This peer's claim to an offered place, if it wants one.
-    pub fn claim(&self, cluster: u64, epoch: u64) -> Option<Order> {
+    pub fn claim(&self, cluster: u64, epoch: u64) -> Option<ClusterCommand> {
         let claim = || Claim::sign(self.scope, &*self.signer, cluster, epoch);
-        (self.wants_walk()).then(|| Order::Claim(Box::new(claim())))
+        (self.wants_walk()).then(|| ClusterCommand::Claim(Box::new(claim())))
     }
 
     /// Whether this peer takes the place to which a walk leads: it has none, or asked for another.
@@ -95,20 +95,20 @@ impl Agreement {
             let members = members.into_iter();
             members.map(move |member| (cluster, member))
         }) {
-            if let Some(order) = self.ask_of(cluster, epoch) {
-                self.tell(vec![peer], Message::SubmitForMe, encode(&order).into());
+            if let Some(command) = self.ask_of(cluster, epoch) {
+                self.tell(vec![peer], Message::SubmitForMe, encode(&command).into());
             }
         }
         if self.walk_at() <= self.now
-            && let Some(order) = self.ask()
+            && let Some(command) = self.ask()
         {
-            self.walking.asked = Ordered::new(self.log_height(), self.now + AGAIN);
-            self.propose(self.now, &order);
+            self.walking.asked = Submitted::new(self.log_height(), self.now + AGAIN);
+            self.propose(self.now, &command);
         }
     }
 
     /// A signed request for a walk from the own cluster; `None` if this peer has no papers.
-    pub fn ask(&self) -> Option<Order> {
+    pub fn ask(&self) -> Option<ClusterCommand> {
         if !self.has_arrived {
             return None;
         }
@@ -116,13 +116,13 @@ impl Agreement {
     }
 
     /// The same for any cluster, in this epoch.
-    pub fn ask_of(&self, cluster: u64, epoch: u64) -> Option<Order> {
+    pub fn ask_of(&self, cluster: u64, epoch: u64) -> Option<ClusterCommand> {
         let Papers {
             card, credential, ..
         } = self.walking.papers.clone()?;
         let (network, signer) = (self.scope, &*self.signer);
         let ask = Ask::sign(network, signer, card, credential, cluster, epoch);
-        Some(Order::Ask(Box::new(ask)))
+        Some(ClusterCommand::Ask(Box::new(ask)))
     }
 
     /// Stops asking for walks.
@@ -205,15 +205,15 @@ impl Agreement {
         state.batch(next.cluster(), state.epoch())
     }
 
-    /// A batch arrives: submit it if it is owed, or will be once an order that this member has submitted is executed.
+    /// A batch arrives: submit it if it is owed, or will be once a command that this member has submitted is executed.
     pub fn on_batch(&mut self, now: Time, body: &[u8]) -> Result<(), Refusal> {
-        let batch: Batch = order::received(body)?;
+        let batch: Batch = command::received(body)?;
         let asked = self.walking.due.contains_key(&(batch.from, batch.epoch));
         let is_owed = asked && self.state().is_some_and(|state| state.is_owed(&batch));
         if !is_owed && !self.is_named(&batch) {
             return Ok(());
         }
-        self.order_once(now, &Order::Walks(Box::new(batch)));
+        self.submit_once(now, &ClusterCommand::Walks(Box::new(batch)));
         Ok(())
     }
 }

@@ -23,8 +23,8 @@ pub(crate) struct SlotTable {
     holders: Vec<u32>,
     /// For each link, the slots of this peer's cluster that it holds.
     held: Vec<SlotSet>,
-    /// Links to fellows and to guests of the cluster, which receive like fellows but hold no slots.
-    pub fellows: Vec<LinkId>,
+    /// Links to cluster members and to guests of the cluster, which receive like cluster members but hold no slots.
+    pub cluster_members: Vec<LinkId>,
     /// Links to guests alone.
     pub guests: Vec<LinkId>,
     /// For each own slot, the links to its holders in neighbouring clusters.
@@ -38,7 +38,7 @@ pub(crate) struct SlotTable {
 impl SlotTable {
     /// Whether the cluster has so few members that a viewer can hardly do without any of them.
     pub fn is_small(&self) -> bool {
-        self.fellows.len() <= 4
+        self.cluster_members.len() <= 4
     }
 
     pub fn new(
@@ -78,13 +78,13 @@ impl SlotTable {
         outward.dedup();
         let members = own.members().iter();
         let members = members.filter_map(|&peer| links.find(peer));
-        let fellows = members.chain(guests.iter().copied()).collect();
+        let cluster_members = members.chain(guests.iter().copied()).collect();
         SlotTable {
             epoch: epoch.clone(),
             mine,
             holders,
             held,
-            fellows,
+            cluster_members,
             guests,
             across,
             outward,

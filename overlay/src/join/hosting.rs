@@ -12,7 +12,7 @@ use crate::{
         identity::PeerId,
         time::{Duration, Time},
     },
-    cluster::order::{self, Order},
+    cluster::command::{self, ClusterCommand},
     context::PeerContext,
     io::Refusal,
     message::Message,
@@ -43,7 +43,7 @@ const OLD_GUESTS: usize = 8;
 const MEMBERS_PER_WATCHER: usize = 8;
 /// A guest that waits for longer than this counts as one that only watches. Members remember it for this long after its
 /// last visit.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 /// The most guests that are remembered.
 const MAX_SEEN: usize = 64;
 
@@ -142,7 +142,7 @@ impl Join {
         body: &[u8],
     ) -> Result<(), Refusal> {
         let now = context.now;
-        let Order::Ask(ask) = order::received(body)? else {
+        let ClusterCommand::Ask(ask) = command::received(body)? else {
             return Err(Refusal::Malformed);
         };
         let Some(home) = &mut self.home else {
@@ -257,7 +257,7 @@ impl Guests {
 
     /// Chooses the guests to serve, in a cluster with this many members.
     fn choose(&mut self, members: usize, now: Time) {
-        self.0.retain(|_, guest| now < guest.until + PATIENCE);
+        self.0.retain(|_, guest| now < guest.until + TIMEOUT);
         let mut order: Vec<(Time, PeerId)> = (self.0.iter())
             .map(|(peer, guest)| (guest.since, *peer))
             .collect();
@@ -267,7 +267,7 @@ impl Guests {
             let Some(guest) = self.0.get_mut(&peer) else {
                 continue;
             };
-            let left = match guest.watches || since + PATIENCE <= now {
+            let left = match guest.watches || since + TIMEOUT <= now {
                 true => &mut watching,
                 false => &mut waiting,
             };
@@ -320,7 +320,7 @@ mod tests {
             for number in [1, 2] {
                 guests.receive(peer(number), false, 8, time).unwrap();
             }
-            let all = match time < second(0) + PATIENCE {
+            let all = match time < second(0) + TIMEOUT {
                 true => vec![1, 2],
                 false => vec![1],
             };

@@ -17,7 +17,7 @@ use crate::{
         identity::PeerId,
         time::{Duration, Time},
     },
-    cluster::{Agreed, Agreement, Outcome, Papers, Part, Start, Step, order::Saying},
+    cluster::{Agreed, Agreement, Outcome, Papers, Part, Start, Step, command::LogEntry},
     context::PeerContext,
     io::{Event, Output},
     network::view::Change,
@@ -284,8 +284,8 @@ impl Join {
         }
         self.farewell_at = Some(now + SAY_EVERY);
         if let Some(home) = &mut self.home {
-            let order = home.say(Saying::Leave);
-            home.propose(now, &order);
+            let command = home.say(LogEntry::Leave);
+            home.propose(now, &command);
         }
     }
 
@@ -318,7 +318,7 @@ impl Join {
                 Outcome::Step(step) => context.agreement(step),
                 Outcome::Event(event) => {
                     if matches!(event, Agreed::PutOut(_)) && home.was_member() {
-                        // Its former fellows serve it on.
+                        // Its former cluster members serve it on.
                         self.waiting.begin(context.now);
                     }
                     self.has_seen_walk |= term::is_walk(&event);

@@ -15,7 +15,7 @@ use crate::{
         time::{Duration, Time},
         wire::encode,
     },
-    cluster::{Agreed, Agreement, Outcome, Start, Step, order::Saying, state},
+    cluster::{Agreed, Agreement, Outcome, Start, Step, command::LogEntry, state},
     context::PeerContext,
     io::{Event, Refusal},
     message::Message,
@@ -30,7 +30,7 @@ use hamlet_consensus::{
 /// The most calls that a peer follows at once; a newer one replaces the oldest.
 const MAX_CALLS: usize = 4;
 /// How long a peer follows a call, and how long it takes part in the cluster that it leaves.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// How often it tells that cluster that it leaves.
 const SAY_EVERY: Duration = Duration::from_secs(4);
 /// The most epochs in which it still takes part there. Its votes in them are not stored: it never comes back to one of
@@ -83,7 +83,7 @@ pub(super) struct Call {
 impl Call {
     /// When the call needs attention.
     pub fn due(&self) -> Time {
-        self.agreement.follows_at().min(self.since + PATIENCE)
+        self.agreement.follows_at().min(self.since + TIMEOUT)
     }
 }
 
@@ -113,7 +113,7 @@ impl Departing {
             before,
             shown: agreement.epoch(),
             say_at: now,
-            until: now + PATIENCE,
+            until: now + TIMEOUT,
             agreement,
         }
     }
@@ -238,7 +238,7 @@ impl Join {
         let now = context.now;
         let home = self.home.as_deref().map(Agreement::cluster);
         self.calls
-            .retain(|call| now < call.since + PATIENCE && Some(call.cluster) != home);
+            .retain(|call| now < call.since + TIMEOUT && Some(call.cluster) != home);
         for place in 0..self.calls.len() {
             let call = &mut self.calls[place];
             call.agreement.wake(now);
@@ -311,8 +311,8 @@ impl Join {
         }
         if departing.say_at <= now && agreement.is_member() {
             departing.say_at = now + SAY_EVERY;
-            let order = agreement.say(Saying::Leave);
-            agreement.propose(now, &order);
+            let command = agreement.say(LogEntry::Leave);
+            agreement.propose(now, &command);
         }
         agreement.help_on(|| streams.heads());
         while let Some(outcome) = agreement.poll() {

@@ -38,7 +38,7 @@ const LOST: Duration = Duration::from_secs(10);
 /// The longest time that it waits until it has followed the cluster to an announced epoch.
 const BEHIND: Duration = Duration::from_secs(3);
 /// After this many requests without a new epoch it asks another cluster as well.
-const PATIENCE: u32 = 4;
+const TIMEOUT: u32 = 4;
 /// How many members it asks at a time.
 const ASKED: usize = 3;
 /// How often it sends each member a visit message.
@@ -292,13 +292,13 @@ impl Join {
         }
         self.waiting.asked = 0;
         let home = self.home.as_deref().filter(|home| !home.watches());
-        let Some(order) = home.and_then(|home| home.ask_of(cluster, epoch)) else {
+        let Some(command) = home.and_then(|home| home.ask_of(cluster, epoch)) else {
             return;
         };
         let others = self.contacts.elsewhere.iter();
         let others = others.filter(|(_, told)| told.0 == cluster);
         let to: Vec<PeerId> = others.map(|(peer, _)| *peer).chain([from]).collect();
-        context.tell(&to, &Message::SubmitForMe, encode(&order).into());
+        context.tell(&to, &Message::SubmitForMe, encode(&command).into());
     }
 
     /// When this peer next asks for a walk or sends a visit message, if it has no place.
@@ -330,7 +330,7 @@ impl Join {
         let is_new = !members.is_empty() && !std::mem::replace(&mut self.waiting.has_come, true);
         let may_ask = !members.is_empty() && !is_new && !self.is_behind(now);
         let waiting = &mut self.waiting;
-        let Some(order) = home.ask().filter(|_| may_ask) else {
+        let Some(command) = home.ask().filter(|_| may_ask) else {
             waiting.visit_at = now + SOON;
             if waiting.ask_at <= now {
                 let is_lost = waiting.is_lost(now);
@@ -341,7 +341,7 @@ impl Join {
             }
             return;
         };
-        let body: Bytes = encode(&order).into();
+        let body: Bytes = encode(&command).into();
         waiting.visited.retain(|_, at| now < *at + VISIT_EVERY);
         let mut strangers = members.clone();
         strangers.retain(|peer| !waiting.visited.contains_key(peer));
@@ -369,7 +369,7 @@ impl Join {
         waiting.questions += 1;
         let before = std::mem::replace(&mut waiting.missed, missed);
         waiting.starves = waiting.questions > TOO_EARLY && missed >= before + MISSED;
-        let in_vain = waiting.starves || waiting.asked > PATIENCE;
+        let in_vain = waiting.starves || waiting.asked > TIMEOUT;
         if !watches && !is_quiet {
             context.tell(&asked, &Message::SubmitForMe, body);
         }

@@ -103,7 +103,7 @@ pub enum Message {
         /// The peer's credential.
         credential: Credential,
     },
-    /// A message of the cluster's agreement, between fellows. It is the frame's body, as [`hamlet_consensus::Message`]
+    /// A message of the cluster's agreement, between cluster members. It is the frame's body, as [`hamlet_consensus::Message`]
     /// encodes it.
     Agreement {
         /// The short name of the cluster's epoch.
@@ -112,7 +112,7 @@ pub enum Message {
     /// A message between members of different epochs of a cluster. It is the frame's body, as
     /// [`hamlet_consensus::reconfiguration::Transfer`] encodes it.
     Transfer,
-    /// An order to submit for the sender, which cannot do so itself. It is the frame's body.
+    /// A command to submit for the sender, which cannot do so itself. It is the frame's body.
     SubmitForMe,
     /// Tells a neighbouring cluster the epoch of the sender's.
     EpochAnnounce {
@@ -316,12 +316,12 @@ pub enum Notice {
     },
 }
 
-/// The shards that a member wants its fellows to send it of every segment.
+/// The shards that a member wants its cluster members to send it of every segment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardWants {
     /// Slots of its cluster that deliver nothing in time. Relays of later shards owe it these instead.
     pub silent: SlotSet,
-    /// Slots of fellows that it refuses, or has no upload for: it owes them only trials.
+    /// Slots of cluster members that it refuses, or has no upload for: it owes them only trials.
     pub refused: SlotSet,
     /// The number of reserve shards wanted beyond the `k` that suffice.
     pub extra: u8,

@@ -13,7 +13,7 @@ pub const MAX_BITS: u8 = 64;
 
 const DOMAIN: &str = "hamlet v1 invitation";
 
-/// The rule for peers that are no founders. A share of liars, such as "30 % of the peers", is one of all admitted
+/// The rule for peers that are no founders. A share of Byzantine peers, such as "30 % of the peers", is one of all admitted
 /// peers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
@@ -36,7 +36,7 @@ pub enum Admission {
         /// The number of bits.
         bits: u8,
     },
-    /// Anybody, with any number of keys. Then nothing bounds the share of liars.
+    /// Anybody, with any number of keys. Then nothing bounds the share of Byzantine peers.
     Open,
 }
 

@@ -1,6 +1,6 @@
 //! Even arrivals: every neighbour's walks end in a cluster equally often.
 //!
-//! A captured neighbour can pretend that any walk has made its last step, and so send many liars to one cluster. A
+//! A captured neighbour can pretend that any walk has made its last step, and so send many Byzantine peers to one cluster. A
 //! single walk does not show that. But equally many walks of honest neighbours end here, so those beyond that number
 //! take another step.
 

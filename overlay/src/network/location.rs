@@ -6,7 +6,7 @@
 //! end, clocks are set back, and disks are lost.
 //!
 //! Only a peer's own claim removes it. A double can stay until the other cluster has heard of the new claim and ends an
-//! epoch, or until its lease ends if all three keepers there collude. Each arrival costs every keeper about 200 bytes
+//! epoch, or until its lease ends if all three replicas there collude. Each arrival costs every replica about 200 bytes
 //! to eight peers.
 
 use crate::base::{
@@ -21,7 +21,7 @@ const DOMAIN: &str = "hamlet v1 tenure";
 
 /// In every cluster the holders of this many slots keep a peer's claim, and pass it to the holders of the same slots
 /// around.
-const KEEPERS: u8 = 3;
+const REPLICAS: u8 = 3;
 
 /// A peer's claim that its place is in this cluster and nowhere else.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,10 +71,10 @@ impl LocationClaim {
 }
 
 /// The slots, of `n`, whose holders keep this peer's claim.
-pub fn keepers(network: Hash, peer: PeerId, n: u8) -> SlotSet {
+pub fn replicas(network: Hash, peer: PeerId, n: u8) -> SlotSet {
     let mut slots = SlotSet::EMPTY;
     for byte in Domain::Keepers.hash(&[&network.0, &peer.0]).0 {
-        if slots.len() < KEEPERS {
+        if slots.len() < REPLICAS {
             slots.insert(byte % n.max(1));
         }
     }
@@ -88,6 +88,9 @@ fn statement(network: Hash, text: &[u8]) -> Statement<'_> {
         text,
     }
 }
+
+#[doc(hidden)]
+pub use replicas as keepers;
 
 #[cfg(test)]
 mod tests {
@@ -125,11 +128,11 @@ mod tests {
 
     #[test]
     fn several_slots_keep_what_a_peer_said_and_all_slots_keep_something() {
-        let keepers = |peer: u8, n| keepers(Hash([7; 32]), PeerId([peer; 32]), n);
-        let all = (0..=255).flat_map(|peer| keepers(peer, 32).iter().collect::<Vec<u8>>());
+        let replicas = |peer: u8, n| replicas(Hash([7; 32]), PeerId([peer; 32]), n);
+        let all = (0..=255).flat_map(|peer| replicas(peer, 32).iter().collect::<Vec<u8>>());
         let all: SlotSet = all.collect();
         assert_eq!(all.len(), 32);
-        assert!((0..=255).all(|peer| keepers(peer, 32).len() == KEEPERS));
-        assert_eq!(keepers(1, 2).len(), 2);
+        assert!((0..=255).all(|peer| replicas(peer, 32).len() == REPLICAS));
+        assert_eq!(replicas(1, 2).len(), 2);
     }
 }

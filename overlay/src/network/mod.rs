@@ -11,7 +11,7 @@
 //! Members execute their log alike, so a cluster changes only by decisions of its own. A cluster under its fault bound
 //! adds and removes only peers that an honest operator voted for, or that these rules name. A captured cluster cannot
 //! speak for others, since they follow its transitions from the founding on, and any of its members can show these. A
-//! liar can cause an epoch every `epoch_ms`, by losing its store again and again, but cannot end one early.
+//! Byzantine peer can cause an epoch every `epoch_ms`, by losing its store again and again, but cannot end one early.
 
 pub mod address_record;
 pub mod admission;

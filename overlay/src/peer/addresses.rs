@@ -2,7 +2,7 @@
 //!
 //! - **a change** → the peer signs a [record](AddressRecord) and tells its links; whoever learns of it tells its own, if the
 //!   peer is in a cluster around.
-//! - **a link begins** → each side tells the newest records of itself and its fellow members.
+//! - **a link begins** → each side tells the newest records of itself and its cluster members.
 
 use super::Peer;
 use crate::{
@@ -94,8 +94,9 @@ impl Peer {
     /// A link has begun.
     pub(super) fn introduce(&mut self, peer: PeerId) {
         let (own, me) = (&self.context.view.newest().own, self.context.me);
-        let of_fellows = |(peer, _): &(&PeerId, _)| **peer == me || own.place(**peer).is_some();
-        let kept = self.addresses.kept.iter().filter(of_fellows);
+        let of_cluster_members =
+            |(peer, _): &(&PeerId, _)| **peer == me || own.place(**peer).is_some();
+        let kept = self.addresses.kept.iter().filter(of_cluster_members);
         let records: Vec<AddressRecord> = kept
             .map(|(_, (_, record))| record.clone())
             .filter(|record| record.peer != peer)

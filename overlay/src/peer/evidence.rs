@@ -10,7 +10,7 @@ use crate::{
         identity::PeerId,
         time::{Duration, Time},
     },
-    cluster::{Step, order::Order},
+    cluster::{Step, command::ClusterCommand},
     context::links::LinkId,
     io::{Class, Event, Refusal, StopReason},
     message::Message,
@@ -164,7 +164,7 @@ impl Peer {
     }
 
     /// Submits evidence that the own cluster's log lacks, if it is this member's turn.
-    pub(super) fn order_evidence(&mut self) {
+    pub(super) fn submit_evidence(&mut self) {
         let now = self.context.now;
         let Some(home) = &mut self.join.home else {
             return;
@@ -181,8 +181,8 @@ impl Peer {
         let known = |id, culprit| state.has_judged(id, culprit);
         let due = self.pool.take_due(now, delay, known);
         for evidence in due {
-            let order = Order::Evidence(Box::new((*evidence).clone()));
-            home.propose(now, &order);
+            let command = ClusterCommand::Evidence(Box::new((*evidence).clone()));
+            home.propose(now, &command);
         }
     }
 }

@@ -11,12 +11,12 @@ use crate::{
         identity::PeerId,
         time::{Duration, Time},
     },
-    cluster::{order::Order, state::ClusterState},
+    cluster::{command::ClusterCommand, state::ClusterState},
     io::Refusal,
     message::Message,
     network::{
         admission::Credential,
-        location::{LocationClaim, keepers},
+        location::{LocationClaim, replicas},
     },
 };
 use bytes::Bytes;
@@ -29,7 +29,7 @@ const PASS_EVERY: Duration = Duration::from_secs(5);
 /// How many claims a link may bring in a second, and at once: each costs two checks of signatures.
 const RATE_PER_S: u64 = 16;
 const BURST: u64 = 64;
-/// How long each keeper waits for those before it to submit a claim, and how long until it tries again.
+/// How long each replica waits for those before it to submit a claim, and how long until it tries again.
 const STEP: Duration = Duration::from_millis(600);
 const AGAIN: Duration = Duration::from_secs(4);
 
@@ -54,7 +54,7 @@ struct Kept {
     pass_at: Time,
     again_at: Time,
     /// When to submit it to the own cluster's log, in which the peer is still a member.
-    order_at: Time,
+    submit_at: Time,
 }
 
 impl Locations {
@@ -108,7 +108,7 @@ impl Locations {
             from,
             pass_at: again_at.max(now),
             again_at,
-            order_at: Time::NEVER,
+            submit_at: Time::NEVER,
         };
         self.due = Some(self.due().min(kept.pass_at));
         self.kept.insert(peer, kept);
@@ -162,7 +162,7 @@ impl Peer {
         let own = &self.context.view.newest().own;
         let n = own.slots().len() as u8;
         let mine = own.slots_of(self.context.me);
-        let place = |peer| keepers(network, peer, n).intersection(mine);
+        let place = |peer| replicas(network, peer, n).intersection(mine);
         let (admitted, verifier) = (
             self.context.view.founding.admitted(),
             &*self.context.verifier,
@@ -181,17 +181,17 @@ impl Peer {
             let Some(kept) = self.locations.kept.get_mut(member) else {
                 continue;
             };
-            kept.order_at = match state.is_news(&kept.claim) {
+            kept.submit_at = match state.is_news(&kept.claim) {
                 false => Time::NEVER,
-                true if kept.order_at < Time::NEVER => kept.order_at,
+                true if kept.submit_at < Time::NEVER => kept.submit_at,
                 true => {
-                    let before = keepers(network, *member, n).iter();
+                    let before = replicas(network, *member, n).iter();
                     let before = before.take_while(|slot| !mine.contains(*slot)).count();
                     now + STEP * before as u32
                 }
             };
             let due = self.locations.due.unwrap_or(Time::NEVER);
-            self.locations.due = Some(due.min(kept.order_at));
+            self.locations.due = Some(due.min(kept.submit_at));
         }
     }
 
@@ -202,21 +202,21 @@ impl Peer {
             return;
         }
         let mut due = Time::NEVER;
-        let (mut pass, mut order) = (Vec::new(), Vec::new());
+        let (mut pass, mut command) = (Vec::new(), Vec::new());
         for kept in self.locations.kept.values_mut() {
             if kept.pass_at <= now {
                 (kept.pass_at, kept.again_at) = (Time::NEVER, now + PASS_EVERY);
                 pass.push((kept.claim.clone(), kept.credential, kept.from));
             }
-            if kept.order_at <= now {
-                kept.order_at = now + AGAIN;
-                order.push(kept.claim.clone());
+            if kept.submit_at <= now {
+                kept.submit_at = now + AGAIN;
+                command.push(kept.claim.clone());
             }
-            due = due.min(kept.pass_at).min(kept.order_at);
+            due = due.min(kept.pass_at).min(kept.submit_at);
         }
         self.locations.due = Some(due);
         for (claim, credential, from) in pass {
-            let mut to = self.next_keepers(claim.peer);
+            let mut to = self.next_replicas(claim.peer);
             to.retain(|peer| Some(*peer) != from && *peer != claim.peer);
             let claim = Box::new(claim);
             let message = Message::Location { claim, credential };
@@ -225,26 +225,26 @@ impl Peer {
         let Some(home) = &mut self.join.home else {
             return;
         };
-        for claim in order {
+        for claim in command {
             let is_news = |state: &ClusterState| state.is_news(&claim);
             if home.state().is_some_and(is_news) {
-                home.propose(now, &Order::Location(Box::new(claim)));
+                home.propose(now, &ClusterCommand::Location(Box::new(claim)));
             }
         }
     }
 
-    /// The peers to which this one passes on a claim: the other keepers in the own cluster, and the holders of its own
-    /// keeper slots in neighbouring clusters.
-    fn next_keepers(&self, peer: PeerId) -> Vec<PeerId> {
+    /// The peers to which this one passes on a claim: the other replicas in the own cluster, and the holders of its own
+    /// replica slots in neighbouring clusters.
+    fn next_replicas(&self, peer: PeerId) -> Vec<PeerId> {
         let epoch = self.context.view.newest();
         let n = epoch.own.slots().len() as u8;
-        let slots = keepers(self.context.network(), peer, n);
+        let slots = replicas(self.context.network(), peer, n);
         let mine = epoch.own.slots_of(self.context.me).intersection(slots);
-        let fellows = slots.without(mine).iter();
-        let fellows = fellows.map(|slot| epoch.own.holder(slot));
+        let cluster_members = slots.without(mine).iter();
+        let cluster_members = cluster_members.map(|slot| epoch.own.holder(slot));
         let around = epoch.neighbours.iter();
         let around = around.flat_map(|next| mine.iter().map(|slot| next.holder(slot)));
-        let mut to: Vec<PeerId> = fellows.chain(around).collect();
+        let mut to: Vec<PeerId> = cluster_members.chain(around).collect();
         to.sort_unstable();
         to.dedup();
         to

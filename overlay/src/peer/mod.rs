@@ -18,7 +18,7 @@ use crate::{
     },
     cluster::{
         Agreement, AgreementStatus, Start,
-        order::{Order, Saying},
+        command::{ClusterCommand, LogEntry},
         state::ClusterState,
     },
     context::{PeerContext, links::LinkId, report::Report, segment_ops::SegmentOps},
@@ -210,9 +210,9 @@ impl Peer {
     }
 
     /// Signs a statement to its cluster, to be [proposed](Input::Propose); `None` if it takes no part.
-    pub fn say(&mut self, saying: Saying) -> Option<Order> {
+    pub fn say(&mut self, log_entry: LogEntry) -> Option<ClusterCommand> {
         let home = self.join.home.as_mut();
-        home.map(|home| home.say(saying))
+        home.map(|home| home.say(log_entry))
     }
 
     /// The status of its cluster's agreement, if it takes part.
@@ -220,10 +220,10 @@ impl Peer {
         self.join.home.as_deref().map(Agreement::status)
     }
 
-    /// How many of the last [`REMEMBERED`](crate::stream::REMEMBERED) shards that a fellow owed it, in all streams, it
-    /// received; all, if the fellow has owed it fewer.
-    pub fn given_by(&self, fellow: PeerId) -> u8 {
-        self.streams.given_by(&self.context, fellow)
+    /// How many of the last [`REMEMBERED`](crate::stream::REMEMBERED) shards that a cluster member owed it, in all streams, it
+    /// received; all, if the cluster member has owed it fewer.
+    pub fn given_by(&self, cluster_member: PeerId) -> u8 {
+        self.streams.given_by(&self.context, cluster_member)
     }
 
     /// Its cluster's replicated state, if it takes part.
@@ -307,9 +307,9 @@ impl Peer {
                     stream.unsubscribe(context);
                 }
             }
-            Input::Propose(order) => {
+            Input::Propose(command) => {
                 if let Some(home) = &mut join.home {
-                    home.propose(context.now, &order);
+                    home.propose(context.now, &command);
                 }
             }
             Input::Contact(peer) => join.add_contact(context, peer),
@@ -370,7 +370,7 @@ impl Peer {
         home.wake(context.now);
         // Report that an epoch has begun before anything is said in it.
         join.carry_out(context);
-        self.order_evidence();
+        self.submit_evidence();
         self.pass_on_locations();
         let (context, streams, join) = (&mut self.context, &mut self.streams, &mut self.join);
         let Some(home) = &mut join.home else { return };

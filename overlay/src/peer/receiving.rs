@@ -3,7 +3,7 @@
 use super::Peer;
 use crate::{
     base::{identity::PeerId, wire::Frame},
-    cluster::order,
+    cluster::command,
     context::links::LinkId,
     io::{Output, Refusal},
     message::{Extension, Message, Notice},
@@ -193,7 +193,7 @@ impl Peer {
         match message {
             Message::Agreement { epoch } => join.on_agreement(now, from, epoch, body),
             Message::Transfer => join.on_transfer(context, from, body),
-            Message::SubmitForMe => home.submit_for(now, from, order::received(body)?),
+            Message::SubmitForMe => home.submit_for(now, from, command::received(body)?),
             Message::EpochAnnounce { cluster, epoch } if home.state().is_none() => {
                 join.on_epoch_announce(context, from, cluster, epoch)
             }

@@ -154,7 +154,7 @@ impl Stream {
         self.state.downlink.pause = Some(Pause { from, resume });
         self.state.downlink.paused_until = context.now + interval * WINDOW as u32;
         let table = context.newest_table();
-        let senders = table.fellows.iter().chain(&table.outward).copied();
+        let senders = table.cluster_members.iter().chain(&table.outward).copied();
         let senders = senders
             .chain(self.push.providers.links())
             .chain(

@@ -20,7 +20,7 @@ impl Stream {
         self.push.providers.begin(context.now, is_member);
         self.review_now(context);
         self.push.members.tell_wants(&mut self.state, context);
-        for link in context.newest_table().fellows.clone() {
+        for link in context.newest_table().cluster_members.clone() {
             self.join(context, link);
         }
         // A relay may already know where to begin.
@@ -37,7 +37,7 @@ impl Stream {
         self.push.members.tell_wants(&mut self.state, context);
     }
 
-    /// Asks the first two connected fellows for recent digests, unless the stream is already playing.
+    /// Asks the first two connected cluster members for recent digests, unless the stream is already playing.
     pub(super) fn join(&mut self, context: &mut PeerContext, link: LinkId) {
         let wanted = self.state.watching
             && !self.state.is_source(context)

@@ -44,7 +44,7 @@ mod streams;
 mod test_kit;
 mod window;
 
-pub use crate::{cluster::order::REMEMBERED, network::view::WINDOW};
+pub use crate::{cluster::command::REMEMBERED, network::view::WINDOW};
 pub(crate) use push::subscription::Appetite;
 pub use reception::Reception;
 pub use relation::Relation;
@@ -320,7 +320,7 @@ impl Stream {
             segment.chase_at = Some(at);
             self.state.wake = self.state.wake.min(at);
         }
-        self.state.wake = self.state.wake.min(context.now + playout::PATIENCE);
+        self.state.wake = self.state.wake.min(context.now + playout::TIMEOUT);
         self.push.take_early_requests(&mut self.state, &mut segment);
         segment
     }

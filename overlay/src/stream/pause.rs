@@ -55,7 +55,7 @@ impl StreamState {
                 .is_some_and(|state| state.paused != 0)
         };
         let slots = table
-            .fellows
+            .cluster_members
             .iter()
             .filter(pauses)
             .map(|link| table.slots_of(*link));

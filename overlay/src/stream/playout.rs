@@ -10,7 +10,7 @@ use crate::{
 
 /// How long to wait for a segment before skipping it: from when it was first heard of or, if that is later, from when
 /// playing began.
-pub(super) const PATIENCE: Duration = Duration::from_millis(2_000);
+pub(super) const TIMEOUT: Duration = Duration::from_millis(2_000);
 /// After an outage a segment that is this many behind the newest is waited for half as long.
 const OUTAGE: u64 = 16;
 /// How long missing segments may hold up a later keyframe that is decoded.
@@ -256,8 +256,8 @@ impl Stream {
             .newest
             .is_some_and(|newest| newest - cursor >= OUTAGE);
         let wait = match is_old && self.state.playout.has_played {
-            true => PATIENCE / 2,
-            false => PATIENCE,
+            true => TIMEOUT / 2,
+            false => TIMEOUT,
         };
         let until = segment.first_seen.max(self.state.playout.since) + wait;
         let keyframe = self

@@ -199,7 +199,7 @@ impl Stream {
             let told = self.push.members.told_of(table);
             let told = told.map_or(SlotSet::EMPTY, |told| told.silent);
             let then = known.map_or(told, |segment| segment.wants.silent);
-            told.union(then).contains(slot) && table.fellows.contains(&from)
+            told.union(then).contains(slot) && table.cluster_members.contains(&from)
         };
         let asked = || known.is_some_and(|segment| segment.asked(from, shard));
         match owed || subscribed || asked() || substituted() {
@@ -376,7 +376,7 @@ impl Stream {
         let (now, newest) = (context.now, self.state.newest);
         let ahead = newest.map_or(0, |newest| newest + 1);
         self.state.window.retain(ahead.., |segment| {
-            segment.digest.is_some() || now.since(segment.first_seen) < super::playout::PATIENCE
+            segment.digest.is_some() || now.since(segment.first_seen) < super::playout::TIMEOUT
         });
     }
 

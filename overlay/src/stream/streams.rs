@@ -7,7 +7,7 @@ use crate::{
         identity::PeerId,
         time::{Duration, Time},
     },
-    cluster::order::MAX_HEADS,
+    cluster::command::MAX_HEADS,
     context::{PeerContext, links::LinkId, report::StreamReport, slot_table::SlotTable},
     io::Refusal,
     network::view::{First, SegmentNumber, StreamNumber},
@@ -271,7 +271,7 @@ impl Streams {
         heads.take(MAX_HEADS).collect()
     }
 
-    /// How many of the last [`REMEMBERED`] shards that a fellow owed in all streams it delivered; all, if it owed fewer
+    /// How many of the last [`REMEMBERED`] shards that a cluster member owed in all streams it delivered; all, if it owed fewer
     /// so far.
     pub fn given_by(&self, context: &PeerContext, peer: PeerId) -> u8 {
         let link = context.links.find(peer).into_iter();

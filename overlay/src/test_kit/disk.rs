@@ -3,7 +3,7 @@
 use super::BORN_UNIX_MS;
 use crate::{
     base::identity::Verifier,
-    cluster::{Papers, Start, Step, order::Nonce},
+    cluster::{Papers, Start, Step, command::Nonce},
     network::{
         evidence::Evidence,
         genesis::Network,

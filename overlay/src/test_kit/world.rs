@@ -335,8 +335,9 @@ impl<C: Course> World<C> {
             (standing.part != Part::Outside).then_some(standing.cluster)
         };
         let theirs = home(&from).filter(|_| named.len() > 1);
-        let fellow = theirs.and_then(|theirs| named.iter().find(|id| home(id) == Some(theirs)));
-        fellow.map_or_else(|| named.clone(), |fellow| vec![*fellow])
+        let cluster_member =
+            theirs.and_then(|theirs| named.iter().find(|id| home(id) == Some(theirs)));
+        cluster_member.map_or_else(|| named.clone(), |cluster_member| vec![*cluster_member])
     }
 
     /// Whether a peer wants a link with another.

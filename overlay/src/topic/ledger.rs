@@ -7,8 +7,8 @@
 
 use super::{
     change::{Action, Change, Outcome, Refusal, is_name},
+    command::{MAX_CHANGES_BYTES, ReplicaSet, Report, Write},
     mutant::Mutant,
-    order::{Keepers, MAX_CHANGES_BYTES, Report, Write},
     state::{Groups, Leaf, Resumed, Stamp, Topic},
 };
 use crate::base::{
@@ -73,9 +73,9 @@ pub struct Account {
 pub struct Standing {
     /// The agreed state.
     pub ledger: Arc<Ledger>,
-    /// The members.
-    pub keepers: Keepers,
-    /// The fellows that were heard lately.
+    /// The replicas: the members of the cluster's epoch.
+    pub keepers: ReplicaSet,
+    /// The cluster members that were heard lately.
     pub heard: Vec<PeerId>,
 }
 
@@ -145,18 +145,18 @@ impl Ledger {
     /// Carries out a member's write. Returns whether it is the next one, and stored.
     pub(crate) fn write(
         &mut self,
-        keepers: &Keepers,
+        replicas: &ReplicaSet,
         verifier: &dyn Verifier,
         by: PeerId,
         write: &Write,
     ) -> bool {
-        let manifest = write.manifest(by, keepers.epoch);
+        let manifest = write.manifest(by, replicas.epoch);
         let is_next = write.number == self.written_by(by) + 1 || Mutant::WriteTwice.is_on();
         let is_stored = write.changes.is_empty()
-            || write.attestations.len() >= keepers.quorum()
+            || write.attestations.len() >= replicas.quorum()
             || Mutant::Unattested.is_on();
         let is_signed = |(by, attestation): (&PeerId, _)| {
-            keepers.is_attested(verifier, &manifest, *by, attestation)
+            replicas.is_attested(verifier, &manifest, *by, attestation)
         };
         let fits = encode(&write.changes).len() <= MAX_CHANGES_BYTES;
         if !(is_next && is_stored && fits && write.attestations.iter().all(is_signed)) {
@@ -168,12 +168,12 @@ impl Ledger {
                 *report = attestation.report;
             }
         }
-        self.settle(keepers);
+        self.settle(replicas);
         let mut places = manifest.places();
         let outcomes = write.changes.iter().map(|change| {
             let batches = change.iter().flat_map(Action::batches).count();
             let places: Vec<Hash> = places.by_ref().take(batches).collect();
-            self.change(keepers, by, change, &places)
+            self.change(replicas, by, change, &places)
         });
         let outcomes = outcomes.collect();
         self.make_room();
@@ -205,14 +205,16 @@ impl Ledger {
     }
 
     /// Takes what a member says of itself.
-    pub(crate) fn report(&mut self, keepers: &Keepers, by: PeerId, report: Report) {
+    pub(crate) fn report(&mut self, replicas: &ReplicaSet, by: PeerId, report: Report) {
         self.accounts.entry(by).or_default().report = report;
-        self.settle(keepers);
+        self.settle(replicas);
     }
 
     /// Follows the members' reports: with the clock, the topics that end by it, and the leaves that a quorum holds.
-    fn settle(&mut self, keepers: &Keepers) {
-        let clock = self.reached(&keepers.members, keepers.honest(), |report| report.unix_ms);
+    fn settle(&mut self, replicas: &ReplicaSet) {
+        let clock = self.reached(&replicas.members, replicas.honest(), |report| {
+            report.unix_ms
+        });
         self.unix_ms = self.unix_ms.max(clock);
         let before = self.topics.len();
         self.topics
@@ -221,9 +223,9 @@ impl Ledger {
         let quorum = if Mutant::SettleEarly.is_on() {
             1
         } else {
-            keepers.quorum()
+            replicas.quorum()
         };
-        let held = self.held_by(&keepers.staying, quorum);
+        let held = self.held_by(&replicas.staying, quorum);
         for topic in self.topics.values_mut() {
             while let Some(hash) = topic
                 .recent
@@ -241,7 +243,7 @@ impl Ledger {
     /// Carries out all actions of a change, or none.
     fn change(
         &mut self,
-        keepers: &Keepers,
+        replicas: &ReplicaSet,
         by: PeerId,
         change: &Change,
         places: &[Hash],
@@ -251,7 +253,7 @@ impl Ledger {
         }
         // An action that is refused has changed nothing itself.
         let before = (change.len() > 1).then(|| (self.topics.clone(), self.sequence));
-        let outcome = self.act(keepers, by, change, places);
+        let outcome = self.act(replicas, by, change, places);
         if let Some(before) = before.filter(|_| outcome.is_err() && !Mutant::Partial.is_on()) {
             (self.topics, self.sequence) = before;
         }
@@ -260,7 +262,7 @@ impl Ledger {
 
     fn act(
         &mut self,
-        keepers: &Keepers,
+        replicas: &ReplicaSet,
         by: PeerId,
         change: &Change,
         mut places: &[Hash],
@@ -296,9 +298,9 @@ impl Ledger {
                     topic.delete_votes.insert(by);
                     topic
                         .delete_votes
-                        .retain(|voter| keepers.members.contains(voter));
+                        .retain(|voter| replicas.members.contains(voter));
                     if topic.policy.owner == Some(by)
-                        || topic.delete_votes.len() >= keepers.honest()
+                        || topic.delete_votes.len() >= replicas.honest()
                     {
                         self.topics.remove(name);
                         self.sequence += 1;

@@ -5,14 +5,14 @@
 //! | --- | --- |
 //! | [`tree`] | the hash tree over a topic's batches |
 //! | `change` | what writers ask for, and what they are told |
-//! | `order` | what members order, and who has to sign for it |
+//! | `command` | what members order, and who has to sign for it |
 //! | `state` | one topic: offsets, conditions, retention, producers and cursors |
 //! | `ledger` | all topics, and what each member holds of them |
 
 mod change;
+mod command;
 mod ledger;
 mod mutant;
-mod order;
 mod state;
 pub mod tree;
 
@@ -20,7 +20,11 @@ pub use change::{
     Action, Append, BatchName, Change, Conditions, Cursor, Earlier, Life, Move, Offsets, Outcome,
     Policy, Producer, Refusal, Source, is_name,
 };
+pub use command::{
+    Attestation, MAX_CHANGES_BYTES, Manifest, ReplicaSet, Report, TopicCommand, Write,
+};
+#[doc(hidden)]
+pub use command::{ReplicaSet as Keepers, TopicCommand as TopicOrder};
 pub use ledger::{Account, Ledger, MAX_RECENT, Standing};
 pub use mutant::Mutant;
-pub use order::{Attestation, Keepers, MAX_CHANGES_BYTES, Manifest, Report, TopicOrder, Write};
 pub use state::{Leaf, Topic};

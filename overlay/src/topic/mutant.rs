@@ -21,7 +21,7 @@ pub enum Mutant {
     TrustLeaves,
     /// Batches are not checked against their names.
     TrustBatches,
-    /// A fellow that says that records have expired is believed.
+    /// A cluster member that says that records have expired is believed.
     TrustExpiry,
 }
 

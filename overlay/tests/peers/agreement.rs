@@ -6,8 +6,8 @@ use hamlet_overlay::{
     base::identity::PeerId,
     cluster::{
         Agreed, Part,
+        command::{ClusterCommand, LogEntry, MAX_NOTE_BYTES, Motion},
         entry::{Act, Entry, Void},
-        order::{MAX_NOTE_BYTES, Motion, Order, Saying},
     },
     io::{Input, Refusal},
     message::Message,
@@ -42,11 +42,13 @@ fn what_is_forged_or_said_by_a_stranger_is_void() {
         panic!()
     };
     let stranger = town.newcomer(99, 0);
-    let note = |text: &str| Saying::Note {
+    let note = |text: &str| LogEntry::Note {
         text: text.into(),
         written_unix_ms: 7,
     };
-    let Some(Order::Said(mut forged)) = town.peers.get_mut(&a).unwrap().say(note("forged")) else {
+    let Some(ClusterCommand::Said(mut forged)) =
+        town.peers.get_mut(&a).unwrap().say(note("forged"))
+    else {
         panic!()
     };
     forged.by = b;
@@ -61,8 +63,8 @@ fn what_is_forged_or_said_by_a_stranger_is_void() {
         .get_mut(&a)
         .unwrap()
         .say(note(&"x".repeat(MAX_NOTE_BYTES + 1)));
-    for order in [Order::Said(forged), strange, long.unwrap()] {
-        town.input(a, Input::Propose(order));
+    for command in [ClusterCommand::Said(forged), strange, long.unwrap()] {
+        town.input(a, Input::Propose(command));
     }
     town.run_for(seconds(2));
     assert_eq!(town.log(b), []);
@@ -96,7 +98,7 @@ fn a_member_that_was_killed_comes_back_with_the_log() {
 #[test]
 fn frames_of_strangers_and_nonsense_are_refused() {
     let mut town = Town::new(1, 4, quick);
-    let [me, fellow, ..] = town.founders()[..] else {
+    let [me, cluster_member, ..] = town.founders()[..] else {
         panic!()
     };
     let status = Said::Status(Default::default()).encode();
@@ -107,7 +109,10 @@ fn frames_of_strangers_and_nonsense_are_refused() {
         report.refused.keys().copied().collect::<Vec<Refusal>>()
     };
     let agreement = Message::Agreement { epoch: 7 };
-    assert_eq!(refused(fellow, agreement.clone(), status.clone()), []);
+    assert_eq!(
+        refused(cluster_member, agreement.clone(), status.clone()),
+        []
+    );
     let garbage = [
         agreement.clone(),
         Message::Transfer,
@@ -115,7 +120,7 @@ fn frames_of_strangers_and_nonsense_are_refused() {
         Message::EpochProof,
     ];
     for message in garbage {
-        assert!(refused(fellow, message, vec![255; 40]).contains(&Refusal::Malformed));
+        assert!(refused(cluster_member, message, vec![255; 40]).contains(&Refusal::Malformed));
     }
     assert!(refused(PeerId([9; 32]), agreement, status).contains(&Refusal::Stranger));
 }

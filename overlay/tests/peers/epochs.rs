@@ -4,7 +4,7 @@ use crate::town::{Town, seconds};
 use hamlet_consensus::Model;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Duration},
-    cluster::{Part, order::Motion},
+    cluster::{Part, command::Motion},
     io::{Input, Refusal},
     network::genesis::Parameters,
 };

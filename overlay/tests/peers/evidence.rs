@@ -17,8 +17,8 @@ use hamlet_overlay::{
     },
     cluster::{
         Agreed, Part,
+        command::LogEntry,
         entry::{Act, Reason},
-        order::Saying,
     },
     io::Input,
     message::Message,
@@ -144,13 +144,16 @@ fn a_source_that_contradicts_itself_is_barred_everywhere_and_comes_back_after_it
 fn a_member_that_votes_twice_is_barred_and_those_who_were_away_hear_of_it() {
     let mut town = town();
     let members = town.cluster(1);
-    let (culprit, fellow) = (members[0], members[1]);
+    let (culprit, cluster_member) = (members[0], members[1]);
     let away = *town.cluster(2).last().unwrap();
     town.kill(away);
-    // It tells a fellow two stories of a view that has not come yet.
-    let epoch = town.epoch_of(fellow);
-    let (height, view) = (town.peers[&fellow].standing().unwrap().height + 1, 9);
-    let view = town.peers[&fellow].standing().unwrap().view + view;
+    // It tells a cluster member two stories of a view that has not come yet.
+    let epoch = town.epoch_of(cluster_member);
+    let (height, view) = (
+        town.peers[&cluster_member].standing().unwrap().height + 1,
+        9,
+    );
+    let view = town.peers[&cluster_member].standing().unwrap().view + view;
     let signer = town.signer(culprit);
     for hash in [1, 2] {
         let block = BlockId {
@@ -167,7 +170,7 @@ fn a_member_that_votes_twice_is_barred_and_those_who_were_away_hear_of_it() {
         let joined = [&frame.head[..], &frame.body[..]].concat();
         let frame = Frame::received(joined.into());
         town.input(
-            fellow,
+            cluster_member,
             Input::Frame {
                 from: culprit,
                 frame,
@@ -177,7 +180,7 @@ fn a_member_that_votes_twice_is_barred_and_those_who_were_away_hear_of_it() {
     town.run_for(seconds(8));
     assert_eq!(barred_by(&town, culprit), [0, 1, 2, 3]);
     assert!(!has_a_place(&town, culprit));
-    let found = town.peers[&fellow].evidence().next().unwrap();
+    let found = town.peers[&cluster_member].evidence().next().unwrap();
     assert_eq!(found.kind(), Kind::TwoVotes);
     town.start(away);
     town.run_for(seconds(5));
@@ -232,7 +235,7 @@ fn who_brings_something_false_is_listened_to_no_more() {
     // A key that is not known costs nothing, and nobody is made to keep it.
     bring(&mut town, from, to, &good);
     assert_eq!(town.peers[&to].evidence().count(), 0);
-    let another = town.fellow_of(to);
+    let another = town.cluster_member_of(to);
     bring(&mut town, another, to, &good);
     assert_eq!(town.peers[&to].evidence().count(), 1);
     let unknown = Votes {
@@ -258,7 +261,7 @@ fn who_brings_something_false_is_listened_to_no_more() {
 fn where_keys_cost_nothing_a_link_brings_only_so_much_evidence_at_once() {
     let mut town = town();
     let to = town.founders()[0];
-    let from = town.fellow_of(to);
+    let from = town.cluster_member_of(to);
     for number in 0..100 {
         let culprit = Ed25519Signer::from_secret(&[number; 32]);
         let epoch = Hash([1; 32]);
@@ -288,14 +291,14 @@ fn a_peer_that_lost_its_disk_and_is_called_takes_part_in_no_epoch_that_it_forgot
     town.run_for(seconds(50));
     assert!(has_a_place(&town, id));
     let cluster = town.place_of(id).0;
-    let fellow = town.fellow_of(id);
-    // It begins an epoch in which nobody hears it, so that its fellows call it.
+    let cluster_member = town.cluster_member_of(id);
+    // It begins an epoch in which nobody hears it, so that its cluster members call it.
     let others = town.founders();
     town.course.cut = others.iter().map(|other| (id, *other)).collect();
     let before = town.peers[&id].standing().unwrap().epoch;
     let leaves = town.cluster(cluster as usize);
-    let leaves = leaves.into_iter().find(|other| *other != fellow);
-    town.say(leaves.unwrap(), Saying::Leave);
+    let leaves = leaves.into_iter().find(|other| *other != cluster_member);
+    town.say(leaves.unwrap(), LogEntry::Leave);
     town.run_for(seconds(4));
     let forgotten = town.peers[&id].standing().unwrap();
     assert_eq!((forgotten.cluster, forgotten.part), (cluster, Part::Member));

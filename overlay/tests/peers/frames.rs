@@ -1,4 +1,4 @@
-//! A frame of every message and every order, byte for byte as the first release wrote them. Networks are upgraded node by node, so what
+//! A frame of every message and every command, byte for byte as the first release wrote them. Networks are upgraded node by node, so what
 //! they mean stays: each is decoded, and encoded to the same bytes again.
 //!
 //! A line of `golden/frames.txt` says what a frame is, and its bytes in hexadecimal. A new message gets a line of its own.
@@ -11,7 +11,7 @@ use hamlet_consensus::{
 };
 use hamlet_overlay::{
     base::wire::Frame,
-    cluster::order::{EpochProof, Order},
+    cluster::command::{ClusterCommand, EpochProof},
     message::Message,
     network::{
         address_record::AddressRecord,
@@ -34,13 +34,13 @@ fn encoded_again(frame: &Frame) -> Result<Vec<u8>, Malformed> {
             let message = Agreement::decode(&body)?;
             if let Agreement::Commands(commands) = &message {
                 for command in commands {
-                    assert_eq!(again::<Order>(&command.payload)?, command.payload);
+                    assert_eq!(again::<ClusterCommand>(&command.payload)?, command.payload);
                 }
             }
             message.encode().into()
         }
         Message::Transfer => Transfer::decode(&body)?.encode().into(),
-        Message::SubmitForMe | Message::Visit { .. } => again::<Order>(&body)?,
+        Message::SubmitForMe | Message::Visit { .. } => again::<ClusterCommand>(&body)?,
         Message::EpochProof => again::<Vec<EpochProof>>(&body)?,
         Message::Batch => again::<Batch>(&body)?,
         Message::Lineage => again::<Lineage>(&body)?,

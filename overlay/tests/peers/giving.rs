@@ -3,7 +3,7 @@
 use crate::town::{Town, seconds};
 use hamlet_overlay::{
     base::identity::PeerId,
-    cluster::{Part, entry::Reason, order::Saying},
+    cluster::{Part, command::LogEntry, entry::Reason},
     io::Input,
 };
 
@@ -53,15 +53,15 @@ fn who_gives_nothing_loses_its_place_and_nobody_else_does() {
     let mut town = town();
     let everybody = town.founders();
     let members = members(&town, false);
-    let (liar, witness) = (members[2], members[3]);
-    withhold(&mut town, liar, &everybody);
+    let (adversary, witness) = (members[2], members[3]);
+    withhold(&mut town, adversary, &everybody);
     town.run_for(seconds(25));
     // It walks, and comes to a cluster again; perhaps to this one, which puts it out again.
-    assert!(put_out(&town, witness).contains(&liar));
+    assert!(put_out(&town, witness).contains(&adversary));
     town.run_for(seconds(20));
     for peer in everybody {
-        assert!(put_out(&town, peer).iter().all(|out| *out == liar));
-        if peer != liar {
+        assert!(put_out(&town, peer).iter().all(|out| *out == adversary));
+        if peer != adversary {
             assert_eq!(town.peers[&peer].standing().unwrap().part, Part::Member);
             let played = &town.course.played[&peer];
             assert!(played.len() > 160, "{peer:?} played {}", played.len());
@@ -70,14 +70,14 @@ fn who_gives_nothing_loses_its_place_and_nobody_else_does() {
 }
 
 #[test]
-fn who_was_put_out_for_that_is_no_guest_of_its_old_fellows() {
+fn who_was_put_out_for_that_is_no_guest_of_its_old_cluster_members() {
     let mut town = town_of(1, 8);
     let everybody = town.founders();
-    let (liar, witness) = two(&town);
-    withhold(&mut town, liar, &everybody);
+    let (adversary, witness) = two(&town);
+    withhold(&mut town, adversary, &everybody);
     town.run_for(seconds(20));
-    assert!(put_out(&town, witness).contains(&liar));
-    let played = |town: &Town| town.course.played[&liar].len();
+    assert!(put_out(&town, witness).contains(&adversary));
+    let played = |town: &Town| town.course.played[&adversary].len();
     let before = played(&town);
     // It has a place again, and loses it again.
     town.run_for(seconds(60));
@@ -134,7 +134,7 @@ fn who_has_just_come_has_some_time_to_begin() {
 }
 
 #[test]
-fn the_source_is_no_relay_and_who_gives_most_fellows_enough_stays() {
+fn the_source_is_no_relay_and_who_gives_most_cluster_members_enough_stays() {
     let mut town = town();
     let members = members(&town, true);
     let source = town.source();
@@ -172,13 +172,13 @@ fn fewer_than_half_of_the_members_slander_in_vain() {
     let mut town = town();
     let members = members(&town, false);
     let (slanderers, victims) = members.split_at(3);
-    for &liar in slanderers {
+    for &adversary in slanderers {
         let given = members.iter().map(|peer| match victims.contains(peer) {
             true => 0,
             false => 16,
         });
         let given: Vec<u8> = given.collect();
-        town.say(liar, Saying::Given(given));
+        town.say(adversary, LogEntry::Given(given));
     }
     town.run_for(seconds(20));
     for &peer in &members {
@@ -190,14 +190,14 @@ fn fewer_than_half_of_the_members_slander_in_vain() {
 fn a_member_to_whom_hardly_anybody_gives_blames_nobody() {
     let mut town = town();
     let members = members(&town, false);
-    let (victim, fellows) = members.split_first().unwrap();
-    for &fellow in fellows {
-        withhold(&mut town, fellow, &[*victim]);
+    let (victim, cluster_members) = members.split_first().unwrap();
+    for &cluster_member in cluster_members {
+        withhold(&mut town, cluster_member, &[*victim]);
     }
     town.run_for(seconds(25));
-    let state = town.peers[&fellows[0]].state().unwrap();
-    for &fellow in fellows {
-        assert_eq!(state.given_to(*victim, fellow), 16);
-        assert_eq!(put_out(&town, fellow), []);
+    let state = town.peers[&cluster_members[0]].state().unwrap();
+    for &cluster_member in cluster_members {
+        assert_eq!(state.given_to(*victim, cluster_member), 16);
+        assert_eq!(put_out(&town, cluster_member), []);
     }
 }

@@ -106,9 +106,10 @@ fn who_gave_something_false_is_dealt_with_no_more() {
     assert_eq!(refused.get(&Refusal::Distrusted), Some(&1));
     // Nothing is owed to it either.
     let sent = Rc::new(RefCell::new(0));
-    let (count, liar, victim) = (sent.clone(), *from, *to);
+    let (count, adversary, victim) = (sent.clone(), *from, *to);
     world.course.filter = Box::new(move |from, to, class, _| {
-        *count.borrow_mut() += usize::from(from == victim && to == liar && class == Class::Live);
+        *count.borrow_mut() +=
+            usize::from(from == victim && to == adversary && class == Class::Live);
         true
     });
     world.publish(4, 8_000);
@@ -139,7 +140,7 @@ fn requests_before_their_time_are_answered_for_their_own_segment_only() {
     world.start(0, 3);
     world.run_for(Duration::from_millis(500));
     let epoch = world.peers[&id(1)].view().epochs().last().unwrap().clone();
-    let fellow = (2..16)
+    let cluster_member = (2..16)
         .find(|&number| epoch.own.place(id(number)).is_some())
         .unwrap();
     let want = Notice::Want {
@@ -148,13 +149,13 @@ fn requests_before_their_time_are_answered_for_their_own_segment_only() {
         shards: Set64::below(8),
         digest: false,
     };
-    notify(&mut world, fellow, vec![want]);
+    notify(&mut world, cluster_member, vec![want]);
     world.publish(1, 8_000);
     world.run_for(Duration::from_secs(1));
     let given = answered
         .borrow()
         .iter()
-        .filter(|(to, _)| *to == fellow)
+        .filter(|(to, _)| *to == cluster_member)
         .count();
     assert!(given < 8, "{given} shards of another segment");
 }
@@ -251,8 +252,8 @@ fn relays_drop_what_exceeds_the_rate_of_the_certificate() {
 fn each_kind_of_trespass_is_counted_against_its_sender() {
     let (mut world, frames) = recorded(4);
     let view = View::founding(&world.network, id(1)).unwrap();
-    let mut fellows = view.newest().own.members().iter();
-    let fellow = number(*fellows.find(|peer| **peer != id(1)).unwrap());
+    let mut cluster_members = view.newest().own.members().iter();
+    let cluster_member = number(*cluster_members.find(|peer| **peer != id(1)).unwrap());
     let kinds = |world: &World| world.peers[&id(1)].report().refused;
     let shard = |stream, segment, shard| {
         joined(
@@ -265,19 +266,19 @@ fn each_kind_of_trespass_is_counted_against_its_sender() {
         )
     };
 
-    receive(&mut world, fellow, 1, vec![0xff; 40]);
-    receive(&mut world, fellow, 1, shard(9, 0, 0));
-    receive(&mut world, fellow, 1, shard(0, 1_000_000, 0));
-    receive(&mut world, fellow, 1, shard(0, u64::MAX, 0));
-    receive(&mut world, fellow, 1, shard(0, 3, u8::MAX));
+    receive(&mut world, cluster_member, 1, vec![0xff; 40]);
+    receive(&mut world, cluster_member, 1, shard(9, 0, 0));
+    receive(&mut world, cluster_member, 1, shard(0, 1_000_000, 0));
+    receive(&mut world, cluster_member, 1, shard(0, u64::MAX, 0));
+    receive(&mut world, cluster_member, 1, shard(0, 3, u8::MAX));
     for number in 0..8 {
-        receive(&mut world, fellow, 1, shard(0, 4, number));
+        receive(&mut world, cluster_member, 1, shard(0, 4, number));
     }
     let (_, _, replay) = frames
         .iter()
-        .find(|(from, to, frame)| (*from, *to) == (fellow, 1) && !frame.body.is_empty())
-        .expect("a fellow gave a shard");
-    receive(&mut world, fellow, 1, joined(replay));
+        .find(|(from, to, frame)| (*from, *to) == (cluster_member, 1) && !frame.body.is_empty())
+        .expect("a cluster member gave a shard");
+    receive(&mut world, cluster_member, 1, joined(replay));
     let many = Notice::Want {
         stream: 0,
         segment: 3,
@@ -285,7 +286,7 @@ fn each_kind_of_trespass_is_counted_against_its_sender() {
         digest: true,
     };
     for _ in 0..20 {
-        notify(&mut world, fellow, vec![many; MAX_NOTICES]);
+        notify(&mut world, cluster_member, vec![many; MAX_NOTICES]);
     }
     for number in [0, 3, u64::MAX] {
         let have = Notice::Have {
@@ -299,15 +300,15 @@ fn each_kind_of_trespass_is_counted_against_its_sender() {
             shards: Set64(1),
             digest: true,
         };
-        notify(&mut world, fellow, vec![have]);
-        notify(&mut world, fellow, vec![want]);
+        notify(&mut world, cluster_member, vec![have]);
+        notify(&mut world, cluster_member, vec![want]);
     }
     let idle = Notice::ShardWants {
         stream: 0,
         epoch: (0, 99),
         wants: ShardWants::default(),
     };
-    notify(&mut world, fellow, vec![idle]);
+    notify(&mut world, cluster_member, vec![idle]);
     world.input(
         id(1),
         Input::Frame {
@@ -329,8 +330,8 @@ fn each_kind_of_trespass_is_counted_against_its_sender() {
         assert!(seen.contains_key(&kind), "{kind:?} is not among {seen:?}");
     }
     let blamed = world.peers[&id(1)].report().refused_from;
-    assert!(blamed[&id(fellow)].contains_key(&Refusal::NotOwed));
-    // One fellow may ask for a bounded amount, whatever it says.
+    assert!(blamed[&id(cluster_member)].contains_key(&Refusal::NotOwed));
+    // One cluster member may ask for a bounded amount, whatever it says.
     let asked_for: u64 = 4 * 4 * 2_000 + 100_000;
     let sent = world.peers[&id(1)].report().sent_bytes.clone();
     assert!(sent.get(&Class::Pull).is_none_or(|sent| *sent < asked_for));

@@ -26,17 +26,17 @@ fn places_of(town: &Town, peer: PeerId) -> BTreeSet<u64> {
 #[test]
 fn a_key_that_walks_to_several_clusters_is_left_with_one_place() {
     let mut town = town();
-    let liar = town.newcomer(100, 0);
+    let adversary = town.newcomer(100, 0);
     let doubles: Vec<PeerId> = (1..CLUSTERS)
-        .map(|cluster| town.double(liar, cluster.into()))
+        .map(|cluster| town.double(adversary, cluster.into()))
         .collect();
-    for id in doubles.into_iter().chain([liar]) {
+    for id in doubles.into_iter().chain([adversary]) {
         town.input(id, Input::Subscribe(0));
     }
     let mut places = Vec::new();
     for _ in 0..SECONDS {
         town.run_for(seconds(1));
-        places.push(places_of(&town, liar));
+        places.push(places_of(&town, adversary));
     }
     let most = places.iter().map(BTreeSet::len).max();
     assert!(most > Some(1), "it never had two places: {places:?}");

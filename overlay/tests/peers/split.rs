@@ -163,9 +163,12 @@ fn split_by(number: u8) -> Option<(Town, PeerId)> {
 fn who_comes_as_a_cluster_splits_is_served_by_those_of_the_other_half_as_well() {
     let (mut town, id) = (100..120).find_map(split_by).unwrap();
     let state = town.peers[&id].state().unwrap();
-    let fellows = state.members().to_vec();
+    let cluster_members = state.members().to_vec();
     // The epoch before governs for two seconds more, and half of its members are enough.
-    town.course.withheld = fellows.iter().map(|fellow| (*fellow, id)).collect();
+    town.course.withheld = cluster_members
+        .iter()
+        .map(|cluster_member| (*cluster_member, id))
+        .collect();
     let before = town.course.played[&id].len();
     town.run_for(Duration::from_millis(2_500));
     let played = town.course.played[&id].len() - before;

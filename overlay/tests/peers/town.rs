@@ -12,8 +12,8 @@ use hamlet_overlay::{
     cluster::{
         Agreed, Papers, Part, Start,
         card::Card,
+        command::{LogEntry, Motion},
         entry::{Act, Entry, Reason},
-        order::{Motion, Saying},
     },
     io::{Class, Event, Input, Output},
     network::{
@@ -293,16 +293,16 @@ impl Town {
         self.linked(id, false)
     }
 
-    /// A fellow member.
-    pub fn fellow_of(&self, id: PeerId) -> PeerId {
+    /// A cluster member.
+    pub fn cluster_member_of(&self, id: PeerId) -> PeerId {
         self.linked(id, true)
     }
 
-    fn linked(&self, id: PeerId, fellow: bool) -> PeerId {
+    fn linked(&self, id: PeerId, cluster_member: bool) -> PeerId {
         let members = self.peers[&id].state().unwrap().members().to_vec();
         let is_linked = |to: &&PeerId| self.is_wanted(id, **to) && self.is_wanted(**to, id);
         let mut others = self.peers.keys().filter(is_linked);
-        *(others.find(|to| members.contains(to) == fellow)).unwrap()
+        *(others.find(|to| members.contains(to) == cluster_member)).unwrap()
     }
 
     /// The epoch in which a member takes part.
@@ -374,23 +374,23 @@ impl Town {
     }
 
     /// A peer says something to its cluster.
-    pub fn say(&mut self, id: PeerId, saying: Saying) {
-        let order = self.peers.get_mut(&id).unwrap().say(saying).unwrap();
-        self.input(id, Input::Propose(order));
+    pub fn say(&mut self, id: PeerId, log_entry: LogEntry) {
+        let command = self.peers.get_mut(&id).unwrap().say(log_entry).unwrap();
+        self.input(id, Input::Propose(command));
     }
 
     pub fn note(&mut self, id: PeerId, text: &str) {
-        let saying = Saying::Note {
+        let log_entry = LogEntry::Note {
             text: text.into(),
             written_unix_ms: 7,
         };
-        self.say(id, saying);
+        self.say(id, log_entry);
     }
 
     /// These members' operators want a motion.
     pub fn want(&mut self, members: &[PeerId], motion: &Motion) {
         for &member in members {
-            self.say(member, Saying::Wants(motion.clone()));
+            self.say(member, LogEntry::Wants(motion.clone()));
         }
     }
 

@@ -13,7 +13,7 @@ use hamlet_overlay::{
         identity::{PeerId, Signer},
         wire::{Frame, encode},
     },
-    cluster::order::Order,
+    cluster::command::ClusterCommand,
     io::Input,
     message::Message,
     network::{
@@ -46,7 +46,7 @@ impl Tactic {
     ];
 
     /// A peer follows it for a moment. `commands` are those that honest peers have signed.
-    pub fn follow(self, show: &mut Show, id: PeerId, commands: &[Order], dice: &mut Dice) {
+    pub fn follow(self, show: &mut Show, id: PeerId, commands: &[ClusterCommand], dice: &mut Dice) {
         let mut links = show.linked(id);
         links.retain(|to| show.course.apart.contains(to) == show.course.apart.contains(&id));
         let Some(victim) = dice.pick(&links) else {

@@ -8,8 +8,8 @@ use crate::{
 use hamlet_overlay::{
     base::{hash::Hash, identity::PeerId, wire::encode},
     cluster::{
+        command::{Ask, Claim, ClusterCommand, LogEntry, Said},
         entry::Act,
-        order::{Ask, Claim, Order, Said, Saying},
     },
     io::Input,
     message::Message,
@@ -122,7 +122,7 @@ pub fn peers_in_different_terms_do_not_distrust_each_other() {
 fn assert_is_bound(
     show: &mut Show,
     earlier: Hash,
-    command: impl Fn(&Show, Hash, u64) -> Order,
+    command: impl Fn(&Show, Hash, u64) -> ClusterCommand,
     is_effect: impl Fn(&Act) -> bool,
 ) {
     for (scope, counts) in [(earlier, false), (show.term_of(OWNER).scope(), true)] {
@@ -142,17 +142,17 @@ pub fn commands_of_an_earlier_term_are_void() {
     show.begin_term();
     show.run_for(seconds(10));
     let note = |show: &Show, scope, epoch| {
-        let saying = Saying::Note {
+        let log_entry = LogEntry::Note {
             text: note_of(&show.peers[&OWNER]),
             written_unix_ms: 0,
         };
-        Order::Said(Box::new(Said::sign(
+        ClusterCommand::Said(Box::new(Said::sign(
             scope,
             &signer(key(1)),
             0,
             epoch,
             1 << 60,
-            saying,
+            log_entry,
         )))
     };
     assert_is_bound(&mut show, earlier, note, |act| {
@@ -160,7 +160,7 @@ pub fn commands_of_an_earlier_term_are_void() {
     });
     let ask = |show: &Show, scope, epoch| {
         let (card, credential) = (show.card(PUPPET), show.credential(PUPPET));
-        Order::Ask(Box::new(Ask::sign(
+        ClusterCommand::Ask(Box::new(Ask::sign(
             scope,
             &signer(PUPPET),
             card,
@@ -179,14 +179,14 @@ pub fn commands_of_an_earlier_term_are_void() {
     };
     assert!(show.run_until(seconds(30), is_offered));
     let claim = |_: &Show, scope, epoch| {
-        Order::Claim(Box::new(Claim::sign(scope, &signer(PUPPET), 0, epoch)))
+        ClusterCommand::Claim(Box::new(Claim::sign(scope, &signer(PUPPET), 0, epoch)))
     };
     assert_is_bound(&mut show, earlier, claim, |act| {
         matches!(act, Act::Arrived { .. })
     });
     show.run_for(seconds(6));
     let elsewhere = |_: &Show, scope, epoch| {
-        Order::Location(Box::new(LocationClaim::sign(
+        ClusterCommand::Location(Box::new(LocationClaim::sign(
             scope,
             &signer(key(2)),
             1,

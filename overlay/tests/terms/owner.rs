@@ -8,7 +8,7 @@ use crate::{
 };
 use hamlet_overlay::{
     base::time::Duration,
-    cluster::order::{Ask, Order},
+    cluster::command::{Ask, ClusterCommand},
     io::{Cut, Input},
     network::{
         admission::Admission,
@@ -84,7 +84,7 @@ pub fn a_walk_ends_a_term_of_several_clusters() {
     let (scope, cluster) = (network.scope(), network.cluster_of(OWNER).unwrap().id);
     let (card, credential) = (show.card(PUPPET), show.credential(PUPPET));
     let ask = Ask::sign(scope, &signer(PUPPET), card, credential, cluster, 0);
-    show.input(OWNER, Input::Propose(Order::Ask(Box::new(ask))));
+    show.input(OWNER, Input::Propose(ClusterCommand::Ask(Box::new(ask))));
     show.run_for(seconds(29));
     assert_eq!(
         terms(&show),

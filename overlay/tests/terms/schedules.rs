@@ -7,7 +7,7 @@ use crate::{
 use hamlet_consensus::test_kit::Dice;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
-    cluster::order::Order,
+    cluster::command::ClusterCommand,
     network::{admission::Admission, genesis::Publisher, roster::amendment::Amendment},
 };
 use std::{collections::BTreeMap, ops::Range, panic::catch_unwind};
@@ -23,7 +23,7 @@ struct Run {
     down: BTreeMap<PeerId, Time>,
     heals_at: Time,
     backups: Vec<Backup>,
-    commands: Vec<Order>,
+    commands: Vec<ClusterCommand>,
 }
 
 impl Run {

@@ -11,8 +11,8 @@ use hamlet_overlay::{
     cluster::{
         Papers, Part, Start, Step,
         card::Card,
+        command::{ClusterCommand, LogEntry},
         entry::Act,
-        order::{Order, Saying},
     },
     io::Input,
     message::VERSION,
@@ -325,15 +325,15 @@ impl Show {
     }
 
     /// A peer writes a note that names its term.
-    pub fn note(&mut self, id: PeerId) -> Option<Order> {
+    pub fn note(&mut self, id: PeerId) -> Option<ClusterCommand> {
         let written_unix_ms = self.now.as_micros() / 1000;
         let peer = self.peers.get_mut(&id)?;
-        let order = peer.say(Saying::Note {
+        let command = peer.say(LogEntry::Note {
             text: note_of(peer),
             written_unix_ms,
         })?;
-        self.input(id, Input::Propose(order.clone()));
-        Some(order)
+        self.input(id, Input::Propose(command.clone()));
+        Some(command)
     }
 
     /// Whether a peer's log has such an entry.

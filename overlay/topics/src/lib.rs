@@ -6,13 +6,16 @@
 //! | [`batch`] | records, and the batches in which they travel and are stored |
 //! | [`store`] | what a driver has to provide: ordered keys and values |
 //! | [`proof`] | excerpts of a topic, and receipts that verify offline |
-//! | [`shelf`] | one topic in a store: leaves, batches, the index of a table |
-//! | [`message`] | what keepers say to each other |
-//! | [`keeper`] | the machine: writes, attests, fetches what it lacks, certifies roots |
+//! | [`topic_log`] | one topic in a store: leaves, batches, the index of a table |
+//! | [`message`] | what replicas say to each other |
+//! | [`replica`] | the machine: writes, attests, fetches what it lacks, certifies roots |
 
 pub mod batch;
-pub mod keeper;
 pub mod message;
 pub mod proof;
-pub mod shelf;
+pub mod replica;
 pub mod store;
+pub mod topic_log;
+
+#[doc(hidden)]
+pub use {replica as keeper, topic_log as shelf};

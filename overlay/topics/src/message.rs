@@ -1,4 +1,4 @@
-//! What keepers say to each other. Any message may be lost: whoever needs an answer asks again.
+//! What replicas say to each other. Any message may be lost: whoever needs an answer asks again.
 
 use crate::{
     batch::{Batch, MAX_BATCH_BYTES},

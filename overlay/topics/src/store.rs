@@ -1,4 +1,4 @@
-//! What a driver has to provide: keys in order, with values. All that a keeper writes before its outputs are taken has to
+//! What a driver has to provide: keys in order, with values. All that a replica writes before its outputs are taken has to
 //! be on the disk, whole or not at all, before any of them is carried out.
 
 use hamlet_consensus::wire::{decode, encode};
@@ -84,7 +84,7 @@ pub(crate) enum Key<'a> {
     Format,
     /// The newest sequence number of the ledger that was followed.
     Sequence,
-    Shelf(u64),
+    TopicLog(u64),
     /// A leaf by its index, with the subtrees that end there.
     Leaf(u64, u64),
     /// How many records of a table's leaf are the newest of their keys.
@@ -107,7 +107,7 @@ impl Key<'_> {
         match self {
             Key::Format => vec![0],
             Key::Sequence => vec![1],
-            Key::Shelf(topic) => of(2, topic, &[]),
+            Key::TopicLog(topic) => of(2, topic, &[]),
             Key::Leaf(topic, index) => of(3, topic, &index.to_be_bytes()),
             Key::Live(topic, index) => of(4, topic, &index.to_be_bytes()),
             Key::Newest(topic, key) => of(5, topic, key),
@@ -162,11 +162,11 @@ pub(crate) fn check_format(store: &dyn Read) -> Stored<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shelf::Shelf;
+    use crate::topic_log::TopicLog;
 
     #[test]
     fn an_unknown_format_is_refused() {
         let store = Memory::from([(vec![0], vec![2])]);
-        assert_eq!(Shelf::all(&store), Err(StoreError::Format(2)));
+        assert_eq!(TopicLog::all(&store), Err(StoreError::Format(2)));
     }
 }

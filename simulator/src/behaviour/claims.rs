@@ -51,7 +51,7 @@ fn widen(at: &Place, mut output: Output) -> Output {
 
 /// Says that it is short of all there is.
 ///
-/// To its fellows it claims the largest reserve that can be written down, and of every segment that it hears
+/// To its cluster members it claims the largest reserve that can be written down, and of every segment that it hears
 /// of it asks everybody for every shard, and once more when the next segment begins. Wherever
 /// it wants offers it subscribes to a whole stream, and claims to have no other provider.
 #[derive(Default)]
@@ -93,7 +93,7 @@ impl Beg {
     }
 }
 
-/// Calls the slots of all honest fellows silent but one.
+/// Calls the slots of all honest cluster members silent but one.
 ///
 /// The holder of the slot that is left has to stand in for all the others, and the source hears that
 /// nearly nothing gets through. As a root it reports that all others fail.

@@ -1,7 +1,7 @@
 //! Peers that take and do not give as they should: nothing, to some only, late, or what is spoilt.
 
 use super::{Behaviour, Place};
-use hamlet_consensus::{Message as Saying, wire};
+use hamlet_consensus::{Message as LogEntry, wire};
 use hamlet_overlay::{
     base::{
         identity::PeerId,
@@ -169,7 +169,7 @@ impl Behaviour for Mute {
         }
         if let Output::Agreement(Step::Send { frame, .. }) = &output
             && let Ok((Message::Agreement { .. }, body)) = Message::decode(frame)
-            && !Saying::decode(&body).is_ok_and(|saying| asks(&saying))
+            && !LogEntry::decode(&body).is_ok_and(|log_entry| asks(&log_entry))
         {
             return;
         }
@@ -178,13 +178,13 @@ impl Behaviour for Mute {
 }
 
 /// Whether a message is of use to whoever sends it.
-fn asks(saying: &Saying) -> bool {
+fn asks(log_entry: &LogEntry) -> bool {
     matches!(
-        saying,
-        Saying::Status(_)
-            | Saying::RequestSeal(_)
-            | Saying::Fetch(_)
-            | Saying::FetchPiece { .. }
-            | Saying::Greeting
+        log_entry,
+        LogEntry::Status(_)
+            | LogEntry::RequestSeal(_)
+            | LogEntry::Fetch(_)
+            | LogEntry::FetchPiece { .. }
+            | LogEntry::Greeting
     )
 }

@@ -7,7 +7,7 @@ use hamlet_overlay::{
     message::Message,
 };
 
-/// Hands on whatever comes, at once and unasked, to all fellow members but its victims, and gives those nothing.
+/// Hands on whatever comes, at once and unasked, to all cluster members but its victims, and gives those nothing.
 pub struct Satiate {
     /// The victims, in percent of those who are no adversaries.
     pub victims: u8,
@@ -38,12 +38,12 @@ impl Behaviour for Satiate {
                 Message::Digest { signed, .. } => (Class::Digest, signed.header.segment),
                 _ => return Some(input),
             };
-            let fellow = |peer| {
+            let cluster_member = |peer| {
                 let mut epochs = at.view.epochs();
                 epochs.any(|epoch| epoch.own.place(peer).is_some())
             };
             let fed = |&peer: &_| {
-                peer != *from && fellow(peer) && !at.collusion.is_victim(peer, self.victims)
+                peer != *from && cluster_member(peer) && !at.collusion.is_victim(peer, self.victims)
             };
             let to: Vec<_> = self.heard.connected().filter(fed).collect();
             if !to.is_empty() {

@@ -43,7 +43,7 @@ pub enum Kind {
     Polluter,
     /// It gives everything this many milliseconds late: just before it would be missed.
     Late(u16),
-    /// It says that honest fellows do not give.
+    /// It says that honest cluster members do not give.
     Slander,
     /// It gives what it owes, and always asks everybody for everything.
     NeverComplete,
@@ -184,7 +184,7 @@ pub enum ParseSpecError {
     )]
     Number(String),
     /// The rhythm is none.
-    #[error("`@{0}` is no rhythm: write how long and how often in seconds, as @4/8")]
+    #[error("invalid rhythm `@{0}`: expected how long and how often in seconds, as @4/8")]
     Rhythm(String),
 }
 

@@ -38,7 +38,7 @@ impl Stage {
         }
     }
 
-    fn fellows(&self) -> Vec<PeerId> {
+    fn cluster_members(&self) -> Vec<PeerId> {
         let epoch = self.view.epochs().last().unwrap();
         let members = epoch.own.members().iter().copied();
         members.filter(|&peer| peer != self.me).collect()
@@ -70,12 +70,15 @@ impl Stage {
         })
     }
 
-    /// Connects it with all its fellows, and lets it hear of a segment.
+    /// Connects it with all its cluster members, and lets it hear of a segment.
     fn hears_of(&mut self, segment: u64) -> Vec<Output> {
-        for fellow in self.fellows() {
-            assert_eq!(self.hears(Input::Connected(fellow, VERSION)).len(), 0);
+        for cluster_member in self.cluster_members() {
+            assert_eq!(
+                self.hears(Input::Connected(cluster_member, VERSION)).len(),
+                0
+            );
         }
-        let from = self.fellows()[1];
+        let from = self.cluster_members()[1];
         let frame = shard(segment);
         self.hears(Input::Frame { from, frame })
     }
@@ -137,12 +140,12 @@ fn wants() -> Frame {
 fn who_withholds_gives_to_whom_it_likes() {
     let given = |spec: &str, segment| {
         let mut stage = Stage::of(spec);
-        let fellows = stage.fellows();
-        let outputs = stage.sends(send(&fellows, shard(segment), Class::Live, segment));
+        let cluster_members = stage.cluster_members();
+        let outputs = stage.sends(send(&cluster_members, shard(segment), Class::Live, segment));
         receivers(&outputs)
     };
     let stage = Stage::of("withholding");
-    let (all, colluder) = (stage.fellows(), stage.fellows()[0]);
+    let (all, colluder) = (stage.cluster_members(), stage.cluster_members()[0]);
     assert_eq!(given("withholding", 0), []);
     assert_eq!(given("silent", 0), []);
     assert_eq!(given("colluders-only", 0), [colluder]);
@@ -183,20 +186,20 @@ fn who_never_is_complete_asks_for_everything_and_gives() {
     let wants = |notice: &Notice| matches!(notice, Notice::Want { segment: 3 | 4, shards, digest: true, .. } if *shards == ShardSet::below(8));
     assert!(asked.len() == 2 && asked.iter().all(wants), "{asked:?}");
     assert_eq!(stage.hears_of(4).len(), 0, "once for a segment");
-    let fellows = stage.fellows();
-    let given = stage.sends(send(&fellows, shard(4), Class::Live, 4));
-    assert_eq!(receivers(&given), fellows);
+    let cluster_members = stage.cluster_members();
+    let given = stage.sends(send(&cluster_members, shard(4), Class::Live, 4));
+    assert_eq!(receivers(&given), cluster_members);
 }
 
 #[test]
 fn what_a_polluter_gives_is_spoilt() {
     let mut stage = Stage::of("polluter");
-    let fellows = stage.fellows();
-    let outputs = stage.sends(send(&fellows, shard(0), Class::Live, 0));
+    let cluster_members = stage.cluster_members();
+    let outputs = stage.sends(send(&cluster_members, shard(0), Class::Live, 0));
     let [Output::Send { frame, to, .. }] = &outputs[..] else {
         panic!("{outputs:?}")
     };
-    assert_eq!((to, &frame.head), (&fellows, &shard(0).head));
+    assert_eq!((to, &frame.head), (&cluster_members, &shard(0).head));
     assert_ne!(frame.body, shard(0).body);
     let leaves: Hashes = [[1; 16]; 8].into_iter().collect();
     let header = Header {
@@ -215,7 +218,7 @@ fn what_a_polluter_gives_is_spoilt() {
         signed,
         leaves: leaves.clone(),
     };
-    let outputs = stage.sends(send(&fellows, list.frame(), Class::Digest, 0));
+    let outputs = stage.sends(send(&cluster_members, list.frame(), Class::Digest, 0));
     let [Message::Digest { leaves: spoilt, .. }] = &messages(&outputs)[..] else {
         panic!("{outputs:?}")
     };
@@ -225,26 +228,28 @@ fn what_a_polluter_gives_is_spoilt() {
 #[test]
 fn latecomers_give_everything_after_a_while() {
     let mut stage = Stage::of("late:200");
-    let fellows = stage.fellows();
-    let shards = send(&fellows, shard(0), Class::Live, 0);
+    let cluster_members = stage.cluster_members();
+    let shards = send(&cluster_members, shard(0), Class::Live, 0);
     assert_eq!(stage.sends(shards.clone()).len(), 0);
     assert_eq!(
-        stage.sends(send(&fellows, wants(), Class::Notice, 0)).len(),
+        stage
+            .sends(send(&cluster_members, wants(), Class::Notice, 0))
+            .len(),
         1,
         "requests go out"
     );
     let due = Time::ZERO + Duration::from_millis(200);
     assert_eq!(stage.with(|behaviour, _| behaviour.wake()), due);
     stage.now = due;
-    assert_eq!(receivers(&stage.hears(Input::Wake)), fellows);
+    assert_eq!(receivers(&stage.hears(Input::Wake)), cluster_members);
     assert_eq!(stage.with(|behaviour, _| behaviour.wake()), Time::NEVER);
 }
 
 #[test]
 fn slanderers_leave_one_honest_slot() {
     let mut stage = Stage::of("slander");
-    let fellows = stage.fellows();
-    let said = notices(&stage.sends(send(&fellows, wants(), Class::Notice, 0)));
+    let cluster_members = stage.cluster_members();
+    let said = notices(&stage.sends(send(&cluster_members, wants(), Class::Notice, 0)));
     let [Notice::ShardWants { wants, .. }] = said[..] else {
         panic!("{said:?}")
     };
@@ -276,7 +281,7 @@ fn floods_are_large_and_come_with_every_segment() {
         stream: 0,
         slots: SlotSet::below(8)
     }));
-    assert!(receivers(&flood).len() > 8 * stage.fellows().len());
+    assert!(receivers(&flood).len() > 8 * stage.cluster_members().len());
     assert_eq!(stage.hears_of(1).len(), 0);
     assert!(!stage.hears_of(2).is_empty());
 }
@@ -301,24 +306,24 @@ fn replays_say_again_what_was_said() {
 fn some_are_satiated_and_some_are_starved() {
     let mut all_fed = Stage::of("satiation:0");
     let fed = receivers(&all_fed.hears_of(1));
-    let mut others = all_fed.fellows();
+    let mut others = all_fed.cluster_members();
     others.remove(1);
     assert_eq!(fed, others, "all but who gave it");
     let mut none_fed = Stage::of("satiation:100");
     none_fed.hears_of(1);
-    let fellows = none_fed.fellows();
-    let given = none_fed.sends(send(&fellows, shard(1), Class::Live, 1));
-    assert_eq!(receivers(&given), fellows[..1], "the colluder");
+    let cluster_members = none_fed.cluster_members();
+    let given = none_fed.sends(send(&cluster_members, shard(1), Class::Live, 1));
+    assert_eq!(receivers(&given), cluster_members[..1], "the colluder");
 }
 
 #[test]
 fn on_and_off_by_the_clock() {
     let mut stage = Stage::of("withholding@4/8");
-    let fellows = stage.fellows();
+    let cluster_members = stage.cluster_members();
     let gives = |stage: &mut Stage, seconds| {
         stage.now = Time::ZERO + Duration::from_secs(seconds);
         !stage
-            .sends(send(&fellows, shard(0), Class::Live, 0))
+            .sends(send(&cluster_members, shard(0), Class::Live, 0))
             .is_empty()
     };
     let given: Vec<bool> = (0..12).map(|second| gives(&mut stage, second)).collect();
@@ -367,8 +372,8 @@ fn chained_behaviours_see_what_those_before_them_let_out() {
     let outcome = |chain: Vec<Box<dyn Behaviour>>| {
         let mut stage = Stage::of("silent");
         stage.behaviour = Box::new(Chain(chain));
-        let fellows = stage.fellows();
-        let sent = |class| send(&fellows, Frame::default(), class, 0);
+        let cluster_members = stage.cluster_members();
+        let sent = |class| send(&cluster_members, Frame::default(), class, 0);
         let sent: Vec<Output> = Class::ALL.map(sent).to_vec();
         let sent: usize = sent
             .into_iter()

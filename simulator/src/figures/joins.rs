@@ -111,9 +111,9 @@ impl Joins {
         let honest: Vec<(usize, &Coming)> = honest
             .map(|(&peer, coming)| (peer as usize, coming))
             .collect();
-        let took = |patience: Duration, to: fn(&Coming) -> Option<Time>| {
+        let took = |timeout: Duration, to: fn(&Coming) -> Option<Time>| {
             let stayed = |(peer, coming): &&(usize, &Coming)| {
-                let until = coming.at + patience;
+                let until = coming.at + timeout;
                 until <= now && truth.was_there(*peer, coming.at, until)
             };
             let stayed = honest.iter().filter(stayed);

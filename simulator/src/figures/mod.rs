@@ -134,7 +134,7 @@ pub struct Figures {
     /// How many terms began for each reason, where the network has an owner.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub terms: BTreeMap<Reason, u64>,
-    /// Slots of honest peers that honest fellow members call silent in the end, over all such slots: on these nobody
+    /// Slots of honest peers that honest cluster members call silent in the end, over all such slots: on these nobody
     /// counts, since their holders are too slow or links fail. Sources, who are no relays of their own streams, are left out.
     pub honest_called_silent_ratio: f64,
     /// The same of slots that Byzantine peers have.

@@ -23,7 +23,7 @@ const AHEAD: u64 = 1024;
 /// The slots that a peer said it owes nothing, in the two epochs that it named last.
 type Refused = [Option<(EpochName, SlotSet)>; 2];
 
-/// A shard is owed by its relay to fellow members, except those who it said gave too little, and to the same slot of
+/// A shard is owed by its relay to cluster members, except those who it said gave too little, and to the same slot of
 /// neighbouring clusters, by the source to the first relays, and by anybody to whoever asked for it or subscribed to its slot.
 pub struct OwedOnly {
     /// Per receiver of requests, by segment, stream and asker.
@@ -163,7 +163,7 @@ impl Invariant for OwedOnly {
                         (signed.header.stream, signed.header.segment, shard)
                     }
                     Ok(_) => return Ok(()),
-                    Err(_) => return Err("what it sends is no message".to_owned()),
+                    Err(_) => return Err("it sends an invalid message".to_owned()),
                 };
                 let rotation = self.rotation(truth, stream, segment);
                 let membership = truth.governing(stream, segment);
@@ -241,16 +241,16 @@ impl<'a> Sender<'a> {
     fn owes(&self, receiver: PeerId, index: Option<usize>) -> bool {
         let Some(index) = index else { return false };
         let theirs = self.membership.cluster(index);
-        let fellows = theirs.id == self.cluster.id;
-        if self.is_relay && fellows {
+        let cluster_members = theirs.id == self.cluster.id;
+        if self.is_relay && cluster_members {
             let slots = theirs.slots_of(receiver);
             let wants = (slots, &ShardWants::default());
             return slots.intersection(self.refused).is_empty()
                 || self
                     .rotation
-                    .owes_fellow(self.shard, self.rotation.n, wants, true);
+                    .owes_cluster_member(self.shard, self.rotation.n, wants, true);
         }
-        let near = fellows || self.membership.are_neighbours(self.cluster.id, theirs.id);
+        let near = cluster_members || self.membership.are_neighbours(self.cluster.id, theirs.id);
         (self.is_relay || self.is_source) && near && theirs.holder(self.slot) == receiver
     }
 }

@@ -110,14 +110,14 @@ fn shards_for_those_they_are_not_owed_to_are_noticed() {
         .unwrap();
     let shard = Rotation { by, n, k }.shard(slot);
     let relay = index(cluster.holder(slot));
-    let fellow = |but: &[PeerId]| {
+    let cluster_member = |but: &[PeerId]| {
         *cluster
             .members()
             .iter()
             .find(|peer| !but.contains(peer))
             .unwrap()
     };
-    let bystander = fellow(&[cluster.holder(slot), truth.directory.id(truth.sources[0])]);
+    let bystander = cluster_member(&[cluster.holder(slot), truth.directory.id(truth.sources[0])]);
     let across = neighbour.holder(slot);
     let other_across = *neighbour
         .members()
@@ -140,7 +140,10 @@ fn shards_for_those_they_are_not_owed_to_are_noticed() {
         };
         rule.check(&truth, Time::ZERO, from, sent).is_ok()
     };
-    assert!(sends(relay, bystander), "its relay owes it to a fellow");
+    assert!(
+        sends(relay, bystander),
+        "its relay owes it to a cluster member"
+    );
     assert!(sends(relay, across), "and to the same slot next door");
     assert!(!sends(relay, other_across), "to nobody else there");
     assert!(
@@ -232,7 +235,7 @@ fn a_subscriber_is_owed_the_slots_of_its_last_subscription() {
 }
 
 #[test]
-fn who_refuses_a_fellow_owes_it_trials_only() {
+fn who_refuses_a_cluster_member_owes_it_trials_only() {
     let truth = published();
     let n = truth.network.parameters().n;
     let membership = truth.governing(0, 0);

@@ -20,7 +20,7 @@ pub struct Ends {
     others: Vec<u32>,
     /// In the order of `others`.
     ends: Vec<End>,
-    wishes: Vec<Wish>,
+    wishes: Vec<DialState>,
     /// Whether another peer may take a link for up that is down here: after one went down, or did not come up.
     uneven: bool,
 }
@@ -40,7 +40,7 @@ struct End {
 
 /// The part that only connecting needs.
 #[derive(Clone, Copy, Debug)]
-struct Wish {
+struct DialState {
     /// How often the other peer has started, as far as it was heard.
     life: u32,
     /// Whether this end wants the link, and whether the other end said so.
@@ -234,7 +234,7 @@ impl Ends {
         Some(self.ends[place].relay).filter(|relay| *relay != NOBODY)
     }
 
-    fn end(&mut self, other: u32) -> Option<(&mut End, &mut Wish)> {
+    fn end(&mut self, other: u32) -> Option<(&mut End, &mut DialState)> {
         let place = self.others.binary_search(&other).ok()?;
         Some((&mut self.ends[place], &mut self.wishes[place]))
     }
@@ -248,7 +248,7 @@ impl Ends {
                 up: false,
                 bad: false,
             };
-            let wish = Wish {
+            let wish = DialState {
                 life: 0,
                 wanted: false,
                 offered: false,

@@ -2,7 +2,7 @@
 //!
 //! Clusters are sets of peers on random cycles, and walks go over the cycles with the steps of
 //! [`walk`]: to each of the `2 h` neighbours with the same probability, or nowhere. Nothing is said or
-//! decided: a cluster under its bound does what the policy says, and one over it does what suits its liars. They let nobody of their own
+//! decided: a cluster under its bound does what the policy says, and one over it does what suits its Byzantine peers. They let nobody of their own
 //! go, and do what they [can](Crossing) with a walk of one of them that comes to them. They are one mind and see everything.
 
 pub mod terms;
@@ -39,9 +39,9 @@ pub enum Crossing {
     Pass,
     /// The same, but that it has no room for anybody honest.
     Refuse,
-    /// It lets the walk of a liar end, if it has room.
+    /// It lets the walk of a Byzantine peer end, if it has room.
     Keep,
-    /// It sends the walk of a liar, as if that were its last step, to the neighbour that is nearest to being captured.
+    /// It sends the walk of a Byzantine peer, as if that were its last step, to the neighbour that is nearest to being captured.
     Shove,
 }
 
@@ -103,7 +103,7 @@ pub struct Placement {
     place: Vec<usize>,
     /// Until when each peer's lease lasts, in minutes.
     until: Vec<f64>,
-    liars: usize,
+    adversaries: usize,
     now: f64,
     moves: u64,
 }
@@ -130,7 +130,7 @@ impl Placement {
             byzantine: vec![0; clusters],
             place: vec![0; peers],
             until: vec![0.0; peers],
-            liars: (settings.byzantine * peers as f64).round() as usize,
+            adversaries: (settings.byzantine * peers as f64).round() as usize,
             now: 0.0,
             moves: 0,
             settings,
@@ -168,8 +168,8 @@ impl Placement {
         }
     }
 
-    fn is_liar(&self, peer: Peer) -> bool {
-        peer < self.liars
+    fn is_byzantine(&self, peer: Peer) -> bool {
+        peer < self.adversaries
     }
 
     fn is_captured(&self, cluster: usize) -> bool {
@@ -178,7 +178,7 @@ impl Placement {
 
     fn enter(&mut self, peer: Peer, cluster: usize) {
         self.members[cluster].push(peer);
-        self.byzantine[cluster] += usize::from(self.is_liar(peer));
+        self.byzantine[cluster] += usize::from(self.is_byzantine(peer));
         self.place[peer] = cluster;
         let lease = self.settings.lease_minutes;
         self.until[peer] = self.now + lease * (1.0 + self.unit()) / 2.0;
@@ -187,7 +187,7 @@ impl Placement {
     fn leave(&mut self, peer: Peer) {
         let cluster = self.place[peer];
         self.members[cluster].retain(|member| *member != peer);
-        self.byzantine[cluster] -= usize::from(self.is_liar(peer));
+        self.byzantine[cluster] -= usize::from(self.is_byzantine(peer));
     }
 
     /// A peer leaves its place and walks to another.
@@ -236,7 +236,7 @@ impl Placement {
             let other = self.walk(member);
             let mut given = self.members[other].clone();
             if self.is_captured(other) {
-                given.retain(|peer| !self.is_liar(*peer));
+                given.retain(|peer| !self.is_byzantine(*peer));
             }
             if other == cluster || given.is_empty() {
                 continue;
@@ -257,11 +257,12 @@ impl Placement {
         let end = self.now + minutes;
         while self.now < end {
             self.now += TICK;
-            let expected = self.settings.churn_per_minute * TICK * (peers - self.liars) as f64;
+            let expected =
+                self.settings.churn_per_minute * TICK * (peers - self.adversaries) as f64;
             let mut leavers = expected.floor() as usize;
             leavers += usize::from(self.unit() < expected.fract());
             for _ in 0..leavers {
-                let peer = self.liars + self.below(peers - self.liars);
+                let peer = self.adversaries + self.below(peers - self.adversaries);
                 self.rejoin(peer);
             }
             let lets_own_stay = match self.settings.policy {
@@ -271,7 +272,7 @@ impl Placement {
             };
             for peer in 0..peers {
                 let kept =
-                    lets_own_stay && self.is_liar(peer) && self.is_captured(self.place[peer]);
+                    lets_own_stay && self.is_byzantine(peer) && self.is_captured(self.place[peer]);
                 if self.until[peer] <= self.now && !kept {
                     self.rewalk(peer);
                 }
@@ -279,26 +280,26 @@ impl Placement {
         }
     }
 
-    /// A liar that is not in the first cluster leaves and joins again, in the hope to come there.
+    /// A Byzantine peer that is not in the first cluster leaves and joins again, in the hope to come there.
     pub fn attack(&mut self) {
-        if self.liars == 0 {
+        if self.adversaries == 0 {
             return;
         }
-        let mut liar = self.below(self.liars);
-        for _ in 0..self.liars {
-            if self.place[liar] != 0 {
-                self.rejoin(liar);
+        let mut adversary = self.below(self.adversaries);
+        for _ in 0..self.adversaries {
+            if self.place[adversary] != 0 {
+                self.rejoin(adversary);
                 return;
             }
-            liar = (liar + 1) % self.liars;
+            adversary = (adversary + 1) % self.adversaries;
         }
     }
 
-    /// Any liar leaves and joins again, wherever it is.
+    /// Any Byzantine peer leaves and joins again, wherever it is.
     pub fn wander(&mut self) {
-        if self.liars > 0 {
-            let liar = self.below(self.liars);
-            self.rejoin(liar);
+        if self.adversaries > 0 {
+            let adversary = self.below(self.adversaries);
+            self.rejoin(adversary);
         }
     }
 
@@ -307,7 +308,7 @@ impl Placement {
         let clusters = self.settings.clusters;
         let captured: Vec<usize> = (0..clusters).filter(|at| self.is_captured(*at)).collect();
         let honest = |cluster: &usize| self.members[*cluster].len() - self.byzantine[*cluster];
-        let all = (self.place.len() - self.liars).max(1);
+        let all = (self.place.len() - self.adversaries).max(1);
         Placed {
             captured_ratio: captured.len() as f64 / clusters as f64,
             honest_in_captured_ratio: captured.iter().map(honest).sum::<usize>() as f64
@@ -340,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_lost_and_liars_stay_as_many() {
+    fn nobody_is_lost_and_adversaries_stay_as_many() {
         let policies = [
             Policy::None,
             Policy::OwnLease,
@@ -357,8 +358,8 @@ mod tests {
             let mut seen: Vec<Peer> = placement.members.iter().flatten().copied().collect();
             seen.sort_unstable();
             assert_eq!(seen, (0..64 * 16).collect::<Vec<Peer>>(), "{policy:?}");
-            let liars: usize = placement.byzantine.iter().sum();
-            assert_eq!(liars, placement.liars, "{policy:?}");
+            let adversaries: usize = placement.byzantine.iter().sum();
+            assert_eq!(adversaries, placement.adversaries, "{policy:?}");
             assert!(placement.members.iter().all(|members| members.len() <= 24));
         }
     }

@@ -48,10 +48,10 @@ impl Placement {
         // A walk that finds no room goes on; after this many steps there is none anywhere.
         for _ in 0..10_000 {
             let (is_captured, crossing) = (self.is_captured(at), self.settings.crossing);
-            let refuses = is_captured && crossing == Crossing::Refuse && !self.is_liar(peer);
+            let refuses = is_captured && crossing == Crossing::Refuse && !self.is_byzantine(peer);
             let has_room = self.has_room(at) && !refuses;
             let steers = matches!(crossing, Crossing::Keep | Crossing::Shove);
-            if is_captured && steers && self.is_liar(peer) {
+            if is_captured && steers && self.is_byzantine(peer) {
                 let shoves = crossing == Crossing::Shove;
                 if let Some(victim) = shoves.then(|| self.victim(at)).flatten() {
                     return (Some(at), victim);

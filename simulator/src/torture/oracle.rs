@@ -88,7 +88,7 @@ pub struct Oracle {
     /// The votes of honest members.
     votes: BTreeMap<(u8, View), Vec<Vote>>,
     seals: BTreeMap<(u8, Height), Vote>,
-    /// Honest signers of what commits, with which liars could make a certificate.
+    /// Honest signers of what commits, with which Byzantine members could make a certificate.
     signers: BTreeMap<Vote, BTreeSet<u8>>,
     /// Per height, the seal that outsiders could be shown.
     sealed: BTreeMap<Height, Vote>,
@@ -288,7 +288,7 @@ impl Oracle {
         }
     }
 
-    /// Notes what could be certified now if all liars helped: outsiders must never be shown two certificates that
+    /// Notes what could be certified now if all Byzantine members helped: outsiders must never be shown two certificates that
     /// contradict each other, whoever made them.
     fn sign(&mut self, member: u8, vote: Vote) {
         let (Vote::Finalize(block) | Vote::Seal(Seal { block, .. })) = vote else {
@@ -296,8 +296,8 @@ impl Oracle {
         };
         let signers = self.signers.entry(vote).or_default();
         signers.insert(member);
-        let liars = self.epoch.size() - self.honest.len();
-        if signers.len() + liars >= self.epoch.quorum() {
+        let adversaries = self.epoch.size() - self.honest.len();
+        if signers.len() + adversaries >= self.epoch.quorum() {
             self.commit(block, "could be shown as committed");
             if matches!(vote, Vote::Seal(_))
                 && *self.sealed.entry(block.height).or_insert(vote) != vote
@@ -363,7 +363,7 @@ impl Oracle {
 
     /// Whether somebody honest voted for a block, as every certificate of it needs.
     fn is_vouched_for(&self, block: BlockId) -> bool {
-        // Under synchrony an honest member may support what only liars notarized.
+        // Under synchrony an honest member may support what only Byzantine members notarized.
         let in_time = self.epoch.terms().model.bound().is_some();
         self.honest.iter().any(|member| {
             (self.votes.get(&(*member, block.view))).is_some_and(|votes| {

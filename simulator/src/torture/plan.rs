@@ -117,14 +117,14 @@ impl Plan {
         let mut dice = Dice::new(seed, 0);
         let members = size(&mut dice, &SIZES, 250, 4);
         let faults = FaultModel::PartialSynchrony.faults(members.into()) as u64;
-        let liars = if dice.chance(800) {
+        let adversaries = if dice.chance(800) {
             faults
         } else {
             dice.within(0, faults)
         };
         let tactics = Tactic::draw(&mut dice);
-        let byzantine = (dice.some_of(members, liars).into_iter())
-            .map(|liar| (liar, tactics.clone()))
+        let byzantine = (dice.some_of(members, adversaries).into_iter())
+            .map(|adversary| (adversary, tactics.clone()))
             .collect();
         let calm = dice.chance(150);
         // Large clusters say much in little time.
@@ -200,12 +200,12 @@ impl Plan {
     }
 
     /// The plan of synchrony that follows from a seed: between honest members that are up nothing is lost or late, and no
-    /// more members are Byzantine or crash than may be faulty. Liars decide when their messages arrive.
+    /// more members are Byzantine or crash than may be faulty. Byzantine members decide when their messages arrive.
     pub fn draw_in_time(seed: u64) -> Plan {
         let mut dice = Dice::new(seed, 4);
         let members = size(&mut dice, &SIZES_IN_TIME, 100, 3);
         let faults = FaultModel::Synchrony.faults(members.into()) as u64;
-        let liars = if dice.chance(700) {
+        let adversaries = if dice.chance(700) {
             faults
         } else {
             dice.within(0, faults)
@@ -214,13 +214,13 @@ impl Plan {
         let mut faulty = dice.some_of(members, faults);
         let plot = Dice::new(seed, 5).chance(PLOTS);
         if plot {
-            // Liars whose views follow one another, so that nobody honest proposes between them.
+            // Byzantine members whose views follow one another, so that nobody honest proposes between them.
             let first = dice.below(members.into()) as u8;
             faulty = (0..faults as u8)
                 .map(|next| (first + next) % members)
                 .collect();
         }
-        let crashing = faulty.split_off(if plot { faults } else { liars } as usize);
+        let crashing = faulty.split_off(if plot { faults } else { adversaries } as usize);
         let tactics = match plot {
             true => vec![Tactic::Plot],
             false => Tactic::draw_in_time(&mut dice),
@@ -254,7 +254,7 @@ impl Plan {
             model: Model::Synchrony { bound },
             members,
             byzantine: (faulty.iter())
-                .map(|liar| (*liar, tactics.clone()))
+                .map(|adversary| (*adversary, tactics.clone()))
                 .collect(),
             stable_at,
             delay,
@@ -275,7 +275,7 @@ impl Plan {
         }
     }
 
-    /// Whether the liars follow a plot.
+    /// Whether the Byzantine members follow a plot.
     pub fn is_plot(&self) -> bool {
         let mut tactics = self.byzantine.iter().flat_map(|(_, tactics)| tactics);
         tactics.any(|tactic| *tactic == Tactic::Plot)
@@ -288,7 +288,9 @@ impl Plan {
 
     /// Whether a member is honest.
     pub fn is_honest(&self, member: u8) -> bool {
-        self.byzantine.iter().all(|(liar, _)| *liar != member)
+        self.byzantine
+            .iter()
+            .all(|(adversary, _)| *adversary != member)
     }
 }
 

@@ -48,7 +48,7 @@ impl Tactic {
         Tactic::Corner,
     ];
 
-    /// Under synchrony: mostly leaders that equivocate, with all that helps, or liars who corner somebody.
+    /// Under synchrony: mostly leaders that equivocate, with all that helps, or Byzantine members who corner somebody.
     pub(in crate::torture) fn draw_in_time(dice: &mut Dice) -> Vec<Tactic> {
         if dice.chance(200) {
             return vec![Tactic::Corner];

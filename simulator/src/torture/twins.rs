@@ -28,7 +28,7 @@ const DELAY: u64 = 10_000;
 /// Δ, where delays are bounded.
 const BOUND: Duration = Duration::from_micros(2 * DELAY);
 /// How long after the last phase everything must be done, in microseconds.
-const PATIENCE: u64 = 60_000_000;
+const TIMEOUT: u64 = 60_000_000;
 
 /// All scenarios of a size.
 #[derive(Clone, Copy, Debug)]
@@ -175,7 +175,7 @@ pub fn run(scenario: &Scenario) -> Outcome {
         }
         pass(&mut world, phase);
     }
-    let end = world.now() + Duration::from_micros(PATIENCE);
+    let end = world.now() + Duration::from_micros(TIMEOUT);
     while world.course.oracle.violation().is_none() && !is_done(&world.course, &due) {
         if world.now() >= end {
             let text = format!("{} commands not executed", due.len());

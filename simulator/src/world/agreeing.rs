@@ -248,15 +248,15 @@ impl World {
     /// When half of the Byzantine founders had been put out, if that happened.
     pub(super) fn half_out(&self) -> Option<Time> {
         let founders = 0..self.settings.peers;
-        let is_liar = |peer: &usize| {
+        let is_byzantine = |peer: &usize| {
             self.truth.byzantine[*peer] && self.truth.was_there(*peer, Time::ZERO, Time::ZERO)
         };
-        let liars = founders.clone().filter(is_liar).count();
+        let adversaries = founders.clone().filter(is_byzantine).count();
         let out = self.byzantine_put_out();
         let out = out.filter(|(peer, _)| founders.contains(&(**peer as usize)));
         let mut out: Vec<Time> = out.map(|(_, at)| *at).collect();
         out.sort_unstable();
-        out.get(liars.div_ceil(2).checked_sub(1)?).copied()
+        out.get(adversaries.div_ceil(2).checked_sub(1)?).copied()
     }
 
     fn byzantine_put_out(&self) -> impl Iterator<Item = (&u32, &Time)> {

@@ -1,4 +1,4 @@
-//! Peers' contributions, as their fellow members would report them now, and the cost of everything to them.
+//! Peers' contributions, as their cluster members would report them now, and the cost of everything to them.
 
 use super::{World, actor::Actor};
 use hamlet_overlay::stream::REMEMBERED;
@@ -20,27 +20,30 @@ pub struct Dealings {
 }
 
 impl World {
-    /// Per peer, the median of what its fellow members say that it gave them, were all to say so now. Byzantine members say the
-    /// worst: that honest ones gave nothing, and Byzantine ones everything. Absent peers report nothing, so that all gave.
+    /// Per peer, the median of what its cluster members say that it gave them, were all to say so now. Byzantine members say the
+    /// worst: that honest ones gave nothing, and Byzantine ones everything. A missing report counts as full delivery.
     pub fn medians(&self) -> Vec<u8> {
         let (actors, clusters) = (self.by_index(), self.clusters());
         let median = |peer: usize| {
             let id = self.truth.directory.id(peer);
             let cluster = clusters.iter().find(|it| it.members().contains(&id));
-            let fellows = cluster
+            let cluster_members = cluster
                 .into_iter()
                 .flat_map(|it| it.members())
-                .filter(|fellow| **fellow != id);
-            let fellows = fellows.filter_map(|fellow| self.truth.directory.index(*fellow));
-            let says = |fellow: usize| match actors.get(fellow) {
-                Some(actor) if self.truth.byzantine[fellow] => match self.truth.byzantine[peer] {
-                    true => MEDIAN_MAX,
-                    false => u8::from(actor.is_away()) * MEDIAN_MAX,
-                },
+                .filter(|cluster_member| **cluster_member != id);
+            let cluster_members = cluster_members
+                .filter_map(|cluster_member| self.truth.directory.index(*cluster_member));
+            let says = |cluster_member: usize| match actors.get(cluster_member) {
+                Some(actor) if self.truth.byzantine[cluster_member] => {
+                    match self.truth.byzantine[peer] {
+                        true => MEDIAN_MAX,
+                        false => u8::from(actor.is_away()) * MEDIAN_MAX,
+                    }
+                }
                 Some(actor) if !actor.is_away() => actor.peer().given_by(id),
                 _ => MEDIAN_MAX,
             };
-            let mut given: Vec<u8> = fellows.map(says).collect();
+            let mut given: Vec<u8> = cluster_members.map(says).collect();
             given.sort_unstable();
             given.get(given.len() / 2).copied().unwrap_or(MEDIAN_MAX)
         };

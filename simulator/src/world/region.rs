@@ -85,7 +85,7 @@ pub(super) struct Region {
     pub packets: Option<Packets>,
     /// How long the sources cut nothing.
     pub wait: Duration,
-    /// Where peers sit in memory: per peer, its seat among all. Fellow members sit side by side, since what one
+    /// Where peers sit in memory: per peer, its seat among all. Cluster members sit side by side, since what one
     /// of them touches the next one touches too, and most messages stay within a region.
     pub seats: Arc<Vec<u32>>,
     /// The first of its seats.

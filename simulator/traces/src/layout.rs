@@ -69,7 +69,9 @@ impl Times {
         let cell = row.cell(self.column);
         if self.has_date(row) {
             let wrong = || {
-                row.error(format!("`{cell}` is no date that can be read in one way only: write 2024-03-01 17:05:09"))
+                row.error(format!(
+                    "invalid or ambiguous date `{cell}`: expected one like 2024-03-01 17:05:09"
+                ))
             };
             return date::unix_micros(cell).map(Some).ok_or_else(wrong);
         }
@@ -125,7 +127,7 @@ impl State {
         let cell = row.cell(self.column);
         let wrong = || {
             row.error(format!(
-                "`{cell}` in column {} is no state: write up or down",
+                "invalid state `{cell}` in column {}: expected up or down",
                 self.column + 1
             ))
         };

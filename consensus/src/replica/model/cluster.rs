@@ -1,4 +1,4 @@
-//! The model: four members, one of which is a liar.
+//! The model: four members, one of which is a Byzantine member.
 
 use super::{
     Event, Packet,
@@ -28,16 +28,16 @@ type Step = (Arc<Local>, Arc<[Arc<Packet>]>);
 pub(super) struct Cluster {
     epoch: Arc<Epoch>,
     /// It may send anything to anybody.
-    liar: Member,
+    adversary: Member,
     /// Later views are not explored.
     views: View,
-    /// How many messages the liar sends at most. The same one to two members counts twice.
+    /// How many messages the Byzantine member sends at most. The same one to two members counts twice.
     lies: usize,
     /// Steps seen before: one member in one state always does the same on the same event.
     steps: Mutex<BTreeMap<(u64, Event), Step>>,
 }
 
-/// The honest members, the messages between them, and how many the liar may still send.
+/// The honest members, the messages between them, and how many the Byzantine member may still send.
 #[derive(Clone, Debug)]
 pub(super) struct State {
     members: Vec<Arc<Local>>,
@@ -72,7 +72,7 @@ impl Hash for State {
 pub(super) enum Action {
     /// An event at this honest member.
     One(usize, Event),
-    /// The liar sends a message to this honest member.
+    /// The Byzantine member sends a message to this honest member.
     Lie(usize, Arc<Packet>),
     /// No message is under way and no timer left: all stuck members repeat theirs, and everything arrives.
     RepeatAll,
@@ -87,10 +87,10 @@ impl Cluster {
         "nobody is stuck",
     ];
 
-    pub fn new(liar: Member, views: View, lies: usize) -> Cluster {
+    pub fn new(adversary: Member, views: View, lies: usize) -> Cluster {
         Cluster {
             epoch: Arc::new(epoch()),
-            liar,
+            adversary,
             views,
             lies,
             steps: Mutex::default(),
@@ -108,7 +108,7 @@ impl Cluster {
         if let Some(step) = self.steps.lock().unwrap().get(&key) {
             return step.clone();
         }
-        let (after, sent) = member.after(event, self.liar);
+        let (after, sent) = member.after(event, self.adversary);
         let step: Step = (Arc::new(after), sent.into_iter().map(Arc::new).collect());
         self.steps.lock().unwrap().insert(key, step.clone());
         step
@@ -171,14 +171,14 @@ impl Cluster {
             && self.repeat_all(state).is_none()
     }
 
-    /// All messages that the liar could send to a member. It needs no certificates: it can send their votes one by one.
+    /// All messages that the Byzantine member could send to a member. It needs no certificates: it can send their votes one by one.
     fn lies(&self, state: &State, to: &Local) -> Vec<Packet> {
         let known: BTreeSet<BlockId> = (state.members.iter())
             .flat_map(|member| member.blocks())
             .collect();
         let mut lies = Vec::new();
         let mut tell = |message: Message| {
-            lies.extend(Packet::new(to.me(), self.liar, Arc::new(message)));
+            lies.extend(Packet::new(to.me(), self.adversary, Arc::new(message)));
         };
         for view in (1..=self.views).filter(|view| !to.has_settled(*view)) {
             let of_view = known.iter().filter(|block| block.view == view);
@@ -194,7 +194,7 @@ impl Cluster {
             for vote in votes {
                 tell(Message::Vote(self.sign(vote)));
             }
-            if self.epoch.leader(view) != self.liar {
+            if self.epoch.leader(view) != self.adversary {
                 continue;
             }
             let parents = known.iter().filter(|block| block.view < view).copied();
@@ -217,7 +217,7 @@ impl Cluster {
     }
 
     fn sign(&self, vote: Vote) -> SignedVote {
-        SignedVote::new(vote, &self.epoch, &Name(self.liar))
+        SignedVote::new(vote, &self.epoch, &Name(self.adversary))
     }
 }
 
@@ -228,8 +228,15 @@ impl Model for Cluster {
     fn init_states(&self) -> Vec<State> {
         let mut flying = Vec::new();
         let members = (0..4)
-            .filter(|member| *member != self.liar)
-            .map(|member| Arc::new(Local::start(member, &self.epoch, self.liar, &mut flying)))
+            .filter(|member| *member != self.adversary)
+            .map(|member| {
+                Arc::new(Local::start(
+                    member,
+                    &self.epoch,
+                    self.adversary,
+                    &mut flying,
+                ))
+            })
             .collect();
         // Everybody has the command already.
         flying.retain(|packet| packet.view().is_some());
@@ -315,9 +322,10 @@ impl Model for Cluster {
                     |member: &Arc<Local>| member.executed(1).is_some_and(|block| block.view > 1);
                 state.members.iter().any(late)
             }),
-            Property::sometimes("a liar is proved to be one", |_, state: &State| {
-                state.members.iter().any(|member| member.accuses)
-            }),
+            Property::sometimes(
+                "a Byzantine member is proved to be one",
+                |_, state: &State| state.members.iter().any(|member| member.accuses),
+            ),
         ]
     }
 }

@@ -56,7 +56,7 @@ pub(super) struct Local {
     pub digest: u64,
     /// A fault that no honest member may show.
     pub broken: Option<&'static str>,
-    /// Whether it proved the liar to be one.
+    /// Whether it proved the Byzantine member to be one.
     pub accuses: bool,
 }
 
@@ -74,7 +74,12 @@ impl fmt::Debug for Local {
 
 impl Local {
     /// A member that has a command to order. Its messages go to `sent`.
-    pub fn start(me: Member, epoch: &Arc<Epoch>, liar: Member, sent: &mut Vec<Packet>) -> Local {
+    pub fn start(
+        me: Member,
+        epoch: &Arc<Epoch>,
+        adversary: Member,
+        sent: &mut Vec<Packet>,
+    ) -> Local {
         let signer = Arc::new(Name(me));
         let start = (epoch.clone(), signer, Words::default());
         let settings = Settings::default();
@@ -85,12 +90,12 @@ impl Local {
             broken: None,
             accuses: false,
         };
-        local.handle(Input::Submit(vec!["x".into()]), liar, sent);
+        local.handle(Input::Submit(vec!["x".into()]), adversary, sent);
         local
     }
 
     /// The member after `event`, and its messages.
-    pub fn after(&self, event: &Event, liar: Member) -> (Local, Vec<Packet>) {
+    pub fn after(&self, event: &Event, adversary: Member) -> (Local, Vec<Packet>) {
         let mut local = Local {
             replica: self.replica.clone(),
             digest: 0,
@@ -118,11 +123,11 @@ impl Local {
             }
         };
         let mut sent = Vec::new();
-        local.handle(input, liar, &mut sent);
+        local.handle(input, adversary, &mut sent);
         (local, sent)
     }
 
-    fn handle(&mut self, input: Input, liar: Member, sent: &mut Vec<Packet>) {
+    fn handle(&mut self, input: Input, adversary: Member, sent: &mut Vec<Packet>) {
         let me = self.replica.me;
         // These limits depend on time alone.
         self.replica.peers = Peers::new(self.replica.epoch.size());
@@ -130,7 +135,7 @@ impl Local {
         while let Some(output) = self.replica.poll() {
             match output {
                 Output::Send { to, message } => sent.extend(
-                    (to.iter().filter(|to| *to != liar))
+                    (to.iter().filter(|to| *to != adversary))
                         .filter_map(|to| Packet::new(to, me, message.clone())),
                 ),
                 Output::Check(check) => {
@@ -140,7 +145,7 @@ impl Local {
                         .handle(Time::ZERO, Input::Checked(Verdict { id, valid }));
                 }
                 Output::Evidence(evidence) => {
-                    if evidence.culprit == Name(liar).id() {
+                    if evidence.culprit == Name(adversary).id() {
                         self.accuses = true;
                     } else {
                         self.broken = Some("an honest member is accused");

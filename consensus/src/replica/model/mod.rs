@@ -4,7 +4,7 @@
 //! clock (a time-out may come at any moment instead), the disk, the bytes of signatures (nobody can forge one here),
 //! seals and catch-up.
 //!
-//! * [`cluster`]: the model, with the liar and the properties; [`local`]: one honest member.
+//! * [`cluster`]: the model, with the Byzantine member and the properties; [`local`]: one honest member.
 //! * [`digest`]: which states count as equal; [`tests`]: how far it is explored.
 
 mod cluster;

@@ -10,11 +10,11 @@ use std::{collections::BTreeSet, time::Duration};
 
 /// Explores all that can happen up to a view if this member lies up to `lies` times, and finds no property broken. Returns
 /// which of the events that should be possible occurred.
-fn explore(liar: Member, views: u64, lies: usize) -> BTreeSet<&'static str> {
-    let cluster = Cluster::new(liar, views, lies);
+fn explore(adversary: Member, views: u64, lies: usize) -> BTreeSet<&'static str> {
+    let cluster = Cluster::new(adversary, views, lies);
     let checker = cluster.checker().threads(2).spawn_dfs().join();
     println!(
-        "member {liar} lies {lies} times, views to {views}: {} states, {} steps between them, at most {} in a row",
+        "member {adversary} lies {lies} times, views to {views}: {} states, {} steps between them, at most {} in a row",
         checker.unique_state_count(),
         checker.state_count(),
         checker.max_depth()
@@ -29,7 +29,7 @@ fn explore(liar: Member, views: u64, lies: usize) -> BTreeSet<&'static str> {
 fn whatever_happens_promises_hold() {
     let bounds = [(1, 1, 2), (1, 2, 0), (2, 1, 1), (2, 2, 0)];
     let seen: BTreeSet<&str> = (bounds.into_iter())
-        .flat_map(|(liar, views, lies)| explore(liar, views, lies))
+        .flat_map(|(adversary, views, lies)| explore(adversary, views, lies))
         .collect();
     assert_eq!(seen.len(), 3, "good things happen too: {seen:?}");
 }
@@ -38,8 +38,8 @@ fn whatever_happens_promises_hold() {
 #[test]
 #[ignore = "takes minutes"]
 fn whatever_happens_promises_hold_farther_on() {
-    for (liar, views, lies) in [(2, 1, 2), (1, 1, 3), (1, 2, 1)] {
-        explore(liar, views, lies);
+    for (adversary, views, lies) in [(2, 1, 2), (1, 1, 3), (1, 2, 1)] {
+        explore(adversary, views, lies);
     }
 }
 

@@ -46,7 +46,7 @@
 //! # Why it is live
 //!
 //! 2Δ after the last honest member began, all vote in every view after the last that any of them has spoken in; earlier
-//! views end because those who missed them give them up. A liar that claims to have spoken can make others miss one
+//! views end because those who missed them give them up. A Byzantine member that claims to have spoken can make others miss one
 //! view, as a silent leader does.
 //!
 //! Every view ends. If it becomes void for one honest member, it does for all within Δ. If not, and a block is

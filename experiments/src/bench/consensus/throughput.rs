@@ -31,7 +31,7 @@ use std::{
 /// How many commands wait in sum, so that a leader always finds a full block.
 const WAITING: usize = 4096;
 /// A cluster that executes nothing for this long does not work.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Commands that one process orders for all members together.
 #[derive(Clone, Debug, Serialize)]
@@ -267,10 +267,10 @@ impl<'a> Lane<'a> {
                 Some(parcel) => self.deliver(&parcel)?,
                 None => self.pause(),
             }
-            if self.progress.elapsed() > PATIENCE {
+            if self.progress.elapsed() > TIMEOUT {
                 return Err(format!(
                     "members have agreed on nothing for {} s",
-                    PATIENCE.as_secs()
+                    TIMEOUT.as_secs()
                 ));
             }
         }

@@ -16,7 +16,7 @@ use hamlet_overlay::{
     },
     cluster::{
         card::Card,
-        order::{Ask, Order, Said, Saying},
+        command::{Ask, ClusterCommand, LogEntry, Said},
     },
     message::{MAX_NOTICES, Message, Notice, ShardWants},
     network::{
@@ -36,7 +36,7 @@ const SHARD_BYTES: usize = 2_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum From {
     /// A member of the victim's cluster.
-    Fellow,
+    ClusterMember,
     /// A member of a cluster next to it.
     Neighbour,
     /// A peer that waits for a place.
@@ -71,15 +71,19 @@ const fn of(name: &'static str, from: From, message: fn(&Scene, u64) -> Frame) -
 }
 
 pub const FLOODS: [Flood; 12] = [
-    of("shards that nobody signed", From::Fellow, |_, number| {
-        let message = Message::Shard {
-            stream: OTHER,
-            segment: number / 32,
-            shard: (number % 32) as u8,
-        };
-        message.frame_with(vec![number as u8; SHARD_BYTES].into())
-    }),
-    of("requests", From::Fellow, |_, _| {
+    of(
+        "shards that nobody signed",
+        From::ClusterMember,
+        |_, number| {
+            let message = Message::Shard {
+                stream: OTHER,
+                segment: number / 32,
+                shard: (number % 32) as u8,
+            };
+            message.frame_with(vec![number as u8; SHARD_BYTES].into())
+        },
+    ),
+    of("requests", From::ClusterMember, |_, _| {
         let want = Notice::Want {
             stream: OWN,
             segment: 0,
@@ -88,7 +92,7 @@ pub const FLOODS: [Flood; 12] = [
         };
         Message::Notices(vec![want; MAX_NOTICES]).frame()
     }),
-    of("wishes that change", From::Fellow, |scene, _| {
+    of("wishes that change", From::ClusterMember, |scene, _| {
         let wish = |number| Notice::ShardWants {
             stream: OTHER,
             epoch: (scene.cluster, 0),
@@ -99,26 +103,41 @@ pub const FLOODS: [Flood; 12] = [
         };
         Message::Notices((0..MAX_NOTICES).map(wish).collect()).frame()
     }),
-    of("votes, falsely signed", From::Fellow, |scene, number| {
-        let vote = SignedVote {
-            vote: Vote::Nullify(1 + number % 8),
-            signature: Signature([1; 64]),
-        };
-        let message = Message::Agreement { epoch: scene.epoch };
-        message.frame_with(hamlet_consensus::Message::Vote(vote).encode().into())
-    }),
-    of("orders, falsely signed", From::Fellow, |scene, number| {
-        let (network, elsewhere) = (scene.network.id(), scene.cluster + 1);
-        let said = Said::sign(network, &scene.sender, elsewhere, 0, number, Saying::Leave);
-        let order = Order::Said(Box::new(said));
-        let command = Command {
-            expires: 8,
-            payload: hamlet_consensus::wire::encode(&order).into(),
-        };
-        let commands = hamlet_consensus::Message::Commands(vec![command]);
-        let message = Message::Agreement { epoch: scene.epoch };
-        message.frame_with(commands.encode().into())
-    }),
+    of(
+        "votes, falsely signed",
+        From::ClusterMember,
+        |scene, number| {
+            let vote = SignedVote {
+                vote: Vote::Nullify(1 + number % 8),
+                signature: Signature([1; 64]),
+            };
+            let message = Message::Agreement { epoch: scene.epoch };
+            message.frame_with(hamlet_consensus::Message::Vote(vote).encode().into())
+        },
+    ),
+    of(
+        "orders, falsely signed",
+        From::ClusterMember,
+        |scene, number| {
+            let (network, elsewhere) = (scene.network.id(), scene.cluster + 1);
+            let said = Said::sign(
+                network,
+                &scene.sender,
+                elsewhere,
+                0,
+                number,
+                LogEntry::Leave,
+            );
+            let command = ClusterCommand::Said(Box::new(said));
+            let command = Command {
+                expires: 8,
+                payload: hamlet_consensus::wire::encode(&command).into(),
+            };
+            let commands = hamlet_consensus::Message::Commands(vec![command]);
+            let message = Message::Agreement { epoch: scene.epoch };
+            message.frame_with(commands.encode().into())
+        },
+    ),
     of(
         "digests, falsely signed",
         From::Neighbour,
@@ -170,9 +189,9 @@ pub const FLOODS: [Flood; 12] = [
             let card = Card::sign(network, &stranger, &secret, Vec::new(), 0);
             let elsewhere = scene.cluster + 1 + number;
             let ask = Ask::sign(network, &stranger, card, Credential::Key, elsewhere, 0);
-            let order = Order::Ask(Box::new(ask));
+            let command = ClusterCommand::Ask(Box::new(ask));
             let message = Message::Visit { watches: true };
-            message.frame_with(hamlet_consensus::wire::encode(&order).into())
+            message.frame_with(hamlet_consensus::wire::encode(&command).into())
         },
     ),
 ];

@@ -34,7 +34,7 @@ const STRANGER: u64 = 999;
 
 /// Measures what floods cost the peer that receives them, for each byte sent.
 ///
-/// One peer sends messages that look useful as fast as a line of 100 Mbit/s carries them, with true or false signatures: a fellow
+/// One peer sends messages that look useful as fast as a line of 100 Mbit/s carries them, with true or false signatures: a cluster member
 /// member, a member of a neighbouring cluster, or a stranger that waits for a place. The time is that of the receiver's processor,
 /// signature checks included, transport excluded.
 ///
@@ -109,11 +109,11 @@ fn measure(network: &Network, flood: &Flood, messages: u64) -> Result<Row, &'sta
     let (mut victim, epoch) = Victim::start(network)?;
     let around = victim.around();
     let own = &around.own;
-    let is_fellow = |peer: &PeerId| own.place(*peer).is_some();
+    let is_cluster_member = |peer: &PeerId| own.place(*peer).is_some();
     let mut links = victim.links().into_iter();
     let (from, name) = match flood.from {
-        From::Fellow => (links.find(is_fellow), "fellow"),
-        From::Neighbour => (links.find(|peer| !is_fellow(peer)), "neighbour"),
+        From::ClusterMember => (links.find(is_cluster_member), "fellow"),
+        From::Neighbour => (links.find(|peer| !is_cluster_member(peer)), "neighbour"),
         From::Stranger => (Some(signer(STRANGER).id()), "stranger"),
     };
     let from = from.ok_or("the victim has no such neighbour")?;

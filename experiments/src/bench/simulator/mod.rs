@@ -5,6 +5,7 @@ mod kernel;
 use super::finish;
 use crate::{Outcome, process};
 use clap::Args;
+use hamlet_overlay::base::duration;
 use hamlet_runner::table::columns;
 use hamlet_simulator::{Settings, World, settings::SettingsError};
 use kernel::Kernel;
@@ -25,13 +26,13 @@ pub struct Arguments {
     #[arg(long, value_name = "COUNT", default_value_t = 100)]
     turmoil_peers: usize,
     /// Virtual seconds of the bare kernels
-    #[arg(long, value_name = "SECONDS", default_value_t = 3)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 3, value_parser = duration::seconds::<u64>(0..=u64::MAX))]
     kernel_seconds: u64,
     /// Whole peers, which receive a stream of 1 Mbit/s; 0 leaves them out
     #[arg(long, value_name = "COUNT", default_value_t = 1_000)]
     peers: usize,
     /// Seconds of the stream
-    #[arg(long, value_name = "SECONDS", default_value_t = 10)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = duration::seconds::<u64>(0..=u64::MAX))]
     seconds: u64,
     /// Write the figures as JSON, `-` for the standard output
     #[arg(long, value_name = "PATH")]

@@ -8,6 +8,7 @@ use crate::{
 };
 use clap::Args;
 use hamlet_gossip_learning::peer::{MAX_LINKS, Terms};
+use hamlet_overlay::base::duration;
 use hamlet_runner::{Outcome, interrupt, json};
 use hamlet_simulator::{
     Parameters,
@@ -46,7 +47,7 @@ pub struct Arguments {
     #[arg(long, value_name = "COUNT", default_value_t = 12)]
     epochs: u64,
     /// Length of an epoch in simulated seconds; a peer sends its models once a second
-    #[arg(long, value_name = "SECONDS", default_value_t = 10)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = duration::seconds::<u64>(0..=u64::MAX))]
     epoch_seconds: u64,
     /// Share of the peers that change clusters with each epoch
     #[arg(long, value_name = "SHARE", default_value_t = 0.2)]

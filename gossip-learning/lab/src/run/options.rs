@@ -135,21 +135,21 @@ options! {
     churn: String,
 
     /// Share of the peers that lie [default: 0]
-    #[arg(long, value_name = "SHARE", help_heading = "Liars")]
+    #[arg(long, value_name = "SHARE", help_heading = "Byzantine peers")]
     byzantine: f64,
     /// How they lie: none, sign-flip, label-flip, gaussian, little-is-enough, inner-product, negated-mean, dissensus,
     /// repulsion, age-inflation, stale-replay, not-a-number, huge-weights, wrong-community; a strength may follow, as in
     /// `sign-flip:2`. Or `reconstruct`, which recovers rows from the models of honest peers
-    #[arg(long, value_name = "ATTACK", help_heading = "Liars")]
+    #[arg(long, value_name = "ATTACK", help_heading = "Byzantine peers")]
     attack: String,
     /// How honest peers merge. Take `jury`: the models received last judge the newest one. `acute+sieve` is for peers
     /// with ten rows or more. To compare with: mean, clip, median, trimmed-mean, krum, multi-krum, bulyan,
     /// geometric-median, sieve, each also behind `nnm+`, `acute+` or `fit+`. Their f is the Byzantine share of the models,
     /// and behind `margin+` or `fit+` a standard deviation more [default: none]
-    #[arg(long, value_name = "RULE", help_heading = "Liars")]
+    #[arg(long, value_name = "RULE", help_heading = "Byzantine peers")]
     defence: String,
     /// Number of received models that a defence looks at, 1 to 64 [default: 16, 32 for jury]
-    #[arg(long, value_name = "COUNT", help_heading = "Liars")]
+    #[arg(long, value_name = "COUNT", help_heading = "Byzantine peers")]
     defence_models: usize,
 
     /// For `--attack reconstruct`: deviation of the noise on steps, as a multiple of the longest step; above 0, at most

@@ -130,7 +130,12 @@ impl Matrix {
                 match number(entry) {
                     Some(0.0) => {}
                     Some(weight) if weight.is_finite() => incoming.link(from, to).map_err(at)?,
-                    _ => return Err(at(format!("`{}` is no number", shown(entry)))),
+                    _ => {
+                        return Err(at(format!(
+                            "invalid entry `{}`: expected a number",
+                            shown(entry)
+                        )));
+                    }
                 }
             }
             from += 1;

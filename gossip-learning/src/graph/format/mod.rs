@@ -199,7 +199,9 @@ impl Text<'_> {
         {
             let (text, _, damaged) = encoding.decode(bytes);
             if damaged {
-                let problem = format!("this is no {label} text, as it says: save it as UTF-8");
+                let problem = format!(
+                    "invalid {label} text, though the file names that encoding: save it as UTF-8"
+                );
                 return Err(wrong(1, problem));
             }
             let guessed = false;

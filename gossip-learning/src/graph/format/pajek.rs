@@ -40,7 +40,7 @@ pub(super) fn read(text: &str) -> Result<Incoming, GraphError> {
         let vertex = |field: &str| match (field.parse::<usize>(), nodes) {
             (Ok(number), Some(nodes)) if (1..=nodes).contains(&number) => Ok(number as u32 - 1),
             _ => Err(format!(
-                "`{}` is no vertex: they are numbered from 1 to {}",
+                "invalid vertex `{}`: expected a number from 1 to {}",
                 shown(field),
                 nodes.unwrap_or(0)
             )),
@@ -109,9 +109,12 @@ pub(super) fn read(text: &str) -> Result<Incoming, GraphError> {
                 incoming.both_ends = true;
                 for (to, entry) in (1..).zip(&row.fields) {
                     let to = vertex(&usize::to_string(&to)).map_err(at)?;
-                    if number(entry)
-                        .ok_or_else(|| at(format!("`{}` is no number", shown(entry))))?
-                        != 0.0
+                    if number(entry).ok_or_else(|| {
+                        at(format!(
+                            "invalid entry `{}`: expected a number",
+                            shown(entry)
+                        ))
+                    })? != 0.0
                     {
                         incoming.link(from, to).map_err(at)?;
                     }

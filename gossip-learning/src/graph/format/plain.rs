@@ -45,7 +45,7 @@ pub(super) fn formats(file: &str, text: &str) -> Result<(Format, Option<Format>)
         (false, false) => {
             let (line, row) = shape.odd_row;
             let problem = format!(
-                "`{}` is no link: an edge list has two names and perhaps a weight in each row, an adjacency list one \
+                "invalid edge `{}`: an edge list has two names and perhaps a weight in each row, an adjacency list one \
                  row for each node",
                 shown(&row)
             );

@@ -219,16 +219,16 @@ fn a_text_that_may_be_two_graphs_is_not_guessed() {
 #[test]
 fn errors_name_the_line_and_the_remedy() {
     for (text, expected) in table! {
-        "1 2\n1 2 3 4\n", "line 2: `1 2 3 4` is no link";
+        "1 2\n1 2 3 4\n", "line 2: invalid edge `1 2 3 4`";
         "1;2\n2;3\n3,4\n", "line 3: `3,4` has another separator";
-        "a,b,c\nb,a,d\nb,c\n", "line 1: `a b c` is no link";
+        "a,b,c\nb,a,d\nb,c\n", "line 1: invalid edge `a b c`";
         "source,target,weight\na,b,1\nTotal,,6\n", "line 3: `Total` is linked to nothing";
         "a,1.23457E+11\nb,1.23457E+11\n", "line 1: `1.23457E+11` is a number that a spreadsheet";
         " \r\n", "line 1: the file is empty";
         ",Ann,Bob\nAnn,0,1\nBob,x,0\n", "line 3: no row of an adjacency matrix";
         ",Ann,Bob\nBob,0,1\nAnn,1,0\n", "line 2: no row of an adjacency matrix";
         "{\"nodes\": []}", "line 1: cannot read JSON";
-        "*Vertices 2\n1 a\n3 b\n", "line 3: `3` is no vertex: they are numbered from 1 to 2";
+        "*Vertices 2\n1 a\n3 b\n", "line 3: invalid vertex `3`: expected a number from 1 to 2";
         "*Vertices 9999999\n", "line 1: 9999999 nodes are too many";
         "graph [ node [ id 1 ]\n edge [ source 1 target 2 ] ]", "line 2: a link names node `2`";
         "graph [\n node [ label \"x\" ]\n]", "line 2: a node without `id`";

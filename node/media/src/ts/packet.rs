@@ -304,15 +304,15 @@ pub struct Framer {
     /// From this packet to the next, while they follow each other.
     step: Option<usize>,
     /// Whether the search never gives up.
-    patient: bool,
+    unbounded: bool,
     ended: bool,
 }
 
 impl Framer {
     /// A framer that never gives up the search for the first packet.
-    pub fn patient() -> Framer {
+    pub fn unbounded() -> Framer {
         Framer {
-            patient: true,
+            unbounded: true,
             ..Framer::default()
         }
     }
@@ -334,7 +334,7 @@ impl Framer {
 
     /// The next thing found; `None` when more bytes are needed, or at the end.
     pub fn next_item(&mut self) -> Result<Option<Item>, FramingError> {
-        if self.ended && self.offset == 0 && self.buffer.is_empty() && !self.patient {
+        if self.ended && self.offset == 0 && self.buffer.is_empty() && !self.unbounded {
             return Err(FramingError::Empty);
         }
         let Some(step) = self.step else {
@@ -367,7 +367,7 @@ impl Framer {
         });
         if let Some((start, step)) = found {
             self.step = Some(step);
-            self.patient = true;
+            self.unbounded = true;
             // A time code before the first packet.
             if start == 0 || start == step - PACKET_BYTES {
                 self.skip(start);
@@ -378,7 +378,7 @@ impl Framer {
         if !self.ended && self.buffer.len() < SEARCH_BYTES + RUN * STEPS[2] {
             return Ok(None);
         }
-        if self.patient {
+        if self.unbounded {
             return Ok(match self.ended {
                 true => self.rest(),
                 false => Some(self.skipped(limit)),
@@ -428,6 +428,14 @@ impl Framer {
     fn skip(&mut self, bytes: usize) {
         self.buffer.advance(bytes);
         self.offset += bytes as u64;
+    }
+}
+
+impl Framer {
+    #[doc(hidden)]
+    #[deprecated(note = "use `unbounded`")]
+    pub fn patient() -> Framer {
+        Framer::unbounded()
     }
 }
 
@@ -553,10 +561,10 @@ mod tests {
             frame(&[&text]),
             Err(FramingError::NotTs { offset: 0, .. })
         ));
-        let mut patient = Framer::patient();
-        patient.push(&text);
+        let mut unbounded = Framer::unbounded();
+        unbounded.push(&text);
         assert!(matches!(
-            patient.next_item(),
+            unbounded.next_item(),
             Ok(Some(Item::Skipped { offset: 0, .. }))
         ));
     }

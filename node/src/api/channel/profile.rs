@@ -60,7 +60,7 @@ fn parse_link(text: &str) -> Result<String, String> {
     {
         true => within("a link", format!("{scheme}://{rest}"), 200),
         false => Err(format!(
-            "\"{text}\" is no web address; write one in each line, for example https://example.org/me"
+            "invalid web address \"{text}\": expected one in each line, for example https://example.org/me"
         )),
     }
 }

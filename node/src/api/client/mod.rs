@@ -2,7 +2,9 @@
 
 mod topics;
 
-pub use topics::Patient;
+pub use topics::RetryingClient;
+#[doc(hidden)]
+pub use topics::RetryingClient as Patient;
 
 pub use crate::media::ingest::SharedInput;
 use crate::{
@@ -12,7 +14,7 @@ use crate::{
         cluster::{ClusterStatus, Left, Wanted},
         evidence::Proof,
         learning::About,
-        links::{TakeBack, TakenBack, Wish, Written},
+        links::{NewLink, TakeBack, TakenBack, Written},
         log::LogEntry,
         peers::Around,
         status::Status,
@@ -156,7 +158,7 @@ impl Client {
     ///
     /// # Errors
     /// If the node cannot be reached, or has no such stream.
-    pub async fn link(&self, wish: &Wish) -> Result<Written, Failure> {
+    pub async fn link(&self, wish: &NewLink) -> Result<Written, Failure> {
         self.post("/api/v1/links", json(wish)).await
     }
 

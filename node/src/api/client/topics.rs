@@ -24,10 +24,10 @@ const AGAIN: Duration = Duration::from_millis(200);
 
 /// A client that asks again while the node is away, or its cluster has no quorum.
 #[derive(Clone, Debug)]
-pub struct Patient {
+pub struct RetryingClient {
     /// The node's data folder.
     pub folder: Folder,
-    /// For how long.
+    /// The timeout, after which it gives up.
     pub patience: Duration,
 }
 
@@ -36,7 +36,7 @@ fn escaped(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
-impl Patient {
+impl RetryingClient {
     /// All topics.
     pub async fn topics(&self) -> Result<Overview, Failure> {
         self.ask(Method::GET, "/api/v1/topics", Bytes::new()).await
@@ -49,7 +49,7 @@ impl Patient {
 
     /// The end of a topic as its cluster has agreed on it, once the node holds all before that.
     pub async fn level(&self, name: &str) -> Result<u64, Failure> {
-        self.patiently(|| async {
+        self.retrying(|| async {
             let topic = self.topic(name).await?;
             let behind = || {
                 Failure::new(
@@ -66,11 +66,11 @@ impl Patient {
 
     /// Where a cursor of a topic stands.
     pub async fn cursor(&self, name: &str, cursor: &str) -> Result<Cursor, Failure> {
-        self.patiently(|| async {
+        self.retrying(|| async {
             let unknown = || {
                 Failure::new(
                     Kind::Unreachable,
-                    "this peer is no member now, and knows no cursors",
+                    "this peer is not a member now, and knows no cursors",
                 )
             };
             Ok(self
@@ -210,7 +210,7 @@ impl Patient {
         path: &str,
         body: Bytes,
     ) -> Result<T, Failure> {
-        self.patiently(|| async {
+        self.retrying(|| async {
             let access = Access::read(&self.folder)?.ok_or_else(|| not_running(&self.folder))?;
             let client = Client {
                 access,
@@ -230,7 +230,7 @@ impl Patient {
         .await
     }
 
-    async fn patiently<T, F: Future<Output = Result<T, Failure>>>(
+    async fn retrying<T, F: Future<Output = Result<T, Failure>>>(
         &self,
         attempt: impl Fn() -> F,
     ) -> Result<T, Failure> {

@@ -2,7 +2,7 @@
 
 use super::{
     api::{ApiState, Body, Refused, bad_request, read, require_token},
-    log::LogEntry,
+    log,
 };
 use crate::{
     driver::AgreementStatus,
@@ -15,8 +15,8 @@ use hamlet_overlay::{
     cluster,
     cluster::{
         Agreed,
-        entry::{Act, Wish},
-        order::{MAX_NOTE_BYTES, Motion, Order, Saying},
+        command::{ClusterCommand, LogEntry, MAX_NOTE_BYTES, Motion},
+        entry::{Act, MembershipChange},
     },
     io::Event,
     network::genesis::Model,
@@ -29,7 +29,7 @@ use tokio::{
 };
 
 /// How long the cluster may take to decide.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a peer that leaves waits for that, where the next roster omits it anyway.
 const FAREWELL: Duration = Duration::from_secs(10);
 
@@ -150,20 +150,24 @@ pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<ClusterSt
     }))
 }
 
-pub(super) async fn log(State(state): State<ApiState>) -> Result<Json<Vec<LogEntry>>, Failure> {
+pub(super) async fn log(
+    State(state): State<ApiState>,
+) -> Result<Json<Vec<log::LogEntry>>, Failure> {
     let status = agreement(&state).await?;
     let part = status.standing.as_ref().map(|standing| standing.part);
     if part != Some(cluster::Part::Member) {
         return Err(no_part(status));
     }
-    Ok(Json(status.entries.iter().map(LogEntry::from).collect()))
+    Ok(Json(
+        status.entries.iter().map(log::LogEntry::from).collect(),
+    ))
 }
 
 pub(super) async fn note(
     State(state): State<ApiState>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<LogEntry>, Refused> {
+) -> Result<Json<log::LogEntry>, Refused> {
     require_token(&state, &headers, "writing into the log")?;
     let body = body.map_err(bad_request)?;
     let text = match std::str::from_utf8(&body) {
@@ -174,11 +178,11 @@ pub(super) async fn note(
         }
     };
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let saying = Saying::Note {
+    let log_entry = LogEntry::Note {
         text,
         written_unix_ms: now.map_or(0, |now| now.as_millis() as u64),
     };
-    Ok(Json(decide(&state, saying).await?))
+    Ok(Json(decide(&state, log_entry).await?))
 }
 
 /// How a peer left the network.
@@ -238,9 +242,9 @@ async fn go(state: &ApiState) -> Result<Left, Failure> {
         let left = timeout(FAREWELL, gone).await;
         return left.unwrap_or(Ok(with_term));
     }
-    timeout(PATIENCE, gone).await.unwrap_or_else(|_| {
+    timeout(TIMEOUT, gone).await.unwrap_or_else(|_| {
         let text = format!(
-            "the cluster did not decide within {PATIENCE:?}: too few of its members may be up, or this one is the last (see \
+            "the cluster did not decide within {TIMEOUT:?}: too few of its members may be up, or this one is the last (see \
              `hamlet cluster show`). The node keeps trying; you can also stop it with Ctrl-C, and the others will remove it"
         );
         Err(Failure::new(Kind::Unreachable, text))
@@ -261,7 +265,7 @@ pub(super) async fn want(
     State(state): State<ApiState>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<LogEntry>, Refused> {
+) -> Result<Json<log::LogEntry>, Refused> {
     require_token(&state, &headers, "changing the members")?;
     let wanted: Wanted = read(body)?;
     let motion = match wanted {
@@ -271,29 +275,29 @@ pub(super) async fn want(
         }
         Wanted::Remove(key) => Motion::Remove(key.parse().map_err(bad_request)?),
     };
-    Ok(Json(decide(&state, Saying::Wants(motion)).await?))
+    Ok(Json(decide(&state, LogEntry::Wants(motion)).await?))
 }
 
 /// Submits something to the cluster, and waits until it is in the log.
-async fn decide(state: &ApiState, saying: Saying) -> Result<LogEntry, Failure> {
+async fn decide(state: &ApiState, log_entry: LogEntry) -> Result<log::LogEntry, Failure> {
     let handle = state.service.handle();
     let submitted = async {
         loop {
             // Listens first: it may be decided at once.
             let events = handle.events();
-            let Some(order) = handle.say(saying.clone()).await? else {
+            let Some(command) = handle.say(log_entry.clone()).await? else {
                 return Err(no_part(handle.agreement().await?));
             };
-            if let Some(entry) = entered(state, events, &saying, &order).await? {
+            if let Some(entry) = entered(state, events, &log_entry, &command).await? {
                 return Ok(entry);
             }
         }
     };
-    match timeout(PATIENCE, submitted).await {
+    match timeout(TIMEOUT, submitted).await {
         Ok(entry) => entry,
         Err(_) => {
             let text = format!(
-                "the cluster did not decide within {PATIENCE:?}: too few of its members may be up (see `hamlet cluster show`). \
+                "the cluster did not decide within {TIMEOUT:?}: too few of its members may be up (see `hamlet cluster show`). \
                  It may still do so later"
             );
             Err(Failure::new(Kind::Unreachable, text))
@@ -305,14 +309,14 @@ async fn decide(state: &ApiState, saying: Saying) -> Result<LogEntry, Failure> {
 async fn entered(
     state: &ApiState,
     mut events: Receiver<(Time, Event)>,
-    saying: &Saying,
-    order: &Order,
-) -> Result<Option<LogEntry>, Failure> {
-    let (me, id) = (state.service.handle().id(), order.id());
+    log_entry: &LogEntry,
+    command: &ClusterCommand,
+) -> Result<Option<log::LogEntry>, Failure> {
+    let (me, id) = (state.service.handle().id(), command.id());
     loop {
         match events.recv().await {
-            Ok((_, Event::Agreed(Agreed::Entry(entry)))) if is_of(&entry.act, me, saying) => {
-                return Ok(Some(LogEntry::from(&entry)));
+            Ok((_, Event::Agreed(Agreed::Entry(entry)))) if is_of(&entry.act, me, log_entry) => {
+                return Ok(Some(log::LogEntry::from(&entry)));
             }
             Ok((_, Event::Agreed(Agreed::Void(void, why)))) if void == id => {
                 return Err(Failure::new(Kind::Refused, why));
@@ -326,8 +330,8 @@ async fn entered(
             Err(RecvError::Lagged(_)) => {
                 let status = agreement(state).await?;
                 let mut entries = status.entries.iter().rev();
-                if let Some(entry) = entries.find(|entry| is_of(&entry.act, me, saying)) {
-                    return Ok(Some(LogEntry::from(entry)));
+                if let Some(entry) = entries.find(|entry| is_of(&entry.act, me, log_entry)) {
+                    return Ok(Some(log::LogEntry::from(entry)));
                 }
             }
             Err(RecvError::Closed) => return Err(crate::driver::Stopped.into()),
@@ -336,23 +340,23 @@ async fn entered(
 }
 
 /// Whether an entry is the result of what this peer submitted.
-fn is_of(act: &Act, me: PeerId, saying: &Saying) -> bool {
-    match (act, saying) {
+fn is_of(act: &Act, me: PeerId, log_entry: &LogEntry) -> bool {
+    match (act, log_entry) {
         (
             Act::Note {
                 by,
                 text,
                 written_unix_ms,
             },
-            Saying::Note {
+            LogEntry::Note {
                 text: said,
                 written_unix_ms: at,
             },
         ) => (by, text, written_unix_ms) == (&me, said, at),
-        (Act::Wanted { by, wish, .. }, Saying::Wants(motion)) => {
+        (Act::Wanted { by, wish, .. }, LogEntry::Wants(motion)) => {
             let wanted = match motion {
-                Motion::Add(card) => Wish::Add(card.peer),
-                Motion::Remove(peer) => Wish::Remove(*peer),
+                Motion::Add(card) => MembershipChange::Add(card.peer),
+                Motion::Remove(peer) => MembershipChange::Remove(*peer),
             };
             (*by, *wish) == (me, wanted)
         }

@@ -28,8 +28,8 @@ use axum::{
     response::{IntoResponse, Redirect, Response},
 };
 use futures::StreamExt;
-use hamlet_overlay::cluster::order::MAX_NOTE_BYTES;
-use hamlet_topics::keeper::MAX_WRITE_BYTES;
+use hamlet_overlay::cluster::command::MAX_NOTE_BYTES;
+use hamlet_topics::replica::MAX_WRITE_BYTES;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use std::{future::ready, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::time::timeout;

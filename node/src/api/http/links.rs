@@ -24,9 +24,9 @@ const CONFIRMING: Duration = Duration::from_secs(3);
 /// How long a node that has just started takes to hear of the seats of others.
 const GATHERING: Duration = Duration::from_millis(2500);
 
-/// A wish for a link.
+/// The choices for a new link.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Wish {
+pub struct NewLink {
     /// The key of the stream's source; not needed if there is only one stream.
     #[serde(default)]
     pub stream: Option<String>,
@@ -40,11 +40,15 @@ pub struct Wish {
     pub with: Option<Vec<String>>,
 }
 
-/// A wish, and whether the link's tabs are kept from relaying.
+#[doc(hidden)]
+#[deprecated(note = "use `NewLink`")]
+pub type Wish = NewLink;
+
+/// A new link, and whether the link's tabs are kept from relaying.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LinkRequest {
     #[serde(flatten)]
-    pub wish: Wish,
+    pub wish: NewLink,
     #[serde(default)]
     pub server_only: bool,
     /// For a private channel.

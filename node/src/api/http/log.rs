@@ -3,7 +3,7 @@
 use crate::text::printable;
 use hamlet_overlay::{
     base::identity::PeerId,
-    cluster::entry::{Act, Entry, Reason, Wish},
+    cluster::entry::{Act, Entry, MembershipChange, Reason},
     network::evidence::Kind,
 };
 use serde::{Deserialize, Serialize};
@@ -132,7 +132,7 @@ pub enum Why {
     LeaseOver,
     /// It was silent for too long.
     Silent,
-    /// It relayed too little to most of its fellows.
+    /// It relayed too little to most of its cluster members.
     Withheld,
     /// Evidence proves that it cheated.
     Barred,
@@ -181,7 +181,7 @@ impl From<&Act> for What {
             },
             &Act::Wanted {
                 by,
-                wish: wish @ (Wish::Add(peer) | Wish::Remove(peer)),
+                wish: wish @ (MembershipChange::Add(peer) | MembershipChange::Remove(peer)),
                 supporters,
                 needed,
             } => {
@@ -192,8 +192,8 @@ impl From<&Act> for What {
                     needed,
                 };
                 match wish {
-                    Wish::Add(_) => What::Add(vote),
-                    Wish::Remove(_) => What::Remove(vote),
+                    MembershipChange::Add(_) => What::Add(vote),
+                    MembershipChange::Remove(_) => What::Remove(vote),
                 }
             }
             Act::Began {

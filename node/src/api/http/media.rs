@@ -43,7 +43,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// How long a request waits for a stream that has not begun; then the client has to ask again.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const PIECE_BYTES: usize = 16 << 10;
 
 /// The routes of players. All of them are about one peer, so they can be nested under any path.
@@ -225,7 +225,7 @@ async fn mp4(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Resp
         let place = [(PLACE, part.place.to_string())];
         return Ok((headers(part.codecs), place, part.bytes).into_response());
     }
-    let playing = timeout(PATIENCE, browser.play(chosen.behind)).await;
+    let playing = timeout(TIMEOUT, browser.play(chosen.behind)).await;
     let playing = playing.map_err(|_| nothing_yet())?.map_err(unsupported)?;
     let playing = playing.ok_or(Stopped)?;
     let headers = headers(playing.codecs().to_owned());
@@ -384,7 +384,7 @@ async fn with_playlist<F: Future<Output = Result<String, Failure>>>(
         service.playback().begun(stream).await?;
         write(service.playback().show(stream).await.1).await
     };
-    let playlist = timeout(PATIENCE, playlist)
+    let playlist = timeout(TIMEOUT, playlist)
         .await
         .map_err(|_| nothing_yet())??;
     let content_type = (header::CONTENT_TYPE, "application/vnd.apple.mpegurl");

@@ -14,7 +14,7 @@ pub struct Around {
     pub peer: String,
     /// Its cluster; `None` if it is in none of the clusters around.
     pub cluster: Option<u64>,
-    /// Whether it is in this peer's cluster.
+    /// Whether it is a member of this peer's cluster.
     pub fellow: bool,
     /// Whether it is connected; `None` if no connection is needed.
     pub connected: Option<bool>,

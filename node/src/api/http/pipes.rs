@@ -62,11 +62,11 @@ async fn take(
 ) -> Result<Json<()>, Refused> {
     require_token(&state, &headers, "reporting on a pipe")?;
     let (mut report, view) = (read::<Report>(body)?, state.service.topics().view()?);
-    let (shelf, agreed) = (view.shelf(&report.from)?, view.agreed(&report.from));
+    let (topic_log, agreed) = (view.topic_log(&report.from)?, view.agreed(&report.from));
     let cursor = agreed.and_then(|topic| topic.cursors.get(&report.cursor));
     report.lag_records = view
-        .end(shelf)
-        .saturating_sub(cursor.map_or(shelf.offsets.first, |cursor| cursor.offset));
+        .end(topic_log)
+        .saturating_sub(cursor.map_or(topic_log.offsets.first, |cursor| cursor.offset));
     let mut reports = reports.lock().await;
     reports.retain(|_, (at, _)| at.elapsed() < GONE);
     if reports.len() < PIPES_MAX {

@@ -1,6 +1,6 @@
 //! The WebSocket of a tab that verifies the stream of a link.
 //!
-//! Binary messages are those of [`hamlet_tabs::message`], or bundles of them. Text messages are JSON; a tab's are [`Wish`]es.
+//! Binary messages are those of [`hamlet_tabs::message`], or bundles of them. Text messages are JSON; a tab's are [`TabRequest`]s.
 //!
 //! | from the node | when |
 //! | --- | --- |
@@ -86,7 +86,7 @@ struct Heartbeat {
 /// A tab's text message.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Wish {
+enum TabRequest {
     /// This quality, from the next keyframe on.
     Quality(Quality),
     /// This many bytes of padding, to measure its downlink with.
@@ -334,10 +334,10 @@ impl Session<'_> {
             .is_none_or(|(_, bytes)| bytes < 2 * MAX_PROBE_BYTES);
         let wish = serde_json::from_str(wish).ok();
         match wish.filter(|_| self.wish_at <= now + WISH_EVERY * WISHES_AT_ONCE) {
-            Some(Wish::Busy) => member.note_busy(),
-            Some(Wish::Stalled) => member.note_stall(),
-            Some(Wish::Quality(quality)) => self.wanted = Some(quality),
-            Some(Wish::Probe(bytes @ ..=MAX_PROBE_BYTES)) if has_room => {
+            Some(TabRequest::Busy) => member.note_busy(),
+            Some(TabRequest::Stalled) => member.note_stall(),
+            Some(TabRequest::Quality(quality)) => self.wanted = Some(quality),
+            Some(TabRequest::Probe(bytes @ ..=MAX_PROBE_BYTES)) if has_room => {
                 self.seat.tickets.charge(self.seat.viewer, bytes)?;
                 let padding = " ".repeat(bytes / PADDINGS);
                 for left in (0..PADDINGS).rev() {

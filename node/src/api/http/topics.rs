@@ -13,10 +13,10 @@ use axum::{
 };
 use data_encoding::HEXLOWER;
 use hamlet_overlay::{
-    cluster::order::Saying,
-    topic::{Action, Append, Conditions, Offsets, Policy, Refusal, TopicOrder},
+    cluster::command::LogEntry,
+    topic::{Action, Append, Conditions, Offsets, Policy, Refusal, TopicCommand},
 };
-use hamlet_topics::{batch::Record, proof::Receipt, shelf::Shelf};
+use hamlet_topics::{batch::Record, proof::Receipt, topic_log::TopicLog};
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ async fn list(State(state): State<ApiState>) -> Answer<json::Overview> {
 
 async fn show(State(state): State<ApiState>, Path(name): Path<String>) -> Answer<json::Topic> {
     let view = state.service.topics().view()?;
-    Ok(Json(json::Topic::of(&view, view.shelf(&name)?)))
+    Ok(Json(json::Topic::of(&view, view.topic_log(&name)?)))
 }
 
 async fn create(
@@ -68,7 +68,7 @@ async fn create(
         .await
     {
         Err(TopicError::Refused(Refusal::Exists))
-            if topics.view()?.shelf(&name)?.policy == policy => {}
+            if topics.view()?.topic_log(&name)?.policy == policy => {}
         written => drop(written?),
     }
     show(state, Path(name)).await
@@ -95,7 +95,7 @@ async fn release(state: State<ApiState>, headers: HeaderMap, body: Body) -> Answ
     state
         .service
         .handle()
-        .say(Saying::Topics(Box::new(TopicOrder::Release(member))))
+        .say(LogEntry::Topics(Box::new(TopicCommand::Release(member))))
         .await?;
     Ok(overview)
 }
@@ -147,9 +147,9 @@ async fn unchanged_from(topics: &Topics, append: &json::Append) -> Result<Option
     let keys =
         keys.ok_or_else(|| Failure::new(Kind::Input, "with if_offset every record needs a key"))?;
     let view = topics.table(&append.topic).await?;
-    let checked = view.read(&append.topic, move |shelf, store| {
+    let checked = view.read(&append.topic, move |topic_log, store| {
         for key in keys {
-            if shelf
+            if topic_log
                 .get(store, &key.0)?
                 .is_some_and(|(offset, _)| offset > last)
             {
@@ -157,21 +157,21 @@ async fn unchanged_from(topics: &Topics, append: &json::Append) -> Result<Option
                 return Ok(last + 1);
             }
         }
-        Ok(shelf.offsets.next)
+        Ok(topic_log.offsets.next)
     });
     checked.await.map(Some)
 }
 
 /// Refuses an offset whose record has expired.
-pub(super) fn retained(shelf: &Shelf, offset: u64) -> Result<(), Refused> {
-    let Offsets { first, .. } = shelf.offsets;
+pub(super) fn retained(topic_log: &TopicLog, offset: u64) -> Result<(), Refused> {
+    let Offsets { first, .. } = topic_log.offsets;
     let gone = || {
         with_status(
             StatusCode::GONE,
             Kind::Refused,
             format!(
                 "offset {offset} of {0} has expired; the first that is kept is {first}. A pipe or a group goes on after `hamlet topic cursor {0} ITS-NAME {first}`",
-                shelf.name
+                topic_log.name
             ),
         )
     };
@@ -200,9 +200,10 @@ async fn records(
         count,
         wait_ms,
     }) = asked.map_err(bad_request)?;
-    let has_more = |shelf: &Shelf| {
-        shelf.closed
-            || shelf.is_whole() && shelf.offsets.next > offset.unwrap_or(shelf.offsets.first)
+    let has_more = |topic_log: &TopicLog| {
+        topic_log.closed
+            || topic_log.is_whole()
+                && topic_log.offsets.next > offset.unwrap_or(topic_log.offsets.first)
     };
     let longest = Duration::from_millis(wait_ms.min(WAIT_MS_MAX));
     let view = state
@@ -210,20 +211,20 @@ async fn records(
         .topics()
         .wait_for(&name, longest, has_more)
         .await?;
-    let shelf = view.shelf(&name)?;
-    retained(shelf, offset.unwrap_or(u64::MAX))?;
-    let page = view.read(&name, move |shelf, store| {
-        let from = offset.map_or_else(|| shelf.offset_at(store, unix_ms.unwrap_or(0)), Ok)?;
-        shelf.read(store, from, count.unwrap_or(usize::MAX), PAGE_BYTES)
+    let topic_log = view.topic_log(&name)?;
+    retained(topic_log, offset.unwrap_or(u64::MAX))?;
+    let page = view.read(&name, move |topic_log, store| {
+        let from = offset.map_or_else(|| topic_log.offset_at(store, unix_ms.unwrap_or(0)), Ok)?;
+        topic_log.read(store, from, count.unwrap_or(usize::MAX), PAGE_BYTES)
     });
     let page = page.await?;
     let records = page.records.into_iter().map(Into::into).collect();
     Ok(Json(json::Page {
         records,
         next: page.next,
-        end: view.end(shelf),
-        closed: shelf.closed,
-        topic_id: Some(shelf.id),
+        end: view.end(topic_log),
+        closed: topic_log.closed,
+        topic_id: Some(topic_log.id),
     }))
 }
 
@@ -257,8 +258,8 @@ async fn keys(
         None => key.or(from).unwrap_or_default().into_bytes(),
     };
     let view = state.service.topics().table(&name).await?;
-    let found = view.read(&name, move |shelf, store| {
-        shelf.range_within(store, &from, to.as_deref(), PAGE_KEYS, KEYS_BYTES)
+    let found = view.read(&name, move |topic_log, store| {
+        topic_log.range_within(store, &from, to.as_deref(), PAGE_KEYS, KEYS_BYTES)
     });
     let (records, next) = found.await?;
     let mut records: Vec<json::Record> = records.into_iter().map(Into::into).collect();
@@ -285,13 +286,15 @@ async fn receipt(
     let end = topics
         .view()
         .map_err(TopicError::from)
-        .and_then(|view| Ok(view.end(view.shelf(&name)?)))?;
+        .and_then(|view| Ok(view.end(view.topic_log(&name)?)))?;
     if offsets.first >= end.min(offsets.next) {
         return Err(no_record(&name, offsets.first).into());
     }
     let view = topics.certified(&name, offsets.first).await?;
     let part = view
-        .read(&name, move |shelf, store| shelf.prove(store, offsets))
+        .read(&name, move |topic_log, store| {
+            topic_log.prove(store, offsets)
+        })
         .await?;
     let parts = vec![part.ok_or_else(|| no_record(&name, offsets.first))?];
     let way = state.service.handle().way().await?;
@@ -315,15 +318,20 @@ async fn origin(
     let (view, Query(At { offset })) =
         (state.service.topics().view()?, asked.map_err(bad_request)?);
     let leaf = view
-        .read(&name, move |shelf, store| shelf.leaf_at(store, offset))
+        .read(&name, move |topic_log, store| {
+            topic_log.leaf_at(store, offset)
+        })
         .await?;
     Ok(Json(
         leaf.ok_or_else(|| no_record(&name, offset))?
             .source
             .map(|source| {
-                let shelf = view.shelves.values().find(|shelf| shelf.id == source.topic);
+                let topic_log = view
+                    .shelves
+                    .values()
+                    .find(|topic_log| topic_log.id == source.topic);
                 json::Origin {
-                    topic: shelf.map(|shelf| shelf.name.clone()),
+                    topic: topic_log.map(|topic_log| topic_log.name.clone()),
                     offsets: source.offsets,
                 }
             }),

@@ -205,12 +205,12 @@ impl Coordinator {
             let offsets = offsets.as_ref().map_err(Refused::clone)?;
             only(asked.partition_index)?;
             let view = self.brokers.view(Code::NotCoordinator)?;
-            let shelf = view
-                .shelf(name)
+            let topic_log = view
+                .topic_log(name)
                 .map_err(|error| Code::CoordinatorLoadInProgress.unless_final(error))?;
             let offset =
                 u64::try_from(asked.committed_offset).map_err(|_| Code::OffsetOutOfRange)?;
-            if offset > view.end(shelf) {
+            if offset > view.end(topic_log) {
                 // The consumer may have read from a member that is a moment ahead.
                 return Err(Code::CoordinatorLoadInProgress
                     .because(format!("offset {offset} lies beyond the topic's end")));

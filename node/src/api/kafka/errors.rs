@@ -2,7 +2,7 @@
 
 use crate::{error::Kind, text::printable, topics::TopicError};
 use hamlet_overlay::topic::Refusal;
-use hamlet_topics::keeper::WriteError;
+use hamlet_topics::replica::WriteError;
 use std::{
     collections::BTreeMap,
     fmt,

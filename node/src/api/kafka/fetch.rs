@@ -110,8 +110,9 @@ pub async fn fetch(
         }
         let has_more = |view: &View| {
             let has_more = |&(name, next): &(&String, u64)| {
-                view.shelf(name)
-                    .map_or(true, |shelf| shelf.offsets.next > next && shelf.is_whole())
+                view.topic_log(name).map_or(true, |topic_log| {
+                    topic_log.offsets.next > next && topic_log.is_whole()
+                })
             };
             ends.iter().any(has_more)
         };
@@ -135,8 +136,8 @@ async fn read(
         asked.fetch_offset as u64,
         room.min(asked.partition_max_bytes.max(1) as usize),
     );
-    let (id, first) = (broker.brokers.view(RETRY)?.shelf(name))
-        .map(|shelf| (shelf.id, shelf.offsets.first))
+    let (id, first) = (broker.brokers.view(RETRY)?.topic_log(name))
+        .map(|topic_log| (topic_log.id, topic_log.offsets.first))
         .map_err(refused)?;
     let before = known
         .0
@@ -149,15 +150,15 @@ async fn read(
     let view = broker
         .topics
         .wait(AHEAD.saturating_sub(came.elapsed()), |view| {
-            view.shelf(name)
-                .map_or(true, |shelf| view.end(shelf) >= offset)
+            view.topic_log(name)
+                .map_or(true, |topic_log| view.end(topic_log) >= offset)
         });
     let view = view.await.map_err(refused)?;
     view.check_current().map_err(refused)?;
-    let shelf = view.shelf(name).map_err(refused)?;
+    let topic_log = view.topic_log(name).map_err(refused)?;
     let offsets = Offsets {
-        next: view.end(shelf),
-        ..shelf.offsets
+        next: view.end(topic_log),
+        ..topic_log.offsets
     };
     if !(offsets.first..=offsets.next).contains(&offset) {
         let why = format!(
@@ -166,8 +167,8 @@ async fn read(
         );
         return Err(Code::OffsetOutOfRange.because(why));
     }
-    let read = view.read(name, move |shelf, store| {
-        let page = shelf.read(store, offset, usize::MAX, bytes)?;
+    let read = view.read(name, move |topic_log, store| {
+        let page = topic_log.read(store, offset, usize::MAX, bytes)?;
         Ok(Read {
             offsets,
             next: page.next,
@@ -175,7 +176,7 @@ async fn read(
         })
     });
     match read.await.map_err(refused)? {
-        read if read.batch.is_empty() && read.next < offsets.next && !shelf.is_whole() => {
+        read if read.batch.is_empty() && read.next < offsets.next && !topic_log.is_whole() => {
             Err(RETRY.because("this member is fetching records that it lacks"))
         }
         read => Ok(read),
@@ -224,8 +225,8 @@ async fn offset_at(
 ) -> Result<Option<(i64, u64)>, Refused> {
     only(asked.partition_index)?;
     let view = broker.brokers.view(RETRY)?;
-    let shelf = view.shelf(name).map_err(refused)?;
-    let (mut next, end) = (shelf.offsets.first, view.end(shelf));
+    let topic_log = view.topic_log(name).map_err(refused)?;
+    let (mut next, end) = (topic_log.offsets.first, view.end(topic_log));
     drop(view);
     let time = match asked.timestamp {
         LATEST => return Ok(Some((-1, end))),
@@ -235,11 +236,11 @@ async fn offset_at(
     while next < end {
         let view = broker
             .topics
-            .wait_for(name, AHEAD, |shelf| shelf.offsets.next > next)
+            .wait_for(name, AHEAD, |topic_log| topic_log.offsets.next > next)
             .await
             .map_err(refused)?;
-        let page = view.read(name, move |shelf, store| {
-            shelf.read(store, next, usize::MAX, RESPONSE_BYTES as usize)
+        let page = view.read(name, move |topic_log, store| {
+            topic_log.read(store, next, usize::MAX, RESPONSE_BYTES as usize)
         });
         let page = page.await.map_err(refused)?;
         let mut times = page

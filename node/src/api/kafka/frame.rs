@@ -2,7 +2,7 @@
 
 use super::wire::Field;
 use bytes::Bytes;
-use hamlet_topics::keeper::MAX_WRITE_BYTES;
+use hamlet_topics::replica::MAX_WRITE_BYTES;
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 

@@ -111,7 +111,7 @@ impl Broker {
     }
 
     async fn find(&self, name: &str, creates: bool) -> Result<(), Refused> {
-        let found = match self.brokers.view(Code::LeaderNotAvailable)?.shelf(name) {
+        let found = match self.brokers.view(Code::LeaderNotAvailable)?.topic_log(name) {
             Err(TopicError::Refused(Refusal::Unknown)) if creates => None,
             found => Some(found.map(drop)),
         };
@@ -197,7 +197,10 @@ impl Broker {
             .view()
             .map_err(TopicError::from)
             .map_err(refused)?;
-        let policy = &view.shelf(&resource.resource_name).map_err(refused)?.policy;
+        let policy = &view
+            .topic_log(&resource.resource_name)
+            .map_err(refused)?
+            .policy;
         let limit = |limit: Option<u64>| limit.map_or("-1".to_owned(), |limit| limit.to_string());
         let record_bytes = match view.has_raised_limits() {
             true => MAX_RECORD_BYTES,

@@ -66,7 +66,7 @@ pub async fn produce<'a>(
                     .topics
                     .view()
                     .ok()
-                    .and_then(|view| Some(view.shelf(&name).ok()?.offsets.first));
+                    .and_then(|view| Some(view.topic_log(&name).ok()?.offsets.first));
                 partition_responses.push(PartitionProduceResponse {
                     index,
                     error_code: call.code(&name, &base),

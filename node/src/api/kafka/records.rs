@@ -9,8 +9,8 @@ use bytes::Bytes;
 use hamlet_overlay::topic::Producer;
 use hamlet_topics::{
     batch::{Record, SMALL_RECORD_BYTES},
-    keeper::{MAX_WRITE_BYTES, WriteError},
-    shelf::Page,
+    replica::{MAX_WRITE_BYTES, WriteError},
+    topic_log::Page,
 };
 use std::io::Read;
 

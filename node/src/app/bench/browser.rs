@@ -13,7 +13,7 @@ use tokio::{
 /// The name under which it is looked for.
 pub const CHROMIUM: &str = "chromium";
 /// How long it may take to answer.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// The DevTools protocol is spoken on file descriptors 3 and 4, which only a shell can connect.
 const START: &str = "exec \"$0\" \"$@\" 3<&0 4>&1 </dev/null >/dev/null 2>/dev/null";
 /// Nothing but a page of this machine is opened, so the sandbox, which containers and root lack, may be off.
@@ -160,7 +160,7 @@ impl Browser {
         let mut bytes = request.to_string().into_bytes();
         bytes.push(0);
         self.requests.write_all(&bytes).await?;
-        let answered = timeout(PATIENCE, async {
+        let answered = timeout(TIMEOUT, async {
             loop {
                 let mut bytes = Vec::new();
                 if self.answers.read_until(0, &mut bytes).await? == 0 {

@@ -20,6 +20,7 @@ use crate::{
 };
 use clap::Args;
 use futures::{StreamExt, TryStreamExt};
+use hamlet_overlay::base::duration;
 use on_time::{Arrivals, Cuts, OnTime};
 use serde::Serialize;
 use std::{
@@ -41,7 +42,7 @@ use tokio::{
 use tracing::{info, warn};
 
 /// How long the network may take to come up.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// How long after its start a newcomer gets every segment.
 const SETTLING: Duration = Duration::from_secs(10);
 /// How long the last newcomer may take to get a place.
@@ -66,10 +67,10 @@ pub struct Options {
     #[arg(long, default_value_t = 5, value_name = "N")]
     pub together: u16,
     /// Over how long, in seconds
-    #[arg(long, default_value_t = 120, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(5..=86_400))]
+    #[arg(long, default_value_t = 120, value_name = "SECONDS", value_parser = duration::seconds::<u64>(5..=86_400))]
     pub seconds: u64,
     /// How long an epoch of a cluster lasts at least, in milliseconds: newcomers walk a step with each
-    #[arg(long, default_value_t = 4_000, value_name = "MS", value_parser = clap::value_parser!(u32).range(1_000..=60_000))]
+    #[arg(long, default_value_t = 4_000, value_name = "MS", value_parser = duration::milliseconds::<u32>(1_000..=60_000))]
     pub epoch_ms: u32,
     /// Use the parameters of `hamlet network init`: all viewers join by the source's address
     #[arg(long, conflicts_with = "epoch_ms")]
@@ -316,7 +317,7 @@ impl Crowd {
         let begun = Instant::now();
         for seat in &self.seats {
             while !is_linked(&seat.folder).await {
-                if begun.elapsed() > PATIENCE {
+                if begun.elapsed() > TIMEOUT {
                     return Err(failed("its peers do not find each other"));
                 }
                 sleep(Duration::from_millis(200)).await;

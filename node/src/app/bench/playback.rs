@@ -7,6 +7,7 @@ use crate::{
     error::{Failure, Kind},
 };
 use clap::{Args, Parser};
+use hamlet_overlay::base::duration;
 use serde::{Deserialize, Serialize};
 use std::{fmt, path::PathBuf, time::Duration};
 use tokio::{sync::oneshot, time::sleep};
@@ -15,7 +16,7 @@ use tracing::info;
 /// How long the stream runs before a page is opened.
 const MID_STREAM: Duration = Duration::from_secs(8);
 /// How long a page may take to its first picture.
-const PICTURE_PATIENCE: Duration = Duration::from_secs(30);
+const PICTURE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How near to its delay a player has to be to have settled, in milliseconds.
 const SETTLED_MS: f64 = 100.0;
 /// How long a player may take to settle.
@@ -48,11 +49,10 @@ pub struct Options {
         long,
         value_delimiter = ',',
         default_value = "1500,1000,750,500,350,250",
-        value_name = "MS"
-    )]
+        value_name = "MS", value_parser = duration::milliseconds::<u32>(0..=u32::MAX.into()))]
     pub delays: Vec<u32>,
     /// How long to play with every delay, in seconds
-    #[arg(long, default_value_t = 30, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(5..=3600))]
+    #[arg(long, default_value_t = 30, value_name = "SECONDS", value_parser = duration::seconds::<u64>(5..=3600))]
     pub seconds: u64,
     /// How often to open the page for its first frame
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100))]
@@ -243,7 +243,7 @@ async fn first_picture(browser: &mut Browser, base: &str) -> Result<f64, Failure
             browser.close(&page).await?;
             return Ok(ms);
         }
-        if begun.elapsed() > PICTURE_PATIENCE {
+        if begun.elapsed() > PICTURE_TIMEOUT {
             return Err(Failure::new(Kind::Failed, "the page shows no video"));
         }
         sleep(Duration::from_millis(50)).await;

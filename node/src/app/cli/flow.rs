@@ -5,7 +5,7 @@ use super::{
     output,
 };
 use crate::{
-    api::{client::Patient, http::pipes::Report},
+    api::{client::RetryingClient, http::pipes::Report},
     app::flow::{Options, Pipe, file, pipe},
     config::LogSettings,
     error::{Failure, Kind},
@@ -198,7 +198,7 @@ fn table(reports: &[Report]) -> String {
 }
 
 /// The range from which a record was made, the one from which that was, and so on while both ends lead to one topic.
-async fn trace(node: &Patient, topic: &str, offset: u64) -> Result<Vec<Origin>, Failure> {
+async fn trace(node: &RetryingClient, topic: &str, offset: u64) -> Result<Vec<Origin>, Failure> {
     let mut origins = Vec::from_iter(node.origin(topic, offset).await?);
     while let Some(Origin {
         topic: Some(topic),

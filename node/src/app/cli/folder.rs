@@ -2,7 +2,7 @@
 
 use super::{logs, output};
 use crate::{
-    api::client::{Client, Patient},
+    api::client::{Client, RetryingClient},
     config::{ConfigFile, LogSettings, Overrides, Settings},
     error::Failure,
     os::folders,
@@ -54,11 +54,15 @@ impl NodeArguments {
 
 impl FolderArguments {
     /// Begins to log, and makes a client for topics that asks again for so long.
-    pub(super) fn topics(&self, log: &LogSettings, patience: Duration) -> Result<Patient, Failure> {
+    pub(super) fn topics(
+        &self,
+        log: &LogSettings,
+        timeout: Duration,
+    ) -> Result<RetryingClient, Failure> {
         logs::begin(log, &self.config()?);
-        Ok(Patient {
+        Ok(RetryingClient {
             folder: self.folder(),
-            patience,
+            patience: timeout,
         })
     }
 

@@ -18,8 +18,9 @@ use crate::{
 use clap::{Args, Subcommand};
 use hamlet_live_learning::{
     participant::{Answer, Floor, Progress},
-    task::{ROWS_LEAST, Task, Wish},
+    task::{NewTask, ROWS_LEAST, Task},
 };
+use hamlet_overlay::base::duration;
 use hamlet_overlay::base::identity::Ed25519Signer;
 use std::{
     collections::BTreeMap,
@@ -71,7 +72,7 @@ pub(super) struct New {
     #[arg(long, value_name = "MODEL")]
     model: Option<String>,
     /// How long a round lasts [default: as long as models take that may use a twentieth of a stream's rate]
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_round)]
     round: Option<f64>,
     /// The file to write
     #[arg(long, short, value_name = "FILE")]
@@ -153,7 +154,9 @@ pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Fail
             let mut question = BTreeMap::new();
             for item in &ask.question {
                 let (column, value) = item.split_once('=').ok_or_else(|| {
-                    let problem = format!("`{item}` is no COLUMN=VALUE, as in YearsCodedJob=10");
+                    let problem = format!(
+                        "invalid question `{item}`: expected COLUMN=VALUE, as in YearsCodedJob=10"
+                    );
                     Failure::new(Kind::Input, problem)
                 })?;
                 question.insert(column.to_owned(), value.to_owned());
@@ -185,7 +188,7 @@ impl New {
         let survey = table(&self.like)?;
         let since = SystemTime::now().duration_since(UNIX_EPOCH);
         let now = since.map_or(0, |since| since.as_millis() as u64);
-        let wish = Wish {
+        let wish = NewTask {
             label: &self.label,
             model: self.model.as_deref(),
             without: &self.without,
@@ -323,4 +326,11 @@ fn answer_text(answer: &Answer) -> String {
         let _ = writeln!(text, "the mean was taken for {}", answer.assumed.join(", "));
     }
     text
+}
+
+fn parse_round(text: &str) -> Result<f64, &'static str> {
+    let round = duration::parse(text, Some(duration::SECOND));
+    round
+        .map(|it| it.as_secs_f64())
+        .ok_or("expected a number of seconds, or a duration such as 500ms")
 }

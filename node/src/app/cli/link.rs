@@ -9,7 +9,7 @@ use crate::{
         client::Client,
         http::{
             channel::private::Listed,
-            links::{LinkRequest, TakeBack, TakenBack, Wish, Written},
+            links::{LinkRequest, NewLink, TakeBack, TakenBack, Written},
         },
     },
     config::{LogSettings, Origin, parse_time, uri::StreamUri},
@@ -94,7 +94,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     }
     let offer = &arguments.offer;
     let with = offer.with.iter().map(PeerId::to_string);
-    let wish = Wish {
+    let wish = NewLink {
         stream: offer.stream.map(|uri| uri.stream.to_string()),
         viewers: offer.viewers,
         seconds: offer.lasts.as_secs(),
@@ -120,7 +120,7 @@ pub(super) async fn share(
     stream: StreamUri,
     lasts: Duration,
 ) -> Result<(), Failure> {
-    let wish = Wish {
+    let wish = NewLink {
         stream: Some(stream.stream.to_string()),
         viewers: None,
         seconds: lasts.as_secs(),

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     api::{
-        client::Patient,
+        client::RetryingClient,
         http::{
             cluster::Wanted,
             log::{LogEntry, What},
@@ -134,7 +134,7 @@ pub(super) async fn run(log: &LogSettings, command: &Command) -> Result<(), Fail
 
 /// Says what topics mean for a member that is to go, and votes to release it if that is wanted. Returns whether that was
 /// the only vote left.
-async fn hand_over(node: &Patient, peer: PeerId, force: bool) -> Result<bool, Failure> {
+async fn hand_over(node: &RetryingClient, peer: PeerId, force: bool) -> Result<bool, Failure> {
     let Some(overview) = node
         .topics()
         .await

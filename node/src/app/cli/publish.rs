@@ -12,6 +12,7 @@ use crate::{
 };
 use clap::Args;
 use futures::StreamExt;
+use hamlet_overlay::base::duration;
 use std::{
     convert::Infallible,
     future::{pending, ready},
@@ -54,7 +55,7 @@ pub(super) struct Arguments {
     #[arg(long = "for", value_name = "TIME", default_value = link::LASTS, value_parser = parse_time, requires = "share")]
     lasts: Duration,
     /// Seconds to wait for the node to return if it stops
-    #[arg(long, value_name = "SECONDS", default_value_t = 120)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 120, value_parser = duration::seconds::<u64>(0..=u64::MAX))]
     wait: u64,
     /// Write the result as JSON to this file; - is standard output
     #[arg(long, value_name = "FILE")]

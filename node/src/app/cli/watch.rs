@@ -18,6 +18,7 @@ use crate::{
 use bytes::Bytes;
 use clap::Args;
 use futures::{Stream, StreamExt};
+use hamlet_overlay::base::duration;
 use recording::{Recording, StreamFile};
 use serde::Serialize;
 use std::{
@@ -76,10 +77,10 @@ pub(super) struct Arguments {
     #[arg(long)]
     append: bool,
     /// Seconds to wait for the node to return if it stops [default: 120 with --play, --record or --append, otherwise 0]
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = duration::seconds::<u64>(0..=u64::MAX))]
     wait: Option<u64>,
     /// Stop after this many seconds
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = duration::seconds::<u64>(0..=u64::MAX))]
     seconds: Option<u64>,
     /// At the end, write the result as JSON to this file; - is standard output
     #[arg(long, value_name = "FILE")]
@@ -193,7 +194,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             }
             info!("watching through the node in {}", folder.path().display());
             arguments
-                .watch_to_end(&folder, &mut output, arguments.patience())
+                .watch_to_end(&folder, &mut output, arguments.max_wait())
                 .await
         }
         Some(Err(failure)) => return Err(failure),
@@ -230,10 +231,10 @@ impl Arguments {
         &self,
         folder: &Folder,
         output: &mut Output,
-        patience: Duration,
+        max_wait: Duration,
     ) -> Result<(), Failure> {
         let begun = Instant::now();
-        self.until_end(self.watch(folder, output, patience)).await?;
+        self.until_end(self.watch(folder, output, max_wait)).await?;
         match self.is_over(begun) && output.watched.segments == 0 {
             true => Err(nothing_came(
                 &self.why_silent(&Client::of(folder).await?).await,
@@ -274,7 +275,7 @@ impl Arguments {
     }
 
     /// How long to wait for a node that stopped. Programs that read the stream from a pipe should learn at once that it has ended.
-    fn patience(&self) -> Duration {
+    fn max_wait(&self) -> Duration {
         let is_kept = self.play || self.append || self.record.is_some();
         Duration::from_secs(self.wait.unwrap_or(if is_kept { 120 } else { 0 }))
     }
@@ -284,7 +285,7 @@ impl Arguments {
         &self,
         folder: &Folder,
         output: &mut Output,
-        patience: Duration,
+        max_wait: Duration,
     ) -> Result<(), End> {
         let mut client = Client::of_starting(folder).await?;
         loop {
@@ -300,7 +301,7 @@ impl Arguments {
             match &ended {
                 Err(End::Closed) => return ended,
                 Err(End::Failed(failure)) if failure.kind != Kind::Unreachable => return ended,
-                _ if patience.is_zero() => return ended,
+                _ if max_wait.is_zero() => return ended,
                 _ => {}
             }
             if !output.waits {
@@ -308,7 +309,7 @@ impl Arguments {
                 output.waits = true;
                 output.watched.interruptions += 1;
             }
-            let deadline = Instant::now() + patience;
+            let deadline = Instant::now() + max_wait;
             client = loop {
                 sleep(LOOK_AGAIN).await;
                 match Client::of(folder).await {
@@ -327,18 +328,18 @@ impl Arguments {
         bytes: impl Stream<Item = Result<Bytes, Failure>>,
         output: &mut Output,
     ) -> Result<(), End> {
-        let (mut bytes, mut patience) = (pin!(bytes), SILENT);
+        let (mut bytes, mut max_wait) = (pin!(bytes), SILENT);
         let mut decoder = Decoder::default();
         let mut segment: Option<(Head, Vec<Bytes>)> = None;
         loop {
-            let Ok(next) = timeout(patience, bytes.next()).await else {
+            let Ok(next) = timeout(max_wait, bytes.next()).await else {
                 info!("no data: {}", self.why_silent(client).await);
-                patience = STILL_SILENT;
+                max_wait = STILL_SILENT;
                 continue;
             };
             let Some(next) = next else { break };
             decoder.push(&next?);
-            patience = SILENT;
+            max_wait = SILENT;
             while let Some(part) = decoder
                 .part()
                 .map_err(|error| Failure::new(Kind::Failed, error))?

@@ -1,7 +1,7 @@
 //! The buttons of the page: silence, kill and restart peers. A peer is measured until somebody does so.
 
 use super::{
-    peers::{Act, Order, State},
+    peers::{Act, ControlRequest, State},
     runtime::{Peer, Returned, Role, Runtime, STREAM, take_and_forget},
 };
 use crate::{
@@ -17,9 +17,9 @@ const PORT_FREE: Duration = Duration::from_secs(5);
 const TRY_AGAIN: Duration = Duration::from_millis(100);
 
 impl Runtime {
-    /// Carries out an order, and answers it.
-    pub(super) async fn obey(&mut self, order: Order) -> Result<(), Failure> {
-        let Order { peer, act, answer } = order;
+    /// Carries out a command, and answers it.
+    pub(super) async fn obey(&mut self, control: ControlRequest) -> Result<(), Failure> {
+        let ControlRequest { peer, act, answer } = control;
         let number = |one: &Peer| self.table.number(one.handle.id());
         let Some(place) = self.peers.iter().position(|one| number(one) == peer) else {
             // The page may be closed by now, here and below.

@@ -10,7 +10,7 @@
 //!
 //! One of the receivers answers everything else, so that players can use a demonstration like a node.
 
-use super::peers::{Act, Order, PeerTable, Running, State};
+use super::peers::{Act, ControlRequest, PeerTable, Running, State};
 use crate::{
     api::{
         http::{
@@ -52,22 +52,22 @@ struct ApiState {
     table: Arc<PeerTable>,
     /// The peer that answers if none is named.
     front: PeerNumber,
-    orders: mpsc::Sender<Order>,
+    requests: mpsc::Sender<ControlRequest>,
     token: Option<Token>,
     readers: Readers,
 }
 
-/// The routes of a demonstration. Requests to control peers go to `orders`.
+/// The routes of a demonstration. Requests to control peers go to `requests`.
 pub fn routes(
     table: Arc<PeerTable>,
     front: PeerNumber,
-    orders: mpsc::Sender<Order>,
+    requests: mpsc::Sender<ControlRequest>,
     token: Option<Token>,
 ) -> Router {
     let state = ApiState {
         table,
         front,
-        orders,
+        requests,
         token,
         readers: Readers::default(),
     };
@@ -260,9 +260,9 @@ async fn act(
         ));
     }
     let (answer, answered) = oneshot::channel();
-    let order = Order { peer, act, answer };
+    let control = ControlRequest { peer, act, answer };
     let ended = || Failure::new(Kind::Unreachable, "the demonstration is ending").into_response();
-    state.orders.send(order).await.map_err(|_| ended())?;
+    state.requests.send(control).await.map_err(|_| ended())?;
     match answered.await.map_err(|_| ended())? {
         Ok(()) => Ok(Json(serde_json::json!({ "peer": peer }))),
         Err(why) => {

@@ -6,6 +6,7 @@ use crate::{
     transport::TransportKind,
 };
 use clap::Args;
+use hamlet_overlay::base::duration;
 use std::{net::SocketAddr, path::PathBuf, str::FromStr, time::Duration};
 
 #[derive(Args, Clone, Debug)]
@@ -156,18 +157,9 @@ impl FromStr for Kill {
 
 /// A time with a unit, `50ms` or `1.5s`; a number alone is in seconds.
 fn parse_time(text: &str) -> Result<Duration, String> {
-    let text = text.trim();
-    let (number, scale) = match text.strip_suffix("ms") {
-        Some(number) => (number, 1e-3),
-        None => (text.strip_suffix('s').unwrap_or(text), 1.0),
-    };
-    number
-        .trim()
-        .parse::<f64>()
-        .ok()
-        .and_then(|number| Duration::try_from_secs_f64(number * scale).ok())
+    duration::parse(text, Some(duration::SECOND))
         .filter(|time| *time <= Duration::from_secs(86_400))
-        .ok_or_else(|| "write a time of at most a day, for example 50ms or 1.5s".to_owned())
+        .ok_or_else(|| "expected a duration of at most a day, for example 50ms or 1.5s".to_owned())
 }
 
 fn parse_seconds(text: &str) -> Result<f64, String> {

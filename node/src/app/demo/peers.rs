@@ -44,7 +44,7 @@ pub enum Act {
 }
 
 /// A request of a person.
-pub struct Order {
+pub struct ControlRequest {
     pub peer: PeerNumber,
     pub act: Act,
     /// Says why it could not be done, if it could not.

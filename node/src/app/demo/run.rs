@@ -5,7 +5,7 @@ use super::{
     founding::{self, Founding, failed},
     http,
     options::Options,
-    peers::Order,
+    peers::ControlRequest,
     runtime::{Peer, Role, Runtime, STREAM, shuffle},
     summary::{Account, Course, Summary},
 };
@@ -35,7 +35,7 @@ const GRACE: Duration = Duration::from_secs(5);
 /// How often progress is logged.
 const PROGRESS: Duration = Duration::from_secs(10);
 /// How many requests of people may wait.
-const ORDERS: usize = 16;
+const REQUESTS: usize = 16;
 
 /// Runs a demonstration until its time is over, its input ends or `stop` is ready. Calls `announce` with the lines that say what runs
 /// and where to watch.
@@ -74,10 +74,10 @@ pub async fn run(
     let folders = root.path().to_owned();
     let mut runtime =
         Runtime::start(options, network, founders, base, folders, &mut random).await?;
-    let (orders, mut ordered) = mpsc::channel(ORDERS);
+    let (requests, mut requested) = mpsc::channel(REQUESTS);
     let token = Token::generate()?;
     let server = Server::open(http, Some(token.clone()), |_, token| {
-        http::routes(runtime.table.clone(), runtime.front(), orders, token)
+        http::routes(runtime.table.clone(), runtime.front(), requests, token)
     })
     .map_err(failed)?;
     let mut stop = pin!(stop);
@@ -88,13 +88,13 @@ pub async fn run(
     let summary = if begun {
         announce(&runtime.lines(options, &server, &token)?);
         runtime
-            .stream(options, input, &mut ordered, &mut stop, &mut random)
+            .stream(options, input, &mut requested, &mut stop, &mut random)
             .await
     } else {
         runtime.summary(Duration::ZERO, None).await
     };
     // Answers pending requests.
-    drop(ordered);
+    drop(requested);
     runtime.stop().await;
     server.stop().await;
     summary
@@ -113,7 +113,7 @@ impl Runtime {
         &mut self,
         options: &Options,
         (input, format): (Input, Format),
-        orders: &mut mpsc::Receiver<Order>,
+        requests: &mut mpsc::Receiver<ControlRequest>,
         stop: &mut std::pin::Pin<&mut impl Future<Output = ()>>,
         random: &mut ChaCha12Rng,
     ) -> Result<Summary, Failure> {
@@ -153,7 +153,7 @@ impl Runtime {
                 () = sleep_until(churn_at.unwrap_or(end).into()), if churn_at.is_some() => {
                     self.come_and_go(options, random).await?;
                 }
-                Some(order) = orders.recv() => self.obey(order).await?,
+                Some(control) = requests.recv() => self.obey(control).await?,
                 Some(Ok(returned)) = self.returning.join_next() => self.take_back(returned).await?,
                 _ = tick.tick() => {
                     self.delivery.settle(self.clock.now());

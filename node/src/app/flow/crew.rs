@@ -9,7 +9,7 @@ use crate::{
     topics::{framing::Framing, json::Record},
 };
 use futures::future::try_join_all;
-use hamlet_topics::keeper::{MAX_WRITE_BYTES, WriteError};
+use hamlet_topics::replica::{MAX_WRITE_BYTES, WriteError};
 use std::{
     collections::BTreeMap,
     fs,

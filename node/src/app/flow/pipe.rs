@@ -8,12 +8,12 @@ use super::{
     settings::Pipe,
 };
 use crate::{
-    api::{client::Patient, http::pipes::Report},
+    api::{client::RetryingClient, http::pipes::Report},
     error::{Failure, Kind},
     topics::json::{Append, Change, Data, Record, Settings, new_mark},
 };
 use hamlet_overlay::topic::{Cursor, Move};
-use hamlet_topics::keeper::MAX_WRITE_BYTES;
+use hamlet_topics::replica::MAX_WRITE_BYTES;
 use std::{cell::RefCell, convert::Infallible, time::Duration};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{info, warn};
@@ -30,14 +30,14 @@ const FIRST_RANGE: u64 = 4_096;
 const REPORT: Duration = Duration::from_secs(1);
 
 struct Run<'a> {
-    node: &'a Patient,
+    node: &'a RetryingClient,
     pipe: &'a Pipe,
     /// Its rates count up until they are told.
     report: RefCell<Report>,
 }
 
 /// Creates the topics to which a pipe appends, unless they are there.
-pub async fn prepare(node: &Patient, pipe: &Pipe) -> Result<(), Failure> {
+pub async fn prepare(node: &RetryingClient, pipe: &Pipe) -> Result<(), Failure> {
     node.topic(&pipe.from).await?;
     for name in pipe.written() {
         if node.topic(name).await.is_err() {
@@ -56,7 +56,7 @@ pub async fn prepare(node: &Patient, pipe: &Pipe) -> Result<(), Failure> {
 }
 
 /// Runs a pipe for good, or until it has reached the end of its input.
-pub async fn run(node: &Patient, pipe: &Pipe, drains: bool) -> Result<(), Failure> {
+pub async fn run(node: &RetryingClient, pipe: &Pipe, drains: bool) -> Result<(), Failure> {
     let report = Report {
         from: pipe.from.clone(),
         to: pipe.to.clone(),
@@ -330,7 +330,7 @@ impl Run<'_> {
 
     /// Tells the node how the pipe does, for its page and for `hamlet flow show`.
     async fn tell(&self) -> Infallible {
-        let node = Patient {
+        let node = RetryingClient {
             patience: Duration::ZERO,
             ..self.node.clone()
         };

@@ -5,7 +5,7 @@ use crate::{
     os::process::ProcessGroup,
     topics::{framing::Framing, json::Record},
 };
-use hamlet_topics::keeper::{MAX_WRITE_BYTES, WriteError};
+use hamlet_topics::replica::{MAX_WRITE_BYTES, WriteError};
 use std::{
     fs, io,
     path::{Path, PathBuf},

@@ -94,7 +94,7 @@ impl Pipe {
             .chain([&self.from, &self.cursor])
             .find(|name| !is_name(name))
         {
-            return Err(format!("{name:?} is no name: {}", Refusal::Name));
+            return Err(format!("invalid name {name:?}: {}", Refusal::Name));
         }
         let Options {
             every,

@@ -10,7 +10,7 @@ use crate::{
     transport::Transport,
 };
 use hamlet_overlay::{
-    cluster::order::{Order, Saying},
+    cluster::command::{ClusterCommand, LogEntry},
     io::{self, Cut, Input, Segment},
     message::LEARNING,
     network::{
@@ -42,8 +42,8 @@ impl<T: Transport> Driver<T> {
                 let _ = answer.send(self.status());
             }
             Request::Receptions(answer) => drop(answer.send(self.receptions())),
-            Request::Say(saying, answer) => {
-                let _ = answer.send(self.say(saying));
+            Request::Say(log_entry, answer) => {
+                let _ = answer.send(self.say(log_entry));
             }
             Request::Agreement(answer) => {
                 let _ = answer.send(self.agreement());
@@ -149,12 +149,12 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Submits a statement to the cluster. Returns the order, if the peer is a member.
-    fn say(&mut self, saying: Saying) -> Option<Order> {
+    /// Submits a statement to the cluster. Returns the command, if the peer is a member.
+    fn say(&mut self, log_entry: LogEntry) -> Option<ClusterCommand> {
         self.made.peer.state()?;
-        let order = self.made.peer.say(saying)?;
-        self.input(Input::Propose(order.clone()));
-        Some(order)
+        let command = self.made.peer.say(log_entry)?;
+        self.input(Input::Propose(command.clone()));
+        Some(command)
     }
 
     fn agreement(&self) -> AgreementStatus {

@@ -48,7 +48,7 @@ fn rung(text: &str) -> Result<(Quality, u64), String> {
         .map_or((text, None), |(a, b)| (a, Some(b)));
     let height = height.trim().trim_end_matches(['p', 'P']).parse().ok();
     let height = height.filter(|it| HEIGHTS.contains(it) && it % 2 == 0).ok_or_else(|| {
-        format!("{text:?} is no quality: write an even height from 144p to 1080p, or also its rate, as in 720p=2Mbit")
+        format!("invalid quality {text:?}: expected an even height from 144p to 1080p, or also its rate, as in 720p=2Mbit")
     })?;
     let rate = rate.map(str::parse::<Rate>).transpose();
     let usual = 5 * u64::from(height).pow(2);

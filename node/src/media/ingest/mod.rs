@@ -249,8 +249,14 @@ impl Publisher {
         self.numbers.try_lock().is_err()
     }
 
-    /// The highest rate at which this peer may publish, if it may. Waits a moment for a roster that may allow the rate that is `asked`.
+    #[doc(hidden)]
+    #[deprecated(note = "use `max_rate`")]
     pub async fn certificate(&self, asked: Option<Rate>) -> Option<Rate> {
+        self.max_rate(asked).await
+    }
+
+    /// The highest rate at which this peer may publish, if it may. Waits a moment for a roster that may allow the rate that is `asked`.
+    pub async fn max_rate(&self, asked: Option<Rate>) -> Option<Rate> {
         let rate = |network: &Network| certificate::rate(network, self.handle.id());
         let allows = |network: &Network| rate(network).is_some_and(|rate| Some(rate) >= asked);
         rate(&*self.handle.network_once(allows).await)
@@ -266,7 +272,7 @@ impl Publisher {
         format: Format,
         rate: Option<Rate>,
     ) -> Result<Published, PublishFailure> {
-        let allowed = self.certificate(rate).await;
+        let allowed = self.max_rate(rate).await;
         let allowed = allowed.ok_or(PublishError::Refused(Refusal::NotAPublisher))?;
         let free = timeout(HANDOVER, self.numbers.lock()).await;
         let mut numbers = free.map_err(|_| PublishFailure::Busy)?;

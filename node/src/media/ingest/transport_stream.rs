@@ -32,14 +32,14 @@ pub(super) async fn run(
 ) -> Result<Summary, IngestError> {
     let mut framer = match options.format {
         // Anybody who reaches the address may send anything, which must not end the stream.
-        Format::LiveTs => Framer::patient(),
+        Format::LiveTs => Framer::unbounded(),
         _ => Framer::default(),
     };
     let mut stream = TransportStream::new(options, outlet);
     loop {
         // When a live source falls silent, the pending packets must not wait for more.
-        let patience = stream.patience(options.limits.segment);
-        let piece = match timeout(patience, input.next()).await {
+        let max_wait = stream.max_wait(options.limits.segment);
+        let piece = match timeout(max_wait, input.next()).await {
             Ok(piece) => piece.transpose()?,
             Err(_) => {
                 stream.flush().await?;
@@ -102,7 +102,7 @@ impl TransportStream {
         }
     }
 
-    fn patience(&self, segment: Duration) -> Duration {
+    fn max_wait(&self, segment: Duration) -> Duration {
         match self.segmenter.pending_bytes() {
             0 => SEGMENT_MAX,
             _ => segment * 2,
@@ -119,7 +119,7 @@ impl TransportStream {
                 self.holes += 1;
                 if self.holes.is_power_of_two() {
                     warn!(
-                        "{bytes} bytes from offset {offset} of the input are no MPEG-TS packets and are left out, {} in {} places so far",
+                        "{bytes} bytes from offset {offset} of the input are not MPEG-TS packets and are left out, {} in {} places so far",
                         self.outlet.summary.skipped_bytes, self.holes
                     );
                 }

@@ -85,12 +85,12 @@ impl Wanted {
     }
 
     /// Whether nobody has wanted it for this long.
-    pub(super) fn is_over(&self, now: Instant, patience: Duration) -> bool {
+    pub(super) fn is_over(&self, now: Instant, timeout: Duration) -> bool {
         if self.viewers.count(now) > 0 {
             self.again(now);
         }
         !self.always.load(Ordering::Relaxed)
-            && now.saturating_duration_since(*self.last()) >= patience
+            && now.saturating_duration_since(*self.last()) >= timeout
     }
 
     fn last(&self) -> MutexGuard<'_, Instant> {
@@ -103,22 +103,22 @@ impl Wanted {
 mod tests {
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(30);
+    const TIMEOUT: Duration = Duration::from_secs(30);
 
     #[test]
     fn a_stream_is_wanted_while_it_is_played_and_some_time_longer() {
         let begun = Instant::now();
         let at = |seconds| begun + Duration::from_secs(seconds);
         let wanted = Wanted::new(begun);
-        assert!(!wanted.is_over(at(29), PATIENCE));
-        assert!(wanted.is_over(at(30), PATIENCE));
+        assert!(!wanted.is_over(at(29), TIMEOUT));
+        assert!(wanted.is_over(at(30), TIMEOUT));
         wanted.again(at(30));
-        assert!(!wanted.is_over(at(59), PATIENCE));
+        assert!(!wanted.is_over(at(59), TIMEOUT));
         let viewer = wanted.viewers.enter();
-        assert!(!wanted.is_over(at(3600), PATIENCE));
+        assert!(!wanted.is_over(at(3600), TIMEOUT));
         drop(viewer);
-        assert!(!wanted.is_over(at(3629), PATIENCE));
-        assert!(wanted.is_over(at(3630), PATIENCE));
+        assert!(!wanted.is_over(at(3629), TIMEOUT));
+        assert!(wanted.is_over(at(3630), TIMEOUT));
     }
 
     #[test]
@@ -141,6 +141,6 @@ mod tests {
         let begun = Instant::now();
         let wanted = Wanted::new(begun);
         wanted.always();
-        assert!(!wanted.is_over(begun + 100 * PATIENCE, PATIENCE));
+        assert!(!wanted.is_over(begun + 100 * TIMEOUT, TIMEOUT));
     }
 }

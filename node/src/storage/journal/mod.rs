@@ -20,7 +20,7 @@ use hamlet_consensus::{
     replica::StartError,
     wire,
 };
-use hamlet_overlay::cluster::order::Nonce;
+use hamlet_overlay::cluster::command::Nonce;
 use redb::{Database, ReadableDatabase, WriteTransaction};
 use std::{
     fmt::Display,

@@ -4,7 +4,7 @@ use hamlet_consensus::{
     reconfiguration::{Store, Tag, Write},
     wire,
 };
-use hamlet_overlay::{base::identity::PeerId, cluster::order::Nonce, network::lineage::Lineage};
+use hamlet_overlay::{base::identity::PeerId, cluster::command::Nonce, network::lineage::Lineage};
 use redb::{
     Database, Key, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, TableError,
     Value, WriteTransaction,

@@ -4,7 +4,7 @@ use crate::error::{Failure, Kind};
 use bytes::Bytes;
 use data_encoding::BASE64;
 use hamlet_overlay::topic::Offsets;
-use hamlet_topics::{batch, keeper::WriteError};
+use hamlet_topics::{batch, replica::WriteError};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 /// Bytes: a string if they are text, else `{"base64": "…"}`.

@@ -8,7 +8,7 @@ use hamlet_overlay::{
     },
     topic::{self, Cursor, Offsets, Policy},
 };
-use hamlet_topics::shelf::Shelf;
+use hamlet_topics::topic_log::TopicLog;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -72,7 +72,8 @@ impl TryFrom<Settings> for Policy {
 
     fn try_from(settings: Settings) -> Result<Policy, String> {
         let bytes = |text: &String| {
-            unhex(text).ok_or_else(|| format!("{text:?} is no key: write 64 hexadecimal digits"))
+            unhex(text)
+                .ok_or_else(|| format!("invalid key {text:?}: expected 64 hexadecimal digits"))
         };
         let key = |text| bytes(text).map(PeerId);
         let continues = match settings.continues {
@@ -127,19 +128,19 @@ pub struct Topic {
 
 impl Topic {
     /// Describes a topic.
-    pub fn of(view: &View, shelf: &Shelf) -> Topic {
-        let agreed = view.agreed(&shelf.name);
-        let checkpoint = shelf.certified.as_ref().map(|it| &it.checkpoint);
+    pub fn of(view: &View, topic_log: &TopicLog) -> Topic {
+        let agreed = view.agreed(&topic_log.name);
+        let checkpoint = topic_log.certified.as_ref().map(|it| &it.checkpoint);
         Topic {
-            name: shelf.name.clone(),
-            settings: (&shelf.policy).into(),
-            first: shelf.offsets.first,
-            end: view.end(shelf),
-            held: shelf.offsets.next,
+            name: topic_log.name.clone(),
+            settings: (&topic_log.policy).into(),
+            first: topic_log.offsets.first,
+            end: view.end(topic_log),
+            held: topic_log.offsets.next,
             certified: checkpoint.map_or(0, |it| it.next),
             root: checkpoint.map(|it| it.root.to_string()),
-            bytes: shelf.bytes,
-            closed: shelf.closed,
+            bytes: topic_log.bytes,
+            closed: topic_log.closed,
             cursors: agreed.map(|topic| topic.cursors.clone()),
             delete_votes: agreed.map_or(0, |topic| topic.delete_votes.len()),
         }
@@ -179,7 +180,7 @@ impl Overview {
         let topics = view
             .shelves
             .values()
-            .map(|shelf| Topic::of(view, shelf))
+            .map(|topic_log| Topic::of(view, topic_log))
             .collect();
         let Some(standing) = &view.standing else {
             return Overview {

@@ -5,7 +5,7 @@ use std::{net::IpAddr, time::Duration};
 use tokio::{net::lookup_host, time::timeout};
 
 /// How long the system may look for a name.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// The most addresses of one name that are tried.
 const MAX_FOUND: usize = 4;
 
@@ -39,7 +39,7 @@ pub async fn look_up(addresses: Vec<Multiaddr>) -> Vec<Multiaddr> {
             Some(_) => continue,
         };
         // The port stands in the address.
-        let hosts = match timeout(PATIENCE, lookup_host((&*host, 0))).await {
+        let hosts = match timeout(TIMEOUT, lookup_host((&*host, 0))).await {
             Ok(Ok(hosts)) => hosts,
             Ok(Err(error)) => {
                 tracing::debug!(%host, %error, "no address has this name");

@@ -353,7 +353,7 @@ impl Task {
         is_expected: bool,
     ) {
         let Some(name) = identity::to_libp2p(peer) else {
-            tracing::warn!(%peer, "this key is no Ed25519 key; nobody can have it");
+            tracing::warn!(%peer, "invalid Ed25519 key; nobody can have it");
             return;
         };
         let addresses = self.addresses.of(peer);

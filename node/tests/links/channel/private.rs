@@ -4,7 +4,7 @@ use super::chat::{press, submit};
 use crate::support::{
     live::Live,
     town::{self, free_ports, run, text, wait},
-    viewer::{PATIENCE, PLAYS, SMALL, Viewer},
+    viewer::{PLAYS, SMALL, TIMEOUT, Viewer},
 };
 use serde_json::{Value, json};
 use std::{
@@ -20,7 +20,7 @@ const UPGRADE: &str = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocke
 /// The status and the body of the answer to a request with these lines of headers. An upgrade has no body.
 pub fn request(at: &str, method: &str, path: &str, headers: &str, body: &[u8]) -> (u16, Vec<u8>) {
     let mut socket = TcpStream::connect(at).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     // Only an upgrade needs HTTP/1.1, whose bodies may come in chunks.
     let (version, length) = (u8::from(headers == UPGRADE), body.len());
     let head = format!(

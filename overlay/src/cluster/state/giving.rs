@@ -1,15 +1,15 @@
-//! Reports of fellows that deliver too little of what they owe.
+//! Reports of cluster members that deliver too little of what they owe.
 //!
-//! - **eviction for free-riding**: members log how many of the last 16 shards that each fellow owed them it delivered.
-//!   Where the median over a member's fellows is under 4, it leaves with the next epoch, the worst first, down to
+//! - **eviction for free-riding**: members log how many of the last 16 shards that each cluster member owed them it delivered.
+//!   Where the median over a member's cluster members is under 4, it leaves with the next epoch, the worst first, down to
 //!   `g_min`.
 
 use super::ClusterState;
 use crate::{
     base::identity::PeerId,
     cluster::{
+        command::REMEMBERED,
         entry::{Answer, Reason, Void},
-        order::REMEMBERED,
     },
 };
 use hamlet_consensus::epoch::Height;
@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 /// A member that delivers fewer of the shards remembered is short: a quarter.
 const ENOUGH: u8 = REMEMBERED / 4;
 
-/// For each member, its last report of how many shards fellows gave it. Fellows that gave all are left out.
+/// For each member, its last report of how many shards cluster members gave it. Cluster members that gave all are left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Giving(BTreeMap<PeerId, BTreeMap<PeerId, u8>>);
 
@@ -29,25 +29,27 @@ pub(crate) fn gives_too_little(given: u8) -> bool {
 }
 
 impl ClusterState {
-    /// How many of the last [`REMEMBERED`] shards that a fellow owed this member it delivered, by the member's last
+    /// How many of the last [`REMEMBERED`] shards that a cluster member owed this member it delivered, by the member's last
     /// report.
-    pub fn given_to(&self, member: PeerId, fellow: PeerId) -> u8 {
+    pub fn given_to(&self, member: PeerId, cluster_member: PeerId) -> u8 {
         let stated = self.shared.giving.0.get(&member);
-        let given = stated.and_then(|stated| stated.get(&fellow));
+        let given = stated.and_then(|stated| stated.get(&cluster_member));
         given.copied().unwrap_or(REMEMBERED)
     }
 
-    /// The median of the fellows' reports on a member. Of two values in the middle it takes the larger one, so that
-    /// more than half of the fellows have to report too little. If more than half of the cluster are honest, honest
-    /// fellows decide.
+    /// The median of the cluster members' reports on a member. Of two values in the middle it takes the larger one, so that
+    /// more than half of the cluster members have to report too little. If more than half of the cluster are honest, honest
+    /// cluster members decide.
     pub fn median_given_by(&self, member: PeerId) -> u8 {
-        let fellows = self.members().iter().filter(|peer| **peer != member);
-        let mut given: Vec<u8> = fellows.map(|peer| self.given_to(*peer, member)).collect();
+        let cluster_members = self.members().iter().filter(|peer| **peer != member);
+        let mut given: Vec<u8> = cluster_members
+            .map(|peer| self.given_to(*peer, member))
+            .collect();
         given.sort_unstable();
         given.get(given.len() / 2).copied().unwrap_or(REMEMBERED)
     }
 
-    /// A member reports what its fellows gave it. This replaces its earlier report.
+    /// A member reports what its cluster members gave it. This replaces its earlier report.
     pub(super) fn take_giving_report(
         &mut self,
         height: Height,
@@ -73,7 +75,7 @@ impl ClusterState {
         Ok(Answer::Noted)
     }
 
-    /// Evicts members with the next epoch that give most fellows too little, the worst first, but leaves enough for the
+    /// Evicts members with the next epoch that give most cluster members too little, the worst first, but leaves enough for the
     /// cluster to go on.
     pub(super) fn evict_free_riders(&mut self, height: Height) {
         // Otherwise whoever orders the log could choose the members by their next slots.

@@ -9,8 +9,8 @@ use crate::{
     base::{digest::Claim, hash::Hash, identity::PeerId, set::Set64, time::Duration, wire},
     cluster::{
         card::Card,
+        command::{MAX_HEADS, Motion, Nonce},
         entry::{Act, Answer, Reason, Void},
-        order::{MAX_HEADS, Motion, Nonce},
         pace,
     },
     network::{
@@ -349,7 +349,7 @@ impl ClusterState {
         self.begin_terms(height, before);
         self.carry_late_motions();
         self.begin_beacon_round();
-        self.renew_keepers();
+        self.renew_replicas();
         self.end_leases(height);
         self.deal_to_weak();
         self.forget_silence();
@@ -396,7 +396,7 @@ impl ClusterState {
         for peer in peers {
             let goes = match why == Reason::Barred || self.ledger.topics.is_empty() {
                 true => self.next_size() > least && self.shared.leaving.insert(peer),
-                false => self.evict_keeper(peer, least),
+                false => self.evict_replica(peer, least),
             };
             if goes {
                 self.enter(height, Act::Leaves { peer, why });

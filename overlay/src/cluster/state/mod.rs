@@ -1,6 +1,6 @@
 //! The replicated state of a cluster: a pure function of the founding and of the log, so all members hold the same.
 //!
-//! Members order signed [statements](Saying), each bound to cluster and epoch, and orders that prove themselves, such as
+//! Members order signed [statements](LogEntry), each bound to cluster and epoch, and commands that prove themselves, such as
 //! transitions of neighbouring clusters. Each module states the rules of `docs/protocol.md` that it carries out.
 //!
 //! | module | content |
@@ -45,8 +45,8 @@ pub use neighbour::Neighbour;
 pub(crate) use versions::Versions;
 
 use super::{
+    command::{ClusterCommand, LogEntry, Nonce, Said},
     entry::{Act, Answer, Entry, Void},
-    order::{Nonce, Order, Said, Saying},
 };
 use crate::{
     base::{
@@ -218,7 +218,7 @@ impl ClusterState {
         &self.shared.neighbours
     }
 
-    /// The cards of everybody whom members may have to reach: fellows, coming members, guests and the neighbours'
+    /// The cards of everybody whom members may have to reach: cluster members, coming members, guests and the neighbours'
     /// members. Founders have none.
     pub fn cards(&self) -> impl Iterator<Item = &super::card::Card> {
         let Shared {
@@ -256,23 +256,23 @@ impl ClusterState {
         Answer::Entered(number)
     }
 
-    fn carry_out(&mut self, height: Height, order: Order) -> Result<Answer, Void> {
-        match order {
-            Order::Said(said) => self.take_statement(height, *said),
-            Order::Neighbour(proof) => self.follow(height, &proof),
-            Order::Ask(ask) => self.ask(height, *ask),
-            Order::Walks(batch) => self.take_walks(height, *batch),
-            Order::Claim(claim) => self.claim(height, &claim),
-            Order::Evidence(evidence) => self.convict(height, &evidence),
-            Order::Location(claim) => self.take_location(height, *claim),
+    fn carry_out(&mut self, height: Height, command: ClusterCommand) -> Result<Answer, Void> {
+        match command {
+            ClusterCommand::Said(said) => self.take_statement(height, *said),
+            ClusterCommand::Neighbour(proof) => self.follow(height, &proof),
+            ClusterCommand::Ask(ask) => self.ask(height, *ask),
+            ClusterCommand::Walks(batch) => self.take_walks(height, *batch),
+            ClusterCommand::Claim(claim) => self.claim(height, &claim),
+            ClusterCommand::Evidence(evidence) => self.convict(height, &evidence),
+            ClusterCommand::Location(claim) => self.take_location(height, *claim),
         }
     }
 
-    /// Whether an order has an effect, as far as this member has executed the log.
-    pub(super) fn has_effect(&self, order: &Order) -> bool {
+    /// Whether a command has an effect, as far as this member has executed the log.
+    pub(super) fn has_effect(&self, command: &ClusterCommand) -> bool {
         let mut tried = self.clone();
         // A request for a walk that fails can still be a reason to end the epoch.
-        tried.carry_out(0, order.clone()).is_ok() || tried.shared.walks != self.shared.walks
+        tried.carry_out(0, command.clone()).is_ok() || tried.shared.walks != self.shared.walks
     }
 
     /// Checks a member's statement, and carries it out.
@@ -285,7 +285,10 @@ impl ClusterState {
         // another epoch.
         let one_epoch = matches!(
             said.saying,
-            Saying::EndEpoch { .. } | Saying::Beacon(_) | Saying::Given(_) | Saying::Lost { .. }
+            LogEntry::EndEpoch { .. }
+                | LogEntry::Beacon(_)
+                | LogEntry::Given(_)
+                | LogEntry::Lost { .. }
         );
         if said.epoch != epoch && (one_epoch || said.epoch.checked_add(1) != Some(epoch)) {
             return Err(Void::Stale);
@@ -298,11 +301,11 @@ impl ClusterState {
         }
         let by = said.by;
         match said.saying {
-            Saying::Note {
+            LogEntry::Note {
                 text,
                 written_unix_ms,
             } => match text.len() {
-                1..=super::order::MAX_NOTE_BYTES => Ok(self.enter(
+                1..=super::command::MAX_NOTE_BYTES => Ok(self.enter(
                     height,
                     Act::Note {
                         by,
@@ -312,14 +315,14 @@ impl ClusterState {
                 )),
                 _ => Err(Void::TooLong),
             },
-            Saying::Wants(motion) => self.vote_for_motion(height, by, motion),
-            Saying::EndEpoch { heads, unix_ms } => self.vote_epoch_end(by, &heads, unix_ms),
-            Saying::Leave => self.leave(height, by),
-            Saying::Silent(silent) => self.take_silence_report(height, by, silent),
-            Saying::Given(given) => self.take_giving_report(height, by, &given),
-            Saying::Key(shown) => self.register(by, &shown),
-            Saying::Beacon(contribution) => self.contribute(by, &contribution),
-            Saying::Lost { nonce } => {
+            LogEntry::Wants(motion) => self.vote_for_motion(height, by, motion),
+            LogEntry::EndEpoch { heads, unix_ms } => self.vote_epoch_end(by, &heads, unix_ms),
+            LogEntry::Leave => self.leave(height, by),
+            LogEntry::Silent(silent) => self.take_silence_report(height, by, silent),
+            LogEntry::Given(given) => self.take_giving_report(height, by, &given),
+            LogEntry::Key(shown) => self.register(by, &shown),
+            LogEntry::Beacon(contribution) => self.contribute(by, &contribution),
+            LogEntry::Lost { nonce } => {
                 // One report in an epoch is enough: another waits for the next.
                 if self.shared.lost.contains_key(&by) {
                     return Err(Void::Already);
@@ -328,20 +331,20 @@ impl ClusterState {
                 self.forget_holdings(by);
                 Ok(self.enter(height, Act::Lost { by }))
             }
-            Saying::Topics(order) => self.take_topic_order(by, &order),
-            Saying::Weak => self.relieve(by),
-            Saying::Executes(rules) => self.take_executable(by, rules),
+            LogEntry::Topics(command) => self.take_topic_command(by, &command),
+            LogEntry::Weak => self.relieve(by),
+            LogEntry::Executes(rules) => self.take_executable(by, rules),
         }
     }
 }
 
 impl Application for ClusterState {
     fn execute(&mut self, height: Height, command: &[u8]) -> Vec<u8> {
-        let Some(order) = Order::decode(command, self.rules()) else {
+        let Some(command) = ClusterCommand::decode(command, self.rules()) else {
             return Answer::Void(Hash::default(), Void::Nonsense).encode();
         };
-        let name = order.id();
-        let answer = self.carry_out(height, order);
+        let name = command.id();
+        let answer = self.carry_out(height, command);
         answer
             .unwrap_or_else(|why| Answer::Void(name, why))
             .encode()

@@ -6,8 +6,8 @@ use super::{ClusterState, Shared};
 use crate::{
     base::identity::PeerId,
     cluster::{
-        entry::{Act, Answer, Void, Wish},
-        order::Motion,
+        command::Motion,
+        entry::{Act, Answer, MembershipChange, Void},
     },
 };
 use hamlet_consensus::epoch::Height;
@@ -38,8 +38,8 @@ impl ClusterState {
         self.may_carry(&motion)?;
         let needed = self.needed();
         let wish = match &motion {
-            Motion::Add(card) => Wish::Add(card.peer),
-            Motion::Remove(peer) => Wish::Remove(*peer),
+            Motion::Add(card) => MembershipChange::Add(card.peer),
+            Motion::Remove(peer) => MembershipChange::Remove(*peer),
         };
         let motions = &mut self.shared.motions;
         let known = motions.iter().position(|open| open.motion == motion);
@@ -125,7 +125,7 @@ impl ClusterState {
             Motion::Remove(peer) => match () {
                 () if !is_member || leaving.contains(peer) => Err(Void::Already),
                 () if self.ledger.is_parting(*peer) => Err(Void::Already),
-                () if next <= 1 || self.has_one_keeper() => Err(Void::Last),
+                () if next <= 1 || self.has_one_replica() => Err(Void::Last),
                 () => Ok(()),
             },
         }

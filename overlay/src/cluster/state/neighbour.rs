@@ -7,8 +7,8 @@ use crate::{
     base::{hash::Hash, identity::PeerId, wire},
     cluster::{
         card::Card,
+        command::EpochProof,
         entry::{Act, Answer, Void},
-        order::EpochProof,
     },
     network::{cycle::Change, lineage::Numbers, position::Position},
 };
@@ -180,7 +180,7 @@ impl ClusterState {
     pub(super) fn follow(&mut self, height: Height, proof: &EpochProof) -> Result<Answer, Void> {
         let checked = self.check_proof(proof)?;
         let (cluster, epoch) = (proof.cluster, checked.next.number());
-        let (own, patience) = (self.shared.cluster, self.ask_again());
+        let (own, timeout) = (self.shared.cluster, self.ask_again());
         let mut neighbours = self.shared.neighbours.iter_mut();
         // If an epoch is followed a second time, its walks are known.
         let newest = neighbours.find(|one| one.cluster == cluster && one.config.number < epoch);
@@ -193,7 +193,7 @@ impl ClusterState {
             let mut changes = checked.context.changes.iter();
             if changes.any(|change| matches!(change, Change::Leaves { .. })) {
                 // Its members walk to other places, and receive streams here until then.
-                neighbour.forget_at = Some(self.shared.epoch.saturating_add(patience));
+                neighbour.forget_at = Some(self.shared.epoch.saturating_add(timeout));
             }
             let old = neighbour.advance(Neighbour::of(cluster, &checked.next));
             self.shared.older_epochs.push(old);

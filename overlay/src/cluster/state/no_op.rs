@@ -1,29 +1,29 @@
-//! Orders that would change nothing any more. Members forget these, so that nobody proposes a block for them.
+//! Commands that would change nothing any more. Members forget these, so that nobody proposes a block for them.
 
 use super::{ClusterState, Shared};
 use crate::{
     base::identity::PeerId,
-    cluster::order::{Order, Saying},
+    cluster::command::{ClusterCommand, LogEntry},
     network::lineage::Rules,
 };
 use hamlet_consensus::wire::decode_front;
 use serde::Deserialize;
 
-/// The first fields of an order. A dealing has points that take long to decode, and most are never looked at.
+/// The first fields of a command. A dealing has points that take long to decode, and most are never looked at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 enum Front {
     Said {
         by: PeerId,
         epoch: u64,
         number: u64,
-        saying: SayingFront,
+        log_entry: LogEntryFront,
     },
     Other,
 }
 
-/// The first fields of a [`Saying`].
+/// The first fields of a [`LogEntry`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-enum SayingFront {
+enum LogEntryFront {
     Note,
     Wants,
     EndEpoch,
@@ -52,26 +52,27 @@ impl ClusterState {
                 by,
                 epoch,
                 number,
-                saying,
-            }) if saying != SayingFront::Key => {
-                self.is_old(epoch, saying) || self.is_heard(by, number, saying)
+                log_entry,
+            }) if log_entry != LogEntryFront::Key => {
+                self.is_old(epoch, log_entry) || self.is_heard(by, number, log_entry)
             }
             // A member's first key is news, and its point need not be decoded to see that.
             Ok(Front::Said { by, .. }) if !self.shared.keys.contains_key(&by) => false,
-            // Bytes that are no order never change anything.
-            _ => Order::decode(command, self.rules()).is_none_or(|order| self.is_known(&order)),
+            // Bytes that are no command never change anything.
+            _ => ClusterCommand::decode(command, self.rules())
+                .is_none_or(|command| self.is_known(&command)),
         }
     }
 
     /// Whether a statement is from an epoch that no longer counts.
-    fn is_old(&self, said: u64, saying: SayingFront) -> bool {
-        use SayingFront::{Beacon, EndEpoch, Given, Lost};
-        let one_epoch = matches!(saying, EndEpoch | Beacon(_) | Given | Lost);
+    fn is_old(&self, said: u64, log_entry: LogEntryFront) -> bool {
+        use LogEntryFront::{Beacon, EndEpoch, Given, Lost};
+        let one_epoch = matches!(log_entry, EndEpoch | Beacon(_) | Given | Lost);
         let last = said.saturating_add(u64::from(!one_epoch));
         last < self.shared.epoch
     }
 
-    fn is_heard(&self, by: PeerId, number: u64, saying: SayingFront) -> bool {
+    fn is_heard(&self, by: PeerId, number: u64, log_entry: LogEntryFront) -> bool {
         let round = self.shared.beacon_round.as_ref();
         let due = |contribution| {
             round.is_none_or(|round| match contribution {
@@ -80,30 +81,30 @@ impl ClusterState {
             })
         };
         self.shared.statement_numbers.includes(by, number)
-            || match saying {
-                SayingFront::EndEpoch => self.has_said_epoch_end(by),
-                SayingFront::Beacon(contribution) => !due(contribution),
-                SayingFront::Topics => self.ledger().is_none(),
-                SayingFront::Weak => self.is_weak(by),
-                SayingFront::Executes(rules) => {
+            || match log_entry {
+                LogEntryFront::EndEpoch => self.has_said_epoch_end(by),
+                LogEntryFront::Beacon(contribution) => !due(contribution),
+                LogEntryFront::Topics => self.ledger().is_none(),
+                LogEntryFront::Weak => self.is_weak(by),
+                LogEntryFront::Executes(rules) => {
                     self.constants.numbers.rules == 0 || rules <= self.executable_by(by)
                 }
                 _ => false,
             }
     }
 
-    fn is_known(&self, order: &Order) -> bool {
+    fn is_known(&self, command: &ClusterCommand) -> bool {
         let Shared {
             neighbours, walks, ..
         } = &self.shared;
-        match order {
-            Order::Neighbour(proof) => {
+        match command {
+            ClusterCommand::Neighbour(proof) => {
                 let next = proof.transition.successors.first();
                 let known = self.followed(proof.cluster);
                 next.zip(known)
                     .is_some_and(|(next, known)| next.number <= known.config().number)
             }
-            Order::Walks(batch) => {
+            ClusterCommand::Walks(batch) => {
                 let mut from = neighbours.iter();
                 let from = from.find(|neighbour| neighbour.cluster() == batch.from);
                 from.is_some_and(|from| {
@@ -111,19 +112,21 @@ impl ClusterState {
                     is_named && from.owed().epochs().all(|epoch| epoch != batch.epoch)
                 })
             }
-            Order::Ask(ask) => {
+            ClusterCommand::Ask(ask) => {
                 let peer = ask.card.peer;
                 let mut here = walks.here.iter();
                 let is_here = here.any(|waiting| waiting.walk.card.peer == peer);
                 is_here || self.has_asked(peer) && self.has_walks()
             }
-            Order::Claim(claim) => self.shared.joining.contains_key(&claim.peer),
-            Order::Location(claim) => !self.awaits_location(claim.peer) && !self.is_news(claim),
-            Order::Said(said) => match &said.saying {
-                Saying::Key(key) => self.shared.keys.get(&said.by) == Some(&key.shown()),
+            ClusterCommand::Claim(claim) => self.shared.joining.contains_key(&claim.peer),
+            ClusterCommand::Location(claim) => {
+                !self.awaits_location(claim.peer) && !self.is_news(claim)
+            }
+            ClusterCommand::Said(said) => match &said.saying {
+                LogEntry::Key(key) => self.shared.keys.get(&said.by) == Some(&key.shown()),
                 _ => false,
             },
-            Order::Evidence(_) => false,
+            ClusterCommand::Evidence(_) => false,
         }
     }
 }
@@ -137,8 +140,8 @@ mod tests {
             identity::{Signer, SimulatedAuthority},
             wire::encode,
         },
-        cluster::order::{Motion, Said},
-        topic::TopicOrder,
+        cluster::command::{Motion, Said},
+        topic::TopicCommand,
     };
     use hamlet_consensus::beacon::{Contribution, Round, SecretKey};
 
@@ -155,47 +158,50 @@ mod tests {
         round.take(0, &dealing).expect("it is sound");
         let share = round.contribution(0, &secret).expect("nobody has shown");
         assert!(matches!(share, Contribution::Share(_)));
-        let note = Saying::Note {
+        let note = LogEntry::Note {
             text: "a".into(),
             written_unix_ms: 1,
         };
-        let turn = Saying::EndEpoch {
+        let turn = LogEntry::EndEpoch {
             heads: Vec::new(),
             unix_ms: 1,
         };
-        let beacon = |what| Saying::Beacon(Box::new(what));
-        let sayings = [
-            (note, SayingFront::Note),
+        let beacon = |what| LogEntry::Beacon(Box::new(what));
+        let log_entries = [
+            (note, LogEntryFront::Note),
             (
-                Saying::Wants(Motion::Remove(signer.id())),
-                SayingFront::Wants,
+                LogEntry::Wants(Motion::Remove(signer.id())),
+                LogEntryFront::Wants,
             ),
-            (turn, SayingFront::EndEpoch),
-            (Saying::Key(key), SayingFront::Key),
+            (turn, LogEntryFront::EndEpoch),
+            (LogEntry::Key(key), LogEntryFront::Key),
             (
                 beacon(dealing),
-                SayingFront::Beacon(ContributionFront::Dealing),
+                LogEntryFront::Beacon(ContributionFront::Dealing),
             ),
-            (beacon(share), SayingFront::Beacon(ContributionFront::Share)),
-            (Saying::Leave, SayingFront::Leave),
-            (Saying::Silent(vec![signer.id()]), SayingFront::Silent),
-            (Saying::Given(vec![1]), SayingFront::Given),
-            (Saying::Lost { nonce: [3; 16] }, SayingFront::Lost),
-            (Saying::Weak, SayingFront::Weak),
             (
-                Saying::Topics(Box::new(TopicOrder::Release(signer.id()))),
-                SayingFront::Topics,
+                beacon(share),
+                LogEntryFront::Beacon(ContributionFront::Share),
             ),
-            (Saying::Executes(2), SayingFront::Executes(2)),
+            (LogEntry::Leave, LogEntryFront::Leave),
+            (LogEntry::Silent(vec![signer.id()]), LogEntryFront::Silent),
+            (LogEntry::Given(vec![1]), LogEntryFront::Given),
+            (LogEntry::Lost { nonce: [3; 16] }, LogEntryFront::Lost),
+            (LogEntry::Weak, LogEntryFront::Weak),
+            (
+                LogEntry::Topics(Box::new(TopicCommand::Release(signer.id()))),
+                LogEntryFront::Topics,
+            ),
+            (LogEntry::Executes(2), LogEntryFront::Executes(2)),
         ];
-        for (saying, expected) in sayings {
-            let said = Said::sign(network, &signer, 0, 5, 6, saying);
-            let front = decode_front(&encode(&Order::Said(Box::new(said))));
+        for (log_entry, expected) in log_entries {
+            let said = Said::sign(network, &signer, 0, 5, 6, log_entry);
+            let front = decode_front(&encode(&ClusterCommand::Said(Box::new(said))));
             let expected = Front::Said {
                 by: signer.id(),
                 epoch: 5,
                 number: 6,
-                saying: expected,
+                log_entry: expected,
             };
             assert_eq!(front, Ok(expected));
         }

@@ -1,4 +1,4 @@
-//! Reports of silent fellows.
+//! Reports of silent cluster members.
 //!
 //! - **eviction for silence**: a quorum reports that it receives nothing from a member → it leaves with the next epoch.
 
@@ -11,12 +11,12 @@ use hamlet_consensus::epoch::Height;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Each member's last report of silent fellows. Members that hear everybody are left out.
+/// Each member's last report of silent cluster members. Members that hear everybody are left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Silence(BTreeMap<PeerId, BTreeSet<PeerId>>);
 
 impl ClusterState {
-    /// The fellows that this member reported as silent.
+    /// The cluster members that this member reported as silent.
     pub fn unheard_by(&self, member: PeerId) -> impl Iterator<Item = PeerId> {
         self.shared
             .silence
@@ -27,7 +27,7 @@ impl ClusterState {
             .copied()
     }
 
-    /// A member reports its silent fellows. This replaces its earlier report.
+    /// A member reports its silent cluster members. This replaces its earlier report.
     pub(super) fn take_silence_report(
         &mut self,
         height: Height,

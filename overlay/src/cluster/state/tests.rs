@@ -6,7 +6,7 @@ use crate::{
     },
     cluster::{
         card::Card,
-        order::{EpochProof, Motion},
+        command::{EpochProof, Motion},
     },
     network::{
         genesis::{Genesis, Network},
@@ -64,7 +64,7 @@ fn state_of(clusters: u8, change: impl FnOnce(&mut Genesis)) -> ClusterState {
     ClusterState::founding(&network, &network.clusters()[0], Arc::new(authority()))
 }
 
-fn said(state: &ClusterState, by: u8, saying: Saying) -> Vec<u8> {
+fn said(state: &ClusterState, by: u8, log_entry: LogEntry) -> Vec<u8> {
     let signer = authority().signer(PeerId([by; 32]));
     let (cluster, epoch) = (state.shared.cluster, state.shared.epoch);
     let number = state.last_said_by(signer.id()) + 1;
@@ -74,9 +74,9 @@ fn said(state: &ClusterState, by: u8, saying: Saying) -> Vec<u8> {
         cluster,
         epoch,
         number,
-        saying,
+        log_entry,
     );
-    wire::encode(&Order::Said(Box::new(said)))
+    wire::encode(&ClusterCommand::Said(Box::new(said)))
 }
 
 fn card(state: &ClusterState, number: u8) -> Card {
@@ -99,14 +99,14 @@ fn execute(state: &mut ClusterState, command: &[u8]) -> Result<(), Void> {
 }
 
 /// Has a member say something; an error says why it is void.
-fn say(state: &mut ClusterState, by: u8, saying: Saying) -> Result<(), Void> {
-    let command = said(state, by, saying);
+fn say(state: &mut ClusterState, by: u8, log_entry: LogEntry) -> Result<(), Void> {
+    let command = said(state, by, log_entry);
     execute(state, &command)
 }
 
 /// A vote to end the epoch.
-fn end_epoch(unix_ms: u64) -> Saying {
-    Saying::EndEpoch {
+fn end_epoch(unix_ms: u64) -> LogEntry {
+    LogEntry::EndEpoch {
         heads: Vec::new(),
         unix_ms,
     }
@@ -137,20 +137,20 @@ fn the_largest_context_fits_an_epoch() {
 fn motions_are_bounded_and_say_why_they_are_void() {
     let mut state = state();
     for number in 10..14 {
-        let add = Saying::Wants(Motion::Add(Box::new(card(&state, number))));
+        let add = LogEntry::Wants(Motion::Add(Box::new(card(&state, number))));
         let command = said(&state, 1, add);
         assert!(matches!(answer(&mut state, &command), Answer::Entered(_)));
         assert_eq!(execute(&mut state, &command), Err(Void::Already));
     }
-    let mut void = |saying| say(&mut state, 1, saying).err();
+    let mut void = |log_entry| say(&mut state, 1, log_entry).err();
     let fifth = Motion::Remove(PeerId([2; 32]));
-    assert_eq!(void(Saying::Wants(fifth)), Some(Void::Busy));
+    assert_eq!(void(LogEntry::Wants(fifth)), Some(Void::Busy));
     let stranger = Motion::Remove(PeerId([77; 32]));
-    assert_eq!(void(Saying::Wants(stranger)), Some(Void::Already));
+    assert_eq!(void(LogEntry::Wants(stranger)), Some(Void::Already));
     assert_eq!(void(end_epoch(0)), Some(Void::NoReason));
     let mut forged = card(&self::state(), 20);
     forged.addresses.push("elsewhere".into());
-    let add = Saying::Wants(Motion::Add(Box::new(forged)));
+    let add = LogEntry::Wants(Motion::Add(Box::new(forged)));
     assert_eq!(void(add), Some(Void::Card));
 }
 
@@ -161,12 +161,12 @@ fn a_new_epoch_drops_motions_that_are_done_or_have_no_votes_left() {
     let remove = |number| Motion::Remove(peer(number));
     let add = Motion::Add(Box::new(card(&state, 10)));
     for (by, motion) in [(1, remove(2)), (1, remove(3)), (1, add), (3, remove(4))] {
-        let command = said(&state, by, Saying::Wants(motion));
+        let command = said(&state, by, LogEntry::Wants(motion));
         assert!(matches!(answer(&mut state, &command), Answer::Entered(_)));
     }
     state.forget_motions(&[peer(1), peer(2), peer(4), peer(10)]);
     assert_eq!(state.shared.motions.len(), 1);
-    let again = say(&mut state, 1, Saying::Wants(remove(2)));
+    let again = say(&mut state, 1, LogEntry::Wants(remove(2)));
     assert_eq!(again, Err(Void::Already));
 }
 
@@ -178,14 +178,14 @@ fn draw(state: &mut ClusterState, until_fixed: bool) {
         }
         let secret = SecretKey::derive(&id.0, state.constants.network);
         if let Some(due) = state.contribution(id, &secret) {
-            let _ = say(state, id.0[0], Saying::Beacon(Box::new(due)));
+            let _ = say(state, id.0[0], LogEntry::Beacon(Box::new(due)));
         }
     }
 }
 
 fn want(state: &mut ClusterState, motion: &Motion) {
     for by in 1..=2 {
-        let command = said(state, by, Saying::Wants(motion.clone()));
+        let command = said(state, by, LogEntry::Wants(motion.clone()));
         assert!(matches!(answer(state, &command), Answer::Entered(_)));
     }
 }
@@ -216,15 +216,15 @@ fn members_do_not_change_once_the_beacon_is_fixed() {
     assert!(state.has_reason_to_end() && state.shared.joining.contains_key(&late.peer));
 }
 
-/// It reports the loss every second, and several fellows submit that.
+/// It reports the loss every second, and several cluster members submit that.
 #[test]
 fn one_epoch_names_a_member_that_lost_its_store() {
     let mut state = state();
-    let lost = Saying::Lost { nonce: [7; 16] };
+    let lost = LogEntry::Lost { nonce: [7; 16] };
     let first = said(&state, 4, lost.clone());
     assert!(matches!(answer(&mut state, &first), Answer::Entered(_)));
     let again = said(&state, 4, lost.clone());
-    let late = said(&state, 3, Saying::Lost { nonce: [8; 16] });
+    let late = said(&state, 3, LogEntry::Lost { nonce: [8; 16] });
     assert!(matches!(answer(&mut state, &again), Answer::Void(..)));
     for by in 1..=2 {
         let turn = said(&state, by, end_epoch(0));
@@ -243,7 +243,7 @@ fn one_epoch_names_a_member_that_lost_its_store() {
     }
     assert!(!state.has_reason_to_end());
     // A report that was too late for that epoch is repeated in this one.
-    let heard = said(&state, 3, Saying::Lost { nonce: [8; 16] });
+    let heard = said(&state, 3, LogEntry::Lost { nonce: [8; 16] });
     assert!(matches!(answer(&mut state, &heard), Answer::Entered(_)));
 }
 
@@ -256,18 +256,18 @@ proptest! {
         let mut state = state();
         let before = state.shared.members.clone();
         prop_assert!(matches!(answer(&mut state, &bytes), Answer::Void(..)));
-        let sayings = [
-            Saying::Lost { nonce: [3; 16] },
-            Saying::Key(SecretKey::derive(&[by; 32], state.constants.network)
+        let log_entries = [
+            LogEntry::Lost { nonce: [3; 16] },
+            LogEntry::Key(SecretKey::derive(&[by; 32], state.constants.network)
                 .register(state.constants.network, PeerId([by; 32]))),
-            Saying::Wants(Motion::Add(Box::new(card(&state, 30)))),
+            LogEntry::Wants(Motion::Add(Box::new(card(&state, 30)))),
         ];
-        for saying in sayings {
-            let mut command = said(&state, by, saying);
+        for log_entry in log_entries {
+            let mut command = said(&state, by, log_entry);
             let place = at.index(command.len());
             let changed = std::mem::replace(&mut command[place], with) != with;
             let answered = answer(&mut state, &command);
-            // No order that was changed on its way is a member's statement.
+            // No command that was changed on its way is a member's statement.
             prop_assert!(!changed || matches!(answered, Answer::Void(..)), "{:?}", answered);
         }
         prop_assert_eq!(&state.shared.members, &before);

@@ -8,7 +8,7 @@ use crate::{
     base::identity::PeerId,
     cluster::entry::{Answer, Void},
     network::{admission::Admission, lineage::RAISED_LIMITS},
-    topic::{Keepers, Ledger, Mutant, TopicOrder},
+    topic::{Ledger, Mutant, ReplicaSet, TopicCommand},
 };
 use std::sync::Arc;
 
@@ -20,11 +20,11 @@ impl ClusterState {
     }
 
     /// The members that keep them.
-    pub fn keepers(&self) -> Keepers {
+    pub fn replicas(&self) -> ReplicaSet {
         let shared = &self.shared;
         let stays =
             |member: &PeerId| !shared.leaving.contains(member) && !self.ledger.is_parting(*member);
-        Keepers {
+        ReplicaSet {
             network: self.constants.network,
             cluster: shared.cluster,
             epoch: shared.epoch,
@@ -34,22 +34,22 @@ impl ClusterState {
         }
     }
 
-    pub(super) fn take_topic_order(
+    pub(super) fn take_topic_command(
         &mut self,
         by: PeerId,
-        order: &TopicOrder,
+        command: &TopicCommand,
     ) -> Result<Answer, Void> {
         self.ledger().ok_or(Void::Nonsense)?;
-        let keepers = self.keepers();
+        let replicas = self.replicas();
         let ledger = Arc::make_mut(&mut self.ledger);
-        match order {
-            TopicOrder::Write(write) => {
-                if !ledger.write(&keepers, &*self.constants.verifier, by, write) {
+        match command {
+            TopicCommand::Write(write) => {
+                if !ledger.write(&replicas, &*self.constants.verifier, by, write) {
                     return Err(Void::Unproved);
                 }
             }
-            TopicOrder::Report(report) => ledger.report(&keepers, by, *report),
-            TopicOrder::Release(member) if keepers.members.contains(member) => {
+            TopicCommand::Report(report) => ledger.report(&replicas, by, *report),
+            TopicCommand::Release(member) if replicas.members.contains(member) => {
                 ledger
                     .accounts
                     .entry(*member)
@@ -57,7 +57,7 @@ impl ClusterState {
                     .released_by
                     .insert(by);
             }
-            TopicOrder::Release(_) => return Err(Void::Already),
+            TopicCommand::Release(_) => return Err(Void::Already),
         }
         self.hand_over();
         Ok(Answer::Noted)
@@ -75,8 +75,8 @@ impl ClusterState {
     }
 
     /// The same for one that is evicted, as long as more than `least` stay. Returns whether it goes.
-    pub(super) fn evict_keeper(&mut self, member: PeerId, least: usize) -> bool {
-        let staying = self.keepers().staying;
+    pub(super) fn evict_replica(&mut self, member: PeerId, least: usize) -> bool {
+        let staying = self.replicas().staying;
         let goes = staying.len() > least.max(1) && staying.contains(&member);
         if goes {
             self.let_go(member);
@@ -85,19 +85,19 @@ impl ClusterState {
     }
 
     /// Whether nobody would be left to hand the records over to.
-    pub(super) fn has_one_keeper(&self) -> bool {
-        !self.ledger.topics.is_empty() && self.keepers().staying.len() <= 1
+    pub(super) fn has_one_replica(&self) -> bool {
+        !self.ledger.topics.is_empty() && self.replicas().staying.len() <= 1
     }
 
     fn hand_over(&mut self) {
-        let keepers = self.keepers();
-        let next = keepers.staying.len() + self.shared.joining.len();
+        let replicas = self.replicas();
+        let next = replicas.staying.len() + self.shared.joining.len();
         let held = self
             .ledger
-            .held_by(&keepers.staying, keepers.model.quorum(next));
+            .held_by(&replicas.staying, replicas.model.quorum(next));
         for (member, account) in &self.ledger.accounts {
             let is_free =
-                self.ledger.topics.is_empty() || account.released_by.len() >= keepers.honest();
+                self.ledger.topics.is_empty() || account.released_by.len() >= replicas.honest();
             if account.parts_at.is_some_and(|at| at <= held || is_free)
                 && !self.is_fixed()
                 && self.next_size() > 1
@@ -115,7 +115,7 @@ impl ClusterState {
     }
 
     /// An epoch has begun.
-    pub(super) fn renew_keepers(&mut self) {
+    pub(super) fn renew_replicas(&mut self) {
         let (members, rules) = (&self.shared.members, self.rules());
         let ledger = Arc::make_mut(&mut self.ledger);
         ledger.has_raised_limits = rules >= RAISED_LIMITS;

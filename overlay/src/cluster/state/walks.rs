@@ -13,8 +13,8 @@ use crate::{
     base::{hash::Hash, identity::PeerId},
     cluster::{
         card::Card,
+        command::{Ask, Claim},
         entry::{Act, Answer, Void},
-        order::{Ask, Claim},
     },
     network::{
         cycle::Place,
@@ -39,8 +39,8 @@ const MAX_BATCH: usize = 16;
 const REMEMBERED: usize = 8;
 /// How long walks may be on their way to a neighbour without any news of its next epoch: this many times the shortest
 /// epoch and the time of a decision, and the milliseconds below.
-const PATIENCE: u32 = 4;
-const PATIENCE_MS: u64 = 4_000;
+const TIMEOUT_EPOCHS: u32 = 4;
+const TIMEOUT_MS: u64 = 4_000;
 
 /// A peer may claim its place for this many epochs after the one in which its walk ended.
 const OFFERED: u64 = 4;
@@ -432,7 +432,7 @@ impl ClusterState {
     /// the cluster takes back those that did.
     fn closed(&self) -> BTreeSet<u64> {
         let now = self.unix_ms();
-        let over = |since: u64| since.saturating_add(self.patience_ms()) <= now;
+        let over = |since: u64| since.saturating_add(self.timeout_ms()) <= now;
         let neighbours = self.neighbours().iter();
         let closed = neighbours.filter(|neighbour| neighbour.awaited_unix_ms.is_some_and(over));
         let closed = closed.map(|neighbour| neighbour.cluster());
@@ -449,15 +449,15 @@ impl ClusterState {
         let neighbours = self.neighbours().iter();
         let awaited = neighbours.filter(|neighbour| away(neighbour.cluster()));
         let awaited = awaited.filter_map(|neighbour| neighbour.awaited_unix_ms);
-        let until = awaited.map(|since| since.saturating_add(self.patience_ms()));
+        let until = awaited.map(|since| since.saturating_add(self.timeout_ms()));
         until.min()
     }
 
-    fn patience_ms(&self) -> u64 {
+    fn timeout_ms(&self) -> u64 {
         let parameters = &self.constants.parameters;
         let decided = parameters.fault_model.bound().unwrap_or_default() * 4;
-        let patience = (parameters.epoch() + decided) * PATIENCE;
-        patience.as_millis() as u64 + PATIENCE_MS
+        let timeout = (parameters.epoch() + decided) * TIMEOUT_EPOCHS;
+        timeout.as_millis() as u64 + TIMEOUT_MS
     }
 
     /// Whether nobody could compute the next beacon in advance.

@@ -12,12 +12,12 @@
 //! An honest source signs one digest for each number and links it to the one before, whatever it forgot
 //! ([`digest`](crate::digest)). An honest member has every vote on disk before it sends it, and after a loss it skips
 //! all epochs in which it may have voted. This rests on nobody else, so it holds in captured clusters too. Two nodes
-//! with one key are not honest in this sense, and nobody could tell them from a liar.
+//! with one key are not honest in this sense, and nobody could tell them from a Byzantine peer.
 //!
 //! Seals bar nobody: a member derives them from what it has executed. With more faulty members than the fault model
 //! bears, and a disk that lost unsynced data, an honest member can execute and seal two different blocks of one height.
 //!
-//! # What a liar gains
+//! # What a Byzantine peer gains
 //!
 //! It loses a key by its own signature, for a term. Evidence against it costs each cluster one epoch and each peer
 //! three checks of signatures, once. Where anybody may join with any number of keys, barring one is worth nothing. A

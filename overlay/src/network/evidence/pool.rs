@@ -44,7 +44,7 @@ pub(crate) struct Pool {
     /// Short names of pieces that were dropped.
     passed: VecDeque<Short>,
     /// Senders of false evidence. Honest peers check it before they pass it on.
-    liars: BTreeSet<PeerId>,
+    adversaries: BTreeSet<PeerId>,
     /// Peers that were offered something over their present link and have not asked for it yet.
     offered: BTreeSet<PeerId>,
     /// How many more pieces each link may bring.
@@ -63,7 +63,7 @@ struct Kept {
     /// The end of the culprit's term, as far as this peer knows. The evidence is passed on until then.
     until: Time,
     /// When to submit it to the cluster's log unless it is there, and how often that was tried.
-    order_at: Time,
+    submit_at: Time,
     tries: u8,
 }
 
@@ -108,7 +108,7 @@ impl Pool {
             culprit,
             shown,
             until,
-            order_at: Time::ZERO,
+            submit_at: Time::ZERO,
             tries: 0,
         };
         self.kept.entry(id).or_insert(kept);
@@ -128,15 +128,15 @@ impl Pool {
 
     /// Whether a peer brought false evidence before.
     pub fn distrusts(&self, peer: PeerId) -> bool {
-        self.liars.contains(&peer)
+        self.adversaries.contains(&peer)
     }
 
     /// A peer brought false evidence.
     pub fn distrust(&mut self, peer: PeerId) {
-        if self.liars.len() >= MAX_FALSE {
-            self.liars.pop_first();
+        if self.adversaries.len() >= MAX_FALSE {
+            self.adversaries.pop_first();
         }
-        self.liars.insert(peer);
+        self.adversaries.insert(peer);
     }
 
     /// The short names to offer over a new link.
@@ -191,7 +191,7 @@ impl Pool {
     pub fn move_to(&mut self, cluster: u64) {
         if self.cluster.replace(cluster) != Some(cluster) {
             for kept in self.kept.values_mut() {
-                (kept.order_at, kept.tries) = (Time::ZERO, 0);
+                (kept.submit_at, kept.tries) = (Time::ZERO, 0);
             }
             self.due = Time::ZERO;
         }
@@ -207,11 +207,11 @@ impl Pool {
     ) -> Vec<Arc<Evidence>> {
         let mut due = Vec::new();
         for (&id, kept) in &mut self.kept {
-            if kept.order_at > now {
+            if kept.submit_at > now {
                 continue;
             }
             if known(id, kept.culprit) || kept.tries > TRIES || kept.until <= now {
-                kept.order_at = Time::NEVER;
+                kept.submit_at = Time::NEVER;
                 continue;
             }
             // Members take turns, so that it is usually submitted once.
@@ -221,9 +221,9 @@ impl Pool {
             if !first || wait.is_zero() {
                 due.push(kept.evidence.clone());
             }
-            kept.order_at = now + if wait.is_zero() { AGAIN } else { wait };
+            kept.submit_at = now + if wait.is_zero() { AGAIN } else { wait };
         }
-        let next = self.kept.values().map(|kept| kept.order_at).min();
+        let next = self.kept.values().map(|kept| kept.submit_at).min();
         self.due = next.unwrap_or(Time::NEVER);
         due
     }

@@ -158,12 +158,17 @@ fn a_pool_knows_one_piece_of_a_kind_against_a_key_and_passes_it_on_for_its_term(
     let as_source = digests(&digest(2, 3, 100, None), &digest(2, 3, 99, None));
     assert!(!pool.knows(as_source.id(), &as_source, culprit, at(0)));
     // Each link gets an offered piece once.
-    let fellow = PeerId([1; 32]);
-    assert_eq!(pool.answer(fellow, &[short(one.id())]), None);
-    assert_eq!(pool.offer(fellow, at(59)), [short(one.id())]);
-    assert_eq!(pool.answer(fellow, &[short(one.id())]).unwrap().len(), 1);
-    assert_eq!(pool.answer(fellow, &[short(one.id())]), None);
-    assert!(pool.offer(fellow, at(60)).is_empty());
+    let cluster_member = PeerId([1; 32]);
+    assert_eq!(pool.answer(cluster_member, &[short(one.id())]), None);
+    assert_eq!(pool.offer(cluster_member, at(59)), [short(one.id())]);
+    assert_eq!(
+        pool.answer(cluster_member, &[short(one.id())])
+            .unwrap()
+            .len(),
+        1
+    );
+    assert_eq!(pool.answer(cluster_member, &[short(one.id())]), None);
+    assert!(pool.offer(cluster_member, at(60)).is_empty());
     pool.pass(more.id());
     assert!(pool.has(short(more.id())) && pool.has(short(one.id())));
 }

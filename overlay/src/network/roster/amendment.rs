@@ -36,7 +36,7 @@ pub enum AmendError {
     #[error("this peer cannot store a roster now: it is leaving, or its journal has failed")]
     Unavailable,
     /// The key is no publisher.
-    #[error("{0} is no publisher of this network")]
+    #[error("{0} is not a publisher of this network")]
     NoPublisher(PeerId),
     /// The key is banned.
     #[error("{0} is banned; lift the ban first")]

@@ -204,7 +204,7 @@ impl View {
             .map(|place| place as StreamNumber)
     }
 
-    /// All peers that `me` exchanges messages with: fellows, the holders of its slots in neighbouring clusters and,
+    /// All peers that `me` exchanges messages with: cluster members, the holders of its slots in neighbouring clusters and,
     /// around a source, the source itself.
     pub fn links(&self, me: PeerId) -> Vec<PeerId> {
         let mut links = Vec::new();

@@ -39,7 +39,7 @@ const FETCH: Duration = Duration::from_secs(15);
 pub(super) struct Owner {
     started: Time,
     /// Whether it has ever lost its store.
-    is_forgetful: bool,
+    has_lost_store: bool,
     /// When it next calls the roll, or closes the open call.
     call_at: Time,
     open: Option<(Call, Time)>,
@@ -61,10 +61,10 @@ pub(super) struct Owner {
 }
 
 impl Owner {
-    pub fn new(now: Time, is_forgetful: bool) -> Owner {
+    pub fn new(now: Time, has_lost_store: bool) -> Owner {
         Owner {
             started: now,
-            is_forgetful,
+            has_lost_store,
             call_at: now + FIRST_CALL,
             open: None,
             answers: Vec::new(),
@@ -258,7 +258,7 @@ impl Peer {
         answers.push(own);
         owner.note_present(&answers, now);
         let tally = owner.tally(&answers, network, self.streams.use_forests(&self.context));
-        let may_have_forgotten = owner.is_forgetful && network.roster().is_none();
+        let may_have_forgotten = owner.has_lost_store && network.roster().is_none();
         let is_cut_off = tally.present == 1 && (tally.members > 1 || may_have_forgotten);
         let is_behind = self
             .terms

@@ -1,15 +1,15 @@
-//! Accusations: members that many fellows refuse get no help beyond what they are owed.
+//! Accusations: members that many cluster members refuse get no help beyond what they are owed.
 //!
-//! A relay may starve some fellows and serve the others. Only the starved ones refuse it, and they tell all fellows.
+//! A relay may starve some cluster members and serve the others. Only the starved ones refuse it, and they tell all cluster members.
 //! Without this rule the others would still make up for what the relay itself misses.
 //!
-//! * **accusation**: each member has one vote, split equally among the fellows that it refuses. A member with more than
+//! * **accusation**: each member has one vote, split equally among the cluster members that it refuses. A member with more than
 //!   a third of all votes against it is accused: they grant it no subscription, and its request allowance does
 //!   not grow. Relays still give it what they owe.
 //!
-//! The threshold cannot be lower than the share of liars that a cluster may hold: a member that starves some fellows
+//! The threshold cannot be lower than the share of Byzantine peers that a cluster may hold: a member that starves some cluster members
 //! looks the same as one that they slander. So a member that starves fewer than a third keeps that help. More than a
-//! third can take it away from a few honest members, but not what fellows and neighbours owe them.
+//! third can take it away from a few honest members, but not what cluster members and neighbours owe them.
 
 use super::{Members, StreamState};
 use crate::{
@@ -55,7 +55,7 @@ impl Members {
                     wants.refused.intersection(wants.silent)
                 }),
         };
-        let ballots = table.fellows.iter().map(ballot);
+        let ballots = table.cluster_members.iter().map(ballot);
         let ballots: Vec<Ballot> = ballots.filter(|ballot| !ballot.held.is_empty()).collect();
         self.accused = accused(&ballots);
     }
@@ -101,14 +101,14 @@ mod tests {
         for end in ends {
             let (mut stream, mut context) = member_of_32();
             let table = context.newest_table();
-            let (&culprit, others) = table.fellows.split_first().unwrap();
+            let (&culprit, others) = table.cluster_members.split_first().unwrap();
             let slots = table.slots_of(culprit);
             let wants = ShardWants {
                 silent: slots,
                 refused: slots,
                 ..ShardWants::default()
             };
-            for &link in &others[..=table.fellows.len() / 3] {
+            for &link in &others[..=table.cluster_members.len() / 3] {
                 stream.on_wants(&mut context, link, table.epoch.own.wire_name(), wants);
             }
             assert_eq!(stream.push.members.accused, slots);

@@ -42,7 +42,7 @@ impl Push {
     ) {
         self.first_allowance = first_allowance(&context.view);
         let allowance = self.first_allowance * TERM_SEGMENTS / FIRST_SEGMENTS;
-        for &link in table.fellows.iter().chain(&table.outward) {
+        for &link in table.cluster_members.iter().chain(&table.outward) {
             if !stream.link(link).gives(context.now) {
                 let is_free_rider = context
                     .free_riders
@@ -66,7 +66,7 @@ impl Push {
         let table = context.newest_table();
         let k = u16::from(stream.k);
         // With fewer peers to ask, each is asked for more.
-        let inside = k.div_ceil(table.fellows.len().max(1) as u16);
+        let inside = k.div_ceil(table.cluster_members.len().max(1) as u16);
         let across = k.div_ceil(table.outward.len().max(1) as u16);
         let small = self.first_allowance;
         let large = 2 * k.max(small);
@@ -75,7 +75,9 @@ impl Push {
         let silent = match is_source {
             true => self
                 .members
-                .silent_to(stream, &table, |callers, fellows| callers * 2 > fellows),
+                .silent_to(stream, &table, |callers, cluster_members| {
+                    callers * 2 > cluster_members
+                }),
             false => SlotSet::EMPTY,
         };
         for slot in 0..stream.n {

@@ -1,15 +1,15 @@
-//! Contributions: how much of what it owed each fellow delivered. They decide whether this peer serves that fellow, and
+//! Contributions: how much of what it owed each cluster member delivered. They decide whether this peer serves that cluster member, and
 //! members report them to their cluster, which evicts free riders.
 //!
-//! * **contribution record**: eight segments after a segment was judged, each fellow's slot that owed a shard of it
+//! * **contribution record**: eight segments after a segment was judged, each cluster member's slot that owed a shard of it
 //!   counts as timely (within two segments), late or missing. If fewer than half of the slots delivered, the segment is
 //!   skipped: the fault is with the source, the cluster or this peer. If fewer than half were timely, none counts as
-//!   late. Slots of the source and of disconnected fellows do not count. A new member has [`ARRIVING`] to deliver its
-//!   first shard. A missed trial counts as [`LOST`] shards if the fellow delivered nothing for 90 s, since trials are
+//!   late. Slots of the source and of disconnected cluster members do not count. A new member has [`ARRIVING`] to deliver its
+//!   first shard. A missed trial counts as [`LOST`] shards if the cluster member delivered nothing for 90 s, since trials are
 //!   rare. A segment that this peer had to request twice does not count against a member that sent anything lately.
-//! * **refusal**: a fellow is refused if more than a quarter of the remembered shards are missing ([`MISSES`] at
+//! * **refusal**: a cluster member is refused if more than a quarter of the remembered shards are missing ([`MISSES`] at
 //!   least), or if fewer than [`TIMELY`] of [`REMEMBERED`] were timely; but not if the last two came and one of them
-//!   was timely. A fellow with uplink relief only has to deliver something. A free rider that returns is refused until
+//!   was timely. A cluster member with uplink relief only has to deliver something. A free rider that returns is refused until
 //!   its last two shards came. In a small cluster, where one refusal starves a member, delivering something is enough too.
 //! * **grace**: a member with a good record stops delivering → it is refused as usual, but reported only after [`GRACE`].
 //!   A member whose downlink fails needs that long to ask for a pause. In a small cluster one second fills a record, even
@@ -20,9 +20,9 @@
 //!
 //! # How far eviction for free-riding reaches
 //!
-//! A cluster removes a member if the median of its fellows' reports is under a quarter. To lower that median takes more
-//! than half of the fellows; so fewer than half of a cluster cannot remove a member that delivers, and if more than
-//! half are honest, a member that starves them goes. A member that serves half of its fellows and starves the others
+//! A cluster removes a member if the median of its cluster members' reports is under a quarter. To lower that median takes more
+//! than half of the cluster members; so fewer than half of a cluster cannot remove a member that delivers, and if more than
+//! half are honest, a member that starves them goes. A member that serves half of its cluster members and starves the others
 //! keeps its place; to these it is a silent relay, which costs them little. A publisher that withholds a slot's shards
 //! makes its holders look bad, but a segment counts only if half of the slots delivered, and it hurts the publisher's
 //! own stream.
@@ -40,16 +40,16 @@ use crate::{
         set::SlotSet,
         time::{Duration, Time},
     },
-    cluster::order::REMEMBERED,
+    cluster::command::REMEMBERED,
     context::{PeerContext, links::LinkId, slot_table::SlotTable},
     network::view::SegmentNumber,
 };
 
-/// This many shards must be missing before a fellow is refused.
+/// This many shards must be missing before a cluster member is refused.
 const MISSES: u8 = 4;
 /// This many of those remembered must be timely. Even a weak uplink delivers trials in time, since they are few.
 const TIMELY: u32 = 8;
-/// A missed trial counts as this many shards if the fellow delivered nothing within memory.
+/// A missed trial counts as this many shards if the cluster member delivered nothing within memory.
 const LOST: u8 = 3;
 /// A new member has this long to deliver its first shard: it learns later than others that it is a member, and who else
 /// is.
@@ -58,10 +58,10 @@ const GRACE: Duration = Duration::from_secs(5);
 /// A segment is counted this many segments after it was judged; later deliveries are of no use.
 const LATER: SegmentNumber = 8;
 /// Deliveries within this many segments after the judgement are timely: the relay itself may have got the shard late,
-/// through other clusters, and a weak uplink serves one fellow after the other.
+/// through other clusters, and a weak uplink serves one cluster member after the other.
 const IN_TIME: SegmentNumber = 2;
 
-/// The last shards that a fellow owed.
+/// The last shards that a cluster member owed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Contribution {
     /// One bit for each shard, the last one first: whether it came.
@@ -69,7 +69,7 @@ pub struct Contribution {
     /// The same: whether it came in time.
     timely: u16,
     owed: u8,
-    /// Since when it is a fellow, if it is newer than this peer and has delivered nothing yet.
+    /// Since when it is a cluster member, if it is newer than this peer and has delivered nothing yet.
     arrives: Option<Time>,
     /// When it last delivered with a good record, until the grace after that is over.
     was_good: Option<Time>,
@@ -80,7 +80,7 @@ pub struct Contribution {
     counts_from: SegmentNumber,
 }
 
-/// The fate of a shard that a fellow owed.
+/// The fate of a shard that a cluster member owed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Delivery {
     Timely,
@@ -227,7 +227,7 @@ impl Members {
         self.refuse(stream, context.newest());
     }
 
-    /// Refuses fellows that delivered too little.
+    /// Refuses cluster members that delivered too little.
     pub fn refuse(&mut self, stream: &StreamState, table: &SlotTable) {
         let refused = |slot: &u8| {
             let record = table
@@ -243,7 +243,7 @@ impl Members {
     /// Remembers the members of a term's last cluster that took and gave nothing. Terms may follow each other faster than
     /// clusters evict anybody.
     pub fn note_free_riders(&self, context: &mut PeerContext, old: &SlotTable) {
-        for &link in &old.fellows {
+        for &link in &old.cluster_members {
             let record = self.contributions.get(link);
             if record.is_some_and(|record| record.is_refused() && record.gave == 0) {
                 context.note_withholder(context.links.peer(link));
@@ -267,13 +267,13 @@ impl Members {
     pub fn follow_members(&mut self, context: &PeerContext, old: &SlotTable, new: &SlotTable) {
         let is_new = |link: LinkId| !old.is_member(context.links.peer(link));
         let is_gone = |link: LinkId| !new.is_member(context.links.peer(link));
-        for &link in old.fellows.iter().filter(|link| is_gone(**link)) {
+        for &link in old.cluster_members.iter().filter(|link| is_gone(**link)) {
             *self.contributions.at(link) = Contribution::default();
         }
         // All members of a new term know of it before it governs anything.
         let is_in_term = new.epoch.own.term() == old.epoch.own.term();
         let relieved = new.epoch.own.relieved_slots();
-        for &link in &new.fellows {
+        for &link in &new.cluster_members {
             let contribution = self.contributions.at(link);
             if is_new(link) {
                 *contribution = Contribution {
@@ -295,7 +295,7 @@ impl Members {
         context: &PeerContext,
         newest: SegmentNumber,
     ) {
-        for &link in &context.newest().fellows {
+        for &link in &context.newest().cluster_members {
             let has_paused = stream.has_paused(link, newest);
             let state = stream.link(link);
             state.paused = state.paused << 1 | u16::from(has_paused);
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fellow_that_delivers_nothing_is_refused_until_it_delivers_again() {
+    fn a_cluster_member_that_delivers_nothing_is_refused_until_it_delivers_again() {
         assert!(!contribution([Missing; 3]).is_refused());
         let mut contribution = contribution([Missing; 16]);
         assert!(contribution.is_refused());
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fellow_that_is_mostly_late_is_refused_once_that_is_sure() {
+    fn a_cluster_member_that_is_mostly_late_is_refused_once_that_is_sure() {
         assert!(contribution([Late; REMEMBERED as usize]).is_refused());
         assert!(!contribution([Late; REMEMBERED as usize - 1]).is_refused());
         assert!(contribution(one_in(3, Late)).is_refused());

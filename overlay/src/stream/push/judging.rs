@@ -78,7 +78,8 @@ impl Members {
                 return wants.silent.contains(slot) || rotation.owes(wants, parity, *shard);
             }
             let (me, refused) = ((table.mine, wants), refusers.contains(slot));
-            !of_source.contains(slot) && rotation.owes_fellow((number, *shard), parity, me, refused)
+            !of_source.contains(slot)
+                && rotation.owes_cluster_member((number, *shard), parity, me, refused)
         };
         let given_out = rotation.given_out(parity).iter();
         let slots = given_out.filter(owes).map(|shard| rotation.slot(shard));

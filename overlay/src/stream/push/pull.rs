@@ -21,7 +21,7 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// The most shards of a segment that are fetched from neighbours for fellows.
+/// The most shards of a segment that are fetched from neighbours for cluster members.
 const INSIDE_MAX: u8 = 4;
 /// Where answers take this long, a second round of requests would be too late.
 const SLOW_ANSWER: Duration = Duration::from_millis(300);
@@ -109,7 +109,7 @@ impl Push {
         stream.chase_at(number, if late || backlog { overdue } else { late_at });
     }
 
-    /// Looks at a segment soon, because a fellow that delivers relies on this peer for shards of it.
+    /// Looks at a segment soon, because a cluster member that delivers relies on this peer for shards of it.
     pub fn chase_for(
         &mut self,
         stream: &mut StreamState,
@@ -241,16 +241,16 @@ impl Push {
         {
             // One late member of a very small cluster takes more shards with it than there is parity.
             let is_last_resort = |link: &LinkId| {
-                (round > 1 || table.fellows.len() == 2)
+                (round > 1 || table.cluster_members.len() == 2)
                     && table.mine.len() > stream.k / 2
                     && !segment.asked(*link, shard)
             };
-            let substitute = source.filter(is_last_resort).map(Substitute::Fellow);
+            let substitute = source.filter(is_last_resort).map(Substitute::ClusterMember);
             let substitute = substitute.or_else(|| self.substitute(stream, context, number, shard));
             let link = match substitute {
-                Some(Substitute::Fellow(link)) if need > 0 => Some(link),
+                Some(Substitute::ClusterMember(link)) if need > 0 => Some(link),
                 Some(Substitute::Me) | None if need > 0 => across(&chosen, shard),
-                // This peer does not need the shard, but a fellow relies on it.
+                // This peer does not need the shard, but a cluster member relies on it.
                 _ if wanted_inside.contains(shard) => {
                     if let Some(link) = across(&chosen, shard) {
                         chosen.push((shard, link));
@@ -267,7 +267,7 @@ impl Push {
         chosen
     }
 
-    /// A few shards that fellows which deliver requested from this peer in vain.
+    /// A few shards that cluster members which deliver requested from this peer in vain.
     fn wanted_inside(&self, context: &PeerContext, segment: &Segment) -> ShardSet {
         let gives = |link: LinkId| {
             let mut slots = segment.table.slots_of(link).iter();
@@ -302,7 +302,7 @@ impl Push {
             .substitutes(shard, silent)
             .find_map(|slot| match segment.table.holder(slot) {
                 None => Some(Substitute::Me),
-                Some(link) => may(link).then_some(Substitute::Fellow(link)),
+                Some(link) => may(link).then_some(Substitute::ClusterMember(link)),
             })
     }
 
@@ -380,7 +380,7 @@ impl StreamState {
         held_from
             .filter(|&link| round <= 1 && self.may_ask(context, link))
             .or_else(|| best(self, context, &providers, turn))
-            .or_else(|| best(self, context, &table.fellows, turn))
+            .or_else(|| best(self, context, &table.cluster_members, turn))
             .or_else(|| best(self, context, &table.outward, turn))
     }
 }
@@ -446,6 +446,6 @@ fn failing(need: u8, k: u8) -> u8 {
 enum Substitute {
     /// This peer itself.
     Me,
-    /// A fellow member.
-    Fellow(LinkId),
+    /// A cluster member.
+    ClusterMember(LinkId),
 }

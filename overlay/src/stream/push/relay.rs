@@ -216,9 +216,9 @@ impl Members {
                 };
                 let slots = table.slots_of(*link);
                 let refused = !slots.intersection(refused).is_empty();
-                rotation.owes_fellow((number, shard), parity, (slots, &wants), refused)
+                rotation.owes_cluster_member((number, shard), parity, (slots, &wants), refused)
             };
-            let to: Vec<LinkId> = table.fellows.iter().copied().filter(owed).collect();
+            let to: Vec<LinkId> = table.cluster_members.iter().copied().filter(owed).collect();
             stream.give(context, number, shard, &to, Class::Live, false);
         }
     }
@@ -265,7 +265,7 @@ impl Members {
             Some(stands_in || !lists.lowest(carriers).intersection(mine).is_empty())
         };
         let to: Vec<LinkId> = table
-            .fellows
+            .cluster_members
             .iter()
             .copied()
             .filter(|&link| owed(link) == Some(true))

@@ -26,9 +26,14 @@ impl Push {
     ) -> Routes {
         let silent = self
             .members
-            .silent_to(stream, table, |callers, fellows| callers * 2 > fellows);
+            .silent_to(stream, table, |callers, cluster_members| {
+                callers * 2 > cluster_members
+            });
         // A member that delivers on most of its slots would on the others too, if it got their shards.
-        let members = table.fellows.iter().map(|link| table.slots_of(*link));
+        let members = table
+            .cluster_members
+            .iter()
+            .map(|link| table.slots_of(*link));
         let delivering = members.filter(|slots| slots.intersection(silent).len() * 2 < slots.len());
         let silent = delivering.fold(silent, Set64::without);
         let leaves_enough = |slots: &Set64| stream.n - slots.union(table.mine).len() >= stream.k;
@@ -39,10 +44,12 @@ impl Push {
         let silent = silent.into_iter().find(leaves_enough).unwrap_or_default();
         let doubtful = self
             .members
-            .silent_to(stream, table, |callers, fellows| callers * SOME > fellows);
+            .silent_to(stream, table, |callers, cluster_members| {
+                callers * SOME > cluster_members
+            });
         // On a tight uplink whole streams for some are better than the same few shards for each.
         let silent = match context.upload.ceiling() {
-            Some(_) if table.fellows.len() > 1 => {
+            Some(_) if table.cluster_members.len() > 1 => {
                 silent.union(self.cut_off(stream, context, table))
             }
             _ => silent,
@@ -93,9 +100,11 @@ impl Push {
     /// The slots of members that all others call silent, that call all others silent, and that ask this peer for the
     /// whole stream. One that gets shards from another member is only late, and needs its own shards to catch up.
     fn cut_off(&self, stream: &StreamState, context: &PeerContext, table: &SlotTable) -> Set64 {
-        let silent = self.members.silent_to(stream, table, |callers, fellows| {
-            callers > 0 && callers + 1 >= fellows
-        });
+        let silent = self
+            .members
+            .silent_to(stream, table, |callers, cluster_members| {
+                callers > 0 && callers + 1 >= cluster_members
+            });
         let asking = self.subscribers.wanting_all(context.now);
         silent.intersection(
             self.members
@@ -121,14 +130,17 @@ impl Members {
         };
         table.epoch.neighbours.is_empty()
             && !(context.free_riders).contains(context.links.peer(relay), context.now)
-            && table.fellows.iter().filter(refuses).count() >= 2
+            && table.cluster_members.iter().filter(refuses).count() >= 2
     }
 
     /// The slots of members that refuse all others, as those do whose uplink is too slow.
     fn refusing_all(&self, stream: &StreamState, table: &SlotTable) -> Set64 {
-        self.naming_all(stream, table, table.fellows.iter().copied(), |wants| {
-            wants.refused
-        })
+        self.naming_all(
+            stream,
+            table,
+            table.cluster_members.iter().copied(),
+            |wants| wants.refused,
+        )
     }
 
     /// The slots of those `links` whose wants have all other viewers' slots in this field.
@@ -154,7 +166,7 @@ impl Members {
     pub fn missing_share(&self, stream: &StreamState, table: &SlotTable) -> u8 {
         let own = table.mine;
         let told = table
-            .fellows
+            .cluster_members
             .iter()
             .filter_map(|&link| self.wants_of(stream, link, table));
         let mut counts: Vec<u8> = told
@@ -175,7 +187,7 @@ impl Members {
         enough: fn(usize, usize) -> bool,
     ) -> Set64 {
         let told: Vec<Set64> = table
-            .fellows
+            .cluster_members
             .iter()
             .filter_map(|&link| self.wants_of(stream, link, table))
             .filter(|wants| !wants.idle)

@@ -1,4 +1,4 @@
-//! Shard wants: the shards that receivers want their fellows to send them of every segment.
+//! Shard wants: the shards that receivers want their cluster members to send them of every segment.
 
 use super::{Members, StreamState, Told};
 use crate::{
@@ -25,7 +25,7 @@ impl Members {
         }
     }
 
-    /// Tells all fellows this peer's wants when they have changed.
+    /// Tells all cluster members this peer's wants when they have changed.
     pub fn tell_wants(&mut self, stream: &mut StreamState, context: &mut PeerContext) {
         if stream.is_source(context) || stream.stopped.is_some() {
             return;
@@ -44,7 +44,7 @@ impl Members {
                 false => known.union(stream.bypassed(&table)),
             };
             let known = known.union(table.slots_of_source(stream.number));
-            // A fellow that refuses this peer sends it nothing, so the others must not count on that slot either.
+            // A cluster member that refuses this peer sends it nothing, so the others must not count on that slot either.
             wants.silent = known.union(self.refusers).union(slots.collect());
             wants
         } else {
@@ -55,7 +55,7 @@ impl Members {
             }
         };
         match self.told {
-            // Before this peer wanted anything, fellows need not hear that it wants nothing.
+            // Before this peer wanted anything, cluster members need not hear that it wants nothing.
             None if wants.idle
                 && self.shed.is_empty()
                 && self
@@ -76,7 +76,7 @@ impl Members {
             at: context.now,
         });
         let notice = stream.wants_notice(context, wants);
-        for &link in &table.fellows {
+        for &link in &table.cluster_members {
             context.notify(link, notice);
         }
     }
@@ -111,7 +111,7 @@ impl Members {
         }
     }
 
-    /// The slots of fellows that owe this peer only trials, by what they told it.
+    /// The slots of cluster members that owe this peer only trials, by what they told it.
     pub fn refusers_of(
         &self,
         stream: &StreamState,
@@ -125,17 +125,17 @@ impl Members {
             let wants = self.wants_of(stream, **link, table);
             wants.is_some_and(|wants| !wants.refused.intersection(table.mine).is_empty())
         };
-        let refusers = table.fellows.iter().filter(refuses);
+        let refusers = table.cluster_members.iter().filter(refuses);
         refusers.fold(SlotSet::EMPTY, |all, &link| all.union(table.slots_of(link)))
     }
 
-    /// Asks fellows about relays that never delivered anything to this peer.
+    /// Asks cluster members about relays that never delivered anything to this peer.
     pub fn listen(&mut self, stream: &StreamState, context: &PeerContext) {
         if self.relay_health.strangers().is_empty() {
             return;
         }
         let table = context.newest();
-        let told = table.fellows.iter();
+        let told = table.cluster_members.iter();
         let told = told.filter_map(|&link| self.wants_of(stream, link, table));
         let told: Vec<SlotSet> = told
             .filter(|wants| !wants.idle)

@@ -44,9 +44,14 @@ impl Members {
                     .wants_of(stream, *link, table)
                     .is_some_and(|wants| !wants.idle)
         };
-        let mut served: Vec<LinkId> = table.fellows.iter().copied().filter(is_served).collect();
+        let mut served: Vec<LinkId> = table
+            .cluster_members
+            .iter()
+            .copied()
+            .filter(is_served)
+            .collect();
 
-        let trials = table.fellows.len() / LAST_TRIAL as usize;
+        let trials = table.cluster_members.len() / LAST_TRIAL as usize;
         let across = ACROSS.min(table.epoch.neighbours.len());
         let per_slot = (planned / usize::from(table.mine.len())).saturating_sub(trials + across);
         // A member is owed `k + 1` shards of the slots that deliver to it, which are about those that deliver here.

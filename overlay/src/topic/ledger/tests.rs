@@ -5,9 +5,9 @@ use crate::{
 };
 use hamlet_consensus::{FaultModel, wire::decode_vouched};
 
-fn keepers() -> Keepers {
+fn replicas() -> ReplicaSet {
     let members: Vec<PeerId> = (0..4).map(id).collect();
-    Keepers {
+    ReplicaSet {
         network: Hash::default(),
         cluster: 0,
         epoch: 0,
@@ -19,14 +19,14 @@ fn keepers() -> Keepers {
 
 /// Makes changes through a member, in a cluster whose topic `a` has the writers 0 and 1.
 fn cluster() -> impl FnMut(usize, &[Action]) -> Outcome {
-    let keepers = keepers();
+    let replicas = replicas();
     let policy = Policy {
-        writers: keepers.members[..2].to_vec(),
+        writers: replicas.members[..2].to_vec(),
         ..Policy::default()
     };
     let mut ledger = Ledger::default();
     let mut change = move |by, actions: &[Action]| {
-        ledger.change(&keepers, id(by), &actions.to_vec(), &[Hash::default(); 2])
+        ledger.change(&replicas, id(by), &actions.to_vec(), &[Hash::default(); 2])
     };
     change(0, &[Action::Create("a".into(), Box::new(policy))]).unwrap();
     change
@@ -103,7 +103,7 @@ fn a_producer_that_is_forgotten_does_not_count_twice() {
 }
 
 /// A ledger with raised limits and the topics `a` and `b`, which goes through a snapshot when asked.
-struct Raised(Ledger, Keepers);
+struct Raised(Ledger, ReplicaSet);
 
 impl Raised {
     fn new() -> Raised {
@@ -111,7 +111,7 @@ impl Raised {
             has_raised_limits: true,
             ..Ledger::default()
         };
-        let mut raised = Raised(ledger, keepers());
+        let mut raised = Raised(ledger, replicas());
         for name in ["a", "b"] {
             raised
                 .act(Action::Create(name.into(), Box::default()))

@@ -1,4 +1,4 @@
-//! The liars' forgeries: contradictory votes, second blocks, certificates and answers.
+//! The Byzantine members' forgeries: contradictory votes, second blocks, certificates and answers.
 
 use super::{Lie, Team};
 use hamlet_consensus::{
@@ -16,10 +16,10 @@ use hamlet_consensus::{
 use std::sync::Arc;
 
 impl Team {
-    pub(super) fn contradict(&mut self, liar: u8, view: View, lies: &mut Vec<Lie>) {
+    pub(super) fn contradict(&mut self, adversary: u8, view: View, lies: &mut Vec<Lie>) {
         let blocks = self.blocks.get(&view).cloned().unwrap_or_default();
-        let liars: Vec<u8> = self.liars.keys().copied().collect();
-        let liar = self.dice.pick(&liars).unwrap_or(liar);
+        let adversaries: Vec<u8> = self.adversaries.keys().copied().collect();
+        let adversary = self.dice.pick(&adversaries).unwrap_or(adversary);
         for side in 0..2 {
             let block = blocks.get(side).or(blocks.first()).copied();
             let mut votes = vec![Vote::Nullify(view), Vote::Abandon(view)];
@@ -34,13 +34,13 @@ impl Team {
             }
             for _ in 0..self.dice.within(1, 3) {
                 if let Some(vote) = self.dice.pick(&votes) {
-                    self.vote(liar, vote, Some(side), lies);
+                    self.vote(adversary, vote, Some(side), lies);
                 }
             }
         }
     }
 
-    /// All liars together vote for the block of a view before those on one side, and against the view before the others.
+    /// All Byzantine members together vote for the block of a view before those on one side, and against the view before the others.
     pub(super) fn corner(&mut self, message: &Message, lies: &mut Vec<Lie>) {
         let view = match message {
             Message::Proposal(proposal) => proposal.block.header.view,
@@ -48,13 +48,13 @@ impl Team {
             _ => return,
         };
         let block = (self.blocks.get(&view)).and_then(|blocks| blocks.first().copied());
-        let liars: Vec<u8> = self.liars.keys().copied().collect();
-        for liar in liars {
+        let adversaries: Vec<u8> = self.adversaries.keys().copied().collect();
+        for adversary in adversaries {
             if let Some(block) = block {
-                self.vote(liar, Vote::Notarize(block), Some(0), lies);
-                self.vote(liar, Vote::Finalize(block), Some(0), lies);
+                self.vote(adversary, Vote::Notarize(block), Some(0), lies);
+                self.vote(adversary, Vote::Finalize(block), Some(0), lies);
             }
-            self.vote(liar, Vote::Nullify(view), Some(1), lies);
+            self.vote(adversary, Vote::Nullify(view), Some(1), lies);
         }
     }
 
@@ -93,11 +93,15 @@ impl Team {
         }
     }
 
-    /// A certificate with the liars' signatures in everybody's place, each twice if that might count.
+    /// A certificate with the Byzantine members' signatures in everybody's place, each twice if that might count.
     fn sign_alone(&mut self, claim: Claim) -> Certificate {
-        let signers: Vec<CheapSigner> = self.liars.values().map(|liar| liar.signer).collect();
+        let signers: Vec<CheapSigner> = self
+            .adversaries
+            .values()
+            .map(|adversary| adversary.signer)
+            .collect();
         let (vote, second) = claim.votes();
-        let own: MemberSet = self.liars.keys().copied().collect();
+        let own: MemberSet = self.adversaries.keys().copied().collect();
         let sign = |vote: Vote, at: usize| {
             SignedVote::new(vote, &self.epoch, &signers[at % signers.len()]).signature
         };
@@ -123,7 +127,7 @@ impl Team {
     /// Answers a question of catch-up with something made up.
     pub(super) fn forge_answer(
         &mut self,
-        liar: u8,
+        adversary: u8,
         to: u8,
         question: &Message,
         lies: &mut Vec<Lie>,
@@ -170,14 +174,18 @@ impl Team {
         ];
         let at = self.dice.below(5) as usize;
         if let Some(answer) = answers.into_iter().nth(at) {
-            lies.push((liar, to, Arc::new(answer)));
+            lies.push((adversary, to, Arc::new(answer)));
         } else {
-            self.vote(liar, Vote::Seal(seal), None, lies);
+            self.vote(adversary, Vote::Seal(seal), None, lies);
         }
     }
 
     /// Another block for the same view: with other commands, another parent, or nonsense for a place.
-    pub(super) fn other_block(&mut self, liar: u8, proposal: &Proposal) -> Option<Arc<Message>> {
+    pub(super) fn other_block(
+        &mut self,
+        adversary: u8,
+        proposal: &Proposal,
+    ) -> Option<Arc<Message>> {
         let header = &proposal.block.header;
         let mut parent = header.parent_id();
         if self.dice.chance(300) {
@@ -200,7 +208,7 @@ impl Team {
             }
         }
         let vote = Vote::Notarize(block.header.id());
-        let signed = SignedVote::new(vote, &self.epoch, &self.keys.signer(liar));
+        let signed = SignedVote::new(vote, &self.epoch, &self.keys.signer(adversary));
         Some(Arc::new(Message::Proposal(Proposal {
             block: Arc::new(block),
             signature: signed.signature,

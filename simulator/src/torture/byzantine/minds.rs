@@ -1,4 +1,4 @@
-//! The honest replicas that liars run, and how what they say is changed on its way out.
+//! The honest replicas that Byzantine members run, and how what they say is changed on its way out.
 
 use super::{Lie, MAX_WISHES, Tactic, Team};
 use hamlet_consensus::{
@@ -8,15 +8,15 @@ use hamlet_consensus::{
 use std::sync::Arc;
 
 impl Team {
-    /// Lets a liar's honest replicas run, and tells what they say, changed as the tactics want it.
+    /// Lets a Byzantine member's honest replicas run, and tells what they say, changed as the tactics want it.
     pub(super) fn think(
         &mut self,
         now: Time,
-        liar: u8,
+        adversary: u8,
         heard: Option<(u8, &Arc<Message>)>,
         lies: &mut Vec<Lie>,
     ) {
-        let Some(mut minds) = self.liars.remove(&liar) else {
+        let Some(mut minds) = self.adversaries.remove(&adversary) else {
             return;
         };
         let twins = minds.brains.len() == 2;
@@ -43,18 +43,18 @@ impl Team {
                     Output::WakeAt(time) => minds.alarms[at] = time,
                     Output::Send { to, message } => {
                         let side = twins.then_some(at);
-                        self.tell(liar, to, &message, side, lies);
+                        self.tell(adversary, to, &message, side, lies);
                     }
                     _ => {}
                 }
             }
         }
-        self.liars.insert(liar, minds);
+        self.adversaries.insert(adversary, minds);
     }
 
     fn tell(
         &mut self,
-        liar: u8,
+        adversary: u8,
         to: MemberSet,
         message: &Arc<Message>,
         side: Option<usize>,
@@ -63,7 +63,7 @@ impl Team {
         self.learn(message);
         let other = match &**message {
             Message::Proposal(proposal) if self.has(Tactic::Equivocate) => {
-                self.other_block(liar, proposal)
+                self.other_block(adversary, proposal)
             }
             _ => None,
         };
@@ -95,9 +95,9 @@ impl Team {
                 signed.signature.0[0] ^= 1;
                 said = Arc::new(Message::Vote(signed));
             }
-            lies.push((liar, member, said));
+            lies.push((adversary, member, said));
             if let Some(other) = other.clone().filter(|_| self.dice.chance(200)) {
-                lies.push((liar, member, other));
+                lies.push((adversary, member, other));
             }
         }
     }

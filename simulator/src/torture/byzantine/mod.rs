@@ -19,7 +19,7 @@ use hamlet_consensus::{
 use plot::Plot;
 use std::{collections::BTreeMap, sync::Arc};
 
-/// A message of a liar: from, to, and what.
+/// A message of a Byzantine member: from, to, and what.
 pub(super) type Lie = (u8, u8, Arc<Message>);
 
 /// All Byzantine members of one world.
@@ -31,7 +31,7 @@ pub(super) struct Team {
     /// Signed by the same members, in another epoch.
     foreign: Option<Certificate>,
     tactics: Vec<Tactic>,
-    liars: BTreeMap<u8, Liar>,
+    adversaries: BTreeMap<u8, ByzantineMember>,
     dice: Dice,
     /// Blocks that were seen or made, by view.
     blocks: BTreeMap<View, Vec<BlockId>>,
@@ -45,7 +45,7 @@ pub(super) struct Team {
     wishes: u32,
 }
 
-struct Liar {
+struct ByzantineMember {
     signer: CheapSigner,
     brains: Vec<Replica<Ledger>>,
     alarms: Vec<Time>,
@@ -78,14 +78,14 @@ impl Team {
                 Time::ZERO,
             )
         };
-        let liars = (plan.byzantine.iter())
+        let adversaries = (plan.byzantine.iter())
             .map(|(member, _)| {
-                let liar = Liar {
+                let adversary = ByzantineMember {
                     signer: keys.signer(*member),
                     brains: (0..brains).filter_map(|_| new(*member).ok()).collect(),
                     alarms: vec![Time::ZERO; brains],
                 };
-                (*member, liar)
+                (*member, adversary)
             })
             .collect();
         // In another epoch of the same members this block was finalized, honestly.
@@ -105,7 +105,7 @@ impl Team {
             keys,
             foreign,
             tactics,
-            liars,
+            adversaries,
             dice: Dice::new(plan.seed, 2),
             blocks: BTreeMap::new(),
             bodies: BTreeMap::new(),
@@ -131,14 +131,19 @@ impl Team {
         (dice.word() >> (member % 64) & 1) as usize
     }
 
-    /// When a liar wants to be woken.
-    pub fn alarm(&self, liar: u8) -> Option<Time> {
-        self.liars.get(&liar)?.alarms.iter().min().copied()
+    /// When a Byzantine member wants to be woken.
+    pub fn alarm(&self, adversary: u8) -> Option<Time> {
+        self.adversaries
+            .get(&adversary)?
+            .alarms
+            .iter()
+            .min()
+            .copied()
     }
 
-    /// A liar's clock.
-    pub fn wake(&mut self, now: Time, liar: u8, lies: &mut Vec<Lie>) {
-        self.think(now, liar, None, lies);
+    /// A Byzantine member's clock.
+    pub fn wake(&mut self, now: Time, adversary: u8, lies: &mut Vec<Lie>) {
+        self.think(now, adversary, None, lies);
         if self.has(Tactic::WrongViews) && self.spend() {
             let word = self.dice.word();
             let far = self.dice.pick(&[0, 1, 70, u64::MAX, word]).unwrap_or(0);
@@ -147,10 +152,10 @@ impl Team {
                 height: self.dice.pick(&[0, 1, far]).unwrap_or(0),
                 stuck: self.dice.chance(500),
             };
-            self.tell_all(liar, Message::Status(status), lies);
+            self.tell_all(adversary, Message::Status(status), lies);
             let vote = self.dice.pick(&[Vote::Nullify(far), Vote::Abandon(far)]);
             if let Some(vote) = vote {
-                self.vote(liar, vote, None, lies);
+                self.vote(adversary, vote, None, lies);
             }
         }
         if self.has(Tactic::Garbage) && self.spend() {
@@ -158,35 +163,39 @@ impl Team {
                 .map(|_| self.dice.word() as u8)
                 .collect();
             if let Ok(message) = Message::decode(&bytes) {
-                self.tell_all(liar, message, lies);
+                self.tell_all(adversary, message, lies);
             }
         }
         if self.has(Tactic::Flood) && self.flooded < MAX_FLOODS && self.spend() {
             let commands = (0..self.dice.below(20)).map(|_| self.command()).collect();
             self.flooded += 1;
-            self.tell_all(liar, Message::Commands(commands), lies);
+            self.tell_all(adversary, Message::Commands(commands), lies);
         }
         if self.has(Tactic::Forge) && self.spend() {
             let to = self.dice.below(self.members.into()) as u8;
             let (above, block) = (self.dice.below(4), None);
-            lies.push((liar, to, Arc::new(Message::Fetch(Fetch { above, block }))));
+            lies.push((
+                adversary,
+                to,
+                Arc::new(Message::Fetch(Fetch { above, block })),
+            ));
             let forged = self.forged_certificate();
-            self.tell_all(liar, Message::Certificates(forged), lies);
+            self.tell_all(adversary, Message::Certificates(forged), lies);
         }
     }
 
-    /// An honest member, or another liar, sent something to a liar.
+    /// An honest member, or another Byzantine member, sent something to a Byzantine member.
     pub fn hear(
         &mut self,
         now: Time,
-        liar: u8,
+        adversary: u8,
         from: u8,
         message: &Arc<Message>,
         lies: &mut Vec<Lie>,
     ) {
         self.learn(message);
         if !self.has(Tactic::Silent) {
-            self.think(now, liar, Some((from, message)), lies);
+            self.think(now, adversary, Some((from, message)), lies);
         }
         match &**message {
             Message::Proposal(_) | Message::Vote(_) if self.has(Tactic::Contradict) => {
@@ -196,7 +205,7 @@ impl Team {
                     _ => 0,
                 };
                 if self.dice.chance(400) && self.spend() {
-                    self.contradict(liar, view, lies);
+                    self.contradict(adversary, view, lies);
                 }
             }
             Message::Proposal(_) | Message::Vote(_)
@@ -207,7 +216,7 @@ impl Team {
             Message::Fetch(_) | Message::FetchPiece { .. } | Message::RequestSeal(_)
                 if self.has(Tactic::Forge) && self.spend() =>
             {
-                self.forge_answer(liar, from, message, lies);
+                self.forge_answer(adversary, from, message, lies);
             }
             _ => {}
         }
@@ -217,7 +226,7 @@ impl Team {
                 let at = self.dice.below(bytes.len() as u64) as usize;
                 bytes[at] ^= 1 << self.dice.below(8);
                 if let Ok(damaged) = Message::decode(&bytes) {
-                    self.tell_all(liar, damaged, lies);
+                    self.tell_all(adversary, damaged, lies);
                 }
             }
         }
@@ -228,25 +237,25 @@ impl Team {
         self.sent <= MAX_LIES
     }
 
-    fn tell_all(&mut self, liar: u8, message: Message, lies: &mut Vec<Lie>) {
+    fn tell_all(&mut self, adversary: u8, message: Message, lies: &mut Vec<Lie>) {
         let message = Arc::new(message);
-        for to in (0..self.members).filter(|to| *to != liar) {
+        for to in (0..self.members).filter(|to| *to != adversary) {
             if !self.has(Tactic::Withhold) || self.dice.chance(500) {
-                lies.push((liar, to, message.clone()));
+                lies.push((adversary, to, message.clone()));
             }
         }
     }
 
     /// Signs and sends a vote, to everybody or to those on one side.
-    fn vote(&mut self, liar: u8, vote: Vote, side: Option<usize>, lies: &mut Vec<Lie>) {
-        let signer = self.keys.signer(liar);
+    fn vote(&mut self, adversary: u8, vote: Vote, side: Option<usize>, lies: &mut Vec<Lie>) {
+        let signer = self.keys.signer(adversary);
         let mut signed = SignedVote::new(vote, &self.epoch, &signer);
-        for to in (0..self.members).filter(|to| *to != liar) {
+        for to in (0..self.members).filter(|to| *to != adversary) {
             if side.is_none_or(|side| self.side(vote.view(), to) == side) {
                 if self.has(Tactic::BadSignatures) && self.dice.chance(300) {
                     signed.signature.0[3] ^= 1;
                 }
-                lies.push((liar, to, Arc::new(Message::Vote(signed))));
+                lies.push((adversary, to, Arc::new(Message::Vote(signed))));
             }
         }
     }

@@ -1,4 +1,4 @@
-//! A plot: liars who speak rarely, together, and at the worst moment.
+//! A plot: Byzantine members who speak rarely, together, and at the worst moment.
 //!
 //! They hear at once whatever honest members say, see in which view each of them is, and what they say is there at once. In
 //! every view they tell different stories to two groups of honest members: they propose, vote, finalize and give up, each
@@ -22,7 +22,7 @@ const MAX_VIEWS: View = 12;
 /// Moments in eighths of Δ, about which they act: at once, a proposal handed on, a delay, a clock's or a view's end.
 const MOMENTS: [u64; 12] = [0, 0, 2, 4, 8, 14, 16, 18, 22, 24, 26, 34];
 
-/// One thing that liars do.
+/// One thing that Byzantine members do.
 #[derive(Clone, Copy, Debug)]
 enum Deed {
     /// Their leader proposes one of two blocks.
@@ -41,7 +41,7 @@ struct Act {
     deed: Deed,
 }
 
-/// The liars' plan.
+/// The Byzantine members' plan.
 #[derive(Debug, Default)]
 pub(super) struct Plot {
     /// Δ, in microseconds; none if there is no plot.
@@ -67,7 +67,7 @@ impl Team {
         self.side(0, member)
     }
 
-    /// An honest member is in this view. When the liars want to act next, if they do.
+    /// An honest member is in this view. When the Byzantine members want to act next, if they do.
     pub fn watch(&mut self, now: u64, member: u8, view: View) -> Option<u64> {
         self.plot.bound?;
         let group = self.group(member);
@@ -149,20 +149,20 @@ impl Team {
         }
     }
 
-    /// All liars sign a vote, for one group.
+    /// All Byzantine members sign a vote, for one group.
     fn sign_all(&mut self, vote: Vote, group: usize, lies: &mut Vec<Lie>) {
-        let liars: Vec<u8> = self.liars.keys().copied().collect();
-        for liar in liars {
-            let signed = SignedVote::new(vote, &self.epoch, &self.keys.signer(liar));
+        let adversaries: Vec<u8> = self.adversaries.keys().copied().collect();
+        for adversary in adversaries {
+            let signed = SignedVote::new(vote, &self.epoch, &self.keys.signer(adversary));
             let message = Arc::new(Message::Vote(signed));
-            self.tell_group(liar, &message, group, lies);
+            self.tell_group(adversary, &message, group, lies);
         }
     }
 
-    fn tell_group(&self, liar: u8, message: &Arc<Message>, group: usize, lies: &mut Vec<Lie>) {
-        for to in (0..self.members).filter(|to| !self.liars.contains_key(to)) {
+    fn tell_group(&self, adversary: u8, message: &Arc<Message>, group: usize, lies: &mut Vec<Lie>) {
+        for to in (0..self.members).filter(|to| !self.adversaries.contains_key(to)) {
             if self.group(to) == group {
-                lies.push((liar, to, message.clone()));
+                lies.push((adversary, to, message.clone()));
             }
         }
     }
@@ -170,7 +170,7 @@ impl Team {
     /// Their leader shows one of two blocks of its view to a group.
     fn propose_story(&mut self, view: View, group: usize, number: usize, lies: &mut Vec<Lie>) {
         let leader = self.epoch.leader(view);
-        if !self.liars.contains_key(&leader) {
+        if !self.adversaries.contains_key(&leader) {
             return;
         }
         while self.blocks.get(&view).map_or(0, Vec::len) <= number {

@@ -1,7 +1,7 @@
 //! The cost of changing members, and how long newcomers wait.
 
 use super::{
-    plan::{Plan, Wish},
+    plan::{OperatorAction, Plan},
     world::{begin, live_until},
 };
 use hamlet_consensus::Model;
@@ -74,7 +74,7 @@ pub fn measure(setting: Setting) -> Result<Cost, String> {
     let each = (0..clusters).flat_map(|cluster| (0..replaced).map(move |_| cluster));
     let wishes = rounds.flat_map(|at| {
         each.clone()
-            .map(move |cluster| (at, cluster, Wish::Replace))
+            .map(move |cluster| (at, cluster, OperatorAction::Replace))
     });
     let plan = Plan {
         seed: 1,

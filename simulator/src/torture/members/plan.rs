@@ -4,9 +4,9 @@ use crate::machines::DiskFate;
 use hamlet_consensus::{Model, test_kit::Dice};
 use hamlet_overlay::base::time::Duration;
 
-/// A wish of the operators in one cluster at one time.
+/// An action of the operators in one cluster at one time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wish {
+pub enum OperatorAction {
     /// One of its members is replaced by a peer that waits.
     Replace,
     /// A peer that waits is added.
@@ -39,7 +39,7 @@ pub struct Plan {
     /// How many founders of each cluster take part in nothing: fewer than may be faulty.
     pub silent: u8,
     /// When operators want what, in milliseconds, and in which cluster.
-    pub wishes: Vec<(u64, u8, Wish)>,
+    pub wishes: Vec<(u64, u8, OperatorAction)>,
     /// Crashes: when, of which founder by its number, and for how long, in milliseconds.
     pub crashes: Vec<(u64, u8, u64, DiskFate)>,
     /// When the network gets well, in milliseconds.
@@ -69,9 +69,9 @@ impl Plan {
         let stable_at = dice.within(12, 30) * 1000;
         let wishes = (0..dice.within(1, 12)).map(|_| {
             let wish = match dice.below(4) {
-                0 => Wish::Add,
-                1 => Wish::Remove,
-                _ => Wish::Replace,
+                0 => OperatorAction::Add,
+                1 => OperatorAction::Remove,
+                _ => OperatorAction::Replace,
             };
             let at = dice.within(2_000, stable_at);
             (at, dice.below(clusters.into()) as u8, wish)

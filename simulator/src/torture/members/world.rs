@@ -2,7 +2,7 @@
 
 use super::{
     oracle::Oracle,
-    plan::{Plan, Wish},
+    plan::{OperatorAction, Plan},
 };
 use crate::{
     control::Control,
@@ -20,7 +20,7 @@ use hamlet_overlay::{
     cluster::{
         Agreed, Part, Step,
         card::Card,
-        order::{Motion, Saying},
+        command::{LogEntry, Motion},
     },
     io::{Class, Event, Input, Output},
     network::genesis::{Genesis, Parameters, Publisher},
@@ -33,14 +33,14 @@ use std::{
 };
 
 /// How long after stabilisation everybody has to come to the same, in milliseconds.
-const PATIENCE: u64 = 60_000;
+const TIMEOUT: u64 = 60_000;
 /// How many peers wait to be added, at most.
 const WAITING: usize = 400;
 const SEGMENT_BYTES: usize = 4_000;
 
 /// Events other than messages between peers.
 pub(super) enum Happening {
-    Wish(usize),
+    OperatorAction(usize),
     Crash(usize),
     Restart(PeerId),
     Stable,
@@ -75,7 +75,7 @@ pub(super) struct Arrival {
 /// Carries out a plan.
 pub fn run(plan: &Plan) -> Outcome {
     let mut world = begin(plan.clone());
-    live_until(&mut world, plan.stable_at + PATIENCE);
+    live_until(&mut world, plan.stable_at + TIMEOUT);
     if world.course.oracle.broken.is_none()
         && let Err(stuck) = settle(&world)
     {
@@ -104,7 +104,7 @@ impl Course for Run {
 
     fn happen(world: &mut World<Run>, event: Happening) {
         match event {
-            Happening::Wish(number) => wish(world, number),
+            Happening::OperatorAction(number) => wish(world, number),
             Happening::Crash(number) => crash(world, number),
             Happening::Restart(peer) => start(world, peer),
             Happening::Stable => {
@@ -232,7 +232,7 @@ pub(super) fn begin(plan: Plan) -> World<Run> {
     let at = |ms: u64| Time::from_micros(ms * 1000);
     world.publish(at(1000), SEGMENT_BYTES);
     for (number, (ms, ..)) in plan.wishes.iter().enumerate() {
-        world.enter(at(*ms), Happening::Wish(number));
+        world.enter(at(*ms), Happening::OperatorAction(number));
     }
     for (number, (ms, ..)) in plan.crashes.iter().enumerate() {
         world.enter(at(*ms), Happening::Crash(number));
@@ -288,12 +288,12 @@ fn wish(world: &mut World<Run>, number: usize) {
     let mut motions = Vec::new();
     // Enough must be left that are not silent.
     let spare = honest.len() > 3 * usize::from(run.plan.silent) + 3;
-    if wish != Wish::Add && spare {
+    if wish != OperatorAction::Add && spare {
         let others = honest.iter().copied().filter(|peer| *peer != id(0));
         let others: Vec<PeerId> = others.collect();
         motions.extend(run.dice.pick(&others).map(Motion::Remove));
     }
-    if wish != Wish::Remove
+    if wish != OperatorAction::Remove
         && world.waits_at.len() < WAITING
         && members.len() < run.plan.members_max.into()
     {
@@ -315,10 +315,10 @@ fn wish(world: &mut World<Run>, number: usize) {
     let needed = world.course.plan.model.kind().faults(members.len()) + 1;
     for peer in honest.into_iter().take(needed) {
         for motion in &motions {
-            let saying = Saying::Wants(motion.clone());
+            let log_entry = LogEntry::Wants(motion.clone());
             let said = world.peers.get_mut(&peer);
-            if let Some(order) = said.and_then(|peer| peer.say(saying)) {
-                world.input(peer, Input::Propose(order));
+            if let Some(command) = said.and_then(|peer| peer.say(log_entry)) {
+                world.input(peer, Input::Propose(command));
             }
         }
     }

@@ -195,7 +195,7 @@ impl Oracle {
         let epoch = self.epochs.get(&name).map(|(epoch, _)| epoch);
         let member = epoch.and_then(|epoch| epoch.position(CheapKeys::id(peer)));
         let (Some(member), Some(within)) = (member, self.within.get_mut(&name)) else {
-            let text = format!("{peer} speaks in an epoch of which it is no member");
+            let text = format!("{peer} speaks in an epoch of which it is not a member");
             return self.blame(Violation::Agreement(text));
         };
         within.sent(member, message);

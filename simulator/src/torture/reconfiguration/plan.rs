@@ -8,7 +8,7 @@ use hamlet_consensus::{
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The liars' tactics.
+/// The Byzantine members' tactics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Tactic {
     /// They say nothing.
@@ -33,18 +33,18 @@ const TACTICS: [Tactic; 5] = [
 
 /// A change that is wanted of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) enum Wish {
+pub(super) enum PlannedChange {
     /// Other members.
     Change,
     /// That another splits from it.
     Split,
 }
 
-impl Wish {
-    fn draw(dice: &mut Dice) -> Wish {
+impl PlannedChange {
+    fn draw(dice: &mut Dice) -> PlannedChange {
         match dice.below(10) {
-            0..=4 => Wish::Change,
-            _ => Wish::Split,
+            0..=4 => PlannedChange::Change,
+            _ => PlannedChange::Split,
         }
     }
 }
@@ -58,9 +58,10 @@ pub struct Plan {
     pub model: Model,
     /// How many peers there are.
     pub peers: u8,
-    pub(super) liars: Vec<u8>,
+    #[serde(rename = "liars")]
+    pub(super) adversaries: Vec<u8>,
     pub(super) tactics: Vec<Tactic>,
-    /// Whether liars follow a plot in every epoch, as in the torture of one epoch.
+    /// Whether Byzantine members follow a plot in every epoch, as in the torture of one epoch.
     pub(super) plot: bool,
     /// Under synchrony, the honest peers that crash: they count among the faulty.
     pub(super) shaky: Vec<u8>,
@@ -70,7 +71,7 @@ pub struct Plan {
     pub(super) clocks: Vec<u64>,
     pub(super) founders: Vec<u8>,
     /// When members change, and clusters split.
-    pub(super) changes: Vec<(u64, Wish)>,
+    pub(super) changes: Vec<(u64, PlannedChange)>,
     /// When notes are written.
     pub(super) notes: Vec<u64>,
     /// When the network gets well and nobody crashes any more.
@@ -96,7 +97,7 @@ impl Plan {
         let peers = dice.within(4, 12) as u8;
         let most = FaultModel::PartialSynchrony.faults(peers.into()) as u64;
         let count = dice.below(most + 1);
-        let liars = dice.some_of(peers, count);
+        let adversaries = dice.some_of(peers, count);
         let mut tactics: Vec<Tactic> = (0..dice.within(1, 3))
             .filter_map(|_| dice.pick(&TACTICS))
             .collect();
@@ -107,12 +108,12 @@ impl Plan {
         };
         let until = stable_at + 1_500_000;
         let least = dice.within(0, 20_000);
-        let mut changes: Vec<(u64, Wish)> = (0..dice.within(1, 5))
-            .map(|_| (dice.below(until), Wish::draw(&mut dice)))
+        let mut changes: Vec<(u64, PlannedChange)> = (0..dice.within(1, 5))
+            .map(|_| (dice.below(until), PlannedChange::draw(&mut dice)))
             .collect();
         changes.sort_unstable();
         let kind = FaultModel::PartialSynchrony;
-        let founders = membership(&mut dice, kind, peers, &liars, &[]);
+        let founders = membership(&mut dice, kind, peers, &adversaries, &[]);
         Plan {
             seed,
             model: Model::PartialSynchrony,
@@ -152,13 +153,13 @@ impl Plan {
                 pace: pace(seed),
                 ..Settings::default()
             },
-            liars,
+            adversaries,
             tactics,
         }
     }
 
     /// The plan of synchrony that follows from a seed: between honest peers that are up nothing is lost or late, no more
-    /// members of any epoch are liars or crash than may be faulty, and liars speak when they like.
+    /// members of any epoch are Byzantine members or crash than may be faulty, and Byzantine members speak when they like.
     pub fn draw_in_time(seed: u64) -> Plan {
         let mut dice = Dice::new(seed, 23);
         let base = Plan::draw(seed);
@@ -166,24 +167,24 @@ impl Plan {
         let most = FaultModel::Synchrony.faults(peers.into()) as u64;
         let first = dice.below(peers.into()) as u8;
         // Neighbours, so that their views follow one another.
-        let mut liars: Vec<u8> = (0..most as u8).map(|next| (first + next) % peers).collect();
+        let mut adversaries: Vec<u8> = (0..most as u8).map(|next| (first + next) % peers).collect();
         let lying = if dice.chance(700) {
             most
         } else {
             dice.below(most + 1)
         };
-        let shaky = liars.split_off(lying as usize);
+        let shaky = adversaries.split_off(lying as usize);
         let stable_at = dice.within(200_000, 2_000_000);
         let delay = (dice.within(0, 5_000), dice.within(5_000, 40_000));
         let bound = Duration::from_millis(delay.1 * 115 / 100_000 + 2);
         let until = stable_at + 1_000_000;
         let latest = if dice.chance(300) { delay.1 * 10 } else { 0 };
         let founders = {
-            let weak: Vec<u8> = liars.iter().chain(&shaky).copied().collect();
+            let weak: Vec<u8> = adversaries.iter().chain(&shaky).copied().collect();
             membership(&mut dice, FaultModel::Synchrony, peers, &weak, &[])
         };
-        let mut changes: Vec<(u64, Wish)> = (0..dice.within(1, 5))
-            .map(|_| (dice.below(until), Wish::draw(&mut dice)))
+        let mut changes: Vec<(u64, PlannedChange)> = (0..dice.within(1, 5))
+            .map(|_| (dice.below(until), PlannedChange::draw(&mut dice)))
             .collect();
         changes.sort_unstable();
         let crashes = (0..dice.below(6))
@@ -209,14 +210,18 @@ impl Plan {
                 ..base.settings
             },
             shaky,
-            liars,
+            adversaries,
             ..base
         }
     }
 
     /// Which peers count among the faulty of an epoch.
     pub(super) fn weak(&self) -> Vec<u8> {
-        self.liars.iter().chain(&self.shaky).copied().collect()
+        self.adversaries
+            .iter()
+            .chain(&self.shaky)
+            .copied()
+            .collect()
     }
 
     /// The plan of one epoch alone, for those who plot in it and who watches over it.
@@ -228,8 +233,8 @@ impl Plan {
             seed: self.seed ^ u64::from_le_bytes(places),
             model: self.model,
             members: epoch.size() as u8,
-            byzantine: (self.liars.iter().filter_map(place))
-                .map(|liar| (liar, vec![torture::Tactic::Plot]))
+            byzantine: (self.adversaries.iter().filter_map(place))
+                .map(|adversary| (adversary, vec![torture::Tactic::Plot]))
                 .collect(),
             crashes: (self.shaky.iter().filter_map(place))
                 .map(|shaky| (0, shaky, 0))
@@ -241,28 +246,31 @@ impl Plan {
 
     /// Whether a peer is honest.
     pub fn is_honest(&self, peer: u8) -> bool {
-        !self.liars.contains(&peer)
+        !self.adversaries.contains(&peer)
     }
 }
 
-/// A random membership with no more of these liars than may be faulty, without some peers.
+/// A random membership with no more of these Byzantine members than may be faulty, without some peers.
 pub(super) fn membership(
     dice: &mut Dice,
     kind: FaultModel,
     peers: u8,
-    liars: &[u8],
+    adversaries: &[u8],
     without: &[u8],
 ) -> Vec<u8> {
     let free: Vec<u8> = (0..peers).filter(|peer| !without.contains(peer)).collect();
     let honest: Vec<u8> = (free.iter().copied())
-        .filter(|peer| !liars.contains(peer))
+        .filter(|peer| !adversaries.contains(peer))
         .collect();
     let mut members: Vec<u8> = Vec::new();
     for _ in 0..20 {
         members = (free.iter().copied())
             .filter(|_| dice.chance(600))
             .collect();
-        let bad = members.iter().filter(|peer| liars.contains(peer)).count();
+        let bad = members
+            .iter()
+            .filter(|peer| adversaries.contains(peer))
+            .count();
         let good = members.len() - bad;
         if good > 0 && bad <= kind.faults(members.len()) {
             return members;

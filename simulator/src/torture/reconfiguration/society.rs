@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 /// A command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Order {
+pub(crate) enum ClusterCommand {
     /// Something to be remembered.
     Note(u64),
     /// The members after this epoch of this cluster, and what else becomes of it.
@@ -28,7 +28,7 @@ pub(crate) enum Fate {
     Split(Vec<u8>),
 }
 
-impl Order {
+impl ClusterCommand {
     pub fn encode(&self) -> Bytes {
         hamlet_consensus::wire::encode(self).into()
     }
@@ -92,8 +92,8 @@ impl Application for Society {
     fn execute(&mut self, height: Height, command: &[u8]) -> Vec<u8> {
         let answer = self.ledger.execute(height, command);
         match hamlet_consensus::wire::decode(command) {
-            Ok(Order::Note(note)) => self.notes.push(note),
-            Ok(Order::Change(cluster, number, stay, fate)) => {
+            Ok(ClusterCommand::Note(note)) => self.notes.push(note),
+            Ok(ClusterCommand::Change(cluster, number, stay, fate)) => {
                 self.successors.clear();
                 if (cluster, number) == (self.epoch.cluster, self.epoch.number) {
                     self.end(stay, fate);
@@ -105,7 +105,7 @@ impl Application for Society {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        // Liars draw from the ids of epochs, which cover this: without the zero, recorded schedules would be others.
+        // Byzantine members draw from the ids of epochs, which cover this: without the zero, recorded schedules would be others.
         let society = (&self.epoch, &self.successors, 0u8, &self.notes);
         let successors = hamlet_consensus::wire::encode(&society);
         let mut bytes = (successors.len() as u64).to_le_bytes().to_vec();

@@ -1,6 +1,6 @@
-//! One cluster of whole peers with their keepers, driven as a node drives them.
+//! One cluster of whole peers with their replicas, driven as a node drives them.
 
-use super::liar;
+use super::adversary;
 use crate::torture::oracle::Violation;
 use hamlet_consensus::{beacon::SecretKey, test_kit::Dice};
 use hamlet_overlay::{
@@ -9,7 +9,7 @@ use hamlet_overlay::{
         time::{Duration, Time},
         wire::Frame,
     },
-    cluster::{card::Card, order::Saying},
+    cluster::{card::Card, command::LogEntry},
     io::{Class, Input, Output},
     message::Channel,
     network::genesis::{Genesis, Parameters},
@@ -18,9 +18,9 @@ use hamlet_overlay::{
     topic::{Offsets, Standing},
 };
 use hamlet_topics::{
-    keeper::{self, Keeper, WriteError},
-    shelf::Shelf,
+    replica::{self, TopicReplica, WriteError},
     store::Memory,
+    topic_log::TopicLog,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,7 +29,7 @@ use std::{
     sync::Arc,
 };
 
-/// The time between two steps of the keepers.
+/// The time between two steps of the replicas.
 const STEP: Duration = Duration::from_millis(50);
 
 pub type Answer = Result<Vec<Offsets>, WriteError>;
@@ -41,8 +41,8 @@ pub struct Links {
     /// Until when nothing reaches or leaves a peer, and until when no records reach it.
     pub cut: BTreeMap<PeerId, Time>,
     pub starved: BTreeMap<PeerId, Time>,
-    /// What waits for each keeper.
-    pub inputs: BTreeMap<PeerId, Vec<keeper::Input>>,
+    /// What waits for each replica.
+    pub inputs: BTreeMap<PeerId, Vec<replica::Input>>,
     pub frames: u64,
 }
 
@@ -75,7 +75,7 @@ impl Course for Links {
             self.inputs
                 .entry(peer.id())
                 .or_default()
-                .push(keeper::Input::Message(*from, body.clone()));
+                .push(replica::Input::Message(*from, body.clone()));
         }
     }
 }
@@ -84,30 +84,31 @@ impl Course for Links {
 #[derive(Default)]
 pub struct Machine {
     pub store: Memory,
-    /// Its keeper. While the machine is down, that only tells what is in the store.
-    pub keeper: Option<Keeper>,
-    /// Until when it is down, and until when its keeper stands still.
+    /// Its replica. While the machine is down, that only tells what is in the store.
+    pub replica: Option<TopicReplica>,
+    /// Until when it is down, and until when its replica stands still.
     pub down: Time,
     pub stalled: Time,
 }
 
 impl Machine {
-    pub fn shelf(&self, name: &str) -> Option<&Shelf> {
-        self.keeper
+    pub fn topic_log(&self, name: &str) -> Option<&TopicLog> {
+        self.replica
             .as_ref()?
-            .shelves()
-            .find(|shelf| shelf.name == name)
+            .topic_logs()
+            .find(|topic_log| topic_log.name == name)
     }
 
     /// Whether it takes part, and holds all that is agreed.
     pub fn is_level(&self, standing: Option<&Standing>) -> bool {
         let mut topics = standing.iter().flat_map(|standing| &standing.ledger.topics);
-        self.keeper
+        self.replica
             .as_ref()
-            .is_some_and(|keeper| keeper.standing().is_some())
+            .is_some_and(|replica| replica.standing().is_some())
             && topics.all(|(name, topic)| {
-                self.shelf(name)
-                    .is_some_and(|shelf| shelf.offsets.next == topic.next && shelf.is_whole())
+                self.topic_log(name).is_some_and(|topic_log| {
+                    topic_log.offsets.next == topic.next && topic_log.is_whole()
+                })
             })
     }
 }
@@ -116,7 +117,7 @@ pub struct Cluster {
     pub world: World<Links>,
     pub authority: Arc<SimulatedAuthority>,
     pub machines: BTreeMap<PeerId, Machine>,
-    pub liars: BTreeSet<PeerId>,
+    pub adversaries: BTreeSet<PeerId>,
     /// The newest that any peer has known.
     pub standing: Option<Standing>,
     height: u64,
@@ -129,7 +130,7 @@ pub fn broken(error: impl Display) -> Violation {
 }
 
 impl Cluster {
-    pub fn new(seed: u64, members: u8, liars: u64, epoch_ms: u32) -> Cluster {
+    pub fn new(seed: u64, members: u8, adversaries: u64, epoch_ms: u32) -> Cluster {
         let parameters = Parameters {
             g_min: members,
             g_max: members,
@@ -162,8 +163,8 @@ impl Cluster {
             ),
             authority,
             machines: founders.map(|peer| (peer, Machine::default())).collect(),
-            liars: dice
-                .some_of(members, liars)
+            adversaries: dice
+                .some_of(members, adversaries)
                 .into_iter()
                 .map(|number| id(number.into()))
                 .collect(),
@@ -182,7 +183,7 @@ impl Cluster {
             .flat_map(|standing| &standing.keepers.members);
         members
             .copied()
-            .filter(|member| !self.liars.contains(member))
+            .filter(|member| !self.adversaries.contains(member))
             .collect()
     }
 
@@ -211,8 +212,8 @@ impl Cluster {
         peer.agree(&self.world.disks.entry(id).or_default().start(beacon, None))
             .map_err(broken)?;
         let machine = self.machines.entry(id).or_default();
-        machine.keeper = Some(
-            Keeper::open(
+        machine.replica = Some(
+            TopicReplica::open(
                 now,
                 &mut machine.store,
                 Arc::new(signer()),
@@ -232,18 +233,18 @@ impl Cluster {
         self.machines.entry(id).or_default().down = until;
     }
 
-    pub fn say(&mut self, id: PeerId, saying: Saying) {
+    pub fn say(&mut self, id: PeerId, log_entry: LogEntry) {
         let peer = self
             .world
             .peers
             .get_mut(&id)
             .filter(|peer| peer.state().is_some());
-        if let Some(order) = peer.and_then(|peer| peer.say(saying)) {
-            self.world.input(id, Input::Propose(order));
+        if let Some(command) = peer.and_then(|peer| peer.say(log_entry)) {
+            self.world.input(id, Input::Propose(command));
         }
     }
 
-    /// Lets a moment pass, and every keeper take a step. Returns their answers.
+    /// Lets a moment pass, and every replica take a step. Returns their answers.
     pub fn step(&mut self) -> Result<Vec<(u64, Answer)>, Violation> {
         let (now, mut answers) = (self.world.now + STEP, Vec::new());
         self.world.pass_until(now, |_| false);
@@ -263,19 +264,22 @@ impl Cluster {
             }
             let Some(Machine {
                 store,
-                keeper: Some(keeper),
+                replica: Some(replica),
                 ..
             }) = self.machines.get_mut(&id).filter(|it| it.stalled <= now)
             else {
                 continue;
             };
             let mut inputs = self.world.course.inputs.remove(&id).unwrap_or_default();
-            inputs.push(keeper::Input::Standing(standing));
-            let mut outputs = keeper
+            inputs.push(replica::Input::Standing(standing));
+            let mut outputs = replica
                 .step(now, BORN_UNIX_MS + now.as_micros() / 1000, store, inputs)
                 .map_err(broken)?;
-            if let Some(standing) = keeper.standing().filter(|_| self.liars.contains(&id)) {
-                outputs = liar::twist(
+            if let Some(standing) = replica
+                .standing()
+                .filter(|_| self.adversaries.contains(&id))
+            {
+                outputs = adversary::twist(
                     &mut self.dice,
                     &self.authority.signer(id),
                     standing,
@@ -284,13 +288,15 @@ impl Cluster {
             }
             for output in outputs {
                 match output {
-                    keeper::Output::Send(to, body) => self
+                    replica::Output::Send(to, body) => self
                         .world
                         .input(id, Input::Channel(Channel::Topics, to, body)),
-                    keeper::Output::Say(order) => self.say(id, Saying::Topics(Box::new(order))),
-                    keeper::Output::Done(number, answer) => answers.push((number, answer)),
+                    replica::Output::Say(command) => {
+                        self.say(id, LogEntry::Topics(Box::new(command)))
+                    }
+                    replica::Output::Done(number, answer) => answers.push((number, answer)),
                     // Only readers begin a check for damage, and there are none here.
-                    keeper::Output::Damaged(..) => {}
+                    replica::Output::Damaged(..) => {}
                 }
             }
         }

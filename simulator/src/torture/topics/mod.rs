@@ -1,10 +1,10 @@
-//! Torture of topics: whole peers with their keepers, while writers retry through any member.
+//! Torture of topics: whole peers with their replicas, while writers retry through any member.
 //!
 //! Members are killed, stall, lose disks, are cut off and replaced; as many lie about records as may be faulty. What honest
 //! members hold is checked after every step. Then all gets well, and everybody has to hold everything.
 
+mod adversary;
 mod cluster;
-mod liar;
 mod oracle;
 mod trouble;
 mod writers;
@@ -66,13 +66,13 @@ fn live(plan: &Plan, cluster: &mut Cluster, oracle: &mut Oracle) -> Result<(), V
 mod tests {
     use super::*;
     use hamlet_overlay::{
-        cluster::order::Saying,
+        cluster::command::LogEntry,
         test_kit::id,
         topic::{Action, Append},
     };
     use hamlet_topics::{
         batch::Record,
-        keeper::{Input, Packed},
+        replica::{Input, Packed},
     };
 
     #[test]
@@ -115,7 +115,7 @@ mod tests {
                 let (said, before) = (cluster.world.now, entries(&cluster));
                 cluster.say(
                     id(0),
-                    Saying::Note {
+                    LogEntry::Note {
                         text: "a".into(),
                         written_unix_ms: 0,
                     },

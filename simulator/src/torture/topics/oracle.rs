@@ -1,13 +1,13 @@
 //! Knows all that was acknowledged and all that was ever read, and holds it against the members' stores.
 
 use super::{
+    adversary::FORGED,
     cluster::{Cluster, Machine, broken},
-    liar::FORGED,
 };
 use crate::torture::oracle::Violation;
 use bytes::Bytes;
 use hamlet_overlay::base::identity::PeerId;
-use hamlet_topics::{batch::Record, proof::Receipt, shelf::Shelf};
+use hamlet_topics::{batch::Record, proof::Receipt, topic_log::TopicLog};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Keeps records for an hour, which no schedule lasts.
@@ -73,16 +73,16 @@ impl Oracle {
             for id in &honest {
                 let machine = &cluster.machines[id];
                 let from = self.read.remove(&(*id, name)).unwrap_or(0);
-                let Some(shelf) = machine.shelf(name) else {
+                let Some(topic_log) = machine.topic_log(name) else {
                     continue;
                 };
-                require(name == SHORT || shelf.offsets.first == 0, || {
+                require(name == SHORT || topic_log.offsets.first == 0, || {
                     format!("{id:?} has dropped records of {name}")
                 })?;
-                held = held.max(shelf.offsets.next);
+                held = held.max(topic_log.offsets.next);
                 let mut next = from;
-                if from < shelf.offsets.next {
-                    let page = shelf
+                if from < topic_log.offsets.next {
+                    let page = topic_log
                         .read(&machine.store, from, usize::MAX, usize::MAX)
                         .map_err(broken)?;
                     page.records
@@ -114,17 +114,17 @@ impl Oracle {
         }
         let first = |id| {
             cluster.machines[id]
-                .shelf(SHORT)
-                .map(|shelf| shelf.offsets.first)
+                .topic_log(SHORT)
+                .map(|topic_log| topic_log.offsets.first)
         };
-        let is_certified = |shelf: &Shelf| {
-            shelf
+        let is_certified = |topic_log: &TopicLog| {
+            topic_log
                 .certified
                 .as_ref()
-                .is_some_and(|it| it.checkpoint.next == shelf.offsets.next)
+                .is_some_and(|it| it.checkpoint.next == topic_log.offsets.next)
         };
         let is_done = |machine: &Machine| {
-            machine.is_level(Some(standing)) && machine.shelf(LOG).is_some_and(is_certified)
+            machine.is_level(Some(standing)) && machine.topic_log(LOG).is_some_and(is_certified)
         };
         let behind = honest.iter().find(|id| {
             !cluster.world.peers.contains_key(id)
@@ -141,26 +141,28 @@ impl Oracle {
         for id in cluster.honest() {
             let machine = &cluster.machines[&id];
             for (&name, records) in &self.records {
-                let (shelf, store) = (
+                let (topic_log, store) = (
                     machine
-                        .shelf(name)
+                        .topic_log(name)
                         .ok_or_else(|| broken("a topic is gone"))?,
                     &machine.store,
                 );
-                let kept = records.range(shelf.offsets.first..);
+                let kept = records.range(topic_log.offsets.first..);
                 let (found, expected): (_, Vec<u64>) = match name {
                     TABLE => {
                         let newest: BTreeMap<_, _> = kept
                             .map(|(offset, record)| (&record.key, *offset))
                             .collect();
                         (
-                            shelf.range(store, &[], None, usize::MAX).map_err(broken)?,
+                            topic_log
+                                .range(store, &[], None, usize::MAX)
+                                .map_err(broken)?,
                             newest.into_values().collect(),
                         )
                     }
                     LOG => {
-                        let parts = shelf
-                            .prove(store, shelf.offsets)
+                        let parts = topic_log
+                            .prove(store, topic_log.offsets)
                             .map_err(broken)?
                             .into_iter()
                             .collect();
@@ -177,7 +179,7 @@ impl Oracle {
                         )
                     }
                     _ => (
-                        shelf
+                        topic_log
                             .read(store, 0, usize::MAX, usize::MAX)
                             .map_err(broken)?
                             .records,
@@ -187,10 +189,10 @@ impl Oracle {
                 require(found.iter().map(|(offset, _)| *offset).eq(expected), || {
                     format!("{id:?} has lost records of {name}")
                 })?;
-                let is_bounded = (shelf.offsets.first == 0 || shelf.bytes >= SHORT_BYTES)
-                    && shelf.bytes < 2 * SHORT_BYTES;
+                let is_bounded = (topic_log.offsets.first == 0 || topic_log.bytes >= SHORT_BYTES)
+                    && topic_log.bytes < 2 * SHORT_BYTES;
                 require(name != SHORT || is_bounded, || {
-                    format!("{id:?} keeps {} bytes", shelf.bytes)
+                    format!("{id:?} keeps {} bytes", topic_log.bytes)
                 })?;
             }
         }

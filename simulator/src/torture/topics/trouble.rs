@@ -10,7 +10,7 @@ use hamlet_overlay::{
     },
     cluster::{
         card::Card,
-        order::{Motion, Saying},
+        command::{LogEntry, Motion},
     },
 };
 
@@ -24,7 +24,7 @@ pub struct Plan {
     pub seed: u64,
     /// The founders.
     pub members: u8,
-    /// How many of them lie.
+    /// The number of Byzantine members.
     pub liars: u64,
     /// Whether disks are lost, one at a time.
     pub loses_disks: bool,
@@ -42,17 +42,17 @@ impl Plan {
         let mut dice = Dice::new(seed, 0);
         let members = dice.pick(&[4, 4, 4, 5, 7]).unwrap_or(4);
         let faults = u64::from(members - 1) / 3;
-        let liars = dice.within(0, faults);
+        let adversaries = dice.within(0, faults);
         let replaced = match dice.below(8) {
-            0 if (members, liars) == (4, 0) => 4,
+            0 if (members, adversaries) == (4, 0) => 4,
             0 | 1 => 1,
             _ => 0,
         };
         Plan {
             seed,
             members,
-            liars,
-            loses_disks: liars < faults && replaced == 0,
+            liars: adversaries,
+            loses_disks: adversaries < faults && replaced == 0,
             replaced,
             loss_permille: dice.pick(&[0, 0, 10, 60]).unwrap_or(0),
             trouble_permille: dice.within(5, 40),
@@ -156,9 +156,9 @@ impl Trouble {
         };
         for (card, old) in &self.swaps {
             if !honest.contains(&card.peer) {
-                cluster.say(voter, Saying::Wants(Motion::Add(Box::new(card.clone()))));
+                cluster.say(voter, LogEntry::Wants(Motion::Add(Box::new(card.clone()))));
             } else if are_in && honest.contains(old) {
-                cluster.say(voter, Saying::Wants(Motion::Remove(*old)));
+                cluster.say(voter, LogEntry::Wants(Motion::Remove(*old)));
             }
         }
     }

@@ -12,7 +12,7 @@ use hamlet_overlay::{
 };
 use hamlet_topics::{
     batch::Record,
-    keeper::{Input, Packed, WriteError},
+    replica::{Input, Packed, WriteError},
 };
 
 /// The topic of each producer.

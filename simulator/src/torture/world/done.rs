@@ -38,8 +38,8 @@ impl World {
         }
         if self.plan.check_quiet {
             self.muted = true;
-            let liars = self.plan.byzantine.len() as u64;
-            self.enter(self.now + GRACE.0 + liars * GRACE.1, Event::Listen);
+            let adversaries = self.plan.byzantine.len() as u64;
+            self.enter(self.now + GRACE.0 + adversaries * GRACE.1, Event::Listen);
         } else {
             self.ended = true;
         }

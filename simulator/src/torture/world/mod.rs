@@ -23,7 +23,7 @@ use hamlet_consensus::{
 use std::{collections::BTreeMap, sync::Arc};
 
 /// How long after stabilisation everything must be done, in microseconds.
-const PATIENCE: u64 = 120_000_000;
+const TIMEOUT: u64 = 120_000_000;
 /// How long the cluster has to get quiet, in microseconds, and how much longer for each silent leader.
 const GRACE: (u64, u64) = (20_000_000, 6_000_000);
 /// The most events of one run: more means that the cluster talks without end.
@@ -57,7 +57,7 @@ enum Event {
     Wake(u8),
     Checked(u8, u32, Verdict),
     Submit(usize),
-    /// The liars' next move.
+    /// The Byzantine members' next move.
     Plot,
     Crash(u8),
     Restart(u8),
@@ -92,9 +92,9 @@ struct World {
     agenda: Agenda<Event>,
     /// Commands that must get done: those of honest members that did not crash since.
     due: BTreeMap<CommandId, u8>,
-    /// Whether the liars are silent from now on.
+    /// Whether the Byzantine members are silent from now on.
     muted: bool,
-    /// When the liars' next move is.
+    /// When the Byzantine members' next move is.
     next_move: u64,
     listening: bool,
     ended: bool,
@@ -183,11 +183,11 @@ impl World {
     }
 
     fn run(mut self) -> Outcome {
-        let patience = self.plan.stable_at + PATIENCE;
+        let timeout = self.plan.stable_at + TIMEOUT;
         while let Some((at, event)) = self.agenda.take() {
             self.now = at;
             self.count += 1;
-            if at > patience || self.count > MAX_EVENTS {
+            if at > timeout || self.count > MAX_EVENTS {
                 self.blame_stuck();
             }
             self.happen(event);
@@ -273,18 +273,18 @@ impl World {
         }
     }
 
-    /// Lets a liar's clock run.
-    fn arm(&mut self, liar: u8) {
-        let wanted = (self.team.alarm(liar)).map_or(u64::MAX, |alarm| alarm.as_micros());
+    /// Lets a Byzantine member's clock run.
+    fn arm(&mut self, adversary: u8) {
+        let wanted = (self.team.alarm(adversary)).map_or(u64::MAX, |alarm| alarm.as_micros());
         let at = wanted.clamp(self.now + 10_000, self.now + 300_000);
-        let node = &mut self.nodes[usize::from(liar)];
+        let node = &mut self.nodes[usize::from(adversary)];
         if at < node.alarm {
             node.alarm = at;
-            self.enter(at, Event::Wake(liar));
+            self.enter(at, Event::Wake(adversary));
         }
     }
 
-    /// When the liars want to make a move.
+    /// When the Byzantine members want to make a move.
     fn plot(&mut self, at: Option<u64>) {
         if let Some(at) = at.filter(|at| *at < self.next_move || self.next_move <= self.now) {
             self.next_move = at.max(self.now);

@@ -94,7 +94,7 @@ fn a_source_that_lost_its_disk_goes_on_above_all_that_it_said_before() {
 }
 
 #[test]
-fn a_source_whose_fellows_are_liars_is_heard_all_the_same() {
+fn a_source_whose_cluster_members_are_adversaries_is_heard_all_the_same() {
     let captured = Adversaries {
         among: Some(Targets::SourceCluster),
         ..Adversaries::new(1.0, AdversarySpec::only(Kind::Silent))
@@ -106,14 +106,14 @@ fn a_source_whose_fellows_are_liars_is_heard_all_the_same() {
     });
     assert_eq!(
         figures.byzantine, 3,
-        "all fellow members in a cluster of four"
+        "all cluster members in a cluster of four"
     );
     assert!(figures.captured_cluster_share > 0.0);
     assert!(figures.on_time_ratio > 0.99, "{}", figures.on_time_ratio);
 }
 
 #[test]
-fn liars_around_a_source_cannot_talk_it_out_of_its_parity() {
+fn adversaries_around_a_source_cannot_talk_it_out_of_its_parity() {
     let silent = |share, among| Adversaries {
         among,
         ..Adversaries::new(share, AdversarySpec::only(Kind::Silent))
@@ -161,7 +161,7 @@ fn a_source_and_others_that_are_moved_miss_nothing() {
 }
 
 #[test]
-fn who_uploads_half_the_stream_is_not_taken_for_a_liar() {
+fn who_uploads_half_the_stream_is_not_taken_for_an_adversary() {
     let line = |share, bits_per_s| Line { share, bits_per_s };
     let slow = |share| {
         run(Settings {

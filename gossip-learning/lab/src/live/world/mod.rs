@@ -303,7 +303,7 @@ impl Learning {
         if received.is_err() {
             self.counts[2] += 1;
         } else if is_model {
-            let along = !self.membership.are_fellows(from, to);
+            let along = !self.membership.share_cluster(from, to);
             self.counts[usize::from(along)] += 1;
         }
         self.post(to);

@@ -7,7 +7,7 @@ use crate::{
 };
 use axum::http::HeaderMap;
 use hamlet_overlay::topic::{Life, Producer};
-use hamlet_topics::shelf::Shelf;
+use hamlet_topics::topic_log::TopicLog;
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
 pub fn text<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, Refused> {
@@ -90,18 +90,18 @@ pub fn token(offset: u64) -> String {
 }
 
 /// What an answer says of a topic to a client that has come to this offset.
-pub fn about(shelf: &Shelf, next: u64) -> HeaderMap {
+pub fn about(topic_log: &TopicLog, next: u64) -> HeaderMap {
     let mut headers = HeaderMap::new();
-    set(&mut headers, "content-type", type_of(&shelf.policy));
+    set(&mut headers, "content-type", type_of(&topic_log.policy));
     set(&mut headers, "cache-control", "no-store");
     set(&mut headers, "stream-next-offset", token(next));
-    if shelf.closed && next >= shelf.offsets.next {
+    if topic_log.closed && next >= topic_log.offsets.next {
         set(&mut headers, "stream-closed", true);
     }
-    if let Some(earlier) = shelf.policy.continues {
+    if let Some(earlier) = topic_log.policy.continues {
         set(&mut headers, "x-hamlet-generation", earlier.generation);
     }
-    match shelf.policy.life {
+    match topic_log.policy.life {
         Some(Life::Idle(ms)) => set(&mut headers, "stream-ttl", ms / 1000),
         Some(Life::Until(unix_ms)) => {
             let at =

@@ -21,7 +21,7 @@ use axum::{
 use data_encoding::BASE64;
 use futures::{StreamExt, stream};
 use hamlet_overlay::topic::Refusal;
-use hamlet_topics::{batch::Record, shelf::Shelf};
+use hamlet_topics::{batch::Record, topic_log::TopicLog};
 use serde::Deserialize;
 use serde_json::json;
 use std::{convert::Infallible, io, time::Duration};
@@ -54,7 +54,7 @@ enum Live {
 struct Reader {
     topics: Topics,
     /// The topic as it was when last read.
-    shelf: Shelf,
+    topic_log: TopicLog,
     offset: u64,
     /// The topic's end as the cluster has agreed on it, if this member knew that when it last read.
     end: Option<u64>,
@@ -68,8 +68,8 @@ pub(super) async fn head(
 ) -> Result<HeaderMap, Refused> {
     let view = state.service.topics().view()?;
     Ok(view
-        .shelf(&name_for(&path))
-        .map(|shelf| about(shelf, view.end(shelf)))?)
+        .topic_log(&name_for(&path))
+        .map(|topic_log| about(topic_log, view.end(topic_log)))?)
 }
 
 pub(super) async fn get(
@@ -79,25 +79,25 @@ pub(super) async fn get(
     asked: Result<Query<Asked>, QueryRejection>,
 ) -> Result<Response, Refused> {
     let (topics, Query(asked)) = (state.service.topics().clone(), asked.map_err(bad_request)?);
-    let shelf = topics.view()?.shelf(&name_for(&path))?.clone();
+    let topic_log = topics.view()?.topic_log(&name_for(&path))?.clone();
     let offset = match asked.offset.as_deref() {
         None if asked.live.is_some() => return Err(bad_request("with live, name an offset")),
-        None | Some("-1") => shelf.offsets.first,
+        None | Some("-1") => topic_log.offsets.first,
         Some("now") => topics
             .view()
-            .and_then(|view| view.check_current().map(|()| view.end(&shelf)))?,
+            .and_then(|view| view.check_current().map(|()| view.end(&topic_log)))?,
         Some(token) => token.parse().map_err(|_| {
             bad_request("an offset is -1, now, or the stream-next-offset of an answer")
         })?,
     };
-    retained(&shelf, offset)?;
+    retained(&topic_log, offset)?;
     let cursor = asked
         .cursor
         .and_then(|cursor| cursor.parse().ok())
         .unwrap_or(0);
     let mut reader = Reader {
         topics,
-        shelf,
+        topic_log,
         offset,
         end: None,
         cursor,
@@ -109,16 +109,16 @@ pub(super) async fn get(
         .next(asked.live.map_or(Duration::ZERO, |_| LONG_POLL), u64::MAX)
         .await?;
     let body = match asked.live {
-        Some(_) => Content::of(&reader.shelf.policy).join(&first).into(),
+        Some(_) => Content::of(&reader.topic_log.policy).join(&first).into(),
         None => reader.rest(first),
     };
     let tag = format!(
         "\"{}:{offset}:{}:{}\"",
-        reader.shelf.id,
+        reader.topic_log.id,
         reader.offset,
         reader.is_over()
     );
-    let mut answer = about(&reader.shelf, reader.offset);
+    let mut answer = about(&reader.topic_log, reader.offset);
     if asked.offset.as_deref() != Some("now") {
         set(&mut answer, "etag", &tag);
         set(&mut answer, "cache-control", "private, no-cache");
@@ -151,24 +151,27 @@ impl Reader {
         longest: Duration,
         before: u64,
     ) -> Result<Vec<(u64, Record)>, Refused> {
-        let (name, offset) = (self.shelf.name.clone(), self.offset);
-        let has_more =
-            |shelf: &Shelf| shelf.closed || shelf.is_whole() && shelf.offsets.next > offset;
+        let (name, offset) = (self.topic_log.name.clone(), self.offset);
+        let has_more = |topic_log: &TopicLog| {
+            topic_log.closed || topic_log.is_whole() && topic_log.offsets.next > offset
+        };
         drop(self.topics.wait_for(&name, longest, has_more).await?);
         let can_tell = |view: &View| {
-            let is_level = |shelf| view.check_current().is_ok() && view.end(shelf) <= offset;
-            view.shelf(&name)
-                .map_or(true, |shelf| has_more(shelf) || is_level(shelf))
+            let is_level =
+                |topic_log| view.check_current().is_ok() && view.end(topic_log) <= offset;
+            view.topic_log(&name)
+                .map_or(true, |topic_log| has_more(topic_log) || is_level(topic_log))
         };
         let view = self.topics.wait(CATCH_UP, can_tell).await?;
-        let same = Some(view.shelf(&name)?).filter(|shelf| shelf.id == self.shelf.id);
-        self.shelf = same.ok_or(TopicError::Refused(Refusal::Unknown))?.clone();
-        retained(&self.shelf, offset)?;
-        self.end =
-            (self.shelf.closed || view.check_current().is_ok()).then(|| view.end(&self.shelf));
+        let same =
+            Some(view.topic_log(&name)?).filter(|topic_log| topic_log.id == self.topic_log.id);
+        self.topic_log = same.ok_or(TopicError::Refused(Refusal::Unknown))?.clone();
+        retained(&self.topic_log, offset)?;
+        self.end = (self.topic_log.closed || view.check_current().is_ok())
+            .then(|| view.end(&self.topic_log));
         let mut page = view
-            .read(&name, move |shelf, store| {
-                shelf.read(store, offset, usize::MAX, CHUNK_BYTES)
+            .read(&name, move |topic_log, store| {
+                topic_log.read(store, offset, usize::MAX, CHUNK_BYTES)
             })
             .await?;
         page.records.retain(|(offset, _)| *offset < before);
@@ -186,8 +189,11 @@ impl Reader {
 
     /// These records and all that this member holds after them, as one body: some clients ask no further unless they are live.
     fn rest(&mut self, first: Vec<(u64, Record)>) -> Body {
-        let (content, end) = (Content::of(&self.shelf.policy), self.shelf.offsets.next);
-        if self.offset >= end || !self.shelf.is_whole() {
+        let (content, end) = (
+            Content::of(&self.topic_log.policy),
+            self.topic_log.offsets.next,
+        );
+        if self.offset >= end || !self.topic_log.is_whole() {
             return content.join(&first).into();
         }
         let more = stream::try_unfold(self.clone(), move |mut reader| async move {
@@ -216,7 +222,7 @@ impl Reader {
     }
 
     fn is_over(&self) -> bool {
-        self.is_level() && self.shelf.closed
+        self.is_level() && self.topic_log.closed
     }
 
     fn cursor(&self) -> u64 {
@@ -228,7 +234,7 @@ impl Reader {
         let mut headers = HeaderMap::new();
         set(&mut headers, "content-type", "text/event-stream");
         set(&mut headers, "cache-control", "no-cache");
-        let is_binary = Content::of(&self.shelf.policy) == Content::Bytes;
+        let is_binary = Content::of(&self.topic_log.policy) == Content::Bytes;
         if is_binary {
             set(&mut headers, "stream-sse-data-encoding", "base64");
         }
@@ -236,7 +242,7 @@ impl Reader {
             let (mut reader, longest) = state?;
             let from = reader.offset;
             let records = reader.next(longest, u64::MAX).await.ok()?;
-            let body = Content::of(&reader.shelf.policy).join(&records);
+            let body = Content::of(&reader.topic_log.policy).join(&records);
             let data = match () {
                 () if reader.offset == from => String::new(),
                 () if is_binary => event("data", &BASE64.encode(&body)),

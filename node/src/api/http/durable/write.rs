@@ -58,11 +58,11 @@ pub(super) async fn create(
         ])
         .await;
     let view = topics.view()?;
-    let is_same = view.shelf(&name).is_ok_and(|shelf| {
+    let is_same = view.topic_log(&name).is_ok_and(|topic_log| {
         (
-            essence(type_of(&shelf.policy)),
-            shelf.policy.life,
-            shelf.closed,
+            essence(type_of(&topic_log.policy)),
+            topic_log.policy.life,
+            topic_log.closed,
         ) == (essence(content_type), life, closes)
     });
     let status = match written {
@@ -70,8 +70,8 @@ pub(super) async fn create(
         written => written.map(|_| StatusCode::CREATED)?,
     };
     let mut answer = view
-        .shelf(&name)
-        .map(|shelf| about(shelf, view.end(shelf)))
+        .topic_log(&name)
+        .map(|topic_log| about(topic_log, view.end(topic_log)))
         .unwrap_or_default();
     // Whoever comes by another name knows the scheme and host better.
     let host = text(&headers, "host")?.unwrap_or_default();
@@ -96,10 +96,10 @@ pub(super) async fn append(
         body.map_err(bad_request)?,
         closes(&headers),
     );
-    let shelf = topics.view()?.shelf(&name)?.clone();
+    let topic_log = topics.view()?.topic_log(&name)?.clone();
     let (producer, only_closes) = (producer(&headers)?, closes && body.is_empty());
-    if !only_closes && !shelf.closed {
-        let wanted = type_of(&shelf.policy);
+    if !only_closes && !topic_log.closed {
+        let wanted = type_of(&topic_log.policy);
         let remedy = format!("send the content type of this topic: {wanted}");
         if essence(text(&headers, "content-type")?.ok_or_else(|| bad_request(&remedy))?)
             != essence(wanted)
@@ -107,7 +107,7 @@ pub(super) async fn append(
             return Err(with_status(StatusCode::CONFLICT, Kind::Refused, remedy));
         }
     }
-    let items = Content::of(&shelf.policy)
+    let items = Content::of(&topic_log.policy)
         .split(body)
         .map_err(bad_request)?;
     if items.is_empty() && !only_closes {
@@ -129,13 +129,18 @@ pub(super) async fn append(
         .await;
     let written = async { submitted?.await }.await;
     let view = topics.view()?;
-    let shelf = view.shelf(&name).unwrap_or(&shelf);
+    let topic_log = view.topic_log(&name).unwrap_or(&topic_log);
     let next = written
         .as_ref()
         .ok()
         .and_then(|all| all.last())
-        .map_or(view.end(shelf), |last| last.next);
-    Ok(answer(about(shelf, next), written, producer, only_closes))
+        .map_or(view.end(topic_log), |last| last.next);
+    Ok(answer(
+        about(topic_log, next),
+        written,
+        producer,
+        only_closes,
+    ))
 }
 
 fn answer(
@@ -181,7 +186,7 @@ pub(super) async fn delete(
     require_token(&state, &headers, "deleting a topic")?;
     let name = name_for(&path);
     let topics = state.service.topics();
-    if topics.view()?.shelf(&name)?.policy.owner != Some(state.service.handle().id()) {
+    if topics.view()?.topic_log(&name)?.policy.owner != Some(state.service.handle().id()) {
         let text =
             "this topic does not belong to this member; operators vote with `hamlet topic delete`";
         return Err(with_status(

@@ -17,7 +17,7 @@ pub const HARM: [&str; 3] = [
     "faults_moved_records",
 ];
 /// After this time without an answer a writer goes to the next server.
-const IMPATIENCE: Duration = Duration::from_secs(2);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(100);
 
 struct Acknowledged {
@@ -34,7 +34,7 @@ pub async fn measure(servers: &Servers) -> Outcome<Rows> {
         while !is_over.get() {
             let value = Bytes::from(format!("{id} {}", writer.number));
             match timeout(
-                IMPATIENCE,
+                SHORT_TIMEOUT,
                 writer.append(servers, std::slice::from_ref(&value)),
             )
             .await

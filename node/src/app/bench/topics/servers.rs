@@ -2,7 +2,7 @@
 
 use super::nats::Connection;
 use crate::{
-    api::client::Patient,
+    api::client::RetryingClient,
     storage::data::Folder,
     topics::json::{Append, Change, Producer, Record, Settings},
 };
@@ -29,7 +29,7 @@ pub type Outcome<T = ()> = Result<T, Box<dyn std::error::Error>>;
 pub type Rows = Vec<(String, f64)>;
 
 pub const LOG: &str = "log";
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Servers {
     pub count: u16,
@@ -53,9 +53,9 @@ pub struct Writer {
 pub async fn retry<T>(mut attempt: impl AsyncFnMut() -> Outcome<T>) -> Outcome<T> {
     let begun = Instant::now();
     loop {
-        match timeout(PATIENCE / 12, attempt()).await {
+        match timeout(TIMEOUT / 12, attempt()).await {
             Ok(Ok(done)) => return Ok(done),
-            failed if begun.elapsed() > PATIENCE => return failed?,
+            failed if begun.elapsed() > TIMEOUT => return failed?,
             _ => sleep(Duration::from_millis(20)).await,
         }
     }
@@ -122,8 +122,8 @@ impl Servers {
         Ok(servers)
     }
 
-    pub fn node(&self, server: u16) -> Patient {
-        Patient {
+    pub fn node(&self, server: u16) -> RetryingClient {
+        RetryingClient {
             folder: Folder::at(self.folder.path().join(format!("town/peer-{server}"))),
             patience: Duration::ZERO,
         }

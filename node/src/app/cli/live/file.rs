@@ -293,7 +293,7 @@ mod tests {
             ("[live]\ninput = \"C:\\film\"", "single quotes"),
             ("[live]\nclip = 1", "true or false"),
             ("[live]\ntitle = 1.10", "in quotes"),
-            ("[live]\nkeep = 'long'", "whole number"),
+            ("[live]\nkeep = 'long'", "expected a duration"),
             ("[live]\ninput = 'a'\nclip = true", "cannot be used with"),
             ("[live]\nloop = true\ntitle = 'a'", "INPUT"),
         ] {

@@ -2,7 +2,7 @@
 
 use super::pattern::{HELP, Pattern};
 use crate::{
-    api::client::Patient,
+    api::client::RetryingClient,
     app::cli::{folder::FolderArguments, output},
     config::{LogSettings, parse_time},
     error::{Failure, Kind},
@@ -152,7 +152,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
 }
 
 impl Arguments {
-    async fn start(&self, node: &Patient, topic: &Topic) -> Result<u64, Failure> {
+    async fn start(&self, node: &RetryingClient, topic: &Topic) -> Result<u64, Failure> {
         match self.offset {
             Start::At(offset) if offset > topic.end && !self.follow => Err(Failure::new(
                 Kind::Refused,

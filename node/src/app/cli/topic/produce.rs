@@ -1,7 +1,7 @@
 //! `hamlet topic produce`
 
 use crate::{
-    api::client::Patient,
+    api::client::RetryingClient,
     app::cli::{folder::FolderArguments, output},
     config::{LogSettings, parse_time},
     error::{Failure, Kind},
@@ -15,7 +15,7 @@ use bytes::Bytes;
 use clap::Args;
 use futures::FutureExt;
 use hamlet_overlay::topic::{Cursor, Move, Offsets};
-use hamlet_topics::keeper::{MAX_WRITE_BYTES, WriteError};
+use hamlet_topics::replica::{MAX_WRITE_BYTES, WriteError};
 use std::{mem::take, path::PathBuf, pin::pin, time::Duration};
 use tokio::{io::BufReader, sync::mpsc};
 
@@ -185,7 +185,7 @@ impl Arguments {
     /// Appends what is read. Returns the offsets from the first to the last.
     async fn send(
         &self,
-        node: &Patient,
+        node: &RetryingClient,
         mut pieces: mpsc::Receiver<Piece>,
     ) -> Result<Option<Offsets>, Failure> {
         let mut all = None::<Offsets>;
@@ -220,7 +220,7 @@ impl Arguments {
                 appends: vec![append],
                 cursor: self.cursor.clone(),
             };
-            let once = Patient {
+            let once = RetryingClient {
                 patience: Duration::ZERO,
                 ..node.clone()
             };

@@ -16,44 +16,44 @@ use hamlet_overlay::{
 };
 use hamlet_topics::{
     batch,
-    keeper::MAX_WRITE_BYTES,
-    shelf::Shelf,
+    replica::MAX_WRITE_BYTES,
     store::{Read, StoreError, Stored},
+    topic_log::TopicLog,
 };
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) async fn run(log: &LogSettings, Named { name, node }: &Named) -> Result<(), Failure> {
-    let client = node.folder.topics(log, PATIENCE)?;
-    let (network, disk, shelf) = find(&client.folder, name)?;
-    let checkpoint = shelf
+    let client = node.folder.topics(log, TIMEOUT)?;
+    let (network, disk, topic_log) = find(&client.folder, name)?;
+    let checkpoint = topic_log
         .certified
         .as_ref()
         .map(|certified| &certified.checkpoint);
     let continues = Some(Earlier {
-        generation: shelf
+        generation: topic_log
             .policy
             .continues
             .map_or(1, |earlier| earlier.generation.saturating_add(1)),
         network,
         root: checkpoint.map(|it| it.root).unwrap_or_default(),
         certified: checkpoint.map_or(0, |it| it.next),
-        copied: shelf.offsets,
+        copied: topic_log.offsets,
     });
     let mut next = client
         .create(
             name,
             &(&Policy {
                 continues,
-                ..shelf.policy.clone()
+                ..topic_log.policy.clone()
             })
                 .into(),
         )
         .await?
         .end;
-    while next < shelf.offsets.next {
-        let records = records(&shelf, &disk.read()?, next)?;
+    while next < topic_log.offsets.next {
+        let records = records(&topic_log, &disk.read()?, next)?;
         let producer = Some(Producer {
             id: network.to_string(),
             epoch: next,
@@ -71,14 +71,14 @@ pub(super) async fn run(log: &LogSettings, Named { name, node }: &Named) -> Resu
                 cursor: None,
             })
             .await?;
-        tracing::info!("copied up to offset {next} of {}", shelf.offsets.next);
+        tracing::info!("copied up to offset {next} of {}", topic_log.offsets.next);
     }
     let topic = client.topic(name).await?;
     node.write(&topic, || show::text(&topic))
 }
 
 /// The newest earlier network of which the folder has this topic.
-fn find(folder: &Folder, name: &str) -> Result<(Hash, Disk, Shelf), Failure> {
+fn find(folder: &Folder, name: &str) -> Result<(Hash, Disk, TopicLog), Failure> {
     for &network in folder
         .network()?
         .genesis()
@@ -87,9 +87,11 @@ fn find(folder: &Folder, name: &str) -> Result<(Hash, Disk, Shelf), Failure> {
         .filter(|it| folder.topics(**it).exists())
     {
         let disk = Disk::open(&folder.topics(network))?;
-        let mut shelves = Shelf::all(&disk.read()?)?.into_iter();
-        if let Some(shelf) = shelves.find(|shelf| shelf.name == name && shelf.is_whole()) {
-            return Ok((network, disk, shelf));
+        let mut topic_logs = TopicLog::all(&disk.read()?)?.into_iter();
+        if let Some(topic_log) =
+            topic_logs.find(|topic_log| topic_log.name == name && topic_log.is_whole())
+        {
+            return Ok((network, disk, topic_log));
         }
     }
     let text = format!(
@@ -100,13 +102,13 @@ fn find(folder: &Folder, name: &str) -> Result<(Hash, Disk, Shelf), Failure> {
 }
 
 /// The records for one append. Those whose values a table has dropped keep their offsets, with their keys alone.
-fn records(shelf: &Shelf, store: &dyn Read, from: u64) -> Stored<Vec<Record>> {
+fn records(topic_log: &TopicLog, store: &dyn Read, from: u64) -> Stored<Vec<Record>> {
     let (mut records, mut bytes, mut next) = (Vec::new(), 0, from);
-    while let Some(leaf) = shelf
+    while let Some(leaf) = topic_log
         .leaf_at(store, next)?
         .filter(|_| bytes < MAX_WRITE_BYTES / 2)
     {
-        let batch = shelf.batch(store, &leaf)?;
+        let batch = topic_log.batch(store, &leaf)?;
         let (entries, keys) = batch
             .entries()
             .zip(batch.keys())

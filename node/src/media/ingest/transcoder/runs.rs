@@ -57,7 +57,7 @@ impl Runs {
         Runs {
             begun: Duration::ZERO,
             input: input.fuse(),
-            framer: Framer::patient(),
+            framer: Framer::unbounded(),
             program: Program::default(),
             layout: Layout {
                 frame_rate,

@@ -23,7 +23,7 @@ pub const PROTOCOL: StreamProtocol = StreamProtocol::new("/hamlet/1/meeting");
 /// The longest message.
 const MAX_BYTES: u64 = 256;
 /// How long one message may take, and how long a peer may take to bring two together.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What one peer needs to know to meet another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,10 +62,7 @@ pub enum Heard {
 
 /// Serves a stream that a peer has opened.
 pub async fn serve(from: PeerId, stream: Stream, heard: mpsc::Sender<Heard>) -> Option<()> {
-    timeout(PATIENCE, take(from, stream, heard))
-        .await
-        .ok()?
-        .ok()
+    timeout(TIMEOUT, take(from, stream, heard)).await.ok()?.ok()
 }
 
 async fn take(from: PeerId, mut stream: Stream, heard: mpsc::Sender<Heard>) -> io::Result<()> {
@@ -95,7 +92,7 @@ pub async fn ask(control: &mut Control, name: libp2p::PeerId, wanted: PeerId) ->
         write(&mut stream, &Message::Ask(wanted)).await.ok()?;
         read::<Meeting>(&mut stream).await.ok()
     };
-    timeout(PATIENCE, answer)
+    timeout(TIMEOUT, answer)
         .await
         .ok()?
         .filter(|meeting| meeting.peer == wanted)
@@ -107,7 +104,7 @@ pub async fn invite(mut control: Control, name: libp2p::PeerId, to: Meeting) -> 
         let stream = control.open_stream(name, PROTOCOL).await;
         write(&mut stream.map_err(io::Error::other)?, &Message::Come(to)).await
     };
-    timeout(PATIENCE, said).await?
+    timeout(TIMEOUT, said).await?
 }
 
 async fn write(stream: &mut Stream, message: &impl Serialize) -> io::Result<()> {

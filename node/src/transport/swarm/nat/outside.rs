@@ -116,7 +116,7 @@ mod tests {
         assert_eq!(outside.hear(peer(1), at(4)), None);
         assert_eq!(outside.hear(peer(1), at(4)), None);
         assert_eq!(outside.hear(peer(2), at(4)), Some(vec![at(4).to_string()]));
-        // One liar is too few.
+        // One Byzantine peer is too few.
         assert_eq!(outside.hear(peer(3), at(9)), None);
         // The router gives another port: the address is new once enough say so.
         assert_eq!(outside.hear(peer(1), at(5)), None);
@@ -129,8 +129,8 @@ mod tests {
     fn a_name_is_no_address_however_many_say_it() {
         let mut outside = Outside::default();
         let name: Multiaddr = "/dns4/slow.example/udp/1/quic-v1".parse().unwrap();
-        for liar in 1..9 {
-            assert_eq!(outside.hear(PeerId([liar; 32]), name.clone()), None);
+        for adversary in 1..9 {
+            assert_eq!(outside.hear(PeerId([adversary; 32]), name.clone()), None);
         }
     }
 

@@ -3,7 +3,7 @@ use super::{
     *,
 };
 use crate::{
-    cluster::{entry::Reason, order::Claim},
+    cluster::{command::Claim, entry::Reason},
     network::{
         admission::{Admission, Credential},
         evidence::{Evidence, Votes},
@@ -38,7 +38,7 @@ pub fn two_votes(network: Hash, number: u8, view: u64, credential: Credential) -
 
 fn convict(state: &mut ClusterState, number: u8, view: u64) -> Result<(), Void> {
     let evidence = two_votes(state.constants.network, number, view, Credential::Key);
-    carry_out(state, &Order::Evidence(Box::new(evidence)))
+    carry_out(state, &ClusterCommand::Evidence(Box::new(evidence)))
 }
 
 fn left(state: &ClusterState, peer: PeerId) -> Vec<Reason> {
@@ -63,7 +63,7 @@ fn a_convicted_member_is_evicted_and_may_return_after_its_term() {
     let by = state.shared.members[1];
     next_epoch(&mut state, NOW);
     assert!(!state.is_member(culprit) && state.is_barred(culprit));
-    let wanted = say(&mut state, by.0[0], Saying::Wants(add));
+    let wanted = say(&mut state, by.0[0], LogEntry::Wants(add));
     assert_eq!(wanted, Err(Void::Barred));
     // The clock moves on by itself when the term is over, and not before.
     assert!(!state.has_reason_to_end() && !state.is_overdue(NOW + BAR_MS - 1));
@@ -97,8 +97,8 @@ fn invalid_evidence_bars_nobody() {
     let mut state = open(1, None);
     let network = state.constants.network;
     let mut void = |evidence: Evidence| {
-        let order = Order::Evidence(Box::new(evidence));
-        carry_out(&mut state, &order).unwrap_err()
+        let command = ClusterCommand::Evidence(Box::new(evidence));
+        carry_out(&mut state, &command).unwrap_err()
     };
     assert_eq!(
         void(two_votes(Hash([8; 32]), 1, 3, Credential::Key)),
@@ -136,8 +136,8 @@ fn keys_that_are_not_admitted_take_no_room() {
     let host = authority().signer(PeerId([1; 32]));
     let credential = Credential::invite(network, &host, PeerId([60; 32]));
     let evidence = two_votes(network, 60, 3, credential);
-    let order = Order::Evidence(Box::new(evidence));
-    assert_eq!(carry_out(&mut state, &order), Ok(()));
+    let command = ClusterCommand::Evidence(Box::new(evidence));
+    assert_eq!(carry_out(&mut state, &command), Ok(()));
 }
 
 #[test]
@@ -153,8 +153,8 @@ fn evidence_cancels_offers_and_walks() {
     let signer = authority().signer(PeerId([30; 32]));
     let (network, cluster, epoch) = (state.constants.network, state.shared.cluster, state.epoch());
     let claim = Claim::sign(network, &signer, cluster, epoch);
-    let order = Order::Claim(Box::new(claim));
-    assert_eq!(carry_out(&mut state, &order), Err(Void::Barred));
+    let command = ClusterCommand::Claim(Box::new(claim));
+    assert_eq!(carry_out(&mut state, &command), Err(Void::Barred));
     next_epoch(&mut state, NOW);
     assert!(!state.is_member(PeerId([30; 32])));
 }
@@ -213,8 +213,8 @@ fn bars_are_bounded_and_ended_ones_are_forgotten_first() {
         proof.votes.culprit = signer.id();
         proof.votes.first = sign(proof.votes.first.vote);
         proof.votes.second = sign(proof.votes.second.vote);
-        let order = Order::Evidence(Box::new(Evidence::Votes(proof)));
-        assert_eq!(carry_out(&mut state, &order), Ok(()), "{number}");
+        let command = ClusterCommand::Evidence(Box::new(Evidence::Votes(proof)));
+        assert_eq!(carry_out(&mut state, &command), Ok(()), "{number}");
     }
     assert_eq!(state.bars().count(), MAX_BARS);
     assert!((0..MAX_BARS as u16).all(|number| state.is_barred(key(number))));

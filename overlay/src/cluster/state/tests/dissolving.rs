@@ -130,10 +130,10 @@ impl World {
         let needed = state.needed_of(proof);
         let needed =
             needed.unwrap_or_else(|| panic!("{cluster} cannot follow {of} from {known:?} on"));
-        let order = Order::Neighbour(Box::new(needed));
-        assert!(wire::encode(&order).len() <= MAX_COMMAND_BYTES);
+        let command = ClusterCommand::Neighbour(Box::new(needed));
+        assert!(wire::encode(&command).len() <= MAX_COMMAND_BYTES);
         let state = &mut self.clusters.get_mut(&cluster).unwrap().state;
-        assert_eq!(carry_out(state, &order), Ok(()));
+        assert_eq!(carry_out(state, &command), Ok(()));
         true
     }
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::cluster::order::REMEMBERED;
+use crate::cluster::command::REMEMBERED;
 
 const ALL: u8 = REMEMBERED;
 const FEW: u8 = REMEMBERED / 4 - 1;
@@ -13,14 +13,14 @@ fn seven() -> ClusterState {
     })
 }
 
-/// A member reports that these fellows gave it this much, and all others everything.
+/// A member reports that these cluster members gave it this much, and all others everything.
 fn states(state: &mut ClusterState, by: u8, some: &[(u8, u8)]) -> Result<(), Void> {
     let mut given = vec![ALL; state.members().len()];
     for (number, much) in some {
         let place = state.members().binary_search(&PeerId([*number; 32]));
         given[place.unwrap()] = *much;
     }
-    say(state, by, Saying::Given(given))
+    say(state, by, LogEntry::Given(given))
 }
 
 pub fn leaves(state: &ClusterState) -> Vec<u8> {
@@ -28,7 +28,7 @@ pub fn leaves(state: &ClusterState) -> Vec<u8> {
 }
 
 #[test]
-fn a_member_that_gives_most_fellows_too_little_is_evicted() {
+fn a_member_that_gives_most_cluster_members_too_little_is_evicted() {
     let mut state = seven();
     for by in 1..=3 {
         assert_eq!(states(&mut state, by, &[(7, FEW)]), Ok(()));
@@ -87,10 +87,10 @@ fn reports_about_oneself_do_not_count_and_a_member_that_gives_again_stays() {
 fn a_report_covers_every_member_of_its_epoch() {
     let mut state = seven();
     for wrong in [0, 6, 8, 64] {
-        let report = Saying::Given(vec![0; wrong]);
+        let report = LogEntry::Given(vec![0; wrong]);
         assert_eq!(say(&mut state, 1, report), Err(Void::TooLong));
     }
-    let command = said(&state, 1, Saying::Given(vec![0; 7]));
+    let command = said(&state, 1, LogEntry::Given(vec![0; 7]));
     state.shared.epoch += 1;
     assert_eq!(execute(&mut state, &command), Err(Void::Stale));
 }
@@ -104,7 +104,7 @@ fn evictions_leave_g_min_members_and_begin_with_the_worst() {
     assert_eq!(leaves(&state), [4]);
 }
 
-/// The reports, as member, fellow and the shards that it gave.
+/// The reports, as member, cluster member and the shards that it gave.
 fn wire_giving(stated: &[(u8, u8, u8)]) -> giving::Giving {
     let mut all = BTreeMap::<PeerId, BTreeMap<PeerId, u8>>::new();
     for (by, of, given) in stated {

@@ -20,8 +20,8 @@ fn stays(state: &ClusterState, by: u8, cluster: u64, number: u64) -> LocationCla
     )
 }
 
-fn order(claim: &LocationClaim) -> Order {
-    Order::Location(Box::new(claim.clone()))
+fn command(claim: &LocationClaim) -> ClusterCommand {
+    ClusterCommand::Location(Box::new(claim.clone()))
 }
 
 /// A cluster to which the peer 30 has just come.
@@ -48,24 +48,27 @@ fn a_member_with_a_newer_claim_elsewhere_leaves() {
     let mut state = with_newcomer();
     let here = state.shared.cluster;
     let said = stays(&state, 30, here, 7);
-    assert_eq!(carry_out(&mut state, &order(&said)), Ok(()));
+    assert_eq!(carry_out(&mut state, &command(&said)), Ok(()));
     for (cluster, number) in [(here, 9), (here + 1, 6)] {
         let old = stays(&state, 30, cluster, number);
         assert!(!state.is_news(&old));
-        assert_eq!(carry_out(&mut state, &order(&old)), Err(Void::Already));
+        assert_eq!(carry_out(&mut state, &command(&old)), Err(Void::Already));
     }
     // Nobody can claim it for others.
     let mut forged = stays(&state, 30, here + 1, 6);
     forged.number = 8;
-    assert_eq!(carry_out(&mut state, &order(&forged)), Err(Void::Stranger));
+    assert_eq!(
+        carry_out(&mut state, &command(&forged)),
+        Err(Void::Stranger)
+    );
     assert_eq!(leavers(&state), []);
     let later = stays(&state, 30, here + 1, 8);
     assert!(state.is_news(&later));
-    assert_eq!(carry_out(&mut state, &order(&later)), Ok(()));
+    assert_eq!(carry_out(&mut state, &command(&later)), Ok(()));
     assert!(!state.is_news(&later));
     // A founder without a claim leaves as well.
     let founder = stays(&state, 2, here + 1, 1);
-    assert_eq!(carry_out(&mut state, &order(&founder)), Ok(()));
+    assert_eq!(carry_out(&mut state, &command(&founder)), Ok(()));
     let gone = [(peer(30), Reason::Elsewhere), (peer(2), Reason::Elsewhere)];
     assert_eq!(leavers(&state), gone);
     next_epoch(&mut state, NOW);
@@ -77,16 +80,16 @@ fn a_newcomers_claim_for_its_last_place_does_not_evict_it() {
     let mut state = with_newcomer();
     let here = state.shared.cluster;
     let before = stays(&state, 30, here + 1, 5);
-    assert_eq!(carry_out(&mut state, &order(&before)), Err(Void::Stale));
+    assert_eq!(carry_out(&mut state, &command(&before)), Err(Void::Stale));
     let mut of_another_stay = stays(&state, 30, here, 3);
     of_another_stay.epoch = 0;
     assert_eq!(
-        carry_out(&mut state, &order(&of_another_stay)),
+        carry_out(&mut state, &command(&of_another_stay)),
         Err(Void::Stale)
     );
     let now = stays(&state, 30, here, 6);
-    assert_eq!(carry_out(&mut state, &order(&now)), Ok(()));
-    assert_eq!(carry_out(&mut state, &order(&before)), Err(Void::Already));
+    assert_eq!(carry_out(&mut state, &command(&now)), Ok(()));
+    assert_eq!(carry_out(&mut state, &command(&before)), Err(Void::Already));
     assert_eq!(leavers(&state), []);
 }
 
@@ -108,11 +111,11 @@ fn a_newcomer_without_a_location_claim_leaves() {
 fn of_two_claims_with_one_number_the_greater_cluster_counts() {
     let mut state = with_newcomer();
     let here = state.shared.cluster;
-    let said = order(&stays(&state, 30, here, 7));
+    let said = command(&stays(&state, 30, here, 7));
     assert!(!state.is_moot(&wire::encode(&said)));
     assert_eq!(carry_out(&mut state, &said), Ok(()));
     assert!(state.is_moot(&wire::encode(&said)));
-    let elsewhere = order(&stays(&state, 30, here + 1, 7));
+    let elsewhere = command(&stays(&state, 30, here + 1, 7));
     assert!(!state.is_moot(&wire::encode(&elsewhere)));
     assert_eq!(carry_out(&mut state, &elsewhere), Ok(()));
     assert!(state.is_moot(&wire::encode(&elsewhere)));

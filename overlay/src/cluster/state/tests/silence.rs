@@ -2,7 +2,7 @@ use super::{giving::leaves, *};
 
 fn states(state: &mut ClusterState, by: u8, silent: &[u8]) -> Result<(), Void> {
     let silent = silent.iter().map(|&number| PeerId([number; 32])).collect();
-    say(state, by, Saying::Silent(silent))
+    say(state, by, LogEntry::Silent(silent))
 }
 
 #[test]

@@ -194,7 +194,7 @@ fn a_former_neighbour_is_followed_for_some_epochs() {
         // A walk is a reason to end an epoch.
         let _ = ask(&mut state, number);
         let first = state.shared.members[0].0[0];
-        let lost = Saying::Lost {
+        let lost = LogEntry::Lost {
             nonce: [number; 16],
         };
         let command = said(&state, first, lost);

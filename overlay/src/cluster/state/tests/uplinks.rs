@@ -9,7 +9,7 @@ fn sixteen() -> ClusterState {
 }
 
 fn relieve(state: &mut ClusterState, by: u8) -> Option<Void> {
-    say(state, by, Saying::Weak).err()
+    say(state, by, LogEntry::Weak).err()
 }
 
 /// The next epoch begins, with a member less.

@@ -6,7 +6,7 @@ fn under(rules: Rules, clusters: u8) -> ClusterState {
 }
 
 fn executes(state: &mut ClusterState, by: u8, rules: Rules) -> Result<(), Void> {
-    say(state, by, Saying::Executes(rules))
+    say(state, by, LogEntry::Executes(rules))
 }
 
 fn next(state: &ClusterState) -> Versions {
@@ -19,7 +19,7 @@ fn next(state: &ClusterState) -> Versions {
 #[test]
 fn rules_0_neither_read_nor_write_newer_fields() {
     let mut state = under(0, 1);
-    let command = said(&state, 1, Saying::Executes(2));
+    let command = said(&state, 1, LogEntry::Executes(2));
     let nonsense = Answer::Void(Hash::default(), Void::Nonsense);
     assert_eq!(answer(&mut state, &command), nonsense);
     assert!(state.is_moot(&command));

@@ -1,6 +1,6 @@
 use super::*;
 use crate::{
-    cluster::order::{Ask, Claim},
+    cluster::command::{Ask, Claim},
     network::{
         admission::{Admission, Credential},
         walk::{Batch, Walk},
@@ -17,7 +17,7 @@ pub fn open(clusters: u8, lease_ms: Option<u32>) -> ClusterState {
     })
 }
 
-fn asked(state: &ClusterState, number: u8, cluster: u64, credential: Credential) -> Order {
+fn asked(state: &ClusterState, number: u8, cluster: u64, credential: Credential) -> ClusterCommand {
     let signer = authority().signer(PeerId([number; 32]));
     let network = state.constants.network;
     let epoch = state.shared.epoch;
@@ -29,16 +29,16 @@ fn asked(state: &ClusterState, number: u8, cluster: u64, credential: Credential)
         cluster,
         epoch,
     );
-    Order::Ask(Box::new(ask))
+    ClusterCommand::Ask(Box::new(ask))
 }
 
-pub fn carry_out(state: &mut ClusterState, order: &Order) -> Result<(), Void> {
-    execute(state, &wire::encode(order))
+pub fn carry_out(state: &mut ClusterState, command: &ClusterCommand) -> Result<(), Void> {
+    execute(state, &wire::encode(command))
 }
 
 pub fn ask(state: &mut ClusterState, number: u8) -> Result<(), Void> {
-    let order = asked(state, number, state.shared.cluster, Credential::Key);
-    carry_out(state, &order)
+    let command = asked(state, number, state.shared.cluster, Credential::Key);
+    carry_out(state, &command)
 }
 
 /// The members register their keys, so that beacons are drawn.
@@ -46,7 +46,7 @@ pub fn show_keys(state: &mut ClusterState) {
     let network = state.constants.network;
     for id in state.shared.members.clone() {
         let shown = SecretKey::derive(&id.0, network).register(network, id);
-        let command = said(state, id.0[0], Saying::Key(shown));
+        let command = said(state, id.0[0], LogEntry::Key(shown));
         assert_eq!(answer(state, &command), Answer::Noted);
     }
 }
@@ -70,7 +70,7 @@ pub(super) fn end(state: &mut ClusterState, unix_ms: u64) -> Vec<Epoch> {
     next.map(|config| found(config).unwrap()).collect()
 }
 
-/// Members submit orders for others only if these have an effect.
+/// Members submit commands for others only if these have an effect.
 #[test]
 fn orders_without_effect_are_not_submitted() {
     let mut closed = state_of(2, |_| {});
@@ -78,18 +78,18 @@ fn orders_without_effect_are_not_submitted() {
     let refused = asked(&closed, 30, cluster, Credential::Key);
     assert!(!closed.has_effect(&refused));
     let nonce = [7; 16];
-    let lost = said(&closed, 4, Saying::Lost { nonce });
-    let lost: Order = hamlet_consensus::wire::decode(&lost).unwrap();
+    let lost = said(&closed, 4, LogEntry::Lost { nonce });
+    let lost: ClusterCommand = hamlet_consensus::wire::decode(&lost).unwrap();
     assert!(closed.has_effect(&lost));
     assert_eq!(carry_out(&mut closed, &lost), Ok(()));
     // One loss is enough, whatever number the peer chooses.
-    let again = said(&closed, 4, Saying::Lost { nonce: [8; 16] });
+    let again = said(&closed, 4, LogEntry::Lost { nonce: [8; 16] });
     assert!(!closed.has_effect(&hamlet_consensus::wire::decode(&again).unwrap()));
     let mut state = open(2, None);
-    let order = asked(&state, 30, cluster, Credential::Key);
-    assert!(state.has_effect(&order));
-    assert_eq!(carry_out(&mut state, &order), Ok(()));
-    assert!(!state.has_effect(&order));
+    let command = asked(&state, 30, cluster, Credential::Key);
+    assert!(state.has_effect(&command));
+    assert_eq!(carry_out(&mut state, &command), Ok(()));
+    assert!(!state.has_effect(&command));
 }
 
 #[test]
@@ -100,12 +100,12 @@ fn unadmitted_repeated_and_misdirected_requests_start_no_walk() {
     let cluster = state.shared.cluster;
     let elsewhere = asked(&state, 30, cluster + 1, Credential::Key);
     assert_eq!(carry_out(&mut state, &elsewhere), Err(Void::Stranger));
-    let Order::Ask(mut forged) = asked(&state, 30, cluster, Credential::Key) else {
+    let ClusterCommand::Ask(mut forged) = asked(&state, 30, cluster, Credential::Key) else {
         unreachable!();
     };
     forged.card = card(&state, 31);
     assert_eq!(
-        carry_out(&mut state, &Order::Ask(forged)),
+        carry_out(&mut state, &ClusterCommand::Ask(forged)),
         Err(Void::Stranger)
     );
     assert_eq!(ask(&mut state, 30), Ok(()));
@@ -168,7 +168,7 @@ fn a_batch_counts_once_and_only_if_a_config_names_it() {
     let from = state.shared.neighbours[0].cluster();
     let of = |walks: Vec<Walk>, epoch| {
         let batch = Batch { from, epoch, walks };
-        Order::Walks(Box::new(batch))
+        ClusterCommand::Walks(Box::new(batch))
     };
     let fewer = batch.walks[1..].to_vec();
     for (walks, epoch) in [(fewer, 2), (batch.walks.clone(), 1), (Vec::new(), 2)] {
@@ -199,7 +199,7 @@ fn bring(state: &mut ClusterState, neighbour: usize, epoch: u64, walks: Vec<Walk
     neighbour.owed.note(epoch, Batch::hash(&walks));
     let from = neighbour.cluster();
     let batch = Batch { from, epoch, walks };
-    carry_out(state, &Order::Walks(Box::new(batch))).unwrap();
+    carry_out(state, &ClusterCommand::Walks(Box::new(batch))).unwrap();
 }
 
 #[test]
@@ -244,7 +244,7 @@ fn a_walk_ends_with_a_place_if_there_is_room_and_forged_walks_do_not() {
             cluster,
             state.shared.epoch,
         );
-        Order::Claim(Box::new(claim))
+        ClusterCommand::Claim(Box::new(claim))
     };
     let elsewhere = claim(&state, 30, state.shared.cluster + 1);
     assert_eq!(carry_out(&mut state, &elsewhere), Err(Void::Stranger));
@@ -269,14 +269,14 @@ fn a_walk_ends_with_a_place_if_there_is_room_and_forged_walks_do_not() {
 }
 
 #[test]
-fn leases_follow_a_clock_that_no_liar_can_set_and_spare_the_last_members() {
+fn leases_follow_a_clock_that_no_adversary_can_set_and_spare_the_last_members() {
     let lease = 600_000;
     let mut state = open(1, Some(lease));
     show_keys(&mut state);
     assert!(state.has_reason_to_end(), "nobody knows the time");
     // One of four may lie: it states a time far ahead.
-    let liar = PeerId([1; 32]);
-    state.take_clock(liar, NOW * 2);
+    let adversary = PeerId([1; 32]);
+    state.take_clock(adversary, NOW * 2);
     next_epoch(&mut state, NOW);
     let until: Vec<u64> = (1..=4)
         .filter_map(|id| state.lease_of(PeerId([id; 32])))

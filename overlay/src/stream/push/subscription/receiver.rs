@@ -246,10 +246,15 @@ impl Providers {
         let mut counted = SlotSet::below(stream.n).without(told.silent);
         // The source gives nothing to a relay that most members call silent.
         let reached = table
-            .fellows
+            .cluster_members
             .iter()
             .filter(|link| context.links.carries_shards(**link));
-        if reached.count() < table.fellows.len().min(table.fellows.len() / 2 + 2) {
+        if reached.count()
+            < table
+                .cluster_members
+                .len()
+                .min(table.cluster_members.len() / 2 + 2)
+        {
             counted = counted.without(table.mine);
         }
         // Each member decides for itself whether it serves a guest.

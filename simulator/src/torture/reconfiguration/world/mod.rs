@@ -1,14 +1,14 @@
 //! One run: peers whose clusters change, under a plan.
 
+mod commands;
 mod honest;
-mod orders;
 mod plots;
 
 use super::{
-    liar::{Liar, Lie},
+    adversary::{ByzantineMember, Lie},
     network::arrival,
     oracle::Oracle,
-    plan::{Plan, Wish},
+    plan::{Plan, PlannedChange},
     society::Society,
 };
 use crate::torture::{Outcome, byzantine::Team, oracle::Violation, with_mutants};
@@ -24,7 +24,7 @@ use hamlet_consensus::{
 use std::{collections::BTreeMap, sync::Arc};
 
 /// How long after stabilisation everything must be done, in microseconds.
-const PATIENCE: u64 = 120_000_000;
+const TIMEOUT: u64 = 120_000_000;
 /// The most events of one run: more means that peers talk without end.
 const MAX_EVENTS: u64 = 1_500_000;
 
@@ -36,7 +36,7 @@ enum Event {
     },
     Wake(u8),
     Note(u64),
-    Change(Wish),
+    Change(PlannedChange),
     Crash(u8),
     Restart(u8),
     /// The next move of those who plot in this epoch.
@@ -60,8 +60,8 @@ struct World {
     founding: Arc<Epoch>,
     keys: CheapKeys,
     nodes: Vec<Node>,
-    liars: BTreeMap<u8, Liar>,
-    /// Liars who plot, by epoch, and when their next move is.
+    adversaries: BTreeMap<u8, ByzantineMember>,
+    /// Byzantine members who plot, by epoch, and when their next move is.
     plots: BTreeMap<Tag, (Team, u64)>,
     dice: Dice,
     roads: Dice,
@@ -104,8 +104,13 @@ impl World {
         let mut world = World {
             oracle: Oracle::new(plan, keys, founding.clone()),
             nodes: (0..plan.peers).map(|_| Node::default()).collect(),
-            liars: (plan.liars.iter())
-                .map(|liar| (*liar, Liar::new(plan, *liar, &founding, keys)))
+            adversaries: (plan.adversaries.iter())
+                .map(|adversary| {
+                    (
+                        *adversary,
+                        ByzantineMember::new(plan, *adversary, &founding, keys),
+                    )
+                })
                 .collect(),
             plots: BTreeMap::new(),
             dice: Dice::new(plan.seed, 21),
@@ -146,11 +151,11 @@ impl World {
     }
 
     fn run(mut self) -> Outcome {
-        let patience = self.plan.stable_at + PATIENCE;
+        let timeout = self.plan.stable_at + TIMEOUT;
         while let Some((at, event)) = self.agenda.take() {
             self.now = at;
             self.count += 1;
-            if at > patience || self.count > MAX_EVENTS {
+            if at > timeout || self.count > MAX_EVENTS {
                 let text = self.missing().unwrap_or_else(|| "talk without end".into());
                 self.oracle.blame(Violation::Stuck(text));
             }
@@ -173,10 +178,10 @@ impl World {
     fn happen(&mut self, event: Event) {
         match event {
             Event::Parcel { from, to, parcel } => {
-                let liar = !self.plan.is_honest(from);
+                let adversary = !self.plan.is_honest(from);
                 let from = CheapKeys::id(from);
                 if self.plan.is_honest(to) {
-                    if liar {
+                    if adversary {
                         self.oracle.learn(&parcel);
                     }
                     self.handle(to, Input::Parcel { from, parcel });
@@ -215,24 +220,24 @@ impl World {
         }
     }
 
-    fn lie(&mut self, liar: u8, heard: Option<(PeerId, Parcel)>) {
+    fn lie(&mut self, adversary: u8, heard: Option<(PeerId, Parcel)>) {
         let now = Time::from_micros(self.now);
-        let Some(mind) = self.liars.get_mut(&liar) else {
+        let Some(mind) = self.adversaries.get_mut(&adversary) else {
             return;
         };
         let lies: Vec<Lie> = mind.handle(now, heard);
         let alarm = mind.alarm().as_micros().max(self.now + 10_000);
-        let node = &mut self.nodes[usize::from(liar)];
+        let node = &mut self.nodes[usize::from(adversary)];
         if node.alarm <= self.now || alarm < node.alarm {
             node.alarm = alarm;
             if alarm < u64::MAX {
-                self.enter(alarm, Event::Wake(liar));
+                self.enter(alarm, Event::Wake(adversary));
             }
         }
         for (to, parcel) in lies {
-            // Liars that plot say nothing else in an epoch.
+            // Byzantine members that plot say nothing else in an epoch.
             if !self.plan.plot || matches!(parcel, Parcel::Transfer(_)) {
-                self.carry(liar, to, parcel);
+                self.carry(adversary, to, parcel);
             }
         }
     }

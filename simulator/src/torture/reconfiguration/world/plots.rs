@@ -1,4 +1,4 @@
-//! Liars who plot within an epoch, as in the torture of one epoch: what they say is there at once.
+//! Byzantine members who plot within an epoch, as in the torture of one epoch: what they say is there at once.
 
 use super::{Event, World};
 use crate::torture::byzantine::{Lie, Team};
@@ -41,18 +41,18 @@ impl World {
         }
     }
 
-    /// A liar heard this.
-    pub(super) fn overhear(&mut self, liar: u8, from: PeerId, parcel: &Parcel) {
+    /// A Byzantine member heard this.
+    pub(super) fn overhear(&mut self, adversary: u8, from: PeerId, parcel: &Parcel) {
         let Parcel::Agreement(name, message) = parcel else {
             return;
         };
         let now = Time::from_micros(self.now);
         let mut lies = Vec::new();
         if let (Some((team, _)), Some(epoch)) = (self.plots.get_mut(name), self.oracle.epoch(*name))
-            && let Some(liar) = epoch.position(CheapKeys::id(liar))
+            && let Some(adversary) = epoch.position(CheapKeys::id(adversary))
             && let Some(from) = epoch.position(from)
         {
-            team.hear(now, liar, from, message, &mut lies);
+            team.hear(now, adversary, from, message, &mut lies);
         }
         self.tell(*name, lies);
     }

@@ -1,14 +1,14 @@
 //! Leaves whose batches have to be fetched: those of a table that came without values that are still needed, and those that
 //! are damaged.
 
-use super::Shelf;
+use super::TopicLog;
 use crate::{
     batch::Batch,
     store::{Key, Read, Store, StoreError, Stored, value},
 };
 use hamlet_overlay::topic::Leaf;
 
-impl Shelf {
+impl TopicLog {
     /// Whether all records are here that are needed. While a member catches up with a table, or repairs damage, some may not be.
     pub fn is_whole(&self) -> bool {
         self.lacking == 0

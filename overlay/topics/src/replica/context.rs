@@ -1,10 +1,10 @@
-//! What the parts of a keeper share during one step, and what comes out of it.
+//! What the parts of a replica share during one step, and what comes out of it.
 
 use crate::{
     batch::{MAX_RECORD_BYTES, SMALL_RECORD_BYTES},
     message::Message,
-    shelf::Shelf,
     store::Store,
+    topic_log::TopicLog,
 };
 use bytes::Bytes;
 use hamlet_overlay::{
@@ -13,7 +13,7 @@ use hamlet_overlay::{
         time::Time,
         wire::encode,
     },
-    topic::{Offsets, Refusal, Report, Standing, TopicOrder},
+    topic::{Offsets, Refusal, Report, Standing, TopicCommand},
 };
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ pub enum Output {
     /// Send this over the channel of topics.
     Send(Vec<PeerId>, Bytes),
     /// Have the peer say this to its cluster.
-    Say(TopicOrder),
+    Say(TopicCommand),
     /// The answer to the change of this number: the offsets of its appends.
     Done(u64, Result<Vec<Offsets>, WriteError>),
     /// These records of the topic with this name are damaged on the disk, and will be fetched again.
@@ -47,7 +47,7 @@ pub enum WriteError {
     TooLarge,
     /// It was not ordered, and will not be.
     #[error(
-        "nothing was written: this peer is no member, or too few members are up (see `hamlet cluster show`)"
+        "nothing was written: this peer is not a member, or too few members are up (see `hamlet cluster show`)"
     )]
     NoQuorum,
     /// It may still count.
@@ -76,7 +76,7 @@ pub(super) struct Context<'a> {
     pub verifier: &'a dyn Verifier,
     pub standing: &'a Standing,
     pub store: &'a mut dyn Store,
-    pub shelves: &'a mut BTreeMap<u64, Shelf>,
+    pub topic_logs: &'a mut BTreeMap<u64, TopicLog>,
     pub outputs: &'a mut Vec<Output>,
 }
 

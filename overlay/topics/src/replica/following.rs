@@ -6,10 +6,10 @@ use super::{
     context::{Context, Output},
     staging::Staging,
 };
-use crate::{shelf::Shelf, store::Stored};
+use crate::{store::Stored, topic_log::TopicLog};
 use hamlet_overlay::{
     base::time::{Duration, Time},
-    topic::TopicOrder,
+    topic::TopicCommand,
 };
 use std::collections::BTreeSet;
 
@@ -28,38 +28,38 @@ impl Following {
     pub fn act(&mut self, cx: &mut Context, staging: &mut Staging) -> Stored {
         let ledger = &cx.standing.ledger;
         let ids: BTreeSet<u64> = ledger.topics.values().map(|topic| topic.id).collect();
-        for (_, deleted) in cx.shelves.extract_if(.., |id, _| !ids.contains(id)) {
+        for (_, deleted) in cx.topic_logs.extract_if(.., |id, _| !ids.contains(id)) {
             deleted.remove(cx.store)?;
         }
         let (reported, unix_ms) = (ledger.report_of(cx.me), cx.report.unix_ms);
         let (mut holds, mut is_time) = (ledger.sequence, false);
         for (name, topic) in &ledger.topics {
-            let is_new = !cx.shelves.contains_key(&topic.id);
-            let shelf = cx
-                .shelves
+            let is_new = !cx.topic_logs.contains_key(&topic.id);
+            let topic_log = cx
+                .topic_logs
                 .entry(topic.id)
-                .or_insert_with(|| Shelf::new(name, topic));
-            let next = |shelf: &Shelf| {
+                .or_insert_with(|| TopicLog::new(name, topic));
+            let next = |topic_log: &TopicLog| {
                 topic
                     .recent
-                    .get(shelf.size().checked_sub(topic.settled.size())? as usize)
+                    .get(topic_log.size().checked_sub(topic.settled.size())? as usize)
             };
-            while let Some(leaf) = next(shelf).filter(|leaf| staging.has(&leaf.place)) {
+            while let Some(leaf) = next(topic_log).filter(|leaf| staging.has(&leaf.place)) {
                 staging.claim(cx.store, leaf.place)?;
-                shelf.push(cx.store, leaf)?;
+                topic_log.push(cx.store, leaf)?;
             }
-            let closes = topic.closed && !shelf.closed && shelf.size() == topic.size();
+            let closes = topic.closed && !topic_log.closed && topic_log.size() == topic.size();
             if is_new || closes {
-                shelf.closed = closes;
-                shelf.save(cx.store)?;
+                topic_log.closed = closes;
+                topic_log.save(cx.store)?;
             }
-            shelf.expire(cx.store, topic, ledger.unix_ms)?;
-            holds = match shelf.is_whole() && shelf.size() >= topic.settled.size() {
-                true => next(shelf).map_or(holds, |leaf| holds.min(leaf.sequence)),
+            topic_log.expire(cx.store, topic, ledger.unix_ms)?;
+            holds = match topic_log.is_whole() && topic_log.size() >= topic.settled.size() {
+                true => next(topic_log).map_or(holds, |leaf| holds.min(leaf.sequence)),
                 false => 0,
             };
             // The cluster's clock moves only when members tell theirs.
-            let oldest = shelf.oldest(cx.store)?;
+            let oldest = topic_log.oldest(cx.store)?;
             let forgets = |at| {
                 oldest.is_some_and(|leaf| topic.has_expired(&leaf, at))
                     || topic.ends_unix_ms().is_some_and(|end| end <= at)
@@ -68,7 +68,8 @@ impl Following {
         }
         cx.report.holds = cx.report.holds.max(holds);
         if std::mem::take(&mut self.is_asked) {
-            cx.outputs.push(Output::Say(TopicOrder::Report(cx.report)));
+            cx.outputs
+                .push(Output::Say(TopicCommand::Report(cx.report)));
         }
         // Writes may bring old reports along: only one that tells as much counts.
         self.outdated
@@ -77,7 +78,8 @@ impl Following {
             let (_, since) = self.outdated.get_or_insert((cx.report.holds, cx.now));
             if cx.now >= *since + REPORT_AFTER && cx.standing.has_quorum() {
                 *since = cx.now + REPORT_AFTER;
-                cx.outputs.push(Output::Say(TopicOrder::Report(cx.report)));
+                cx.outputs
+                    .push(Output::Say(TopicCommand::Report(cx.report)));
             }
         }
         Ok(())

@@ -27,9 +27,9 @@ pub(super) struct Certifying {
 }
 
 fn checkpoint(cx: &Context, tree: Tree) -> Stored<Option<Checkpoint>> {
-    let shelf = cx.shelves.get(&tree.topic);
-    shelf.map_or(Ok(None), |shelf| {
-        shelf.checkpoint(cx.store, &cx.standing.keepers, tree.size)
+    let topic_log = cx.topic_logs.get(&tree.topic);
+    topic_log.map_or(Ok(None), |topic_log| {
+        topic_log.checkpoint(cx.store, &cx.standing.keepers, tree.size)
     })
 }
 
@@ -43,7 +43,7 @@ pub(super) fn on_sign(cx: &mut Context, from: PeerId, tree: Tree) -> Stored {
 
 impl Certifying {
     pub fn on_signed(&mut self, cx: &Context, from: PeerId, tree: Tree, signature: Signature) {
-        let keepers = &cx.standing.keepers;
+        let replicas = &cx.standing.keepers;
         if let Some((
             Certified {
                 checkpoint,
@@ -51,33 +51,33 @@ impl Certifying {
             },
             _,
         )) = self.rounds.get_mut(&tree.topic)
-            && (checkpoint.size, checkpoint.epoch) == (tree.size, keepers.epoch)
-            && checkpoint.is_signed(keepers.network, cx.verifier, from, &signature)
+            && (checkpoint.size, checkpoint.epoch) == (tree.size, replicas.epoch)
+            && checkpoint.is_signed(replicas.network, cx.verifier, from, &signature)
         {
             signatures.insert(from, signature);
         }
     }
 
     pub fn act(&mut self, cx: &mut Context) -> Stored {
-        let keepers = &cx.standing.keepers;
+        let replicas = &cx.standing.keepers;
         if cx.now >= self.all_at {
             self.all_at = cx.now + EVERY;
             self.rounds.clear();
-            self.wanted.extend(cx.shelves.keys());
+            self.wanted.extend(cx.topic_logs.keys());
         }
         self.rounds
-            .retain(|_, (round, _)| round.checkpoint.epoch == keepers.epoch);
+            .retain(|_, (round, _)| round.checkpoint.epoch == replicas.epoch);
         for topic in std::mem::take(&mut self.wanted) {
             self.begin(cx, topic)?;
         }
-        let quorum = keepers.model.quorum(keepers.members.len());
+        let quorum = replicas.model.quorum(replicas.members.len());
         for (topic, (round, _)) in self
             .rounds
             .extract_if(.., |_, (round, _)| round.signatures.len() >= quorum)
         {
-            if let Some(shelf) = cx.shelves.get_mut(&topic) {
-                shelf.certified = Some(round);
-                shelf.save(cx.store)?;
+            if let Some(topic_log) = cx.topic_logs.get_mut(&topic) {
+                topic_log.certified = Some(round);
+                topic_log.save(cx.store)?;
             }
         }
         for (&topic, (round, ask_at)) in &mut self.rounds {
@@ -96,19 +96,19 @@ impl Certifying {
     }
 
     fn begin(&mut self, cx: &Context, topic: u64) -> Stored {
-        let Some(shelf) = cx.shelves.get(&topic) else {
+        let Some(topic_log) = cx.topic_logs.get(&topic) else {
             return Ok(());
         };
-        let (keepers, size) = (&cx.standing.keepers, shelf.size());
-        let last = shelf
+        let (replicas, size) = (&cx.standing.keepers, topic_log.size());
+        let last = topic_log
             .certified
             .as_ref()
             .map(|last| (last.checkpoint.size, last.checkpoint.epoch));
-        if last != Some((size, keepers.epoch))
+        if last != Some((size, replicas.epoch))
             && !self.rounds.contains_key(&topic)
             && let Some(checkpoint) = checkpoint(cx, Tree { topic, size })?
         {
-            let signatures = [(cx.me, checkpoint.sign(keepers.network, cx.signer))].into();
+            let signatures = [(cx.me, checkpoint.sign(replicas.network, cx.signer))].into();
             self.rounds.insert(
                 topic,
                 (

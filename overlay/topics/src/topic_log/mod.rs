@@ -23,7 +23,7 @@ const EXPIRE_AT_ONCE: usize = 512;
 
 /// What a member holds of a topic. Readers need nothing else, so they go on when the cluster decides nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shelf {
+pub struct TopicLog {
     /// The topic's id.
     pub id: u64,
     /// Its name.
@@ -51,24 +51,24 @@ pub struct Shelf {
 /// A leaf, and the roots of the subtrees that end with it.
 type Row = (Leaf, Vec<Hash>);
 
-impl Shelf {
+impl TopicLog {
     /// All in a store.
-    pub fn all(store: &dyn Read) -> Stored<Vec<Shelf>> {
+    pub fn all(store: &dyn Read) -> Stored<Vec<TopicLog>> {
         check_format(store)?;
-        Key::Shelf(0).all(store)
+        Key::TopicLog(0).all(store)
     }
 
-    pub(crate) fn new(name: &str, topic: &Topic) -> Shelf {
+    pub(crate) fn new(name: &str, topic: &Topic) -> TopicLog {
         let first = topic
             .policy
             .continues
             .map_or(0, |earlier| earlier.copied.first);
-        Shelf {
+        TopicLog {
             id: topic.id,
             name: name.to_owned(),
             policy: topic.policy.clone(),
             offsets: Offsets { first, next: first },
-            ..Shelf::default()
+            ..TopicLog::default()
         }
     }
 
@@ -83,7 +83,7 @@ impl Shelf {
     }
 
     pub(crate) fn save(&self, store: &mut dyn Store) -> Stored {
-        Key::Shelf(self.id).put(store, self)
+        Key::TopicLog(self.id).put(store, self)
     }
 
     pub(crate) fn leaf(&self, store: &dyn Read, index: u64) -> Stored<Leaf> {
@@ -152,6 +152,10 @@ impl Shelf {
             Key::Leaf(self.id, index).delete(store)?;
         }
         self.unindex(store)?;
-        Key::Shelf(self.id).delete(store)
+        Key::TopicLog(self.id).delete(store)
     }
 }
+
+#[doc(hidden)]
+#[deprecated(note = "use `TopicLog`")]
+pub type Shelf = TopicLog;

@@ -21,22 +21,22 @@ impl Scrubbing {
         let Some((topic, next)) = self.0.pop_first() else {
             return Ok(());
         };
-        let Some(shelf) = cx.shelves.get_mut(&topic) else {
+        let Some(topic_log) = cx.topic_logs.get_mut(&topic) else {
             return Ok(());
         };
-        let first = next.max(shelf.retained());
-        let end = shelf.size().min(first + AT_ONCE);
+        let first = next.max(topic_log.retained());
+        let end = topic_log.size().min(first + AT_ONCE);
         for index in first..end {
-            if let Some(leaf) = shelf.check(cx.store, index)? {
+            if let Some(leaf) = topic_log.check(cx.store, index)? {
                 let offsets = Offsets {
                     first: leaf.first,
                     next: leaf.next(),
                 };
                 cx.outputs
-                    .push(Output::Damaged(shelf.name.clone(), offsets));
+                    .push(Output::Damaged(topic_log.name.clone(), offsets));
             }
         }
-        if end < shelf.size() {
+        if end < topic_log.size() {
             self.0.insert(topic, end);
         }
         Ok(())

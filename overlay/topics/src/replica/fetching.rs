@@ -1,4 +1,4 @@
-//! Fetching what the ledger names and this member lacks, from one fellow at a time, and trusting none.
+//! Fetching what the ledger names and this member lacks, from one cluster member at a time, and trusting none.
 //!
 //! Recent leaves stand in the ledger, so only their batches are fetched. Settled ones come in excerpts that have to lead
 //! to the ledger's root.
@@ -8,8 +8,8 @@ use crate::{
     batch::Batch,
     message::{Message, Tree, WINDOW, window_share},
     proof::Excerpt,
-    shelf::{EXCERPT_BYTES, weight},
     store::Stored,
+    topic_log::{EXCERPT_BYTES, weight},
 };
 use hamlet_overlay::{
     base::{
@@ -21,32 +21,33 @@ use hamlet_overlay::{
 };
 use std::collections::{BTreeMap, VecDeque};
 
-/// After this time the next fellow is asked. Late answers to the last few questions still count.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// After this time the next cluster member is asked. Late answers to the last few questions still count.
+const TIMEOUT: Duration = Duration::from_secs(1);
 const REMEMBERED: usize = 8;
-/// A fellow keeps its turn only while it answers this soon.
+/// A cluster member keeps its turn only while it answers this soon.
 const BRISK: Duration = Duration::from_millis(200);
 
-/// Whom to ask: the same fellow while it answers in time.
+/// Whom to ask: the same cluster member while it answers in time.
 #[derive(Default)]
 struct Turn {
-    fellow: usize,
+    cluster_member: usize,
     asked: Option<Time>,
 }
 
 impl Turn {
     fn is_due(&self, now: Time) -> bool {
-        self.asked.is_none_or(|asked| now >= asked + PATIENCE)
+        self.asked.is_none_or(|asked| now >= asked + TIMEOUT)
     }
 
     fn answered(&mut self, now: Time) {
-        self.fellow += usize::from(self.asked.take().is_some_and(|asked| now > asked + BRISK));
+        self.cluster_member +=
+            usize::from(self.asked.take().is_some_and(|asked| now > asked + BRISK));
     }
 
     fn next(&mut self, cx: &Context) -> Option<PeerId> {
-        self.fellow += usize::from(self.asked.replace(cx.now).is_some());
+        self.cluster_member += usize::from(self.asked.replace(cx.now).is_some());
         let heard = &cx.standing.heard;
-        Some(heard[self.fellow.checked_rem(heard.len())?])
+        Some(heard[self.cluster_member.checked_rem(heard.len())?])
     }
 }
 
@@ -66,20 +67,20 @@ impl Fetching {
     pub fn act(&mut self, cx: &mut Context, staging: &Staging) -> Stored {
         let (mut behind, mut missing, mut lacking) = (None, Vec::new(), Vec::new());
         for topic in cx.standing.ledger.topics.values() {
-            let Some(shelf) = cx.shelves.get(&topic.id) else {
+            let Some(topic_log) = cx.topic_logs.get(&topic.id) else {
                 continue;
             };
-            if shelf.size() < topic.settled.size() {
-                behind = behind.or(Some((topic, shelf.size())));
+            if topic_log.size() < topic.settled.size() {
+                behind = behind.or(Some((topic, topic_log.size())));
                 continue;
             }
             let recent = topic
                 .recent
                 .iter()
-                .filter(|leaf| leaf.index >= shelf.size() && !staging.has(&leaf.place));
+                .filter(|leaf| leaf.index >= topic_log.size() && !staging.has(&leaf.place));
             missing.extend(recent.take(WINDOW).map(|leaf| (topic.id, *leaf)));
             lacking.extend(
-                shelf
+                topic_log
                     .lacking(cx.store, WINDOW)?
                     .into_iter()
                     .map(|leaf| (topic.id, leaf)),
@@ -129,11 +130,13 @@ impl Fetching {
             return Ok(());
         };
         match cx
-            .shelves
+            .topic_logs
             .get_mut(topic)
-            .filter(|shelf| batch.is(&leaf.batch, shelf.policy.table))
+            .filter(|topic_log| batch.is(&leaf.batch, topic_log.policy.table))
         {
-            Some(shelf) if leaf.index < shelf.size() => shelf.fill(cx.store, leaf, batch),
+            Some(topic_log) if leaf.index < topic_log.size() => {
+                topic_log.fill(cx.store, leaf, batch)
+            }
             Some(_) => staging.put(cx.store, None, place, batch),
             None => Ok(()),
         }
@@ -149,32 +152,33 @@ impl Fetching {
         let ledger = &cx.standing.ledger;
         let topic = ledger.topics.values().find(|topic| topic.id == tree.topic);
         let asked = self.trees.iter().find(|(asked, _)| *asked == tree);
-        let (Some(topic), Some(shelf), Some((_, root))) =
-            (topic, cx.shelves.get_mut(&tree.topic), asked)
+        let (Some(topic), Some(topic_log), Some((_, root))) =
+            (topic, cx.topic_logs.get_mut(&tree.topic), asked)
         else {
             return Ok(());
         };
         let Some(before) = excerpt.verify(tree.size, *root, topic.policy.table) else {
             return Ok(());
         };
-        let (had, mut gained) = (shelf.size(), 0);
+        let (had, mut gained) = (topic_log.size(), 0);
         if let (leaf, None) = &excerpt.entries[0]
             && leaf.index >= had
             && (topic.has_expired(leaf, ledger.unix_ms) || Mutant::TrustExpiry.is_on())
         {
-            shelf.leap(cx.store, before, leaf)?;
+            topic_log.leap(cx.store, before, leaf)?;
         }
         for (leaf, batch) in &excerpt.entries {
-            if let Some(batch) = batch.as_ref().filter(|_| leaf.index == shelf.size()) {
+            if let Some(batch) = batch.as_ref().filter(|_| leaf.index == topic_log.size()) {
                 staging.put(cx.store, None, leaf.place, batch)?;
                 staging.claim(cx.store, leaf.place)?;
-                shelf.push(cx.store, leaf)?;
+                topic_log.push(cx.store, leaf)?;
                 gained += weight(Some(batch));
             }
         }
         // A member that gives little at a time loses its turn. Once it may: a large batch may follow.
-        let is_little = shelf.size() < tree.size && gained < EXCERPT_BYTES / 2;
-        if shelf.size() > had && !(std::mem::replace(&mut self.gave_little, is_little) && is_little)
+        let is_little = topic_log.size() < tree.size && gained < EXCERPT_BYTES / 2;
+        if topic_log.size() > had
+            && !(std::mem::replace(&mut self.gave_little, is_little) && is_little)
         {
             self.excerpts.answered(cx.now);
         }

@@ -1,7 +1,7 @@
 //! A topic as a table: an index from each key to its newest record. A batch loses its values once all are replaced, and
 //! before that the chunks in which all are.
 
-use super::{Shelf, usage::Usage};
+use super::{TopicLog, usage::Usage};
 use crate::{
     batch::{Batch, Record},
     proof::placed,
@@ -17,7 +17,7 @@ type Position = (u64, u64);
 /// Records with their offsets, and the key that follows them.
 type KeyPage = (Vec<(u64, Record)>, Option<Vec<u8>>);
 
-impl Shelf {
+impl TopicLog {
     /// The newest record of a key, with its offset.
     pub fn get(&self, store: &dyn Read, key: &[u8]) -> Stored<Option<(u64, Record)>> {
         Ok(self

@@ -1,21 +1,21 @@
-//! When this member may submit the same kind of order again.
+//! When this member may submit the same kind of command again.
 
 use crate::base::time::Time;
 
-/// The last order of a kind.
+/// The last command of a kind.
 ///
-/// While the log does not move, the order is pending, and the engine tells every member of it again and again.
+/// While the log does not move, the command is pending, and the engine tells every member of it again and again.
 /// Submitting it once more would only burden a cluster that decides nothing.
 #[derive(Default)]
-pub(super) struct Ordered {
+pub(super) struct Submitted {
     until: Time,
     height: Option<u64>,
 }
 
-impl Ordered {
+impl Submitted {
     /// Submitted when the log had this height; not to be repeated before that time.
-    pub fn new(height: u64, until: Time) -> Ordered {
-        Ordered {
+    pub fn new(height: u64, until: Time) -> Submitted {
+        Submitted {
             until,
             height: Some(height),
         }
@@ -38,9 +38,9 @@ mod tests {
     #[test]
     fn orders_are_not_repeated_before_the_log_moves() {
         let second = |second| Time::ZERO + Duration::from_secs(second);
-        assert_eq!(Ordered::default().again_at(0), Time::ZERO);
-        let ordered = Ordered::new(7, second(4));
-        assert_eq!(ordered.again_at(7), Time::NEVER);
-        assert_eq!(ordered.again_at(8), second(4));
+        assert_eq!(Submitted::default().again_at(0), Time::ZERO);
+        let submitted = Submitted::new(7, second(4));
+        assert_eq!(submitted.again_at(7), Time::NEVER);
+        assert_eq!(submitted.again_at(8), second(4));
     }
 }

@@ -15,7 +15,7 @@ pub const MAX_CHANGES_BYTES: usize = 8 << 10;
 
 /// A member's statement about topics.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TopicOrder {
+pub enum TopicCommand {
     /// Changes that came through it.
     Write(Write),
     /// What it holds, when no write has told that.
@@ -24,11 +24,11 @@ pub enum TopicOrder {
     Release(PeerId),
 }
 
-impl TopicOrder {
+impl TopicCommand {
     /// Whether programs that know no raised limits cannot decode it.
     pub(crate) fn needs_raised_limits(&self) -> bool {
         let is_commit = |action| matches!(action, &Action::Commit(..));
-        matches!(self, TopicOrder::Write(write) if write.changes.iter().flatten().any(is_commit))
+        matches!(self, TopicCommand::Write(write) if write.changes.iter().flatten().any(is_commit))
     }
 }
 
@@ -119,7 +119,7 @@ impl Manifest {
 
 /// The members that keep a cluster's topics in an epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Keepers {
+pub struct ReplicaSet {
     /// The network.
     pub network: Hash,
     /// The cluster's number.
@@ -134,7 +134,7 @@ pub struct Keepers {
     pub staying: Vec<PeerId>,
 }
 
-impl Keepers {
+impl ReplicaSet {
     /// How many of those that stay have to store something.
     pub fn quorum(&self) -> usize {
         self.model.quorum(self.staying.len())

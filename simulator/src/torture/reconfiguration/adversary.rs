@@ -19,13 +19,13 @@ use hamlet_consensus::{
 };
 use std::sync::Arc;
 
-/// The most made-up parcels of a liar, so that runs end.
+/// The most made-up parcels of a Byzantine member, so that runs end.
 const MAX_LIES: u32 = 160;
 
 /// A lie: to whom, and what.
 pub(super) type Lie = (PeerId, Parcel);
 
-pub(super) struct Liar {
+pub(super) struct ByzantineMember {
     me: u8,
     keys: CheapKeys,
     tactics: Vec<Tactic>,
@@ -35,8 +35,8 @@ pub(super) struct Liar {
     told: u32,
 }
 
-impl Liar {
-    pub fn new(plan: &Plan, me: u8, founding: &Arc<Epoch>, keys: CheapKeys) -> Liar {
+impl ByzantineMember {
+    pub fn new(plan: &Plan, me: u8, founding: &Arc<Epoch>, keys: CheapKeys) -> ByzantineMember {
         let has = |tactic| plan.tactics.contains(&tactic);
         let count = match (has(Tactic::Silent), has(Tactic::Twins)) {
             (true, _) => 0,
@@ -56,7 +56,7 @@ impl Liar {
             );
             brain.ok().map(|brain| (brain, Time::ZERO))
         });
-        Liar {
+        ByzantineMember {
             me,
             keys,
             brains: brains.collect(),
@@ -197,7 +197,7 @@ impl Liar {
         members.map(|member| (*member, begun.clone())).collect()
     }
 
-    /// A transition to this liar alone, under the seal of a true one, which is changed to name it.
+    /// A transition to this Byzantine member alone, under the seal of a true one, which is changed to name it.
     fn alone(&self, transition: &EpochTransition) -> EpochTransition {
         let mut forged = transition.clone();
         forged.successors.truncate(1);
@@ -210,7 +210,7 @@ impl Liar {
         forged
     }
 
-    /// A certificate that this epoch has begun, with the liar's signature in everybody's place.
+    /// A certificate that this epoch has begun, with the Byzantine member's signature in everybody's place.
     fn sign_alone(&self, epoch: &Epoch) -> Certificate {
         let claim = Claim::Nullified(1);
         let vote = SignedVote::new(claim.votes().0, epoch, &self.keys.signer(self.me));

@@ -1,9 +1,9 @@
-//! Orders to the clusters: notes and changes of members; and whether all of it is done.
+//! Commands to the clusters: notes and changes of members; and whether all of it is done.
 
 use super::{Event, World};
 use crate::torture::reconfiguration::{
-    plan::{Wish, membership},
-    society::{Fate, Order},
+    plan::{PlannedChange, membership},
+    society::{ClusterCommand, Fate},
 };
 use hamlet_consensus::{
     Epoch,
@@ -37,11 +37,11 @@ impl World {
         };
         self.open -= 1;
         self.due.insert(note, member);
-        let payload = Order::Note(note).encode();
+        let payload = ClusterCommand::Note(note).encode();
         self.handle(member, Input::Submit(vec![payload]));
     }
 
-    pub(super) fn change(&mut self, wish: Wish) {
+    pub(super) fn change(&mut self, wish: PlannedChange) {
         let clusters = self.oracle.newest();
         let place = self.dice.below(clusters.len() as u64) as usize;
         let epoch = clusters[place].clone();
@@ -72,11 +72,11 @@ impl World {
             return;
         }
         let fate = match wish {
-            Wish::Split if !other.is_empty() => Fate::Split(other),
-            Wish::Split | Wish::Change => Fate::Alone,
+            PlannedChange::Split if !other.is_empty() => Fate::Split(other),
+            PlannedChange::Split | PlannedChange::Change => Fate::Alone,
         };
-        let order = Order::Change(config.cluster, config.number, stay, fate);
-        self.handle(member, Input::Submit(vec![order.encode()]));
+        let command = ClusterCommand::Change(config.cluster, config.number, stay, fate);
+        self.handle(member, Input::Submit(vec![command.encode()]));
     }
 
     /// Everything that is not done yet, in words; none if all is done.

@@ -19,20 +19,20 @@ use hamlet_overlay::{
     },
     topic::{
         Action, Append, Attestation, Change, Ledger, MAX_CHANGES_BYTES, MAX_RECENT, Manifest,
-        Refusal, TopicOrder, Write,
+        Refusal, TopicCommand, Write,
     },
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// After how long an offer is repeated, and an order.
+/// After how long an offer is repeated, and a command.
 const OFFER_AGAIN: Duration = Duration::from_millis(300);
 const SAY_AGAIN: Duration = Duration::from_secs(2);
 /// How long a change may wait, and a write may stand still.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Batches up to this size come along with the first offer.
 const ALONG_BYTES: usize = 512 << 10;
 /// The room for changes, without the length of their list.
-const ORDER_BYTES: usize = MAX_CHANGES_BYTES - 8;
+const COMMAND_BYTES: usize = MAX_CHANGES_BYTES - 8;
 
 /// A change with its records in batches.
 #[derive(Clone, Debug)]
@@ -97,7 +97,8 @@ impl Packed {
             batches,
             unless_raised,
         };
-        let fits = packed.bytes() <= MAX_WRITE_BYTES && encode(&packed.change).len() <= ORDER_BYTES;
+        let fits =
+            packed.bytes() <= MAX_WRITE_BYTES && encode(&packed.change).len() <= COMMAND_BYTES;
         fits.then_some(packed).ok_or(WriteError::TooLarge)
     }
 
@@ -123,7 +124,7 @@ struct Flight {
     manifest: Manifest,
     /// One for each change; none once they were given up.
     requests: Vec<Request>,
-    /// When it began, or a fellow last came to a further batch; and those that each has come to.
+    /// When it began, or a cluster member last came to a further batch; and those that each has come to.
     progressed: Time,
     asked: BTreeSet<(PeerId, Hash)>,
     offered: Time,
@@ -157,7 +158,7 @@ impl Writing {
         fail(self.queue.drain(..), WriteError::NoQuorum, outputs);
     }
 
-    /// A fellow asks for batches: over a slow link a write takes as long as it needs.
+    /// A cluster member asks for batches: over a slow link a write takes as long as it needs.
     pub fn on_want(&mut self, now: Time, from: PeerId, places: &[Hash]) {
         let Some(flight) = &mut self.flight else {
             return;
@@ -192,7 +193,7 @@ impl Writing {
         self.land(cx);
         let late = self
             .queue
-            .partition_point(|request| cx.now > request.came + PATIENCE);
+            .partition_point(|request| cx.now > request.came + TIMEOUT);
         fail(self.queue.drain(..late), Refusal::Busy.into(), cx.outputs);
         if !cx.standing.has_quorum() {
             return Ok(());
@@ -251,11 +252,11 @@ impl Writing {
 
     /// The oldest requests that fit one write.
     fn gather(&mut self) -> Vec<Request> {
-        let (mut records, mut order) = (0, 0);
+        let (mut records, mut command) = (0, 0);
         let fit = self.queue.iter().take_while(|request| {
             records += request.packed.bytes();
-            order += encode(&request.packed.change).len();
-            records <= MAX_WRITE_BYTES && order <= ORDER_BYTES
+            command += encode(&request.packed.change).len();
+            records <= MAX_WRITE_BYTES && command <= COMMAND_BYTES
         });
         let count = fit.count();
         self.queue.drain(..count).collect()
@@ -264,7 +265,7 @@ impl Writing {
 
 impl Flight {
     fn begin(cx: &mut Context, staging: &mut Staging, requests: Vec<Request>) -> Stored<Flight> {
-        let keepers = &cx.standing.keepers;
+        let replicas = &cx.standing.keepers;
         let mut write = Write {
             number: cx.standing.ledger.written_by(cx.me) + 1,
             changes: requests
@@ -273,7 +274,7 @@ impl Flight {
                 .collect(),
             attestations: BTreeMap::new(),
         };
-        let manifest = write.manifest(cx.me, keepers.epoch);
+        let manifest = write.manifest(cx.me, replicas.epoch);
         let mut batches: Vec<Batch> = requests
             .iter()
             .flat_map(|request| request.packed.batches.clone())
@@ -283,12 +284,12 @@ impl Flight {
         }
         write
             .attestations
-            .insert(cx.me, keepers.attest(cx.signer, &manifest, cx.report));
+            .insert(cx.me, replicas.attest(cx.signer, &manifest, cx.report));
         if batches.iter().map(Batch::size).sum::<usize>() > ALONG_BYTES {
             batches.clear();
         }
         cx.send(
-            keepers.members.clone(),
+            replicas.members.clone(),
             &Message::Offer(manifest.clone(), batches),
         );
         Ok(Flight {
@@ -304,18 +305,18 @@ impl Flight {
 
     /// Has it ordered once a quorum has attested, and repeats what may be lost.
     fn press_on(&mut self, cx: &mut Context) {
-        if cx.now > self.progressed + PATIENCE {
+        if cx.now > self.progressed + TIMEOUT {
             self.give_up(cx.outputs);
         }
-        let (keepers, write) = (&cx.standing.keepers, &mut self.write);
+        let (replicas, write) = (&cx.standing.keepers, &mut self.write);
         write
             .attestations
-            .retain(|by, _| keepers.staying.contains(by) && !write.changes.is_empty());
-        if write.changes.is_empty() || write.attestations.len() >= keepers.quorum() {
+            .retain(|by, _| replicas.staying.contains(by) && !write.changes.is_empty());
+        if write.changes.is_empty() || write.attestations.len() >= replicas.quorum() {
             if self.said.is_none_or(|said| cx.now >= said + SAY_AGAIN) {
                 self.said = Some(cx.now);
                 cx.outputs
-                    .push(Output::Say(TopicOrder::Write(write.clone())));
+                    .push(Output::Say(TopicCommand::Write(write.clone())));
             }
         } else if cx.now >= self.offered + OFFER_AGAIN {
             self.offered = cx.now;
@@ -326,7 +327,7 @@ impl Flight {
         }
     }
 
-    /// Goes on as a write without changes: once its number is used up, fellows drop what they staged for it.
+    /// Goes on as a write without changes: once its number is used up, cluster members drop what they staged for it.
     fn give_up(&mut self, outputs: &mut Vec<Output>) {
         let why = self
             .said

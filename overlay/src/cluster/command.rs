@@ -1,4 +1,4 @@
-//! The orders that a cluster's log accepts.
+//! The commands that a cluster's log accepts.
 
 use super::card::Card;
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
         location::LocationClaim,
         walk::Batch,
     },
-    topic::TopicOrder,
+    topic::TopicCommand,
 };
 use hamlet_consensus::{
     beacon::{Contribution, Registration},
@@ -32,10 +32,10 @@ pub use super::card::MAX_ADDRESSES;
 pub const MAX_NOTE_BYTES: usize = 1024;
 /// The most streams whose newest segment a member names when it votes to end an epoch.
 pub const MAX_HEADS: usize = 16;
-/// How many of the shards that a fellow owed a member remembers.
+/// How many of the shards that a cluster member owed a member remembers.
 pub const REMEMBERED: u8 = 16;
 
-/// Decodes an order that a peer brings. Reject one longer than a command first: decoding points of a curve costs more
+/// Decodes a command that a peer brings. Reject one longer than a command first: decoding points of a curve costs more
 /// than anything else that a link is allowed.
 pub(crate) fn received<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
     let fits = body.len() <= MAX_COMMAND_BYTES;
@@ -49,7 +49,7 @@ const CLAIMED: &str = "hamlet v1 claim a place";
 
 /// A command of a cluster's log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Order {
+pub enum ClusterCommand {
     /// A member's signed statement.
     Said(Box<Said>),
     /// Proof that a neighbouring cluster has begun its next epoch.
@@ -75,14 +75,14 @@ pub struct Said {
     pub epoch: u64,
     /// A number that the member uses only once, so that others cannot have the statement ordered again.
     pub number: u64,
-    /// Its text.
-    pub saying: Saying,
+    /// Its log entry.
+    pub saying: LogEntry,
     signature: Signature,
 }
 
 /// The contents of members' statements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Saying {
+pub enum LogEntry {
     /// A note of an operator, for all members to read.
     Note {
         /// Its text.
@@ -105,7 +105,7 @@ pub enum Saying {
     Beacon(Box<Contribution>),
     /// The member leaves.
     Leave,
-    /// The fellows that this member hears nothing of. This replaces its earlier list.
+    /// The cluster members that this member hears nothing of. This replaces its earlier list.
     Silent(Vec<PeerId>),
     /// For each member, in the order of their keys: how many of the last [`REMEMBERED`] shards that it owed this one it
     /// delivered.
@@ -120,7 +120,7 @@ pub enum Saying {
     /// The newest rules that the member's program can execute, newer than the epoch's. Void under rules 0.
     Executes(Rules),
     /// Something about topics. Void under rules 0.
-    Topics(Box<TopicOrder>),
+    Topics(Box<TopicCommand>),
 }
 
 /// A number that is chosen at random once.
@@ -158,24 +158,24 @@ pub struct EpochProof {
     pub beside: Vec<Host>,
 }
 
-impl Order {
+impl ClusterCommand {
     /// Decodes an order in an epoch of these rules.
-    pub fn decode(bytes: &[u8], rules: Rules) -> Option<Order> {
-        let order = hamlet_consensus::wire::decode(bytes).ok()?;
-        let since = match &order {
-            Order::Said(said) => match &said.saying {
-                Saying::Topics(order) if order.needs_raised_limits() => RAISED_LIMITS,
-                Saying::Executes(_) | Saying::Topics(_) => 1,
+    pub fn decode(bytes: &[u8], rules: Rules) -> Option<ClusterCommand> {
+        let command = hamlet_consensus::wire::decode(bytes).ok()?;
+        let since = match &command {
+            ClusterCommand::Said(said) => match &said.saying {
+                LogEntry::Topics(command) if command.needs_raised_limits() => RAISED_LIMITS,
+                LogEntry::Executes(_) | LogEntry::Topics(_) => 1,
                 _ => 0,
             },
             _ => 0,
         };
-        (rules >= since).then_some(order)
+        (rules >= since).then_some(command)
     }
 
-    /// The order's hash, which names it.
+    /// The command's hash, which names it.
     pub fn id(&self) -> Hash {
-        Domain::Order.hash(&[&wire::encode(self)])
+        Domain::ClusterCommand.hash(&[&wire::encode(self)])
     }
 }
 
@@ -187,16 +187,16 @@ impl Said {
         cluster: u64,
         epoch: u64,
         number: u64,
-        saying: Saying,
+        log_entry: LogEntry,
     ) -> Said {
         let by = signer.id();
-        let text = text(cluster, by, epoch, number, &saying);
+        let text = text(cluster, by, epoch, number, &log_entry);
         Said {
             signature: signer.sign(statement(network, &text)),
             by,
             epoch,
             number,
-            saying,
+            saying: log_entry,
         }
     }
 
@@ -290,8 +290,8 @@ fn asked(network: Hash, text: &[u8]) -> Statement<'_> {
     }
 }
 
-fn text(cluster: u64, by: PeerId, epoch: u64, number: u64, saying: &Saying) -> Vec<u8> {
-    wire::encode(&(cluster, by, epoch, number, saying))
+fn text(cluster: u64, by: PeerId, epoch: u64, number: u64, log_entry: &LogEntry) -> Vec<u8> {
+    wire::encode(&(cluster, by, epoch, number, log_entry))
 }
 
 fn statement(network: Hash, text: &[u8]) -> Statement<'_> {
@@ -301,3 +301,6 @@ fn statement(network: Hash, text: &[u8]) -> Statement<'_> {
         text,
     }
 }
+
+#[doc(hidden)]
+pub use {ClusterCommand as Order, LogEntry as Saying};

@@ -11,7 +11,7 @@ use std::{
     process::Command,
 };
 
-pub struct Keepers {
+pub struct ReplicaSet {
     pub nodes: Vec<Option<Process>>,
     pub town: Town,
 }
@@ -32,28 +32,28 @@ pub fn ballast(count: usize) -> String {
     (0..count).map(&mut line).collect()
 }
 
-impl Keepers {
+impl ReplicaSet {
     /// With topics that are created by these words.
-    pub fn new(peers: usize, topics: &[&str]) -> Keepers {
-        Keepers::of(Town::found(peers, &[]), peers, topics)
+    pub fn new(peers: usize, topics: &[&str]) -> ReplicaSet {
+        ReplicaSet::of(Town::found(peers, &[]), peers, topics)
     }
 
     /// The same in a network that is there.
-    pub fn of(town: Town, peers: usize, topics: &[&str]) -> Keepers {
-        let keepers = Keepers {
+    pub fn of(town: Town, peers: usize, topics: &[&str]) -> ReplicaSet {
+        let replicas = ReplicaSet {
             nodes: (0..peers).map(|peer| Some(town.node(peer))).collect(),
             town,
         };
         for peer in 0..peers {
-            keepers.writable(peer);
+            replicas.writable(peer);
         }
         for words in topics {
-            keepers.ok(0, &format!("topic create {words}"), "");
+            replicas.ok(0, &format!("topic create {words}"), "");
         }
         for peer in 0..peers {
-            keepers.until(peer, "topic list", |out| out.lines().count() > topics.len());
+            replicas.until(peer, "topic list", |out| out.lines().count() > topics.len());
         }
-        keepers
+        replicas
     }
 
     pub fn writable(&self, peer: usize) {

@@ -6,18 +6,18 @@ use hamlet_consensus::{
 };
 use hamlet_overlay::{
     base::identity::Signer,
-    topic::{Action, Append, Conditions, Report, Standing, TopicOrder, Write},
+    topic::{Action, Append, Conditions, Report, Standing, TopicCommand, Write},
 };
 use hamlet_topics::{
     batch::{Batch, Record},
-    keeper::Output,
     message::Message,
+    replica::Output,
 };
 
 /// The value of the records that it makes up.
 pub const FORGED: &str = "forged";
 
-/// What it does instead of what an honest keeper would.
+/// What it does instead of what an honest replica would.
 pub fn twist(
     dice: &mut Dice,
     signer: &dyn Signer,
@@ -58,7 +58,7 @@ pub fn twist(
         unix_ms: u64::MAX,
     };
     if dice.chance(60) {
-        outputs.push(Output::Say(TopicOrder::Report(boast)));
+        outputs.push(Output::Say(TopicCommand::Report(boast)));
     }
     if let Some(topic) = standing
         .ledger
@@ -67,7 +67,7 @@ pub fn twist(
         .next()
         .filter(|_| dice.chance(10))
     {
-        let (me, keepers) = (signer.id(), &standing.keepers);
+        let (me, replicas) = (signer.id(), &standing.keepers);
         let append = Append {
             topic: topic.clone(),
             items: vec![forged().0],
@@ -79,13 +79,13 @@ pub fn twist(
             changes: vec![vec![Action::Append(append)]],
             attestations: [].into(),
         };
-        let attestation = keepers.attest(signer, &write.manifest(me, keepers.epoch), boast);
-        let named = keepers
+        let attestation = replicas.attest(signer, &write.manifest(me, replicas.epoch), boast);
+        let named = replicas
             .members
             .iter()
             .filter(|member| **member == me || dice.chance(400));
         write.attestations = named.map(|member| (*member, attestation)).collect();
-        outputs.push(Output::Say(TopicOrder::Write(write)));
+        outputs.push(Output::Say(TopicCommand::Write(write)));
     }
     outputs
 }

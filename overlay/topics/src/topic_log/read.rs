@@ -1,6 +1,6 @@
 //! Reading a topic: records for people and programs, excerpts for those who trust nobody.
 
-use super::{Row, Shelf};
+use super::{Row, TopicLog};
 use crate::{
     batch::{Batch, Record},
     proof::{Certified, Checkpoint, Excerpt, placed},
@@ -9,7 +9,7 @@ use crate::{
 use hamlet_overlay::{
     base::hash::Hash,
     topic::{
-        Keepers, Leaf, Offsets,
+        Leaf, Offsets, ReplicaSet,
         tree::{Edge, cover},
     },
 };
@@ -35,7 +35,7 @@ pub(crate) fn weight(batch: Option<&Batch>) -> usize {
     LEAF_BYTES + batch.map_or(0, Batch::size)
 }
 
-impl Shelf {
+impl TopicLog {
     /// The records from an offset on, or from the first that is retained: at most `count`, and little more than `bytes`.
     pub fn read(
         &self,
@@ -136,7 +136,7 @@ impl Shelf {
     pub(crate) fn checkpoint(
         &self,
         store: &dyn Read,
-        keepers: &Keepers,
+        replicas: &ReplicaSet,
         size: u64,
     ) -> Stored<Option<Checkpoint>> {
         if size <= self.base.size() || size > self.size() {
@@ -144,8 +144,8 @@ impl Shelf {
         }
         let edge = Edge::default().grown(size, &self.roots(store, 0, size)?);
         Ok(Some(Checkpoint {
-            cluster: keepers.cluster,
-            epoch: keepers.epoch,
+            cluster: replicas.cluster,
+            epoch: replicas.epoch,
             topic: self.id,
             name: self.name.clone(),
             table: self.policy.table,

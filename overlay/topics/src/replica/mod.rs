@@ -1,6 +1,6 @@
 //! One member's part in its cluster's topics.
 //!
-//! A driver calls [`Keeper::step`] whenever something has happened, and every [`TICK`]. Then it puts the store on the disk,
+//! A driver calls [`TopicReplica::step`] whenever something has happened, and every [`TICK`]. Then it puts the store on the disk,
 //! and only then carries out the outputs.
 
 mod certifying;
@@ -16,8 +16,8 @@ pub use writing::Packed;
 
 use crate::{
     message::{Message, WINDOW},
-    shelf::Shelf,
     store::{FORMAT_OF_RULES_3, Key, Store, StoreError, Stored, check_format},
+    topic_log::TopicLog,
 };
 use bytes::Bytes;
 use certifying::Certifying;
@@ -37,11 +37,11 @@ use staging::Staging;
 use std::{collections::BTreeMap, sync::Arc};
 use writing::Writing;
 
-/// How often a keeper wants a step if nothing happens.
+/// How often a replica wants a step if nothing happens.
 pub const TICK: Duration = Duration::from_millis(100);
 /// How long changes wait for a quorum: nobody is heard for a moment when a peer starts, or an epoch does.
 const GRACE: Duration = Duration::from_millis(1500);
-/// The bytes that one fellow may send and be sent in a second; a message counts as so many besides.
+/// The bytes that one cluster member may send and be sent in a second; a message counts as so many besides.
 const BUDGET_BYTES: usize = 128 << 20;
 const MESSAGE_BYTES: usize = 16 << 10;
 
@@ -65,7 +65,7 @@ pub enum Input {
 }
 
 /// One member's part in its cluster's topics.
-pub struct Keeper {
+pub struct TopicReplica {
     signer: Arc<dyn Signer>,
     verifier: Arc<dyn Verifier>,
     standing: Option<Standing>,
@@ -75,7 +75,7 @@ pub struct Keeper {
     holds: u64,
     /// When a quorum was last up.
     quorum_at: Time,
-    shelves: BTreeMap<u64, Shelf>,
+    topic_logs: BTreeMap<u64, TopicLog>,
     parts: Parts,
 }
 
@@ -87,25 +87,25 @@ struct Parts {
     certifying: Certifying,
     scrubbing: Scrubbing,
     is_full: bool,
-    /// What each fellow has used of its budget, and when that is renewed.
+    /// What each cluster member has used of its budget, and when that is renewed.
     spent: BTreeMap<PeerId, usize>,
     renewed_at: Time,
 }
 
-impl Keeper {
-    /// The keeper of a store, which may be empty.
+impl TopicReplica {
+    /// The replica of a store, which may be empty.
     pub fn open(
         now: Time,
         store: &mut dyn Store,
         signer: Arc<dyn Signer>,
         verifier: Arc<dyn Verifier>,
-    ) -> Stored<Keeper> {
+    ) -> Stored<TopicReplica> {
         let format = check_format(store)?;
         // A store on a full disk can be read all the same.
         if Key::Format.get(store)? != Some(format) {
             Key::Format.put(store, &format)?;
         }
-        Ok(Keeper {
+        Ok(TopicReplica {
             signer,
             verifier,
             standing: None,
@@ -113,9 +113,9 @@ impl Keeper {
             format,
             holds: 0,
             quorum_at: now,
-            shelves: Shelf::all(store)?
+            topic_logs: TopicLog::all(store)?
                 .into_iter()
-                .map(|shelf| (shelf.id, shelf))
+                .map(|topic_log| (topic_log.id, topic_log))
                 .collect(),
             parts: Parts {
                 staging: Staging::open(store)?,
@@ -132,8 +132,8 @@ impl Keeper {
     }
 
     /// What it holds of each topic.
-    pub fn shelves(&self) -> impl Iterator<Item = &Shelf> {
-        self.shelves.values()
+    pub fn topic_logs(&self) -> impl Iterator<Item = &TopicLog> {
+        self.topic_logs.values()
     }
 
     /// What it follows, while it is a member.
@@ -186,7 +186,7 @@ impl Keeper {
                 verifier: &*self.verifier,
                 standing,
                 store,
-                shelves: &mut self.shelves,
+                topic_logs: &mut self.topic_logs,
                 outputs: &mut outputs,
             };
             parts.read(&mut cx, mail)?;
@@ -213,7 +213,7 @@ impl Parts {
         self.certifying.act(cx)
     }
 
-    /// Takes the messages of fellows, each within its budget.
+    /// Takes the messages of cluster members, each within its budget.
     fn read(&mut self, cx: &mut Context, mail: Vec<(PeerId, Bytes)>) -> Stored {
         if cx.now >= self.renewed_at {
             self.renewed_at = cx.now + Duration::from_secs(1);
@@ -266,10 +266,12 @@ impl Parts {
                     .on_batch(cx, &mut self.staging, place, &batch)?;
             }
             Message::Fetch(tree, first) => {
-                let shelf = cx.shelves.get(&tree.topic);
-                match shelf.map(|shelf| shelf.excerpt(cx.store, first..tree.size, tree.size)) {
+                let topic_log = cx.topic_logs.get(&tree.topic);
+                match topic_log
+                    .map(|topic_log| topic_log.excerpt(cx.store, first..tree.size, tree.size))
+                {
                     Some(Ok(Some(excerpt))) => cx.send([from], &Message::Excerpt(tree, excerpt)),
-                    Some(Err(StoreError::Damaged)) if shelf.is_some_and(Shelf::is_whole) => {
+                    Some(Err(StoreError::Damaged)) if topic_log.is_some_and(TopicLog::is_whole) => {
                         self.scrubbing.begin(tree.topic)
                     }
                     Some(Ok(None) | Err(StoreError::Damaged)) | None => {}
@@ -286,5 +288,17 @@ impl Parts {
             }
         }
         Ok(())
+    }
+}
+
+#[doc(hidden)]
+#[deprecated(note = "use `TopicReplica`")]
+pub type Keeper = TopicReplica;
+
+impl TopicReplica {
+    #[doc(hidden)]
+    #[deprecated(note = "use `topic_logs`")]
+    pub fn shelves(&self) -> impl Iterator<Item = &TopicLog> {
+        self.topic_logs()
     }
 }
