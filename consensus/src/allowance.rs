@@ -1,4 +1,4 @@
-//! Limits on the work that others may cause: an amount at once, and a rate after that.
+//! Rate limits on the work that others may cause: a burst, and a steady rate after that.
 
 use crate::time::Time;
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ pub(crate) struct Caused {
 }
 
 impl Caused {
-    /// Whether it may cause something that counts for `time`, if all together may count for `most`.
+    /// Whether work that costs `time` still fits into a budget of `most`.
     pub fn has_room(&self, time: Duration, most: Duration, now: Time) -> bool {
         self.forgotten_at.since(now) + time <= most
     }

@@ -45,8 +45,7 @@ pub struct Verdict {
     pub(crate) valid: Vec<bool>,
 }
 
-/// Carries out checks in order. Once one of a peer's has failed it skips the others of that peer, also those that wait
-/// already.
+/// Runs checks in order. Once a check of a peer has failed, it skips that peer's other checks, including queued ones.
 #[derive(Clone, Debug, Default)]
 pub struct Checker {
     adversaries: VecDeque<PeerId>,

@@ -41,8 +41,8 @@ impl Evidence {
     /// The id is enough: every signature covers it, and it stands for members, terms and first state. Two such votes
     /// under one id convict their signer, whether or not there ever was an epoch with this id.
     ///
-    /// Only votes of a view count, since they are on disk before they are sent. Seals do not: a member makes them from
-    /// what it executed. In a cluster with too many Byzantine members, an honest member whose disk lost unsynced records can be
+    /// Only votes in a view count, since they are on disk before they are sent. Seals do not: a member makes them from what
+    /// it executed. In a cluster with too many Byzantine members, an honest member whose disk lost unsynced records can be
     /// brought to sign two.
     pub fn proves(&self, network: Hash, epoch: Hash, verifier: &dyn Verifier) -> bool {
         let of_views = |vote: &Vote| !matches!(vote, Vote::Seal(_));

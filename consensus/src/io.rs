@@ -1,4 +1,4 @@
-//! Inputs and outputs of a replica: its whole contact with the world.
+//! Inputs and outputs of a replica. It does no other IO.
 
 use crate::{
     allowance::Allowance,
@@ -31,8 +31,8 @@ pub struct Settings {
     /// votes; and a quarter of that after the first command came. If more members sent commands than may be faulty, it
     /// waits a quarter as long.
     pub pace: Duration,
-    /// How many bytes of commands that are new here it takes from each cluster member. Commands beyond that come in a
-    /// block, or are sent again later.
+    /// How many bytes of new commands a replica accepts from each other member. Commands beyond that arrive in a block, or
+    /// are sent again later.
     pub intake: Allowance,
     /// How many bytes it sends to each peer that is behind.
     pub aid: Allowance,
@@ -63,7 +63,7 @@ impl Default for Settings {
 pub enum Input {
     /// The wake-up that the replica asked for has come.
     Wake,
-    /// A message came over the link with a cluster member, whose key the transport has checked.
+    /// A message arrived from another member. The transport has authenticated the sender.
     Message {
         /// The sender.
         from: Member,
@@ -85,7 +85,7 @@ pub enum Input {
     },
 }
 
-/// Something that the driver must do. It carries outputs out in their order.
+/// An action for the driver, which must carry out outputs in order.
 #[derive(Clone, Debug)]
 pub enum Output {
     /// Append this record. [`storage`](crate::storage) says what a crash may do to it.

@@ -174,7 +174,7 @@ impl OpenView {
         &mut self.tallies[at]
     }
 
-    /// Adds a vote of a cluster member; whether it is new, and the votes that contradict each other.
+    /// Adds a member's vote. Returns whether it is new, and any pair of conflicting votes.
     pub fn hear(&mut self, member: Member, signed: SignedVote) -> (bool, Option<Contradiction>) {
         let kind = std::mem::discriminant(&signed.vote);
         let mut of_a_kind = 0;

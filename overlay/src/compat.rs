@@ -1,4 +1,4 @@
-//! Names of earlier releases, for programs that were written for them. Nothing in this crate uses them.
+//! Names from earlier releases, kept for backward compatibility. Nothing in this crate uses them.
 
 #![allow(deprecated)]
 

@@ -1,4 +1,4 @@
-//! A peer's inputs and outputs: its whole contact with the world.
+//! A peer's inputs and outputs. It does no other IO.
 
 pub use crate::message::{Class, Refusal};
 
@@ -43,7 +43,7 @@ pub enum Input {
     Subscribe(StreamNumber),
     /// Only relay a stream from now on.
     Unsubscribe(StreamNumber),
-    /// Propose this order to the peer's cluster.
+    /// Propose this command to the peer's cluster.
     Propose(ClusterCommand),
     /// Send this to a connected peer that understands learning, after everything else. The peer itself does not look
     /// into it.
@@ -164,7 +164,7 @@ pub enum Event {
     },
     /// This peer, as the source, did not publish a segment.
     NotPublished(PublishError),
-    /// A segment was restored and verified, possibly out of order.
+    /// A segment was decoded and verified, possibly out of order.
     Restored {
         /// The stream.
         stream: StreamNumber,

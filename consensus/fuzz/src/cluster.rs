@@ -17,7 +17,8 @@ use std::{
 };
 
 pub const MEMBERS: u8 = 4;
-/// The searcher has this member's key: it counts as the signer of any bytes. So a search gets as far as one Byzantine member can.
+/// The fuzzer has this member's key: it counts as the signer of any bytes. So the fuzzer can do whatever one Byzantine
+/// member can.
 pub const BYZANTINE: u8 = 3;
 /// A peer outside.
 pub const CLIENT: PeerId = PeerId([9; 32]);

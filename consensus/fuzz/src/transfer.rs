@@ -18,7 +18,8 @@ use std::{sync::Arc, time::Duration};
 /// The most outputs of one message.
 const OUTPUTS_MAX: usize = 100;
 
-/// A transition that all but the Byzantine member signed, or one to the Byzantine member alone that it signed in everybody's name.
+/// A transition signed by all honest members, or a forged one that leaves only the Byzantine member, who signed it in
+/// everybody's name.
 fn transition(honest: bool) -> EpochTransition {
     let epoch = epoch();
     let config = EpochConfig {

@@ -118,7 +118,7 @@ impl Round {
         self.id
     }
 
-    /// The contribution that a member has to log now, if any. It is the same until the round takes something in.
+    /// The contribution that a member has to log now, if any. It stays the same until the round accepts another one.
     pub fn contribution(&self, me: Member, secret: &SecretKey) -> Option<Contribution> {
         let key = *self.keys.get(usize::from(me))?;
         if self.value.is_some() || key != secret.key() {
@@ -155,10 +155,10 @@ impl Round {
         self.value.is_none() && !shown
     }
 
-    /// Takes in the next contribution of the log. The caller has checked that `from` signed it.
+    /// Applies the next contribution of the log. The caller has checked that `from` signed it.
     ///
     /// # Errors
-    /// If it does not count. Then nothing changes, but that a member with an invalid proof is ignored from now on.
+    /// If it does not count. Then nothing changes, except that a member with an invalid proof is ignored from now on.
     pub fn take(&mut self, from: Member, contribution: &Contribution) -> Result<(), Refused> {
         let Some(key) = self.keys.get(usize::from(from)).copied() else {
             return Err(Refused::NotAMember);

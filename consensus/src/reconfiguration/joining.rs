@@ -1,5 +1,5 @@
-//! **Start-state fetch**: a new member gets the state that its epoch begins with, from one peer at a time. It believes
-//! none: the transition covers every piece.
+//! **Start-state fetch**: a new member downloads the initial state of its epoch from one peer at a time. It trusts none of
+//! them: every piece is verified against the transition.
 
 use super::transition::{Tag, tag};
 use crate::{
@@ -63,15 +63,15 @@ impl Joining {
         self.candidates.get(place).copied()
     }
 
-    /// When the next question is due. Answers get twice the time once all peers were asked in vain. A late answer of a
-    /// peer asked before is as good.
+    /// When the next request is due. The timeout doubles once all peers were asked in vain. Late responses to earlier
+    /// requests still count.
     pub fn due(&self, timeout: Duration) -> Time {
         let rounds = self.vain.checked_div(self.candidates.len()).unwrap_or(0);
         let timeout = timeout * (1 << rounds.min(6));
         self.asked.map_or(Time::ZERO, |asked| asked + timeout)
     }
 
-    /// The question to ask now, if the last one was not answered in time: it goes to the next peer.
+    /// If the last request has timed out, the request to send to the next peer.
     pub fn ask(&mut self, now: Time, timeout: Duration) -> Option<(PeerId, Transfer)> {
         if now < self.due(timeout) {
             return None;
@@ -92,7 +92,7 @@ impl Joining {
         self.candidate().map(|peer| (peer, question))
     }
 
-    /// The hashes of the pieces came. Returns the next question, if they are right.
+    /// Handles the hashes of the pieces. Returns the next request if they are valid.
     pub fn on_pieces(
         &mut self,
         now: Time,
@@ -112,7 +112,7 @@ impl Joining {
         self.question(now)
     }
 
-    /// A piece came. Returns the next question if it is right, or the whole state if it was the last.
+    /// Handles a piece. If it is valid, returns the next request, or the whole state after the last piece.
     pub fn on_piece(&mut self, now: Time, from: PeerId, index: u32, bytes: &Bytes) -> Progress {
         let expected = self.pieces.get(self.count);
         let right = expected == Some(&Domain::Piece.hash(bytes))

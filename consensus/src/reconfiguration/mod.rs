@@ -1,8 +1,8 @@
 //! How a peer goes from one epoch of its cluster to the next.
 //!
 //! A [`Replica`] is a member of one epoch; an [`EpochManager`] runs the replicas of one peer, one epoch after the other.
-//! Members are added, removed and replaced, many in one decision, and a cluster can split. It is a state machine as
-//! they are: without IO, without a clock. The application decides when an epoch ends.
+//! Members are added, removed and replaced, many in one decision, and a cluster can split. Like a replica, it is a state
+//! machine without IO or a clock. The application decides when an epoch ends.
 //!
 //! **Log split**: both epochs that follow begin with the same state, and a command that did not run goes with the
 //! member that submitted it. A Byzantine member can submit it in the other cluster too, so if that matters the application binds
@@ -39,10 +39,10 @@
 //! as long as a member of an epoch that it remembers is there.
 //!
 //! *Under synchrony* members leave an epoch at different times, while an honest one may be behind, alone with up to `f`
-//! Byzantine members, who make a quorum with it. Whoever leaves first sends the end to all who did not sign it, and stays for 2Δ. A
-//! member that heard of the end builds nothing past it; one that makes a view void before that is answered by members
-//! that are still there. This remains of the bound: at any time at most `f` members of an epoch are Byzantine members or have
-//! crashed, and a member that left the network counts as crashed for those still behind.
+//! Byzantine members, who form a quorum with it. Whoever leaves first sends the end to all who did not sign it, and stays
+//! for 2Δ. A member that heard of the end builds nothing past it; one that makes a view void before that is answered by
+//! members that are still there. The fault bound still applies: at any time at most `f` members of an epoch are Byzantine
+//! or have crashed, and a member that left the network counts as crashed for those still behind.
 
 mod chain;
 mod io;

@@ -1,4 +1,4 @@
-//! Questions and answers about epochs, and how many each peer may ask.
+//! Requests and responses about epochs, and their rate limit per peer.
 
 use super::{
     EpochManager, Output, Parcel, Transfer, Way, Write,

@@ -1,5 +1,5 @@
-//! Certificates, made here or received, and the checks of their signatures. **View advance**: each certificate leads
-//! past its view. **Commit and execute**: some commit blocks.
+//! Building, receiving and verifying certificates. **View advance**: each certificate moves the replica past its view.
+//! **Commit and execute**: some certificates commit blocks.
 
 use super::Replica;
 use crate::{
@@ -232,7 +232,7 @@ impl<A: Application> Replica<A> {
         }
     }
 
-    /// Certificates came from a cluster member.
+    /// Handles certificates from another member.
     pub(super) fn on_certificates(&mut self, from: Member, certificates: &[Certificate]) {
         self.compare_with_commits(from, certificates);
         self.admit(from, certificates.to_vec(), Rests::Nothing);

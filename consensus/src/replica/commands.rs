@@ -4,10 +4,11 @@
 //! commands**: everybody who hears of a notarized block waits for its commands, or the few that do could never bring it
 //! to a commit.
 //!
-//! **Command intake** bounds a flood. A Byzantine member can send other commands to each cluster member, and all get ordered: 16 KiB a
-//! second in the long run. As a leader it can also fill a block of 256 KiB, once in `n` views, and each honest leader's
-//! view lasts a quarter of a pace at least. With 10 Byzantine members among 32 members and a pace of 1 s that is at most 625 KiB a
-//! second (`tests/replicas/flood.rs`). Honest commands have their turn in every block.
+//! **Command intake** bounds a flood. A Byzantine member can send different commands to each member, and all of them get
+//! ordered: 16 KiB a second in the long run. As a leader it can also fill a block of 256 KiB, once in `n` views, and each
+//! honest leader's view lasts at least a quarter of the block interval (`pace`). With 10 of 32 members Byzantine and a
+//! block interval of 1 s, that is at most 625 KiB a second (`tests/replicas/flood.rs`). Honest commands have their turn in
+//! every block.
 
 use super::Replica;
 use crate::{
@@ -132,7 +133,7 @@ impl<A: Application> Replica<A> {
         });
     }
 
-    /// Commands that a cluster member forwards.
+    /// Handles commands that another member forwards.
     pub(super) fn on_commands(&mut self, from: Member, commands: &[Command]) {
         for command in commands {
             // Checked first, so that a flood costs no hashes. A command that does not fit is sent again later.
@@ -165,8 +166,8 @@ impl<A: Application> Replica<A> {
             (MAX_COMMANDS - commands.len()).min(REPEATED_FOR_OTHERS),
         );
         for command in self.pool.oldest_of_others(me, first, room) {
-            // Cluster members count these as this member's, so half of the allowance is left for its own. Otherwise a flood
-            // that one member hears of first would silence it.
+            // Receivers charge these to this member, so it keeps half of the allowance for its own commands. Otherwise a
+            // flood that reaches this member first would silence it.
             let time = self.time_for(&command) * 2;
             if self.may_bring(me, time) {
                 self.peers.bring(me, time, self.now);
@@ -194,7 +195,7 @@ impl<A: Application> Replica<A> {
             return Err(Refusal::Moot);
         }
         if from == self.me && !self.pool.is_of(from, &id) {
-            // A cluster member sent it first. It is this member's own all the same, and goes with it into the next epoch.
+            // Another member sent it first. It is still this member's own command, and moves with it into the next epoch.
             self.pool.remove(&id);
         }
         if self.pool.is_empty() {
@@ -312,8 +313,8 @@ impl<A: Application> Replica<A> {
         }
     }
 
-    /// This member's own commands that were not executed. The epoch is over, whether this member knows it or not, and
-    /// they are for the next.
+    /// Removes and returns this member's unexecuted commands, for the next epoch. The current one is over, whether this
+    /// member knows it or not.
     pub fn take_left_over(&mut self) -> Vec<Command> {
         self.left_over.extend(self.pool.take_of(self.me));
         std::mem::take(&mut self.left_over)

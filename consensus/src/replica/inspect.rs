@@ -62,7 +62,7 @@ impl<A: Application> Replica<A> {
         }
     }
 
-    /// Takes over suspected leaders of the epoch before, and the work and failed checks that cluster members caused there.
+    /// Carries over from the previous epoch the suspected leaders, and the work and failed checks charged to each member.
     /// Otherwise Byzantine members could start afresh with every epoch.
     pub(crate) fn go_on_from(&mut self, before: &Replica<A>) {
         for (was, peer) in (0..).zip(before.epoch.members()) {
@@ -76,7 +76,8 @@ impl<A: Application> Replica<A> {
         }
     }
 
-    /// This member starts late or comes back. It says that it is stuck, and others repeat their votes of its view.
+    /// Announces that this member started late or is back. It reports being stuck, so the others repeat their votes of its
+    /// view.
     pub fn greet(&mut self) {
         self.timing.greets = true;
     }

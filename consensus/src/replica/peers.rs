@@ -1,7 +1,7 @@
-//! Cluster members: their last status, and how much work they may cause.
+//! The other members: their last status, and how much work they may cause.
 //!
-//! **Distrust of invalid senders**: honest members check all they pass on, so a message that fails its check convicts
-//! its sender. A Byzantine member costs its cluster members the checks of one message and of a few votes, however long it stays.
+//! **Distrust of invalid senders**: honest members check all they pass on, so a message that fails its check convicts its
+//! sender. A Byzantine member costs the others the checks of one message and of a few votes, however long it stays.
 
 use crate::{
     allowance::Caused,
@@ -34,7 +34,7 @@ struct Peer {
     lies: u32,
 }
 
-/// All cluster members.
+/// The state kept about each member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Peers {
     peers: Vec<Peer>,
@@ -47,7 +47,7 @@ impl Peers {
         }
     }
 
-    /// Takes over the work that a member caused in the epoch before, where its position was `was`.
+    /// Carries over the work charged to a member in the previous epoch, where its index was `was`.
     pub fn go_on(&mut self, member: Member, before: &Peers, was: Member) {
         let before = &before.peers[usize::from(was)];
         let peer = self.get(member);
@@ -99,7 +99,7 @@ impl Peers {
         due
     }
 
-    /// Whether to show a member the commit of `view`: the same one once in every `interval`.
+    /// Whether to send a member the commit of `view`. The same commit is sent at most once per `interval`.
     pub fn may_show(&mut self, member: Member, view: View, now: Time, interval: Duration) -> bool {
         let peer = self.get(member);
         let due = (peer.shown).is_none_or(|(last, at)| view > last || now.since(at) >= interval);
@@ -109,13 +109,13 @@ impl Peers {
         due
     }
 
-    /// Whether a member may cause one more answer. It gets one back every `interval`.
+    /// Takes a token for one response to a member, if it has one. It regains a token every `interval`.
     pub fn take_token(&mut self, member: Member, now: Time, interval: Duration) -> bool {
         let helped = &mut self.get(member).helped;
         helped.take(interval, interval * MAX_TOKENS, now)
     }
 
-    /// Whether to send more to a member that is behind, if all that counts against it may count for `most`.
+    /// Whether a lagging member is still within its catch-up budget of `most`.
     pub fn may_fetch(&self, member: Member, most: Duration, now: Time) -> bool {
         let fetched = &self.peers[usize::from(member)].fetched;
         fetched.has_room(Duration::ZERO, most, now)
@@ -132,7 +132,7 @@ impl Peers {
         assured.take(bound / most as u32, bound, now)
     }
 
-    /// Whether to take in commands from a member that count for `time`, if all together may count for `most`.
+    /// Whether commands that cost `time` fit into a member's intake budget of `most`.
     pub fn may_bring(&self, member: Member, time: Duration, most: Duration, now: Time) -> bool {
         let brought = &self.peers[usize::from(member)].brought;
         brought.has_room(time, most, now)
@@ -143,8 +143,7 @@ impl Peers {
         self.get(member).brought.add(time, now);
     }
 
-    /// Whether to check a message of a member now: `most` at a time, and none once one has failed. If so, the check
-    /// counts as begun.
+    /// Begins a check of a member's message, unless `most` are running or one has ever failed. Returns whether it began.
     pub fn begin_check(&mut self, member: Member, most: usize) -> bool {
         let peer = self.get(member);
         let may = peer.checking < most && peer.lies == 0;

@@ -178,7 +178,8 @@ impl<A: Application> Replica<A> {
         };
         let height = seal.height();
         let tip = self.log.height();
-        // Nobody knows ahead with which height the epoch ends. A Byzantine member can claim any, so their number is limited.
+        // Nobody knows in advance at which height the epoch ends. A Byzantine member can claim any height, so such claims
+        // are limited.
         let ends = seal.successors.is_some()
             && (self.seals.shares.contains_key(&height) || self.seals.shares.len() < MAX_WANTED);
         let ahead = height > tip
@@ -259,7 +260,7 @@ impl<A: Application> Replica<A> {
         }
         self.now = self.now.max(now);
         self.on_certificate(seal.clone());
-        // Signers know it, or lie.
+        // Honest signers know it already.
         let behind = self.epoch.all().without(seal.first.union(seal.second));
         self.send(behind, Message::Certificates(vec![seal.clone()]));
         self.settle();

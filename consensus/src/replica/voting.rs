@@ -229,7 +229,7 @@ impl<A: Application> Replica<A> {
         }
     }
 
-    /// A vote of a cluster member came.
+    /// Handles another member's vote.
     pub(super) fn on_vote(&mut self, from: Member, signed: SignedVote) {
         let view = signed.vote.view();
         if view <= self.floor() || view > self.view + VIEWS_AHEAD {

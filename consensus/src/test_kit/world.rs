@@ -23,7 +23,7 @@ pub trait Machine: Sized {
 
     /// Takes in an input.
     fn handle(&mut self, now: Time, input: Self::Input);
-    /// Its next wish. Signatures are checked at once.
+    /// Its next effect. Signatures are checked at once.
     fn next(&mut self, now: Time, keys: &dyn Verifier) -> Option<Effect<Self>>;
     /// The input for the wake-up that it asked for.
     fn wake() -> Self::Input;

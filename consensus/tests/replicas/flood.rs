@@ -29,8 +29,8 @@ fn junk(height: u64, to: u8, tick: usize) -> Message {
     Message::Commands((0..MAX_COMMANDS).map(command).collect())
 }
 
-/// The bytes that are ordered and forwarded while the Byzantine member sends each member other commands four times a second, and
-/// does not propose.
+/// The bytes that are ordered and forwarded while the Byzantine member sends each member different commands four times a
+/// second, and does not propose.
 fn flooded(intake: Allowance) -> (usize, usize) {
     let mut cluster = cluster(Settings {
         pace: Duration::from_millis(500),

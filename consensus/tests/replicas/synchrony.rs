@@ -165,8 +165,8 @@ fn shown(member: &One, to: Member, what: &Message) -> bool {
     member.sent.iter().any(it)
 }
 
-/// One of 200,000 schedules broke agreement. A block was committed with the Byzantine members' votes, and a member that had not
-/// seen that passed over its view, also with their votes. Members that had executed the block did not tell it.
+/// One of 200,000 schedules broke agreement. A block was committed with Byzantine votes, and a member that had not seen
+/// that passed over its view, also with Byzantine votes. Members that had executed the block did not tell it.
 #[test]
 fn a_member_that_passes_over_an_executed_view_gets_the_commit() {
     let mut member = welcomed(0, 5);

@@ -17,7 +17,7 @@ const UNITS: [(&str, Duration); 6] = [
     ("d", Duration::from_secs(86_400)),
 ];
 
-/// Reads a number and its unit. A number alone is in the `default_unit`, if there is one.
+/// Parses a number and its unit. A bare number is in `default_unit`, and is invalid without one.
 pub fn parse(text: &str, default_unit: Option<Duration>) -> Option<Duration> {
     let text = text.trim();
     let number = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());

@@ -32,11 +32,11 @@ pub use super::card::MAX_ADDRESSES;
 pub const MAX_NOTE_BYTES: usize = 1024;
 /// The most streams whose newest segment a member names when it votes to end an epoch.
 pub const MAX_HEADS: usize = 16;
-/// How many of the shards that a cluster member owed a member remembers.
+/// How many of the last shards owed by each other member a member keeps a record of.
 pub const REMEMBERED: u8 = 16;
 
-/// Decodes a command that a peer brings. Reject one longer than a command first: decoding points of a curve costs more
-/// than anything else that a link is allowed.
+/// Decodes a command from a peer. The length is checked first: decoding curve points costs more than anything else that a
+/// peer can ask for.
 pub(crate) fn received<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
     let fits = body.len() <= MAX_COMMAND_BYTES;
     let decoded = fits.then(|| hamlet_consensus::wire::decode(body).ok());
@@ -73,9 +73,9 @@ pub struct Said {
     pub by: PeerId,
     /// The epoch in which it was signed. The statement is void after the next epoch, so nobody can repeat it later.
     pub epoch: u64,
-    /// A number that the member uses only once, so that others cannot have the statement ordered again.
+    /// A nonce, so that others cannot replay the statement.
     pub number: u64,
-    /// Its log entry.
+    /// The log entry that the member signed.
     pub saying: LogEntry,
     signature: Signature,
 }
@@ -105,7 +105,7 @@ pub enum LogEntry {
     Beacon(Box<Contribution>),
     /// The member leaves.
     Leave,
-    /// The cluster members that this member hears nothing of. This replaces its earlier list.
+    /// The members from which this member receives nothing. Replaces its earlier list.
     Silent(Vec<PeerId>),
     /// For each member, in the order of their keys: how many of the last [`REMEMBERED`] shards that it owed this one it
     /// delivered.
@@ -159,7 +159,7 @@ pub struct EpochProof {
 }
 
 impl ClusterCommand {
-    /// Decodes an order in an epoch of these rules.
+    /// Decodes a command in an epoch with this protocol version.
     pub fn decode(bytes: &[u8], rules: Rules) -> Option<ClusterCommand> {
         let command = hamlet_consensus::wire::decode(bytes).ok()?;
         let since = match &command {
@@ -173,7 +173,7 @@ impl ClusterCommand {
         (rules >= since).then_some(command)
     }
 
-    /// The command's hash, which names it.
+    /// The command's hash, which identifies it.
     pub fn id(&self) -> Hash {
         Domain::ClusterCommand.hash(&[&wire::encode(self)])
     }

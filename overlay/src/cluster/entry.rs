@@ -140,7 +140,7 @@ pub enum MembershipChange {
 /// Why a command had no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Void {
-    /// It is no command.
+    /// The bytes are not a valid command.
     #[error("invalid command")]
     Nonsense,
     /// It is not signed by a member.

@@ -1,4 +1,4 @@
-//! When this member reports how much cluster members gave it of what they owed.
+//! When this member reports how many of the shards they owed it the other members delivered.
 
 use super::{
     Agreement,
@@ -74,7 +74,7 @@ impl Agreement {
     }
 }
 
-/// A member's new report, if other cluster members give it too little than in its last one.
+/// A member's new report, if the set of members that deliver too little has changed since its last one.
 fn news(state: &ClusterState, me: PeerId, given: impl Fn(PeerId) -> u8) -> Option<Vec<u8>> {
     let given = |peer: &PeerId| match *peer == me {
         true => super::command::REMEMBERED,

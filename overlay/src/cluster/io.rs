@@ -46,8 +46,8 @@ pub struct Start {
     /// A random number, drawn when the driver finds that the store was lost. Keep it until the first [`Write::Open`]
     /// after that; if none is kept, use that of the last loss.
     pub nonce: Nonce,
-    /// Whether the peer ever lost its store, and `left` with it. If so, it takes part in any cluster only from epochs
-    /// that began after it reported the loss there.
+    /// Whether the peer ever lost its store, and with it the field `left`. If so, it takes part in any cluster only from
+    /// epochs that began after it reported the loss there.
     pub forgetful: bool,
     /// The newest rules that members of this program execute: [`RULES`](crate::network::lineage::RULES).
     pub executes: Rules,
@@ -117,7 +117,7 @@ pub enum Step {
 pub enum Agreed {
     /// The cluster's log has this new entry. After a restart, entries since the last snapshot are reported again.
     Entry(Entry),
-    /// This order had no effect.
+    /// The command with this id had no effect.
     Void(crate::base::hash::Hash, Void),
     /// The state was restored from a certified snapshot of this height.
     Restored(Height),

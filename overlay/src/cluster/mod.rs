@@ -139,7 +139,7 @@ pub(crate) struct Agreement {
     walking: Walking,
     newcomers: Newcomers,
     silence: Silence,
-    /// When it next checks its cluster members' deliveries, and when it last reported them.
+    /// When it next checks the other members' deliveries, and when it last reported them.
     report_at: Time,
     reported: Submitted,
     /// The last entry of the log in which it looked for evictions, while it was a member.
@@ -323,8 +323,8 @@ impl Agreement {
         self.changed = true;
     }
 
-    /// The cluster from which the own one has split since the last call, and the last epoch there in which this peer
-    /// may have taken part.
+    /// The cluster from which this peer's cluster has split since the last call, and the last epoch there in which this
+    /// peer may have taken part.
     pub fn take_parted(&mut self) -> Option<(u64, u64)> {
         self.parted.take()
     }
@@ -443,7 +443,7 @@ impl Agreement {
         self.serve_beacon();
     }
 
-    /// Does everything that is due for a member. `given` tells how many of its last shards a cluster member delivered.
+    /// Does everything that is due for a member. `given` tells how many of its last shards another member delivered.
     pub fn act(&mut self, heads: impl Fn() -> Vec<Claim>, given: impl Fn(PeerId) -> u8) {
         self.help_on(heads);
         self.return_to_votes();

@@ -2,7 +2,7 @@
 //!
 //! - An epoch begins, a link comes up, or 4 s have passed → tell the links in neighbouring clusters the epoch's number.
 //! - A neighbour announces an unknown epoch → members take turns: one fetches the transitions from a peer that announced
-//!   it, and has the oldest ordered in the own log.
+//!   it, and submits the oldest to its cluster's log.
 
 use super::{
     Agreement, Outcome,
@@ -79,7 +79,7 @@ struct Told {
     by: BTreeMap<PeerId, EpochProof>,
     /// When to look at them.
     at: Time,
-    /// The log's height when this member submitted one of them, or left that to a cluster member.
+    /// The log's height when this member submitted one of them, or left that to another member.
     submitted: Option<u64>,
 }
 
@@ -336,7 +336,7 @@ impl Agreement {
             let Some((by, proof)) = needed else {
                 continue;
             };
-            // Leave that to a cluster member only once: a Byzantine peer might submit useless proofs again and again.
+            // Leave that to another member only once: a Byzantine one might submit useless proofs again and again.
             if told.submitted.is_none() && self.is_about_to_follow(proof.transition.ended) {
                 (told.at, told.submitted) = (now + AGAIN, Some(height));
                 self.neighbour_sync.told.insert(cluster, told);
@@ -357,7 +357,7 @@ impl Agreement {
         }
     }
 
-    /// Whether a cluster member has submitted the end of this epoch of a neighbour.
+    /// Whether another member has submitted the end of this epoch of a neighbour.
     fn is_about_to_follow(&self, ended: Tag) -> bool {
         self.pending().any(|command| {
             let command = hamlet_consensus::wire::decode(command);

@@ -1,4 +1,4 @@
-//! Services for peers that cannot use the log themselves: members submit their orders, offer them places, call new
+//! Services for peers that cannot use the log themselves: members submit their commands, offer them places, call new
 //! members, and serve guests.
 
 use super::{
@@ -58,7 +58,7 @@ impl Default for Newcomers {
 }
 
 impl Agreement {
-    /// Submits a command for a peer that cannot: a cluster member that lost its store or leaves, or a peer that wants a place.
+    /// Submits a command for a peer that cannot: a member that lost its store or leaves, or a peer that wants a place.
     pub fn submit_for(
         &mut self,
         now: Time,

@@ -1,4 +1,4 @@
-//! When this member reports that cluster members are silent.
+//! When this member reports other members as silent.
 
 use super::{Agreement, command::LogEntry, submitted::Submitted};
 use crate::base::{
@@ -11,11 +11,12 @@ const AGAIN: Duration = Duration::from_secs(4);
 /// A member that did nothing for this long was asleep, and cannot tell who is silent.
 const ASLEEP: Duration = Duration::from_secs(3);
 
-/// When this member last heard each cluster member.
+/// When this member last heard from each other member.
 pub(super) struct Silence {
-    /// How long a cluster member may be silent, if that is limited.
+    /// How long a member may be silent; `None` if there is no limit.
     limit: Option<Duration>,
-    /// The other members in ascending order, and when each was heard. The times lie apart, since every input looks at all.
+    /// The other members in ascending order, and when each was last heard. The times are stored separately, since every
+    /// input scans them all.
     cluster_members: Vec<PeerId>,
     heard: Vec<Time>,
     /// When this member was last active.
@@ -63,7 +64,7 @@ impl Silence {
         asleep
     }
 
-    /// The cluster members that will have been silent for too long at this time, and since when.
+    /// The members that will have been silent for too long at this time, and since when.
     fn silent(&self, at: Time) -> impl Iterator<Item = (&PeerId, Time)> {
         let heard = self.cluster_members.iter().zip(&self.heard);
         let heard = heard.filter_map(|(peer, heard)| Some((peer, *heard + self.limit?)));
@@ -72,7 +73,7 @@ impl Silence {
 }
 
 impl Agreement {
-    /// When this member has to report that a cluster member became silent, or is heard again.
+    /// When this member has to report that another one became silent, or is heard again.
     pub(super) fn silence_at(&self) -> Time {
         let Some(state) = self.state().filter(|_| self.is_member()) else {
             return Time::NEVER;
@@ -91,7 +92,7 @@ impl Agreement {
         })
     }
 
-    /// Whether a cluster member is silent and this member has not reported it in the log.
+    /// Whether another member is silent and this one has not reported that in the log.
     pub(super) fn has_news_of_silence(&self) -> bool {
         let Some(state) = self.state() else {
             return false;
@@ -105,7 +106,7 @@ impl Agreement {
         (self.silence.silent(self.now)).any(|(peer, _)| *peer == cluster_member)
     }
 
-    /// Reports its silent cluster members, if they have changed.
+    /// Reports the set of silent members, if it has changed.
     pub(super) fn tell_silence(&mut self) {
         if self.silence.pass(self.now) {
             self.stall.wake_up();

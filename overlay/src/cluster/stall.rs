@@ -1,7 +1,7 @@
-//! When a member looks for a place in another cluster: its own decides nothing any more (*standstill*), has left the
+//! When a member looks for a place in another cluster: its own no longer decides anything (*standstill*), has left the
 //! cycles (*dissolution*), or does not serve it (*starvation*).
 //!
-//! It asks other clusters for a walk, one after the other. Meanwhile the own log names no newer epochs of the
+//! It asks other clusters for a walk, one after the other. Meanwhile its cluster's log names no newer epochs of the
 //! neighbours, and most of the streams come from these. So the member follows their epochs without the log.
 
 use super::{Agreement, Part, command::EpochProof, state::ClusterState};
@@ -81,7 +81,7 @@ pub(super) struct Ahead {
 }
 
 impl Agreement {
-    /// Whether this member waits for a decision: to evict a silent cluster member, or to end the epoch.
+    /// Whether this member waits for a decision: to evict a silent member, or to end the epoch.
     fn waits(&self) -> bool {
         let reason = self.state().is_some_and(|state| state.has_reason_to_end());
         self.is_member() && (reason || self.has_news_of_silence())
@@ -133,8 +133,8 @@ impl Agreement {
         since.map_or(Time::NEVER, |(since, _)| since + timeout)
     }
 
-    /// Whether this peer needs others to find a place: it has none, as far as it knows, in a cluster that still
-    /// decides.
+    /// Whether this peer needs other clusters to find a place: as far as it knows, it has none in a cluster that still
+    /// makes progress.
     pub fn needs_others(&self) -> bool {
         self.may_visit() && (self.part() != Part::Member || self.stands_still_at() <= self.now)
     }

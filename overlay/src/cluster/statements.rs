@@ -1,5 +1,5 @@
-//! A member's statements about itself in the log: a lost store, its location claim, a weak uplink, and the rules that
-//! its program can execute.
+//! A member's statements about itself in the log: a lost store, its location claim, a weak uplink, and the protocol
+//! versions that it supports.
 
 use super::{
     Agreement,
@@ -52,9 +52,9 @@ impl Agreement {
         }
     }
 
-    /// Takes part, once this peer cannot have voted in the newest epoch before: that is newer than the last that it
-    /// left or, if it lost its store, an epoch has named its loss number. Until then it asks its cluster members to submit its
-    /// report of the loss.
+    /// Resumes voting once this peer cannot already have voted in the newest epoch: the epoch is newer than the last one
+    /// that it left or, if it lost its store, an epoch has named its loss number. Until then it asks the other members to
+    /// submit its report of the loss.
     pub(super) fn return_to_votes(&mut self) {
         if !self.epochs.abstains() || !self.has_arrived {
             return;
@@ -89,8 +89,8 @@ impl Agreement {
         }
     }
 
-    /// Claims its location, if it is time, with a greater number than ever before. `last` is the greatest that the peer
-    /// knows from elsewhere; returns the greatest of all.
+    /// Claims its location, if that is due, with a number greater than any before. `last` is the greatest that the peer
+    /// knows from elsewhere. Returns the greatest of all.
     pub fn claim_location(&mut self, last: u64) -> u64 {
         let Some(state) = self.state() else {
             return last;

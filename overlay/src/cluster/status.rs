@@ -11,7 +11,7 @@ use crate::{
 };
 use hamlet_consensus::reconfiguration::{self, Tag, Way};
 
-/// A cluster member counts as up for three of its beats.
+/// A member counts as up for three heartbeat intervals after it was last heard.
 const HEARD: Duration = Duration::from_secs(3);
 
 impl Agreement {

@@ -4,8 +4,8 @@ use crate::base::time::Time;
 
 /// The last command of a kind.
 ///
-/// While the log does not move, the command is pending, and the engine tells every member of it again and again.
-/// Submitting it once more would only burden a cluster that decides nothing.
+/// While the log does not move, the command is pending, and the engine keeps resending it to every member. Submitting it
+/// once more would only burden a cluster that decides nothing.
 #[derive(Default)]
 pub(super) struct Submitted {
     until: Time,

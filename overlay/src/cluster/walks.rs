@@ -86,8 +86,8 @@ impl Agreement {
         self.time_of(at).max(again_at)
     }
 
-    /// Asks for a walk as a member, if there is a reason: in the own log before the lease runs out, and in other
-    /// clusters if the own one stands still.
+    /// Asks for a walk as a member, if there is a reason: in its cluster's log before its lease expires, or in other
+    /// clusters if its own is stalled.
     pub fn ask_as_member(&mut self) {
         self.look_for_decisions();
         let elsewhere = self.next_elsewhere();
@@ -107,7 +107,7 @@ impl Agreement {
         }
     }
 
-    /// A signed request for a walk from the own cluster; `None` if this peer has no papers.
+    /// A signed request for a walk from this peer's cluster; `None` if the peer has not arrived or has no credential.
     pub fn ask(&self) -> Option<ClusterCommand> {
         if !self.has_arrived {
             return None;

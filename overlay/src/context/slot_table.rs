@@ -23,7 +23,7 @@ pub(crate) struct SlotTable {
     holders: Vec<u32>,
     /// For each link, the slots of this peer's cluster that it holds.
     held: Vec<SlotSet>,
-    /// Links to cluster members and to guests of the cluster, which receive like cluster members but hold no slots.
+    /// Links to the other members and to the cluster's guests, which receive like members but hold no slots.
     pub cluster_members: Vec<LinkId>,
     /// Links to guests alone.
     pub guests: Vec<LinkId>,

@@ -318,7 +318,7 @@ impl Join {
                 Outcome::Step(step) => context.agreement(step),
                 Outcome::Event(event) => {
                     if matches!(event, Agreed::PutOut(_)) && home.was_member() {
-                        // Its former cluster members serve it on.
+                        // The members of its former cluster keep serving it.
                         self.waiting.begin(context.now);
                     }
                     self.has_seen_walk |= term::is_walk(&event);

@@ -1,7 +1,7 @@
 //! The way to a new place, and out of the old one.
 //!
-//! - **call**: a cluster has a place for this peer, and sends it a transition → the peer believes nobody. It follows that
-//!   cluster's epochs from the founding on, and goes there when one of them names it.
+//! - **call**: a cluster has a place for this peer, and sends it a transition → the peer does not take that on trust. It
+//!   follows that cluster's epochs from the founding on, and goes there when one of them names it.
 //! - **move**: it goes there → it takes part in the old cluster until an epoch there does without it.
 //!
 //! Otherwise several members that leave at once would leave a cluster that can decide nothing. The peer also follows
@@ -155,7 +155,7 @@ impl Join {
         }
     }
 
-    /// A message between epochs arrives, of the own cluster or of one that calls.
+    /// Handles an epoch transfer message from this peer's cluster, or from one that calls it.
     pub fn on_transfer(
         &mut self,
         context: &PeerContext,

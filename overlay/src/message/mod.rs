@@ -103,8 +103,8 @@ pub enum Message {
         /// The peer's credential.
         credential: Credential,
     },
-    /// A message of the cluster's agreement, between cluster members. It is the frame's body, as [`hamlet_consensus::Message`]
-    /// encodes it.
+    /// A consensus message between members of one cluster. It is the frame's body, as [`hamlet_consensus::Message`] encodes
+    /// it.
     Agreement {
         /// The short name of the cluster's epoch.
         epoch: Tag,
@@ -316,12 +316,12 @@ pub enum Notice {
     },
 }
 
-/// The shards that a member wants its cluster members to send it of every segment.
+/// The shards of every segment that a member wants from the other members of its cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardWants {
     /// Slots of its cluster that deliver nothing in time. Relays of later shards owe it these instead.
     pub silent: SlotSet,
-    /// Slots of cluster members that it refuses, or has no upload for: it owes them only trials.
+    /// Slots of members that it refuses, or has no upload for: it owes them only trials.
     pub refused: SlotSet,
     /// The number of reserve shards wanted beyond the `k` that suffice.
     pub extra: u8,

@@ -13,8 +13,8 @@ pub const MAX_BITS: u8 = 64;
 
 const DOMAIN: &str = "hamlet v1 invitation";
 
-/// The rule for peers that are no founders. A share of Byzantine peers, such as "30 % of the peers", is one of all admitted
-/// peers.
+/// The admission rule for peers other than the founders. A share of Byzantine peers, such as "30 % of the peers", is
+/// relative to all admitted peers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Admission {
@@ -36,7 +36,7 @@ pub enum Admission {
         /// The number of bits.
         bits: u8,
     },
-    /// Anybody, with any number of keys. Then nothing bounds the share of Byzantine peers.
+    /// Anybody, with any number of keys. Then nothing bounds the share of Byzantine peers (Sybil attack).
     Open,
 }
 
@@ -66,8 +66,8 @@ impl Credential {
         }
     }
 
-    /// Spends the work that is asked for: on average 2^`bits` hashes. `None` if `go_on` returns false; it is called
-    /// every few thousand hashes.
+    /// Computes a proof of work: on average 2^`bits` hashes. `None` if `go_on` returns false; it is called every few
+    /// thousand hashes.
     pub fn work(
         network: Hash,
         peer: PeerId,

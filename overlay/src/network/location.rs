@@ -5,9 +5,9 @@
 //! others. Nobody is punished for two places, since honest peers have them for a while too: several of their walks may
 //! end, clocks are set back, and disks are lost.
 //!
-//! Only a peer's own claim removes it. A double can stay until the other cluster has heard of the new claim and ends an
-//! epoch, or until its lease ends if all three replicas there collude. Each arrival costs every replica about 200 bytes
-//! to eight peers.
+//! Only a peer's own claim removes it. A duplicate can stay until the other cluster has heard of the new claim and ends an
+//! epoch, or until its lease ends if all three replicas of its claim there collude. Each arrival costs every replica about
+//! 200 bytes to eight peers.
 
 use crate::base::{
     hash::{Domain, Hash},

@@ -85,8 +85,9 @@ impl Share {
 
 /// The most members that may have uplink relief, since the others carry their part.
 ///
-/// Nobody proves that its uplink is weak. A Byzantine peer saves what it would save by only watching, and there are as few of these;
-/// if Byzantine peers take all the relief, members with weak uplinks are treated like the others.
+/// Nobody proves that its uplink is weak. A peer that claims so falsely saves no more than by only watching, and such peers
+/// are limited just as tightly. If Byzantine peers take all the relief, members with weak uplinks are treated like the
+/// others.
 pub fn most_relieved(members: usize) -> usize {
     members / 8
 }

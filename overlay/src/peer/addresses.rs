@@ -2,7 +2,7 @@
 //!
 //! - **a change** → the peer signs a [record](AddressRecord) and tells its links; whoever learns of it tells its own, if the
 //!   peer is in a cluster around.
-//! - **a link begins** → each side tells the newest records of itself and its cluster members.
+//! - **a link begins** → each side tells the newest records of itself and of the other members of its cluster.
 
 use super::Peer;
 use crate::{

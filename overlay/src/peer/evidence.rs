@@ -1,7 +1,7 @@
 //! How a peer checks evidence, stores it and passes it on.
 //!
-//! - **evidence spread**: new evidence holds → store it, send it once over every link, and have it ordered in the own
-//!   cluster's log. A link comes up → offer the names of the newest pieces.
+//! - **evidence spread**: new evidence holds → store it, send it once over every link, and submit it to this cluster's log.
+//!   A link comes up → offer the names of the newest pieces.
 //! - **evidence limits**: a peer brings evidence that does not hold → take no more from it.
 
 use super::Peer;

@@ -1,8 +1,8 @@
 //! How peers keep location claims and pass them on.
 //!
-//! - **one place per key**: in each cluster the holders of three slots, drawn from a peer's key, keep its newest
-//!   location claim, and pass it on among each other. If their own cluster still counts the peer as a member, they have
-//!   the claim ordered in its log.
+//! - **one place per key**: in each cluster the holders of three slots, drawn from a peer's key, keep its newest location
+//!   claim, and pass it on among each other. If their own cluster still counts the peer as a member, they submit the claim
+//!   to its log.
 
 use super::Peer;
 use crate::{
@@ -29,7 +29,7 @@ const PASS_EVERY: Duration = Duration::from_secs(5);
 /// How many claims a link may bring in a second, and at once: each costs two checks of signatures.
 const RATE_PER_S: u64 = 16;
 const BURST: u64 = 64;
-/// How long each replica waits for those before it to submit a claim, and how long until it tries again.
+/// How long each replica of a claim waits for those before it to submit the claim, and how long until it retries.
 const STEP: Duration = Duration::from_millis(600);
 const AGAIN: Duration = Duration::from_secs(4);
 
@@ -233,8 +233,8 @@ impl Peer {
         }
     }
 
-    /// The peers to which this one passes on a claim: the other replicas in the own cluster, and the holders of its own
-    /// replica slots in neighbouring clusters.
+    /// The peers to which this one forwards a claim: the claim's other replicas in this cluster, and the holders of this
+    /// peer's replica slots in neighbouring clusters.
     fn next_replicas(&self, peer: PeerId) -> Vec<PeerId> {
         let epoch = self.context.view.newest();
         let n = epoch.own.slots().len() as u8;

@@ -127,19 +127,20 @@ impl Peer {
         self.context.upload.limit = bits_per_s;
     }
 
-    /// The driver has seen the queue of the uplink grow at this rate, in bits per second; `None` if it has not for long.
-    /// The peer keeps within it as within a limit, but takes it for no permission to give more than it usually does.
+    /// Sets the upload rate, in bits per second, at which the driver saw the uplink's queue grow; `None` if it has not
+    /// grown for a long time. The peer treats the rate as a limit, but never as a reason to upload more than usual.
     pub fn measure_uplink(&mut self, bits_per_s: Option<u64>) {
         self.context.upload.measure(bits_per_s);
     }
 
-    /// What it expects its uplink to carry, in bits per second, once it has measured that. The driver's pacer begins a show there.
+    /// The measured capacity of the uplink, in bits per second, once there is one. The driver's pacer starts a show at this
+    /// rate.
     pub fn uplink_estimate(&self) -> Option<u64> {
         self.context.upload.estimate
     }
 
-    /// Tells the peer whether its own line has had a queue in the last seconds. Only then does it blame late shards on its
-    /// downlink, and leave out parts of a stream.
+    /// Tells the peer whether its access link was congested in the last seconds. Only then does it blame late shards on its
+    /// downlink, and skip parts of a stream.
     pub fn set_line_congested(&mut self, is_congested: bool) {
         self.context.is_line_congested = is_congested;
     }
@@ -209,7 +210,7 @@ impl Peer {
         self.join.end();
     }
 
-    /// Signs a statement to its cluster, to be [proposed](Input::Propose); `None` if it takes no part.
+    /// Signs a log entry for its cluster, to be [proposed](Input::Propose); `None` if the peer takes no part in agreement.
     pub fn say(&mut self, log_entry: LogEntry) -> Option<ClusterCommand> {
         let home = self.join.home.as_mut();
         home.map(|home| home.say(log_entry))
@@ -220,8 +221,8 @@ impl Peer {
         self.join.home.as_deref().map(Agreement::status)
     }
 
-    /// How many of the last [`REMEMBERED`](crate::stream::REMEMBERED) shards that a cluster member owed it, in all streams, it
-    /// received; all, if the cluster member has owed it fewer.
+    /// How many of the last [`REMEMBERED`](crate::stream::REMEMBERED) shards that `cluster_member` owed this peer, in all
+    /// streams, were delivered. Counts as all if fewer were owed so far.
     pub fn given_by(&self, cluster_member: PeerId) -> u8 {
         self.streams.given_by(&self.context, cluster_member)
     }

@@ -1,4 +1,5 @@
-//! A receiver whose downlink does not carry the stream takes the beginning of each group of pictures, in whole segments.
+//! A receiver whose downlink is too slow for the stream takes only the beginning of each group of pictures, in whole
+//! segments.
 //!
 //! Each sender sees only a part of its traffic. Left to themselves they would drop different shards, and no segment would
 //! have `k`. So the receiver decides, and tells them all.

@@ -10,10 +10,10 @@
 //! * **column forwarding**: a relay sends its shard to the holder of the same slot in every neighbouring cluster.
 //! * **substitutes**: a late shard is requested from the next slot that the receiver does not call silent. Peers from
 //!   before subscriptions send such shards unasked to a receiver with hardly enough working slots.
-//! * **trials**: a relay owes a cluster member that calls it silent one segment in [`TRIAL`], and a cluster member that it *refuses*
-//!   one in [`LAST_TRIAL`]. Shard `j` of segment `s` is a trial for the holder of slot `u` where `s +
-//!   j + u` is a multiple of that number. Both sides can compute it, so two honest peers that refuse each other try
-//!   each other at once, and come to terms again.
+//! * **trials**: a relay owes a member that calls it silent one segment in [`TRIAL`], and a member that it *refuses* one in
+//!   [`LAST_TRIAL`]. Shard `j` of segment `s` is a trial for the holder of slot `u` where `s + j + u` is a multiple of that
+//!   number. Both sides can compute it, so two honest peers that refuse each other try each other at once, and come to
+//!   terms again.
 //!
 //! This keeps the push cheap under faults. With a fixed set of shards a receiver with silent relays would get too much
 //! all the time, or wait for a second round all the time. Here working relays give it what it lacks at once, in one
@@ -35,7 +35,7 @@ pub const CARRIERS: u8 = 2;
 const LONG_LIST: u8 = 16;
 /// A silent slot is tried in one segment of this many.
 pub const TRIAL: u64 = 8;
-/// A refused cluster member is served in one segment of this many.
+/// A refused member is served in one segment out of this many.
 pub const LAST_TRIAL: u64 = 16;
 
 /// The deal of one segment's shards to slots.

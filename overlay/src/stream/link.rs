@@ -54,7 +54,7 @@ pub(super) struct LinkState {
     pub avoid_until: Time,
     /// Its shards that came first and before their segment was decoded, each of which counts [`EARNED_OVER`] and fades.
     useful: u16,
-    /// Until when it counts as a cluster member root, or as the source of this root.
+    /// Until when it counts as another root of the stream, or as the source of this root.
     pub root_until: Time,
 }
 
@@ -243,7 +243,7 @@ impl Stream {
         let mut waiting = Vec::new();
         for (&number, segment) in self.state.window.range_mut(..SegmentNumber::MAX) {
             if segment.disown(link) && segment.chase_at.is_some() {
-                // The round that a Byzantine peer spoiled does not count; it can do that only once.
+                // A round spoiled by a Byzantine peer does not count; each such peer can spoil only one.
                 segment.rounds = segment.rounds.saturating_sub(1);
                 waiting.push(number);
             }

@@ -1,5 +1,5 @@
 //! Receiving: everything that arrives is bounded and checked against its digest before the peer acts on it. Once enough
-//! shards are verified the segment is restored, and the relays that owed it are judged.
+//! shards are verified the segment is decoded, and the relays that owed it are judged.
 
 use super::{
     Stream, WINDOW,

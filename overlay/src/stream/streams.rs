@@ -158,7 +158,7 @@ impl Streams {
         })
     }
 
-    /// Asks neighbouring clusters whether streams go on of which nothing comes.
+    /// Asks neighbouring clusters whether the streams of which nothing arrives are still live.
     pub fn listen_around(&mut self, context: &mut PeerContext) {
         for stream in &mut self.all {
             stream.listen_around(context);
@@ -271,8 +271,8 @@ impl Streams {
         heads.take(MAX_HEADS).collect()
     }
 
-    /// How many of the last [`REMEMBERED`] shards that a cluster member owed in all streams it delivered; all, if it owed fewer
-    /// so far.
+    /// How many of the last [`REMEMBERED`] shards that `peer` owed, in all streams, were delivered. Counts as all if fewer
+    /// were owed so far.
     pub fn given_by(&self, context: &PeerContext, peer: PeerId) -> u8 {
         let link = context.links.find(peer).into_iter();
         let streams = link.flat_map(|link| {

@@ -1,4 +1,4 @@
-//! What members order about topics, and who has to sign for it.
+//! Commands about topics, and who has to sign them.
 
 use super::change::{Action, BatchName, Change};
 use crate::base::{
@@ -97,7 +97,7 @@ pub struct Attestation {
 /// The batches of a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// The member that orders it.
+    /// The member that submits it.
     pub writer: PeerId,
     /// The only epoch in which it counts.
     pub epoch: u64,
@@ -108,7 +108,7 @@ pub struct Manifest {
 }
 
 impl Manifest {
-    /// Under which key each batch is stored. Equal batches get different ones, so each can be deleted alone.
+    /// The key under which each batch is stored. Equal batches get different keys, so each can be deleted alone.
     pub fn places(&self) -> impl Iterator<Item = Hash> {
         let write = (self.writer, self.epoch, self.number);
         (0u64..)

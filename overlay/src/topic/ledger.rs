@@ -1,9 +1,9 @@
 //! All topics of a cluster, and what each member holds of them.
 //!
-//! Nothing that was ordered is lost while at most `f` members are faulty. A write counts only once a quorum has its
-//! batches on disk, and these keep them until it is decided. Its leaves are then part of the agreed state, until a quorum
-//! has stored them too. So at any time an honest member has each batch, and either the state or an honest member knows
-//! where it lies.
+//! Nothing that was ordered is lost while at most `f` members are faulty. A write counts only once a quorum has its batches
+//! on disk, and these keep them until it is decided. Its leaves are then part of the agreed state, until a quorum has
+//! stored them too. So at any time an honest member has each batch, and either the state or an honest member knows its
+//! position.
 
 use super::{
     change::{Action, Change, Outcome, Refusal, is_name},
@@ -73,9 +73,9 @@ pub struct Account {
 pub struct Standing {
     /// The agreed state.
     pub ledger: Arc<Ledger>,
-    /// The replicas: the members of the cluster's epoch.
+    /// The replica set: the members of the cluster's epoch.
     pub keepers: ReplicaSet,
-    /// The cluster members that were heard lately.
+    /// The members that were heard from recently.
     pub heard: Vec<PeerId>,
 }
 

@@ -3,9 +3,9 @@
 //!
 //! | module | content |
 //! | --- | --- |
-//! | [`tree`] | the hash tree over a topic's batches |
+//! | [`tree`] | the Merkle tree over a topic's batches |
 //! | `change` | what writers ask for, and what they are told |
-//! | `command` | what members order, and who has to sign for it |
+//! | `command` | commands about topics, and who has to sign them |
 //! | `state` | one topic: offsets, conditions, retention, producers and cursors |
 //! | `ledger` | all topics, and what each member holds of them |
 

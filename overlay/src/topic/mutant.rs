@@ -1,4 +1,4 @@
-//! Rules of topics that tests break one at a time, to show that their schedules notice.
+//! Mutants: rules of topics that tests break one at a time, to show that their schedules detect it.
 
 /// A rule that is broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub enum Mutant {
     TrustLeaves,
     /// Batches are not checked against their names.
     TrustBatches,
-    /// A cluster member that says that records have expired is believed.
+    /// Another member's claim that records have expired is trusted.
     TrustExpiry,
 }
 

@@ -147,7 +147,7 @@ fn a_member_that_votes_twice_is_barred_and_those_who_were_away_hear_of_it() {
     let (culprit, cluster_member) = (members[0], members[1]);
     let away = *town.cluster(2).last().unwrap();
     town.kill(away);
-    // It tells a cluster member two stories of a view that has not come yet.
+    // It sends another member two conflicting votes for a future view.
     let epoch = town.epoch_of(cluster_member);
     let (height, view) = (
         town.peers[&cluster_member].standing().unwrap().height + 1,
@@ -292,7 +292,7 @@ fn a_peer_that_lost_its_disk_and_is_called_takes_part_in_no_epoch_that_it_forgot
     assert!(has_a_place(&town, id));
     let cluster = town.place_of(id).0;
     let cluster_member = town.cluster_member_of(id);
-    // It begins an epoch in which nobody hears it, so that its cluster members call it.
+    // It begins an epoch in which nobody hears it, so that the other members call it.
     let others = town.founders();
     town.course.cut = others.iter().map(|other| (id, *other)).collect();
     let before = town.peers[&id].standing().unwrap().epoch;

@@ -1,4 +1,4 @@
-//! Members that crash are put out by their cluster members, and come back; slow is not dead; who leaves is let go.
+//! Members that crash are evicted by the others, and come back. Slow members stay, and those that want to leave may.
 
 use crate::town::{Town, seconds};
 use hamlet_overlay::{
@@ -50,7 +50,7 @@ fn one_that_crashes_is_put_out_and_gets_a_place_when_it_is_back() {
 fn who_is_heard_by_some_stays_and_so_does_everybody_after_a_pause() {
     let mut town = town();
     let members = quiet_cluster(&town);
-    // Two of four cluster members do not hear the first: that is no quorum.
+    // Two of four other members do not hear the first: that is no quorum.
     for &deaf in &members[1..3] {
         town.course.cut.insert((members[0], deaf));
     }

@@ -293,7 +293,7 @@ impl Town {
         self.linked(id, false)
     }
 
-    /// A cluster member.
+    /// Another member of this peer's cluster.
     pub fn cluster_member_of(&self, id: PeerId) -> PeerId {
         self.linked(id, true)
     }

@@ -7,8 +7,8 @@
 //! | [`store`] | what a driver has to provide: ordered keys and values |
 //! | [`proof`] | excerpts of a topic, and receipts that verify offline |
 //! | [`topic_log`] | one topic in a store: leaves, batches, the index of a table |
-//! | [`message`] | what replicas say to each other |
-//! | [`replica`] | the machine: writes, attests, fetches what it lacks, certifies roots |
+//! | [`message`] | messages between replicas |
+//! | [`replica`] | the state machine: writes, attests, fetches what it lacks, certifies roots |
 
 pub mod batch;
 pub mod message;

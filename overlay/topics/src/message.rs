@@ -1,4 +1,4 @@
-//! What replicas say to each other. Any message may be lost: whoever needs an answer asks again.
+//! Messages between replicas. Any message may be lost, so requests are retried.
 
 use crate::{
     batch::{Batch, MAX_BATCH_BYTES},

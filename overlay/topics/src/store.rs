@@ -1,5 +1,5 @@
-//! What a driver has to provide: keys in order, with values. All that a replica writes before its outputs are taken has to
-//! be on the disk, whole or not at all, before any of them is carried out.
+//! The ordered key-value store that a driver provides. Everything that a replica writes before its outputs are taken must
+//! reach the disk atomically before any of them is carried out.
 
 use hamlet_consensus::wire::{decode, encode};
 use hamlet_overlay::base::hash::Hash;

@@ -1,4 +1,4 @@
-//! The model: four members, one of which is a Byzantine member.
+//! The model: four members, one of them Byzantine.
 
 use super::{
     Event, Packet,

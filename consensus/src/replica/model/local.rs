@@ -56,7 +56,7 @@ pub(super) struct Local {
     pub digest: u64,
     /// A fault that no honest member may show.
     pub broken: Option<&'static str>,
-    /// Whether it proved the Byzantine member to be one.
+    /// Whether it has evidence against the Byzantine member.
     pub accuses: bool,
 }
 

@@ -8,8 +8,8 @@ use crate::{
 use stateright::{Checker, HasDiscoveries, Model, UniformChooser};
 use std::{collections::BTreeSet, time::Duration};
 
-/// Explores all that can happen up to a view if this member lies up to `lies` times, and finds no property broken. Returns
-/// which of the events that should be possible occurred.
+/// Explores all that can happen up to a view if the adversary sends up to `lies` messages, and finds no property broken.
+/// Returns which of the events that should be possible occurred.
 fn explore(adversary: Member, views: u64, lies: usize) -> BTreeSet<&'static str> {
     let cluster = Cluster::new(adversary, views, lies);
     let checker = cluster.checker().threads(2).spawn_dfs().join();
@@ -54,12 +54,12 @@ fn broken_by(mutant: Mutant) -> Option<&'static str> {
             .timeout(Duration::from_secs(60))
     };
     match mutant {
-        // Without lies there are few states.
+        // Without Byzantine messages there are few states.
         NeverAbandon | NeverSupport => {
             let checker = builder(Cluster::new(2, 2, 0)).spawn_dfs().join();
             promise(&|promise| checker.discovery(promise).is_some())
         }
-        // With five lies there are too many to try all, so walks are drawn.
+        // With five Byzantine messages there are too many states to try all, so random walks are used.
         _ => {
             let cluster = builder(Cluster::new(1, 2, 5));
             let checker = cluster.spawn_simulation(7, UniformChooser).join();

@@ -46,8 +46,8 @@
 //! # Why it is live
 //!
 //! 2Δ after the last honest member began, all vote in every view after the last that any of them has spoken in; earlier
-//! views end because those who missed them give them up. A Byzantine member that claims to have spoken can make others miss one
-//! view, as a silent leader does.
+//! views end because those who missed them give them up. A Byzantine member that claims to have spoken can make others miss
+//! one view, as a silent leader does.
 //!
 //! Every view ends. If it becomes void for one honest member, it does for all within Δ. If not, and a block is
 //! certified, the clocks of all settle it, also for members that later views moved past it: otherwise they could build
@@ -83,9 +83,9 @@
 //! cluster commit two logs at a moment of its choice. Under partial synchrony it buys a pause. A Δ long enough to
 //! prevent that also makes commits take more than 2Δ whenever a quarter of the members is silent.
 //!
-//! So open networks use partial synchrony: anybody can saturate a home uplink for seconds, and waiting does not repair
-//! a split log. Synchrony is for networks whose links no outsider can hold up (one data centre, reserved lines) and
-//! that must bear more than a third of a cluster. Choose Δ several times the worst delay ever seen, disk included.
+//! So open networks use partial synchrony: anybody can saturate a home uplink for seconds, and waiting does not repair a
+//! split log. Synchrony is for networks whose links no outsider can hold up (one data centre, reserved lines) and that must
+//! tolerate faults in more than a third of a cluster. Choose Δ several times the worst delay ever seen, disk included.
 
 mod alarm;
 mod beginning;

@@ -1,8 +1,7 @@
-//! Reports of cluster members that deliver too little of what they owe.
+//! Reports of members that deliver too little of what they owe.
 //!
-//! - **eviction for free-riding**: members log how many of the last 16 shards that each cluster member owed them it delivered.
-//!   Where the median over a member's cluster members is under 4, it leaves with the next epoch, the worst first, down to
-//!   `g_min`.
+//! - **eviction for free-riding**: each member logs how many of the last 16 shards owed to it each other member delivered.
+//!   A member whose median over these reports is under 4 leaves with the next epoch, the worst first, down to `g_min`.
 
 use super::ClusterState;
 use crate::{
@@ -19,7 +18,7 @@ use std::collections::BTreeMap;
 /// A member that delivers fewer of the shards remembered is short: a quarter.
 const ENOUGH: u8 = REMEMBERED / 4;
 
-/// For each member, its last report of how many shards cluster members gave it. Cluster members that gave all are left out.
+/// Each member's last report of how many shards the others delivered to it. Those that delivered all are left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Giving(BTreeMap<PeerId, BTreeMap<PeerId, u8>>);
 
@@ -29,17 +28,16 @@ pub(crate) fn gives_too_little(given: u8) -> bool {
 }
 
 impl ClusterState {
-    /// How many of the last [`REMEMBERED`] shards that a cluster member owed this member it delivered, by the member's last
-    /// report.
+    /// How many of the last [`REMEMBERED`] shards owed to `member` were delivered by `cluster_member`, according to the
+    /// last report of `member`.
     pub fn given_to(&self, member: PeerId, cluster_member: PeerId) -> u8 {
         let stated = self.shared.giving.0.get(&member);
         let given = stated.and_then(|stated| stated.get(&cluster_member));
         given.copied().unwrap_or(REMEMBERED)
     }
 
-    /// The median of the cluster members' reports on a member. Of two values in the middle it takes the larger one, so that
-    /// more than half of the cluster members have to report too little. If more than half of the cluster are honest, honest
-    /// cluster members decide.
+    /// The median of the other members' reports on `member`. Of two middle values it takes the larger, so a low median
+    /// needs more than half of the reports. If more than half of the cluster is honest, the honest members decide.
     pub fn median_given_by(&self, member: PeerId) -> u8 {
         let cluster_members = self.members().iter().filter(|peer| **peer != member);
         let mut given: Vec<u8> = cluster_members
@@ -49,7 +47,7 @@ impl ClusterState {
         given.get(given.len() / 2).copied().unwrap_or(REMEMBERED)
     }
 
-    /// A member reports what its cluster members gave it. This replaces its earlier report.
+    /// Records a member's report of what the others delivered to it, replacing its earlier one.
     pub(super) fn take_giving_report(
         &mut self,
         height: Height,
@@ -75,8 +73,8 @@ impl ClusterState {
         Ok(Answer::Noted)
     }
 
-    /// Evicts members with the next epoch that give most cluster members too little, the worst first, but leaves enough for the
-    /// cluster to go on.
+    /// Evicts, with the next epoch, members that deliver too little to most others. The worst go first, and enough stay for
+    /// the cluster to go on.
     pub(super) fn evict_free_riders(&mut self, height: Height) {
         // Otherwise whoever orders the log could choose the members by their next slots.
         if self.is_fixed() {

@@ -1,8 +1,8 @@
 //! Membership, and the end of epochs.
 //!
 //! - **epoch end**: `f + 1` members have voted to end the epoch, and the next slots can be dealt → it ends.
-//! - **epoch lead**: the next epoch governs each stream from 2 s and a pace (under synchrony 4Δ more) after the newest
-//!   segment that these members named.
+//! - **epoch lead**: the next epoch governs each stream from 2 s and a block interval (under synchrony 4Δ more) after the
+//!   newest segment that these members named.
 
 use super::{ClusterState, Shared, versions::Versions};
 use crate::{
@@ -60,8 +60,8 @@ pub struct Context {
 }
 
 impl Context {
-    /// Decodes a config's context; `None` if it is none. Newer rules may add fields at the end, which neighbours with
-    /// older rules need not know.
+    /// Decodes a config's context; `None` if it is invalid. Newer protocol versions may append fields, which neighbours on
+    /// older versions can ignore.
     pub fn of(config: &EpochConfig, numbers: Numbers) -> Option<Context> {
         if numbers.rules == 0 {
             return decode(&config.context).ok();
@@ -116,8 +116,8 @@ impl ClusterState {
         self.waiting() > 0 || self.has_walks() || self.has_to_end() || self.has_new_versions()
     }
 
-    /// Whether the epoch should end as soon as it may. It costs the same for one peer as for many, so it lasts twice as
-    /// long while fewer peers wait than an eighth of the members.
+    /// Whether the epoch should end as soon as it may. An epoch change costs the same for one peer as for many, so the
+    /// epoch lasts twice as long while the waiting peers number less than an eighth of the members.
     pub fn is_pressed(&self) -> bool {
         self.waiting() * 8 >= self.shared.members.len() || self.has_to_end()
     }

@@ -1,6 +1,6 @@
 //! The replicated state of a cluster: a pure function of the founding and of the log, so all members hold the same.
 //!
-//! Members order signed [statements](LogEntry), each bound to cluster and epoch, and commands that prove themselves, such as
+//! The log holds signed [entries](LogEntry), each bound to cluster and epoch, and self-certifying commands, such as
 //! transitions of neighbouring clusters. Each module states the rules of `docs/protocol.md` that it carries out.
 //!
 //! | module | content |
@@ -13,7 +13,7 @@
 //! | `neighbour` | epochs of neighbouring clusters |
 //! | `splitting`, `dissolving`, `settling` | how clusters change the cycles |
 //! | `topics` | ordered logs, and their handover |
-//! | `versions` | upgrades to newer rules |
+//! | `versions` | upgrades to newer protocol versions |
 
 mod bars;
 mod beacon;
@@ -186,8 +186,8 @@ impl ClusterState {
         self.shared.epoch
     }
 
-    /// How many clusters there are, estimated from this one's share of the network. The number is at least that of the
-    /// clusters that it sees, since a cluster that left it its share may have lied.
+    /// The number of clusters, estimated from this one's share of the network. It is at least the number of clusters that
+    /// this one sees, since the cluster from which it inherited a share may have been Byzantine.
     pub fn clusters(&self) -> u64 {
         let around = self.shared.position.follows();
         let around: BTreeSet<u64> = around.map(|(cluster, _)| cluster).collect();
@@ -218,7 +218,7 @@ impl ClusterState {
         &self.shared.neighbours
     }
 
-    /// The cards of everybody whom members may have to reach: cluster members, coming members, guests and the neighbours'
+    /// The cards of everybody whom members may have to reach: current and incoming members, guests and the neighbours'
     /// members. Founders have none.
     pub fn cards(&self) -> impl Iterator<Item = &super::card::Card> {
         let Shared {

@@ -1,4 +1,4 @@
-//! Commands that would change nothing any more. Members forget these, so that nobody proposes a block for them.
+//! Commands that can no longer change the state. Members drop them, so that nobody proposes a block for them.
 
 use super::{ClusterState, Shared};
 use crate::{
@@ -58,7 +58,7 @@ impl ClusterState {
             }
             // A member's first key is news, and its point need not be decoded to see that.
             Ok(Front::Said { by, .. }) if !self.shared.keys.contains_key(&by) => false,
-            // Bytes that are no command never change anything.
+            // Bytes that are not a valid command never change anything.
             _ => ClusterCommand::decode(command, self.rules())
                 .is_none_or(|command| self.is_known(&command)),
         }

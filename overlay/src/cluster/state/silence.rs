@@ -11,12 +11,12 @@ use hamlet_consensus::epoch::Height;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Each member's last report of silent cluster members. Members that hear everybody are left out.
+/// Each member's last report of silent members. Members that hear everybody are left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Silence(BTreeMap<PeerId, BTreeSet<PeerId>>);
 
 impl ClusterState {
-    /// The cluster members that this member reported as silent.
+    /// The members that `member` reported as silent.
     pub fn unheard_by(&self, member: PeerId) -> impl Iterator<Item = PeerId> {
         self.shared
             .silence
@@ -27,7 +27,7 @@ impl ClusterState {
             .copied()
     }
 
-    /// A member reports its silent cluster members. This replaces its earlier report.
+    /// Records a member's report of silent members, replacing its earlier one.
     pub(super) fn take_silence_report(
         &mut self,
         height: Height,

@@ -216,7 +216,7 @@ fn members_do_not_change_once_the_beacon_is_fixed() {
     assert!(state.has_reason_to_end() && state.shared.joining.contains_key(&late.peer));
 }
 
-/// It reports the loss every second, and several cluster members submit that.
+/// It reports the loss every second, and several other members submit that.
 #[test]
 fn one_epoch_names_a_member_that_lost_its_store() {
     let mut state = state();
@@ -267,7 +267,7 @@ proptest! {
             let place = at.index(command.len());
             let changed = std::mem::replace(&mut command[place], with) != with;
             let answered = answer(&mut state, &command);
-            // No command that was changed on its way is a member's statement.
+            // A command that was altered in transit never counts as a member's statement.
             prop_assert!(!changed || matches!(answered, Answer::Void(..)), "{:?}", answered);
         }
         prop_assert_eq!(&state.shared.members, &before);

@@ -1,4 +1,4 @@
-//! Topics in the log of a closed network, from rules 1 on.
+//! Topics in the log of a closed network, from protocol version 1 on.
 //!
 //! - **handover**: a member is to leave a cluster with topics → it stays until a quorum of the next members has said that
 //!   it holds all that is retained, or `f + 1` operators release it.

@@ -1,5 +1,5 @@
-//! Evidence: two statements of one key of which no honest peer makes both. Anybody who has the genesis can check it,
-//! whoever brings it, and nothing else bars a key everywhere.
+//! Evidence: two statements signed by one key that no honest peer would both make. Anybody who has the genesis can check
+//! it, whoever brings it, and nothing else bars a key everywhere.
 //!
 //! | kind | statements | needed beside them |
 //! | --- | --- | --- |
@@ -15,7 +15,7 @@
 //! with one key are not honest in this sense, and nobody could tell them from a Byzantine peer.
 //!
 //! Seals bar nobody: a member derives them from what it has executed. With more faulty members than the fault model
-//! bears, and a disk that lost unsynced data, an honest member can execute and seal two different blocks of one height.
+//! tolerates, and a disk that lost unsynced data, an honest member can execute and seal two different blocks of one height.
 //!
 //! # What a Byzantine peer gains
 //!
@@ -113,7 +113,7 @@ impl<'a> Laws<'a> {
 }
 
 impl Evidence {
-    /// A name for it: the same for everybody who found these statements, in any order and with any signatures.
+    /// Its id, which is the same whoever found the statements, in whichever order and with whichever signatures.
     pub fn id(&self) -> Hash {
         let (who, mut said) = match self {
             Evidence::Digests(proof) => {
@@ -178,7 +178,7 @@ impl Evidence {
         })
     }
 
-    /// Whether anybody who has the genesis has to believe it. Checks at most three signatures.
+    /// Whether it convinces anybody who has the genesis. Checks at most three signatures.
     pub fn convicts(&self, laws: Laws<'_>) -> bool {
         self.shows_admission(laws) && self.proves(laws)
     }

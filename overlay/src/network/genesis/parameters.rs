@@ -26,8 +26,8 @@ pub struct Parameters {
     /// How long a member may keep its place before it must walk again, in milliseconds. Without it, for ever.
     #[serde(default)]
     pub lease_ms: Option<u32>,
-    /// How long a member may be silent before its cluster members evict it, in milliseconds. Without it, for ever. If it is
-    /// set, cluster members also evict free riders.
+    /// How long a member may be silent before the others evict it, in milliseconds; `None` for no limit. If it is set, free
+    /// riders are evicted too.
     #[serde(default)]
     pub silence_ms: Option<u32>,
     /// How long evidence bars a key, in milliseconds.

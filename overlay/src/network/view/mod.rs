@@ -166,7 +166,7 @@ impl View {
         self.timeline.governing(stream, segment)
     }
 
-    /// Adds a change. It governs from the segments on that it names; earlier ones keep the state before it.
+    /// Adds a change. It governs from the segments that it names on; earlier segments keep the previous state.
     pub fn begin(&mut self, now: Time, change: Change) {
         self.timeline.begin(now, change);
     }
@@ -204,8 +204,8 @@ impl View {
             .map(|place| place as StreamNumber)
     }
 
-    /// All peers that `me` exchanges messages with: cluster members, the holders of its slots in neighbouring clusters and,
-    /// around a source, the source itself.
+    /// All peers that `me` exchanges messages with: the other members of its cluster, the holders of its slots in
+    /// neighbouring clusters and, around a source, the source itself.
     pub fn links(&self, me: PeerId) -> Vec<PeerId> {
         let mut links = Vec::new();
         let coming = self.coming.iter().map(|(_, epoch)| epoch);

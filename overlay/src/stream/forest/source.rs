@@ -1,7 +1,8 @@
 //! The source's side: it draws a root for each slot that it gives out, and replaces those that fail.
 //!
-//! * **draw**: candidates are the members of the source's cluster and of the neighbouring ones, in a command that the cluster's
-//!   beacon fixes. What a peer says of its uplink plays no part. Other peers follow, for lack of members that deliver.
+//! * **draw**: candidates are the members of the source's cluster and of the neighbouring ones, in an order that the
+//!   cluster's beacon fixes. What a peer says of its uplink plays no part. Other peers follow, for lack of members that
+//!   deliver.
 //! * **number**: there are 1.75 roots for each shard that a segment needs, and fewer if the uplink is short.
 //! * **failure**: a root does not return its first shard or stops reporting; or the other roots say that it fails them, or that it
 //!   serves none of them → the next candidate gets its slot.

@@ -1,15 +1,15 @@
-//! Accusations: members that many cluster members refuse get no help beyond what they are owed.
+//! Accusations: a member that many others refuse gets no help beyond what it is owed.
 //!
-//! A relay may starve some cluster members and serve the others. Only the starved ones refuse it, and they tell all cluster members.
+//! A relay may starve some members and serve the others. Only the starved ones refuse it, and they tell the whole cluster.
 //! Without this rule the others would still make up for what the relay itself misses.
 //!
-//! * **accusation**: each member has one vote, split equally among the cluster members that it refuses. A member with more than
-//!   a third of all votes against it is accused: they grant it no subscription, and its request allowance does
-//!   not grow. Relays still give it what they owe.
+//! * **accusation**: each member has one vote, split equally among the members that it refuses. A member with more than a
+//!   third of all votes against it is accused: the others grant it no subscription, and its request allowance does not
+//!   grow. Relays still give it what they owe.
 //!
-//! The threshold cannot be lower than the share of Byzantine peers that a cluster may hold: a member that starves some cluster members
-//! looks the same as one that they slander. So a member that starves fewer than a third keeps that help. More than a
-//! third can take it away from a few honest members, but not what cluster members and neighbours owe them.
+//! The threshold cannot be lower than the share of Byzantine peers that a cluster may hold: a member that starves some
+//! others looks the same as one that they slander. So a member that starves fewer than a third keeps that help. More than a
+//! third can take it away from a few honest members, but not what their cluster and its neighbours owe them.
 
 use super::{Members, StreamState};
 use crate::{

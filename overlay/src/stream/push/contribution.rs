@@ -1,16 +1,16 @@
-//! Contributions: how much of what it owed each cluster member delivered. They decide whether this peer serves that cluster member, and
+//! Contributions: how many of its owed shards each member delivered. They decide whether this peer serves that member, and
 //! members report them to their cluster, which evicts free riders.
 //!
-//! * **contribution record**: eight segments after a segment was judged, each cluster member's slot that owed a shard of it
-//!   counts as timely (within two segments), late or missing. If fewer than half of the slots delivered, the segment is
-//!   skipped: the fault is with the source, the cluster or this peer. If fewer than half were timely, none counts as
-//!   late. Slots of the source and of disconnected cluster members do not count. A new member has [`ARRIVING`] to deliver its
-//!   first shard. A missed trial counts as [`LOST`] shards if the cluster member delivered nothing for 90 s, since trials are
-//!   rare. A segment that this peer had to request twice does not count against a member that sent anything lately.
-//! * **refusal**: a cluster member is refused if more than a quarter of the remembered shards are missing ([`MISSES`] at
-//!   least), or if fewer than [`TIMELY`] of [`REMEMBERED`] were timely; but not if the last two came and one of them
-//!   was timely. A cluster member with uplink relief only has to deliver something. A free rider that returns is refused until
-//!   its last two shards came. In a small cluster, where one refusal starves a member, delivering something is enough too.
+//! * **contribution record**: eight segments after a segment was judged, each member's slot that owed a shard of it counts
+//!   as timely (within two segments), late or missing. If fewer than half of the slots delivered, the segment is skipped:
+//!   the fault is with the source, the cluster or this peer. If fewer than half were timely, none counts as late. Slots of
+//!   the source and of disconnected members do not count. A new member has [`ARRIVING`] to deliver its first shard. A
+//!   missed trial counts as [`LOST`] shards if the member delivered nothing for 90 s, since trials are rare. A segment that
+//!   this peer had to request twice does not count against a member that sent anything lately.
+//! * **refusal**: a member is refused if more than a quarter of the remembered shards are missing ([`MISSES`] at least), or
+//!   if fewer than [`TIMELY`] of [`REMEMBERED`] were timely; but not if the last two came and one of them was timely. A
+//!   member with uplink relief only has to deliver something. A free rider that returns is refused until its last two
+//!   shards came. In a small cluster, where one refusal starves a member, delivering something is enough too.
 //! * **grace**: a member with a good record stops delivering → it is refused as usual, but reported only after [`GRACE`].
 //!   A member whose downlink fails needs that long to ask for a pause. In a small cluster one second fills a record, even
 //!   between two pauses, so there the grace lasts as long as the member has sent any shard lately.
@@ -20,12 +20,11 @@
 //!
 //! # How far eviction for free-riding reaches
 //!
-//! A cluster removes a member if the median of its cluster members' reports is under a quarter. To lower that median takes more
-//! than half of the cluster members; so fewer than half of a cluster cannot remove a member that delivers, and if more than
-//! half are honest, a member that starves them goes. A member that serves half of its cluster members and starves the others
-//! keeps its place; to these it is a silent relay, which costs them little. A publisher that withholds a slot's shards
-//! makes its holders look bad, but a segment counts only if half of the slots delivered, and it hurts the publisher's
-//! own stream.
+//! A cluster removes a member if the median of the other members' reports is under a quarter. To lower that median takes
+//! more than half of them; so fewer than half of a cluster cannot remove a member that delivers, and if more than half are
+//! honest, a member that starves them goes. A member that serves half of the others and starves the rest keeps its place;
+//! to these it is a silent relay, which costs them little. A publisher that withholds a slot's shards makes its holders
+//! look bad, but a segment counts only if half of the slots delivered, and it hurts the publisher's own stream.
 //!
 //! Reports do not bar a peer elsewhere, as they cannot be proved: a slanderer would not sign receipts. Deliveries
 //! between clusters are not reported at all: each has a single receiver, so there is no majority to check a claim
@@ -45,11 +44,11 @@ use crate::{
     network::view::SegmentNumber,
 };
 
-/// This many shards must be missing before a cluster member is refused.
+/// This many shards must be missing before a member is refused.
 const MISSES: u8 = 4;
 /// This many of those remembered must be timely. Even a weak uplink delivers trials in time, since they are few.
 const TIMELY: u32 = 8;
-/// A missed trial counts as this many shards if the cluster member delivered nothing within memory.
+/// A missed trial counts as this many shards if the member delivered nothing within memory.
 const LOST: u8 = 3;
 /// A new member has this long to deliver its first shard: it learns later than others that it is a member, and who else
 /// is.
@@ -58,10 +57,10 @@ const GRACE: Duration = Duration::from_secs(5);
 /// A segment is counted this many segments after it was judged; later deliveries are of no use.
 const LATER: SegmentNumber = 8;
 /// Deliveries within this many segments after the judgement are timely: the relay itself may have got the shard late,
-/// through other clusters, and a weak uplink serves one cluster member after the other.
+/// through other clusters, and a weak uplink serves one member after another.
 const IN_TIME: SegmentNumber = 2;
 
-/// The last shards that a cluster member owed.
+/// The record of the last shards that one member owed this peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Contribution {
     /// One bit for each shard, the last one first: whether it came.
@@ -69,7 +68,7 @@ pub struct Contribution {
     /// The same: whether it came in time.
     timely: u16,
     owed: u8,
-    /// Since when it is a cluster member, if it is newer than this peer and has delivered nothing yet.
+    /// When it joined the cluster, if it joined after this peer and has delivered nothing yet.
     arrives: Option<Time>,
     /// When it last delivered with a good record, until the grace after that is over.
     was_good: Option<Time>,
@@ -80,7 +79,7 @@ pub struct Contribution {
     counts_from: SegmentNumber,
 }
 
-/// The fate of a shard that a cluster member owed.
+/// What became of a shard that a member owed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Delivery {
     Timely,
@@ -146,8 +145,8 @@ impl Contribution {
 }
 
 impl Members {
-    /// How many of the last shards that a link owed it delivered, and how many those are: at most [`REMEMBERED`], none
-    /// while it arrives or has its grace.
+    /// How many of the last shards that a link owed were delivered, and out of how many: at most [`REMEMBERED`], and none
+    /// while the member is new or in its grace period.
     pub fn contribution_of(
         &self,
         stream: &StreamState,

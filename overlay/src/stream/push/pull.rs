@@ -21,7 +21,7 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// The most shards of a segment that are fetched from neighbours for cluster members.
+/// The most shards of a segment that are fetched from neighbouring clusters on behalf of other members.
 const INSIDE_MAX: u8 = 4;
 /// Where answers take this long, a second round of requests would be too late.
 const SLOW_ANSWER: Duration = Duration::from_millis(300);
@@ -109,7 +109,7 @@ impl Push {
         stream.chase_at(number, if late || backlog { overdue } else { late_at });
     }
 
-    /// Looks at a segment soon, because a cluster member that delivers relies on this peer for shards of it.
+    /// Schedules an early check of a segment, because a member that delivers relies on this peer for shards of it.
     pub fn chase_for(
         &mut self,
         stream: &mut StreamState,
@@ -250,7 +250,7 @@ impl Push {
             let link = match substitute {
                 Some(Substitute::ClusterMember(link)) if need > 0 => Some(link),
                 Some(Substitute::Me) | None if need > 0 => across(&chosen, shard),
-                // This peer does not need the shard, but a cluster member relies on it.
+                // This peer does not need the shard, but another member relies on it.
                 _ if wanted_inside.contains(shard) => {
                     if let Some(link) = across(&chosen, shard) {
                         chosen.push((shard, link));
@@ -267,7 +267,7 @@ impl Push {
         chosen
     }
 
-    /// A few shards that cluster members which deliver requested from this peer in vain.
+    /// A few shards that this peer lacked when members that deliver requested them.
     fn wanted_inside(&self, context: &PeerContext, segment: &Segment) -> ShardSet {
         let gives = |link: LinkId| {
             let mut slots = segment.table.slots_of(link).iter();

@@ -1,4 +1,4 @@
-//! Relaying: a verified shard goes on at once, before its segment is restored, and requests are answered.
+//! Relaying: a verified shard is forwarded at once, before its segment is decoded, and requests are answered.
 
 use super::{
     AHEAD, Members, Push, StreamState,

@@ -8,8 +8,8 @@
 //!   after [`CLEARED`] deliveries in a row, whatever came before.
 //! * **reserve shards**: for [`WARY`] segments after a slot that it relied on has missed, the receiver wants `k/16` shards
 //!   more. If segments often need repair though no further slot is silent (loss, jitter), it wants one or two.
-//! * **newcomer defaults**: until it has judged [`FIRST`] segments a receiver wants the largest reserve. Of cluster members
-//!   that never delivered to it, it believes what most others say.
+//! * **newcomer defaults**: until it has judged [`FIRST`] segments a receiver wants the largest reserve. For members that
+//!   never delivered to it, it adopts the majority's view.
 //! * **short source**: segments are skipped of which no shard came, as when the source drops frames → relays get their shards
 //!   late too. For [`SHORT_SOURCE`] a slot counts as delivering if it has sent anything within that time.
 //! * **contradicting relay**: the slots of a peer that sent something false are silent from then on.
@@ -154,7 +154,7 @@ impl RelayHealth {
         self.judged >= FIRST
     }
 
-    /// The wants to tell cluster members.
+    /// The wants to announce to the other members.
     pub fn wants(&self) -> ShardWants {
         let first = if self.knows() { 0 } else { self.reserve_max };
         let wary = if self.wary > 0 { self.reserve } else { 0 };
@@ -264,7 +264,7 @@ impl Members {
         translate(stream, context, table, self.relay_health.silent())
     }
 
-    /// The slots of cluster members that this peer owes nothing but trials, as it told them.
+    /// The slots of members that this peer has told that it owes them only trials.
     pub fn told_refused(&self, table: &SlotTable) -> SlotSet {
         self.told_of(table)
             .map_or(SlotSet::EMPTY, |told| told.refused)
@@ -276,7 +276,7 @@ impl Members {
         now.is_some_and(|slot| self.relay_health.proven(slot, context.now))
     }
 
-    /// The wants that cluster members were told for segments of this table, if any.
+    /// The wants that were announced for segments of this table, if any.
     pub fn told_of(&self, table: &SlotTable) -> Option<ShardWants> {
         let own = table.epoch.own.wire_name();
         let told = self

@@ -161,8 +161,8 @@ impl Members {
         slots.fold(Set64::EMPTY, Set64::union)
     }
 
-    /// The percentage of slots that deliver nothing, as at least some cluster members report it. Most cluster members may be Byzantine peers that
-    /// report none, while believing a few Byzantine peers costs the source only some upload.
+    /// The percentage of slots that deliver nothing, according to the more pessimistic members. Most members may be
+    /// Byzantine and report none, while believing a few false reports costs the source only some upload.
     pub fn missing_share(&self, stream: &StreamState, table: &SlotTable) -> u8 {
         let own = table.mine;
         let told = table
@@ -179,7 +179,7 @@ impl Members {
         (u32::from(silent) * 100 / u32::from(stream.n)) as u8
     }
 
-    /// The slots that enough cluster members call silent; `enough` gets the number that do and that of all cluster members.
+    /// The slots that enough members call silent. `enough` gets the number that do, and the number that report at all.
     pub fn silent_to(
         &self,
         stream: &StreamState,

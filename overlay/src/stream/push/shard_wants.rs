@@ -1,4 +1,4 @@
-//! Shard wants: the shards that receivers want their cluster members to send them of every segment.
+//! Shard wants: the shards of every segment that a receiver wants from the other members of its cluster.
 
 use super::{Members, StreamState, Told};
 use crate::{
@@ -25,7 +25,7 @@ impl Members {
         }
     }
 
-    /// Tells all cluster members this peer's wants when they have changed.
+    /// Announces this peer's wants to the other members when they have changed.
     pub fn tell_wants(&mut self, stream: &mut StreamState, context: &mut PeerContext) {
         if stream.is_source(context) || stream.stopped.is_some() {
             return;
@@ -44,7 +44,7 @@ impl Members {
                 false => known.union(stream.bypassed(&table)),
             };
             let known = known.union(table.slots_of_source(stream.number));
-            // A cluster member that refuses this peer sends it nothing, so the others must not count on that slot either.
+            // A member that refuses this peer sends it nothing, so the others must not count on that slot either.
             wants.silent = known.union(self.refusers).union(slots.collect());
             wants
         } else {
@@ -55,7 +55,7 @@ impl Members {
             }
         };
         match self.told {
-            // Before this peer wanted anything, cluster members need not hear that it wants nothing.
+            // Before this peer wanted anything, the others need not hear that it wants nothing.
             None if wants.idle
                 && self.shed.is_empty()
                 && self
@@ -111,7 +111,7 @@ impl Members {
         }
     }
 
-    /// The slots of cluster members that owe this peer only trials, by what they told it.
+    /// The slots of members that have announced that they owe this peer only trials.
     pub fn refusers_of(
         &self,
         stream: &StreamState,
@@ -129,7 +129,7 @@ impl Members {
         refusers.fold(SlotSet::EMPTY, |all, &link| all.union(table.slots_of(link)))
     }
 
-    /// Asks cluster members about relays that never delivered anything to this peer.
+    /// Notes the slots that most other members call silent, if some relays have never delivered to this peer.
     pub fn listen(&mut self, stream: &StreamState, context: &PeerContext) {
         if self.relay_health.strangers().is_empty() {
             return;

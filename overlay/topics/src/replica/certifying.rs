@@ -1,4 +1,4 @@
-//! Gathering the signatures of a quorum under each topic's root: every few seconds, and at once for a receipt.
+//! Collects a quorum's signatures over each topic's root: every few seconds, and at once when a receipt is requested.
 
 use super::context::Context;
 use crate::{

@@ -1,4 +1,4 @@
-//! What the parts of a replica share during one step, and what comes out of it.
+//! The state that the parts of a replica share during one step, and the step's outputs.
 
 use crate::{
     batch::{MAX_RECORD_BYTES, SMALL_RECORD_BYTES},

@@ -1,7 +1,7 @@
-//! Fetching what the ledger names and this member lacks, from one cluster member at a time, and trusting none.
+//! Fetches data that the ledger names and this replica lacks, from one other replica at a time, trusting none.
 //!
-//! Recent leaves stand in the ledger, so only their batches are fetched. Settled ones come in excerpts that have to lead
-//! to the ledger's root.
+//! Recent leaves are in the ledger, so only their batches are fetched. Settled ones come in excerpts that must verify
+//! against the ledger's root.
 
 use super::{context::Context, staging::Staging};
 use crate::{
@@ -21,13 +21,13 @@ use hamlet_overlay::{
 };
 use std::collections::{BTreeMap, VecDeque};
 
-/// After this time the next cluster member is asked. Late answers to the last few questions still count.
+/// After this time the next replica is asked. Late responses to the last few requests still count.
 const TIMEOUT: Duration = Duration::from_secs(1);
 const REMEMBERED: usize = 8;
-/// A cluster member keeps its turn only while it answers this soon.
+/// A replica is asked again only while it responds within this time.
 const BRISK: Duration = Duration::from_millis(200);
 
-/// Whom to ask: the same cluster member while it answers in time.
+/// Whom to ask: the same replica as long as it responds in time.
 #[derive(Default)]
 struct Turn {
     cluster_member: usize,

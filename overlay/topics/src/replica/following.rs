@@ -1,6 +1,6 @@
-//! Bringing the store in line with the ledger, and telling the cluster how far that is.
+//! Brings the store in line with the ledger, and reports the progress to the cluster.
 //!
-//! It looks at the ledger as it is, never at what happened to it: so leaps and restarts need no care of their own.
+//! It reads only the ledger's current state, never its history, so leaps and restarts need no special handling.
 
 use super::{
     context::{Context, Output},

@@ -1,7 +1,7 @@
-//! One member's part in its cluster's topics.
+//! One member's replica of its cluster's topics.
 //!
-//! A driver calls [`TopicReplica::step`] whenever something has happened, and every [`TICK`]. Then it puts the store on the disk,
-//! and only then carries out the outputs.
+//! A driver calls [`TopicReplica::step`] whenever there is input, and every [`TICK`]. Then it syncs the store to disk, and
+//! only then carries out the outputs.
 
 mod certifying;
 mod context;
@@ -37,11 +37,11 @@ use staging::Staging;
 use std::{collections::BTreeMap, sync::Arc};
 use writing::Writing;
 
-/// How often a replica wants a step if nothing happens.
+/// How often to step an idle replica.
 pub const TICK: Duration = Duration::from_millis(100);
 /// How long changes wait for a quorum: nobody is heard for a moment when a peer starts, or an epoch does.
 const GRACE: Duration = Duration::from_millis(1500);
-/// The bytes that one cluster member may send and be sent in a second; a message counts as so many besides.
+/// The bytes that each other member may send and be sent per second, and the overhead charged per message.
 const BUDGET_BYTES: usize = 128 << 20;
 const MESSAGE_BYTES: usize = 16 << 10;
 
@@ -56,7 +56,7 @@ pub enum Input {
     Change(u64, Packed),
     /// Somebody waits for the newest root of the topic with this id to be certified.
     Certify(u64),
-    /// Have this member's report ordered: once it stands in the ledger, that is known to be recent.
+    /// Submit this member's report. Once the report is in the ledger, the ledger is known to be recent.
     Report,
     /// A reader has found damage in the topic with this id.
     Damaged(u64),
@@ -87,13 +87,13 @@ struct Parts {
     certifying: Certifying,
     scrubbing: Scrubbing,
     is_full: bool,
-    /// What each cluster member has used of its budget, and when that is renewed.
+    /// How much of its budget each member has used, and when the budgets are renewed.
     spent: BTreeMap<PeerId, usize>,
     renewed_at: Time,
 }
 
 impl TopicReplica {
-    /// The replica of a store, which may be empty.
+    /// Opens a replica on a store, which may be empty.
     pub fn open(
         now: Time,
         store: &mut dyn Store,
@@ -141,7 +141,7 @@ impl TopicReplica {
         self.standing.as_ref()
     }
 
-    /// Takes what has happened, and does what is due. `unix_ms` is the wall clock. After an error, open it anew.
+    /// Handles inputs, and does what is due. `unix_ms` is the wall clock. After an error, reopen the replica.
     pub fn step(
         &mut self,
         now: Time,
@@ -213,7 +213,7 @@ impl Parts {
         self.certifying.act(cx)
     }
 
-    /// Takes the messages of cluster members, each within its budget.
+    /// Handles the other members' messages, each within its sender's budget.
     fn read(&mut self, cx: &mut Context, mail: Vec<(PeerId, Bytes)>) -> Stored {
         if cx.now >= self.renewed_at {
             self.renewed_at = cx.now + Duration::from_secs(1);

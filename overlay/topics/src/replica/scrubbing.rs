@@ -1,4 +1,5 @@
-//! Checking all batches of a topic in which damage was found. Damaged ones count as lacking, so they are fetched again.
+//! Scrubbing: checks all batches of a topic in which damage was found. Damaged ones count as missing, so they are fetched
+//! again.
 
 use super::context::{Context, Output};
 use crate::store::Stored;

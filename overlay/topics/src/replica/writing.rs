@@ -1,5 +1,5 @@
-//! The changes that come through this member: it gathers them into one write, has a quorum store their batches, and has
-//! the write ordered. Meanwhile the next ones gather.
+//! The write path: a replica gathers its clients' changes into one write, has a quorum store their batches, and submits the
+//! write to the log. Meanwhile the next changes accumulate.
 
 use super::{
     context::{Context, MAX_WRITE_BYTES, Output, WriteError},
@@ -24,7 +24,7 @@ use hamlet_overlay::{
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// After how long an offer is repeated, and a command.
+/// The retry intervals of an offer and of a command.
 const OFFER_AGAIN: Duration = Duration::from_millis(300);
 const SAY_AGAIN: Duration = Duration::from_secs(2);
 /// How long a change may wait, and a write may stand still.
@@ -124,7 +124,7 @@ struct Flight {
     manifest: Manifest,
     /// One for each change; none once they were given up.
     requests: Vec<Request>,
-    /// When it began, or a cluster member last came to a further batch; and those that each has come to.
+    /// When the write began or a replica last requested a further batch, and the batches that each has requested.
     progressed: Time,
     asked: BTreeSet<(PeerId, Hash)>,
     offered: Time,
@@ -158,7 +158,7 @@ impl Writing {
         fail(self.queue.drain(..), WriteError::NoQuorum, outputs);
     }
 
-    /// A cluster member asks for batches: over a slow link a write takes as long as it needs.
+    /// A replica requests batches. That counts as progress, so a write over a slow connection does not time out.
     pub fn on_want(&mut self, now: Time, from: PeerId, places: &[Hash]) {
         let Some(flight) = &mut self.flight else {
             return;
@@ -303,7 +303,7 @@ impl Flight {
         })
     }
 
-    /// Has it ordered once a quorum has attested, and repeats what may be lost.
+    /// Submits the write once a quorum has attested, and resends what may have been lost.
     fn press_on(&mut self, cx: &mut Context) {
         if cx.now > self.progressed + TIMEOUT {
             self.give_up(cx.outputs);
@@ -327,7 +327,7 @@ impl Flight {
         }
     }
 
-    /// Goes on as a write without changes: once its number is used up, cluster members drop what they staged for it.
+    /// Goes on as a write without changes: once its number is used up, the other replicas drop what they staged for it.
     fn give_up(&mut self, outputs: &mut Vec<Output>) {
         let why = self
             .said

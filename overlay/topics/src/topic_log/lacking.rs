@@ -9,7 +9,8 @@ use crate::{
 use hamlet_overlay::topic::Leaf;
 
 impl TopicLog {
-    /// Whether all records are here that are needed. While a member catches up with a table, or repairs damage, some may not be.
+    /// Whether all records that are needed are here. Some may be missing while a member catches up with a table or repairs
+    /// damage.
     pub fn is_whole(&self) -> bool {
         self.lacking == 0
     }

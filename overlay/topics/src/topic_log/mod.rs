@@ -1,4 +1,4 @@
-//! One topic in a store: its leaves in a row, and their batches.
+//! One topic in a store: its sequence of leaves, and their batches.
 
 mod lacking;
 mod read;
@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 /// How many leaves expire in one step at most, so that others get their turn.
 const EXPIRE_AT_ONCE: usize = 512;
 
-/// What a member holds of a topic. Readers need nothing else, so they go on when the cluster decides nothing.
+/// A member's copy of a topic. Readers need nothing else, so reads continue while the cluster is stalled.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicLog {
     /// The topic's id.

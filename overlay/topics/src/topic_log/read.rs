@@ -1,4 +1,4 @@
-//! Reading a topic: records for people and programs, excerpts for those who trust nobody.
+//! Reading a topic: plain records, and excerpts with proofs for readers that trust no replica.
 
 use super::{Row, TopicLog};
 use crate::{

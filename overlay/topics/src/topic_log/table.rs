@@ -1,5 +1,5 @@
-//! A topic as a table: an index from each key to its newest record. A batch loses its values once all are replaced, and
-//! before that the chunks in which all are.
+//! A topic as a table: an index from each key to its newest record. A batch's values are dropped once all of them are
+//! superseded; before that, fully superseded chunks are dropped.
 
 use super::{TopicLog, usage::Usage};
 use crate::{
@@ -25,7 +25,7 @@ impl TopicLog {
             .pop())
     }
 
-    /// The newest records of the first keys in `from..to`, in the order of their keys; those that delete theirs too.
+    /// The newest records of the first keys in `from..to`, in key order, including tombstones.
     pub fn range(
         &self,
         store: &dyn Read,

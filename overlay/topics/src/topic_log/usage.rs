@@ -1,4 +1,4 @@
-//! How much of each chunk of a table's batch is still needed. So a batch is written again only once that halves it.
+//! How much of each chunk of a table's batch is still live, so that a batch is rewritten only once that halves its size.
 
 use crate::batch::Batch;
 use serde::{Deserialize, Serialize};

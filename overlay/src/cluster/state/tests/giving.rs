@@ -13,7 +13,7 @@ fn seven() -> ClusterState {
     })
 }
 
-/// A member reports that these cluster members gave it this much, and all others everything.
+/// A member reports that these members gave it this much, and all others everything.
 fn states(state: &mut ClusterState, by: u8, some: &[(u8, u8)]) -> Result<(), Void> {
     let mut given = vec![ALL; state.members().len()];
     for (number, much) in some {
@@ -57,7 +57,7 @@ fn a_quarter_is_enough() {
 
 #[test]
 fn less_than_half_can_neither_evict_nor_protect_a_member() {
-    // Three of seven lie, and the last of these gives nothing.
+    // Three of seven are Byzantine, and the last of these gives nothing.
     let mut state = seven();
     for by in 5..=7 {
         let slander: Vec<(u8, u8)> = (1..=4).map(|honest| (honest, 0)).collect();
@@ -104,7 +104,7 @@ fn evictions_leave_g_min_members_and_begin_with_the_worst() {
     assert_eq!(leaves(&state), [4]);
 }
 
-/// The reports, as member, cluster member and the shards that it gave.
+/// The reports, as (reporter, member reported on, shards delivered).
 fn wire_giving(stated: &[(u8, u8, u8)]) -> giving::Giving {
     let mut all = BTreeMap::<PeerId, BTreeMap<PeerId, u8>>::new();
     for (by, of, given) in stated {

@@ -274,7 +274,7 @@ fn leases_follow_a_clock_that_no_adversary_can_set_and_spare_the_last_members() 
     let mut state = open(1, Some(lease));
     show_keys(&mut state);
     assert!(state.has_reason_to_end(), "nobody knows the time");
-    // One of four may lie: it states a time far ahead.
+    // One of four may be Byzantine: it states a time far ahead.
     let adversary = PeerId([1; 32]);
     state.take_clock(adversary, NOW * 2);
     next_epoch(&mut state, NOW);
