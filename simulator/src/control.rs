@@ -1,4 +1,4 @@
-//! The parts of control traffic: bytes by kind of message, and those of commands by what they say.
+//! A breakdown of control traffic: bytes by kind of message, and by kind of command.
 
 use hamlet_consensus::{
     self as agreement, beacon::Contribution, command::Command, reconfiguration::Transfer,

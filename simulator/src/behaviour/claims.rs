@@ -1,4 +1,4 @@
-//! Peers that claim what is not so: that they lack everything, or that others do not give.
+//! Peers that make false claims: that they lack everything, or that others do not deliver.
 
 use super::{Behaviour, Heard, Place};
 use hamlet_overlay::{
@@ -49,11 +49,11 @@ fn widen(at: &Place, mut output: Output) -> Output {
     output
 }
 
-/// Says that it is short of all there is.
+/// Claims to lack everything.
 ///
-/// To its cluster members it claims the largest reserve that can be written down, and of every segment that it hears
-/// of it asks everybody for every shard, and once more when the next segment begins. Wherever
-/// it wants offers it subscribes to a whole stream, and claims to have no other provider.
+/// From its cluster it asks for the largest reserve that can be encoded, and of every segment that it hears of it asks
+/// everybody for every shard, and once more when the next segment begins. Wherever it wants offers it subscribes to a whole
+/// stream, and claims to have no other provider.
 #[derive(Default)]
 pub struct Beg {
     heard: Heard,
@@ -93,7 +93,7 @@ impl Beg {
     }
 }
 
-/// Calls the slots of all honest cluster members silent but one.
+/// Calls the slots of all but one of its cluster's honest members silent.
 ///
 /// The holder of the slot that is left has to stand in for all the others, and the source hears that
 /// nearly nothing gets through. As a root it reports that all others fail.

@@ -1,4 +1,4 @@
-//! Peers that take and do not give as they should: nothing, to some only, late, or what is spoilt.
+//! Peers that receive but do not relay as they should: not at all, selectively, late, or with corrupt data.
 
 use super::{Behaviour, Place};
 use hamlet_consensus::{Message as LogEntry, wire};

@@ -7,7 +7,7 @@ use hamlet_overlay::{
     message::Message,
 };
 
-/// Hands on whatever comes, at once and unasked, to all cluster members but its victims, and gives those nothing.
+/// Forwards everything, at once and unasked, to all members of its cluster except its victims, who get nothing.
 pub struct Satiate {
     /// The victims, in percent of those who are no adversaries.
     pub victims: u8,

@@ -43,7 +43,7 @@ pub enum Kind {
     Polluter,
     /// It gives everything this many milliseconds late: just before it would be missed.
     Late(u16),
-    /// It says that honest cluster members do not give.
+    /// It claims that the honest members of its cluster do not deliver.
     Slander,
     /// It gives what it owes, and always asks everybody for everything.
     NeverComplete,

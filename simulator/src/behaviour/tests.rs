@@ -70,7 +70,7 @@ impl Stage {
         })
     }
 
-    /// Connects it with all its cluster members, and lets it hear of a segment.
+    /// Connects it with the other members of its cluster, and lets it hear of a segment.
     fn hears_of(&mut self, segment: u64) -> Vec<Output> {
         for cluster_member in self.cluster_members() {
             assert_eq!(

@@ -1,4 +1,4 @@
-//! The figures of a run: what it came to, in numbers that follow from its settings alone.
+//! The results of a run, as numbers that depend on its settings alone.
 
 mod course;
 mod health;
@@ -134,8 +134,8 @@ pub struct Figures {
     /// How many terms began for each reason, where the network has an owner.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub terms: BTreeMap<Reason, u64>,
-    /// Slots of honest peers that honest cluster members call silent in the end, over all such slots: on these nobody
-    /// counts, since their holders are too slow or links fail. Sources, who are no relays of their own streams, are left out.
+    /// The share of honest peers' slots that honest members of their cluster call silent at the end of the run, because the
+    /// holders are too slow or links fail. Sources are left out, since they do not relay their own streams.
     pub honest_called_silent_ratio: f64,
     /// The same of slots that Byzantine peers have.
     pub byzantine_called_silent_ratio: f64,

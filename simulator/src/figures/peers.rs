@@ -45,7 +45,7 @@ impl Presence {
     }
 }
 
-/// Slots of cluster members as honest peers see them: how many, and how many of them are called silent.
+/// The slots of other members as honest peers see them: how many there are, and how many are called silent.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Blame {
     /// Those of honest peers, and those of Byzantine ones.

@@ -1,4 +1,4 @@
-//! Nobody sends a shard that it does not owe to whom it does not owe it.
+//! Invariant: a peer sends a shard only to those it owes it to.
 
 use super::{Invariant, Step};
 use crate::{ground_truth::Truth, membership::Membership};
@@ -23,8 +23,9 @@ const AHEAD: u64 = 1024;
 /// The slots that a peer said it owes nothing, in the two epochs that it named last.
 type Refused = [Option<(EpochName, SlotSet)>; 2];
 
-/// A shard is owed by its relay to cluster members, except those who it said gave too little, and to the same slot of
-/// neighbouring clusters, by the source to the first relays, and by anybody to whoever asked for it or subscribed to its slot.
+/// A relay owes its shard to the members of its cluster, except those it has refused for delivering too little, and to the
+/// same slot in neighbouring clusters. The source owes shards to the first relays. Anybody owes a shard to a peer that
+/// requested it or subscribed to its slot.
 pub struct OwedOnly {
     /// Per receiver of requests, by segment, stream and asker.
     asked: Vec<BTreeMap<(SegmentNumber, StreamNumber, usize), ShardSet>>,

@@ -1,9 +1,10 @@
-//! Where Byzantine peers come to sit after hours of joins, leaves and moves: a model of memberships alone.
+//! Where Byzantine peers end up after hours of joins, leaves and moves: a model of memberships alone.
 //!
-//! Clusters are sets of peers on random cycles, and walks go over the cycles with the steps of
-//! [`walk`]: to each of the `2 h` neighbours with the same probability, or nowhere. Nothing is said or
-//! decided: a cluster under its bound does what the policy says, and one over it does what suits its Byzantine peers. They let nobody of their own
-//! go, and do what they [can](Crossing) with a walk of one of them that comes to them. They are one mind and see everything.
+//! Clusters are sets of peers on random cycles, and walks go over the cycles with the steps of [`walk`]: to each of the
+//! `2 h` neighbours with the same probability, or nowhere. No messages or agreement are simulated: a cluster under its
+//! bound does what the policy says, and one over it does what suits its Byzantine peers. These let none of their own go,
+//! and do what they [can](Crossing) with a walk of one of them that comes to them. One omniscient adversary controls them
+//! all.
 
 pub mod terms;
 mod walking;
@@ -280,7 +281,7 @@ impl Placement {
         }
     }
 
-    /// A Byzantine peer that is not in the first cluster leaves and joins again, in the hope to come there.
+    /// A Byzantine peer that is not in the first cluster leaves and joins again, hoping to land there.
     pub fn attack(&mut self) {
         if self.adversaries == 0 {
             return;

@@ -36,7 +36,8 @@ impl Network {
         [Some(first), twice.then(|| self.arrival(plan, now, stable))]
     }
 
-    /// Under synchrony: between honest members in time, often just so; from Byzantine members when they like.
+    /// Under synchrony, messages between honest members arrive in time, often barely. Byzantine members choose their
+    /// delays.
     fn carry_in_time(&mut self, plan: &Plan, now: u64, from: u8, to: u8) -> [Option<u64>; 2] {
         let (least, greatest) = plan.delay;
         if plan.is_plot() && !(plan.is_honest(from) && plan.is_honest(to)) {

@@ -1,4 +1,4 @@
-//! An oracle that knows everything, and tells when a promise is broken.
+//! An omniscient oracle that reports violated guarantees.
 
 use super::plan::Plan;
 use hamlet_consensus::{
@@ -88,7 +88,7 @@ pub struct Oracle {
     /// The votes of honest members.
     votes: BTreeMap<(u8, View), Vec<Vote>>,
     seals: BTreeMap<(u8, Height), Vote>,
-    /// Honest signers of what commits, with which Byzantine members could make a certificate.
+    /// The honest signers of each committing vote, whose signatures Byzantine members could use for a certificate.
     signers: BTreeMap<Vote, BTreeSet<u8>>,
     /// Per height, the seal that outsiders could be shown.
     sealed: BTreeMap<Height, Vote>,

@@ -199,8 +199,8 @@ impl Plan {
         }
     }
 
-    /// The plan of synchrony that follows from a seed: between honest members that are up nothing is lost or late, and no
-    /// more members are Byzantine or crash than may be faulty. Byzantine members decide when their messages arrive.
+    /// Draws a plan for synchrony from a seed. Nothing is lost or late between honest members that are up, and Byzantine
+    /// and crashed members together stay within the fault bound. Byzantine members decide when their messages arrive.
     pub fn draw_in_time(seed: u64) -> Plan {
         let mut dice = Dice::new(seed, 4);
         let members = size(&mut dice, &SIZES_IN_TIME, 100, 3);
@@ -214,7 +214,7 @@ impl Plan {
         let mut faulty = dice.some_of(members, faults);
         let plot = Dice::new(seed, 5).chance(PLOTS);
         if plot {
-            // Byzantine members whose views follow one another, so that nobody honest proposes between them.
+            // Byzantine members that lead consecutive views, so that no honest member proposes between them.
             let first = dice.below(members.into()) as u8;
             faulty = (0..faults as u8)
                 .map(|next| (first + next) % members)

@@ -1,4 +1,4 @@
-//! Membership that lives: peers agree, ask for places, are put out, and leave.
+//! Dynamic membership: peers agree, ask for places, are evicted, and leave.
 
 use super::{World, region::Region};
 use crate::{

@@ -285,7 +285,7 @@ fn region(
     }
 }
 
-/// Per peer its seat, so that cluster members at the founding sit side by side.
+/// Each peer's position in memory, so that the members of a founding cluster are adjacent.
 fn seats(cast: &Cast) -> Vec<u32> {
     let mut order: Vec<usize> = (0..cast.clusters.len()).collect();
     order.sort_by_key(|&peer| cast.clusters[peer]);

@@ -1,4 +1,4 @@
-//! Peers' contributions, as their cluster members would report them now, and the cost of everything to them.
+//! Each peer's contribution, as the other members of its cluster would report it now, and each peer's costs.
 
 use super::{World, actor::Actor};
 use hamlet_overlay::stream::REMEMBERED;
@@ -20,8 +20,9 @@ pub struct Dealings {
 }
 
 impl World {
-    /// Per peer, the median of what its cluster members say that it gave them, were all to say so now. Byzantine members say the
-    /// worst: that honest ones gave nothing, and Byzantine ones everything. A missing report counts as full delivery.
+    /// For each peer, the median of the reports that the other members of its cluster would make on it now. Byzantine
+    /// members report the worst: that honest peers delivered nothing, and Byzantine ones everything. A missing report
+    /// counts as full delivery.
     pub fn medians(&self) -> Vec<u8> {
         let (actors, clusters) = (self.by_index(), self.clusters());
         let median = |peer: usize| {

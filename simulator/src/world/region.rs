@@ -85,8 +85,8 @@ pub(super) struct Region {
     pub packets: Option<Packets>,
     /// How long the sources cut nothing.
     pub wait: Duration,
-    /// Where peers sit in memory: per peer, its seat among all. Cluster members sit side by side, since what one
-    /// of them touches the next one touches too, and most messages stay within a region.
+    /// Each peer's position in memory. Members of a cluster are adjacent, since they touch the same data, and most messages
+    /// then stay within a region.
     pub seats: Arc<Vec<u32>>,
     /// The first of its seats.
     pub first: usize,

@@ -40,7 +40,8 @@ impl Team {
         }
     }
 
-    /// All Byzantine members together vote for the block of a view before those on one side, and against the view before the others.
+    /// All Byzantine members equivocate together: to one side they vote for the view's block, to the other against the
+    /// view.
     pub(super) fn corner(&mut self, message: &Message, lies: &mut Vec<Lie>) {
         let view = match message {
             Message::Proposal(proposal) => proposal.block.header.view,

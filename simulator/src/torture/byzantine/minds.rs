@@ -1,4 +1,4 @@
-//! The honest replicas that Byzantine members run, and how what they say is changed on its way out.
+//! The honest replicas that Byzantine members run, and how their outgoing messages are altered.
 
 use super::{Lie, MAX_WISHES, Tactic, Team};
 use hamlet_consensus::{
@@ -8,7 +8,7 @@ use hamlet_consensus::{
 use std::sync::Arc;
 
 impl Team {
-    /// Lets a Byzantine member's honest replicas run, and tells what they say, changed as the tactics want it.
+    /// Runs a Byzantine member's honest replicas, and sends their messages as altered by the tactics.
     pub(super) fn think(
         &mut self,
         now: Time,

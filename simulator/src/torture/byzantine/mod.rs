@@ -1,4 +1,4 @@
-//! Members that lie, as a team: they share what they know, and tell the same stories to the same honest members.
+//! Colluding Byzantine members: they share what they know, and tell the same stories to the same honest members.
 
 mod forgery;
 mod minds;
@@ -19,7 +19,7 @@ use hamlet_consensus::{
 use plot::Plot;
 use std::{collections::BTreeMap, sync::Arc};
 
-/// A message of a Byzantine member: from, to, and what.
+/// A Byzantine member's message: sender, receiver and content.
 pub(super) type Lie = (u8, u8, Arc<Message>);
 
 /// All Byzantine members of one world.
@@ -141,7 +141,7 @@ impl Team {
             .copied()
     }
 
-    /// A Byzantine member's clock.
+    /// Handles a Byzantine member's timer.
     pub fn wake(&mut self, now: Time, adversary: u8, lies: &mut Vec<Lie>) {
         self.think(now, adversary, None, lies);
         if self.has(Tactic::WrongViews) && self.spend() {
@@ -184,7 +184,7 @@ impl Team {
         }
     }
 
-    /// An honest member, or another Byzantine member, sent something to a Byzantine member.
+    /// A Byzantine member receives a message from any other member.
     pub fn hear(
         &mut self,
         now: Time,

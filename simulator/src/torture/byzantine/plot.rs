@@ -22,7 +22,7 @@ const MAX_VIEWS: View = 12;
 /// Moments in eighths of Δ, about which they act: at once, a proposal handed on, a delay, a clock's or a view's end.
 const MOMENTS: [u64; 12] = [0, 0, 2, 4, 8, 14, 16, 18, 22, 24, 26, 34];
 
-/// One thing that Byzantine members do.
+/// One action of the Byzantine members.
 #[derive(Clone, Copy, Debug)]
 enum Deed {
     /// Their leader proposes one of two blocks.
@@ -67,7 +67,7 @@ impl Team {
         self.side(0, member)
     }
 
-    /// An honest member is in this view. When the Byzantine members want to act next, if they do.
+    /// Notes that an honest member is in this view. Returns when the Byzantine members want to act next, if at all.
     pub fn watch(&mut self, now: u64, member: u8, view: View) -> Option<u64> {
         self.plot.bound?;
         let group = self.group(member);

@@ -1,4 +1,4 @@
-//! Peers that lie across epochs: honest epoch managers whose words are left out, changed and said again.
+//! Byzantine peers across epochs: honest epoch managers whose messages are dropped, altered and replayed.
 
 use super::{
     plan::{Plan, Tactic},
@@ -19,10 +19,10 @@ use hamlet_consensus::{
 };
 use std::sync::Arc;
 
-/// The most made-up parcels of a Byzantine member, so that runs end.
+/// The most parcels that a Byzantine member forges, so that runs end.
 const MAX_LIES: u32 = 160;
 
-/// A lie: to whom, and what.
+/// A Byzantine message: receiver and content.
 pub(super) type Lie = (PeerId, Parcel);
 
 pub(super) struct ByzantineMember {
@@ -150,7 +150,7 @@ impl ByzantineMember {
         lies
     }
 
-    /// The lies that it makes up when it hears this.
+    /// The parcels that it forges when it receives this one.
     fn forge(&mut self, heard: &Parcel) -> Vec<Parcel> {
         let transfer = match heard {
             Parcel::Transfer(transfer) => transfer,
@@ -197,7 +197,7 @@ impl ByzantineMember {
         members.map(|member| (*member, begun.clone())).collect()
     }
 
-    /// A transition to this Byzantine member alone, under the seal of a true one, which is changed to name it.
+    /// A transition that leaves only this Byzantine member, with the seal of a real one altered to match.
     fn alone(&self, transition: &EpochTransition) -> EpochTransition {
         let mut forged = transition.clone();
         forged.successors.truncate(1);

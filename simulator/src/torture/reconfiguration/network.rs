@@ -27,7 +27,8 @@ pub(super) fn arrival(plan: &Plan, dice: &mut Dice, now: u64, from: u8, to: u8) 
     Some(wild.max(usual))
 }
 
-/// Under synchrony: between honest peers in time, often just so; from Byzantine members when they like, and plotters hear at once.
+/// Under synchrony, messages between honest peers arrive in time, often barely. Byzantine members choose their delays, and
+/// plotters receive at once.
 fn delay_in_time(plan: &Plan, dice: &mut Dice, from: u8, to: u8) -> u64 {
     let (least, greatest) = plan.delay;
     if plan.plot && !plan.is_honest(to) {

@@ -1,4 +1,4 @@
-//! An oracle that knows everything, and tells when a promise of reconfiguration is broken.
+//! An omniscient oracle that reports violated guarantees of reconfiguration.
 
 use super::plan::Plan;
 use crate::torture::oracle::{Oracle as OfEpoch, Violation};

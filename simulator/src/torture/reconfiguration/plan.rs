@@ -158,8 +158,8 @@ impl Plan {
         }
     }
 
-    /// The plan of synchrony that follows from a seed: between honest peers that are up nothing is lost or late, no more
-    /// members of any epoch are Byzantine members or crash than may be faulty, and Byzantine members speak when they like.
+    /// Draws a plan for synchrony from a seed. Nothing is lost or late between honest peers that are up, Byzantine and
+    /// crashed members together stay within each epoch's fault bound, and Byzantine members send when they like.
     pub fn draw_in_time(seed: u64) -> Plan {
         let mut dice = Dice::new(seed, 23);
         let base = Plan::draw(seed);
@@ -250,7 +250,7 @@ impl Plan {
     }
 }
 
-/// A random membership with no more of these Byzantine members than may be faulty, without some peers.
+/// A random membership that excludes some peers, and has no more of these Byzantine ones than the fault bound allows.
 pub(super) fn membership(
     dice: &mut Dice,
     kind: FaultModel,

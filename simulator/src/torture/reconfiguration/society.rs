@@ -105,7 +105,8 @@ impl Application for Society {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        // Byzantine members draw from the ids of epochs, which cover this: without the zero, recorded schedules would be others.
+        // Byzantine members draw their choices from epoch ids, which cover this. Without the zero, recorded schedules would
+        // change.
         let society = (&self.epoch, &self.successors, 0u8, &self.notes);
         let successors = hamlet_consensus::wire::encode(&society);
         let mut bytes = (successors.len() as u64).to_le_bytes().to_vec();

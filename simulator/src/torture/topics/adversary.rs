@@ -1,4 +1,4 @@
-//! A member that signs for everything, gives nothing true, and orders what nobody has stored.
+//! A Byzantine replica: it attests everything, serves no valid data, and submits writes that nobody has stored.
 
 use hamlet_consensus::{
     test_kit::Dice,

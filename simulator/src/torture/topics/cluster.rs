@@ -84,7 +84,7 @@ impl Course for Links {
 #[derive(Default)]
 pub struct Machine {
     pub store: Memory,
-    /// Its replica. While the machine is down, that only tells what is in the store.
+    /// Its replica. While the machine is down, it serves only to inspect the store.
     pub replica: Option<TopicReplica>,
     /// Until when it is down, and until when its replica stands still.
     pub down: Time,
@@ -175,7 +175,7 @@ impl Cluster {
         }
     }
 
-    /// The members that do not lie.
+    /// The members that are not Byzantine.
     pub fn honest(&self) -> Vec<PeerId> {
         let members = self
             .standing

@@ -1,7 +1,7 @@
 //! Torture of topics: whole peers with their replicas, while writers retry through any member.
 //!
-//! Members are killed, stall, lose disks, are cut off and replaced; as many lie about records as may be faulty. What honest
-//! members hold is checked after every step. Then all gets well, and everybody has to hold everything.
+//! Members are killed, stall, lose disks, are cut off and replaced; as many as may be faulty are Byzantine. What honest
+//! members hold is checked after every step. Then all faults end, and every member must hold every record.
 
 mod adversary;
 mod cluster;

@@ -1,4 +1,4 @@
-//! Knows all that was acknowledged and all that was ever read, and holds it against the members' stores.
+//! Records everything that was acknowledged or read, and checks it against the members' stores.
 
 use super::{
     adversary::FORGED,

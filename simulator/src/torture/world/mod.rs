@@ -94,7 +94,7 @@ struct World {
     due: BTreeMap<CommandId, u8>,
     /// Whether the Byzantine members are silent from now on.
     muted: bool,
-    /// When the Byzantine members' next move is.
+    /// The time of the Byzantine members' next move.
     next_move: u64,
     listening: bool,
     ended: bool,
@@ -273,7 +273,7 @@ impl World {
         }
     }
 
-    /// Lets a Byzantine member's clock run.
+    /// Sets a Byzantine member's timer.
     fn arm(&mut self, adversary: u8) {
         let wanted = (self.team.alarm(adversary)).map_or(u64::MAX, |alarm| alarm.as_micros());
         let at = wanted.clamp(self.now + 10_000, self.now + 300_000);
@@ -284,7 +284,7 @@ impl World {
         }
     }
 
-    /// When the Byzantine members want to make a move.
+    /// Schedules the Byzantine members' next move.
     fn plot(&mut self, at: Option<u64>) {
         if let Some(at) = at.filter(|at| *at < self.next_move || self.next_move <= self.now) {
             self.next_move = at.max(self.now);

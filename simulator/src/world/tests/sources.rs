@@ -1,4 +1,4 @@
-//! Small worlds with several sources, with sources that lie, and with sources that are moved.
+//! Small worlds with several sources, with Byzantine sources, and with sources that are moved.
 
 use super::{figures as run, settings};
 use crate::{

@@ -1,4 +1,4 @@
-//! Commands to the clusters: notes and changes of members; and whether all of it is done.
+//! Commands for the clusters (notes and membership changes), and whether all have been executed.
 
 use super::{Event, World};
 use crate::torture::reconfiguration::{

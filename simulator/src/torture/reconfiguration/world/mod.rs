@@ -70,7 +70,7 @@ struct World {
     agenda: Agenda<Event>,
     /// Notes that must get done, and who knows of each.
     due: BTreeMap<u64, u8>,
-    /// How many orders were not submitted yet.
+    /// How many commands have not been submitted yet.
     open: usize,
     ended: bool,
     count: u64,
