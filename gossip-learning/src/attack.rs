@@ -8,7 +8,7 @@ use serde::{
 };
 use std::str::FromStr;
 
-/// A lie. Byzantine peers follow the protocol but for what is said here.
+/// An attack. Byzantine peers follow the protocol in all other respects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Attack {
@@ -81,7 +81,7 @@ impl Attack {
         .contains(&self)
     }
 
-    /// Until which round a Byzantine peer that replays takes new models in.
+    /// The last round in which a replaying peer accepts new models.
     pub(crate) fn freezes_after(self) -> u32 {
         match self {
             Attack::StaleReplay => 3,
@@ -166,7 +166,7 @@ impl FromStr for Tactic {
     }
 }
 
-/// The Byzantine peers' knowledge of the honest models of one kind.
+/// What the adversary knows of the honest models of one kind.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Knowledge {
     mean: Vec<f32>,
@@ -218,7 +218,7 @@ impl Knowledge {
     }
 }
 
-/// A Byzantine peer's information when it sends.
+/// What a Byzantine peer knows when it sends.
 pub(crate) struct Scene<'a> {
     pub(crate) knowledge: &'a Knowledge,
     /// The receiver's newest model.
@@ -233,7 +233,7 @@ pub(crate) struct Scene<'a> {
     pub(crate) neighbours: Option<(&'a [f32], f32)>,
 }
 
-/// Turns an honest model, whole, and its age into a lie.
+/// Turns a whole honest model and its age into forged ones.
 pub(crate) fn forge(
     tactic: Tactic,
     scene: &Scene<'_>,

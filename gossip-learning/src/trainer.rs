@@ -15,7 +15,7 @@ pub struct LocalStep {
     pub peer: u32,
     /// The age of its model before the step.
     pub age: u32,
-    /// Whether it learns from wrong labels, on a scale that is turned round: a Byzantine peer's attack.
+    /// Whether it learns from labels on a reversed scale, as in a label-flipping attack.
     pub mirrored: bool,
 }
 

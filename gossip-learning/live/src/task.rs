@@ -297,8 +297,8 @@ impl Task {
 }
 
 impl Terms {
-    /// Terms to learn from rows like these, with a [model](NewTask::model) and the length of a [round](NewTask::round) if one is
-    /// wished.
+    /// Terms to learn from rows like these, with a [model](NewTask::model) and the length of a [round](NewTask::round) if
+    /// one is given.
     ///
     /// # Errors
     /// When the rows have no named columns, or the model does not fit.
@@ -465,7 +465,7 @@ fn shuffled(rows: &Rows) -> Rows {
     shuffled
 }
 
-/// How long a round lasts, in milliseconds: as long as is wished, or so that models take no more than their share of a
+/// How long a round lasts, in milliseconds: as requested, or long enough that models take no more than their share of a
 /// stream's rate.
 fn round_ms(wished_s: Option<f64>, network: &Network, learner: &Learner) -> u64 {
     match wished_s {

@@ -19,7 +19,7 @@ pub struct Caller<'a> {
     pub round: u32,
     /// The kind of the models that learn.
     pub kind: Kind,
-    /// Whether models may go wrong without anybody's mistake, since Byzantine peers sent some of what they were merged from.
+    /// Whether Byzantine peers contribute to merges, so that models may go wrong through no mistake of the user.
     pub has_adversaries: bool,
     /// Whether rows have several labels, so that the trainer tells how far models miss them.
     pub has_many_labels: bool,

@@ -59,8 +59,8 @@ impl Gather<'_> {
     }
 }
 
-/// Takes a model in and merges it with the others held, if it is time to. False if it is held for a lie: then the
-/// peer does not learn either, since a peer that refuses much would otherwise run ahead on its own rows.
+/// Accepts a model, and merges it with the others held if it is time. Returns false if it is rejected as Byzantine. Then
+/// the peer does not learn either: a peer that rejects many models would otherwise run ahead on its own rows.
 pub(super) fn gather(
     how: Gather<'_>,
     plane: &mut Plane,
@@ -123,9 +123,8 @@ fn one_by_one(
     true
 }
 
-/// Merges the own model with those held. The merged one is as old as the own one, or as the median of
-/// those merged if that is more: so Byzantine peers who are fewer than half cannot set the age, and models that
-/// waited in the inbox do not make the merged one younger.
+/// Merges the peer's model with those held. The result has the peer's model's age, or the median age of those merged if
+/// that is greater. So a Byzantine minority cannot set the age, and models that waited in the inbox do not lower it.
 fn together(
     how: Together<'_>,
     inbox: &Inbox,

@@ -192,7 +192,7 @@ impl Arena {
         self.byzantine.len()
     }
 
-    /// Whether `peer` lies.
+    /// Whether `peer` is Byzantine.
     pub fn is_byzantine(&self, peer: usize) -> bool {
         self.byzantine[peer]
     }

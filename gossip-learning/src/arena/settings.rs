@@ -47,12 +47,11 @@ pub struct Defence {
 pub enum Way {
     /// Merges them all with the own one by a rule.
     Together {
-        /// Whether as many received models as may be lies are left out first: those that fit the peer's own
-        /// rows worst.
+        /// Whether to first drop the received models that fit the peer's own rows worst, as many as may be Byzantine.
         fit: bool,
         /// The rule.
         rule: robust::Rule,
-        /// How many of them may be lies.
+        /// How many of them may be Byzantine.
         byzantine: usize,
     },
     /// Lets them judge the newest one, which is merged alone if they do not object ([`robust::judge`]). A regression
@@ -85,7 +84,7 @@ pub struct Settings {
     pub delay: Option<Delay>,
     /// Sessions; none keeps everybody online.
     pub churn: Option<Churn>,
-    /// The share of the peers that lie.
+    /// The share of Byzantine peers.
     pub byzantine: f64,
     /// The attack of the Byzantine peers.
     pub attack: Option<Attack>,

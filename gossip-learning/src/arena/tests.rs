@@ -367,8 +367,8 @@ fn contradictory_settings_are_refused_with_a_remedy() {
     }
 }
 
-/// Local models' error on their own community's rows, where a fifth of the peers lie: numbers around one level or another,
-/// one row a peer, over the links of a geometric graph. Seen from zero these levels are all that models are.
+/// Local models' error on their own community's rows, where a fifth of the peers are Byzantine: numbers around one level or
+/// another, one row a peer, over the links of a geometric graph. Seen from zero these levels are all that models are.
 fn error_over_links(attack: Attack, defence: Option<Way>) -> f64 {
     let mut rng = random::stream(13, 1);
     let community: Vec<u32> = (0..400).map(|row| row % 2).collect();

@@ -26,7 +26,7 @@ pub(super) struct Desk {
     owing: Vec<u32>,
     /// The message in hand.
     pub(super) message: Vec<f32>,
-    /// A Byzantine peer's message while it is made.
+    /// The buffer in which a Byzantine peer's message is forged.
     forged: Vec<f32>,
     /// A second model, for rules that need one.
     pub(super) spare: Vec<f32>,
@@ -231,7 +231,7 @@ impl Arena {
         }
     }
 
-    /// Writes the sender's model, or a lie, on the desk. Returns its age and length.
+    /// Writes the sender's model, or a forged one, on the desk. Returns its age and length.
     pub(super) fn write(
         &self,
         (from, to): (u32, u32),

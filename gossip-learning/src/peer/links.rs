@@ -213,7 +213,7 @@ mod tests {
             (0..9000).map(|name| (name, 1)).collect(),
         );
         links.count();
-        // The Byzantine peer has no support, and nothing is told on from too far away.
+        // The Byzantine peer has no support, and nothing is forwarded from too far away.
         assert_eq!(links.reached.len(), 2);
         links.hear(3, vec![2, 9], (0..9000).map(|name| (name, 1)).collect());
         links.count();

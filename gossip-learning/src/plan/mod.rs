@@ -19,7 +19,7 @@ use choice::Choice;
 use std::fmt::Display;
 use thiserror::Error;
 
-/// The wishes of a run; everything else is as usual.
+/// The options of a run; everything else has its default.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Plan<'a> {
     /// `pegasos[:lambda]`, `logistic[:lambda]`, `adaline[:lambda]`, `linear[:rate]`, `mlp[:hidden,rate,span]`,
@@ -49,7 +49,7 @@ pub struct Plan<'a> {
     pub delay: Option<&'a str>,
     /// The share of the peers that are offline: `0.1[:mu,sigma]`.
     pub churn: Option<&'a str>,
-    /// The share of the peers that lie.
+    /// The share of Byzantine peers.
     pub byzantine: Option<f64>,
     /// A [`Tactic`], or `none`.
     pub attack: Option<&'a str>,

@@ -61,9 +61,9 @@ pub enum Objection {
     Stale,
 }
 
-/// Judges a model and its age by those in `jury`, and by the `own` model as far as their centre goes. Returns
-/// the age that it may claim: its own, but not much more than the jury's median, so that Byzantine peers who are fewer than half
-/// cannot set it. An empty jury objects to nothing.
+/// Judges a model and its age by those in `jury`, and by the `own` model as far as their centre goes. Returns the age that
+/// it may claim: its own, but not much more than the jury's median, so that a Byzantine minority cannot set it. An empty
+/// jury objects to nothing.
 ///
 /// # Errors
 /// The first objection.

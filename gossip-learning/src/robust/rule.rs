@@ -65,8 +65,8 @@ pub enum Rule {
 pub enum Radius {
     /// The same always.
     Fixed(f32),
-    /// The median of the distances of the received models from the own one: it shrinks as models
-    /// agree, and Byzantine peers who are fewer than half cannot widen it.
+    /// The median of the distances of the received models from the own one: it shrinks as models agree, and a Byzantine
+    /// minority cannot widen it.
     Median,
 }
 

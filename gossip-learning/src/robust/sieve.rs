@@ -1,14 +1,13 @@
 //! Sorting out what lies far along the direction in which the models vary most.
 //!
-//! Byzantine peers who work together, each within the honest spread of every single parameter, still push the
-//! same way: along that direction they stand apart, and they give it the greatest variance. So the
-//! filter of Diakonikolas et al. (2017, arXiv 1703.00893): find the direction, take the farthest model
-//! out, again and again, until nothing stands out.
+//! Colluding peers, each within the honest spread of every single parameter, still push the same way: along that direction
+//! they stand apart, and they give it the greatest variance. So the filter of Diakonikolas et al. (2017, arXiv 1703.00893):
+//! find the direction, take the farthest model out, again and again, until nothing stands out.
 
 use super::{Scratch, distance::nearer};
 use crate::vector::squared_distance;
 
-/// Steps of the power method; what separates Byzantine peers separates fast.
+/// Steps of the power method. It converges fast on a direction that separates Byzantine models.
 const POWER_STEPS: usize = 8;
 
 /// Leaves the places of the models that remain in `scratch.chosen`: more than half of them. Taken out is
@@ -113,7 +112,7 @@ mod tests {
     use super::super::{Rule, Scratch};
     use crate::random;
 
-    /// Honest models of 40 parameters, and lies that are 1.5 deviations low in each of them.
+    /// Honest models of 40 parameters, and Byzantine ones that are 1.5 deviations low in each of them.
     fn models(honest: usize, lies: usize) -> Vec<Vec<f32>> {
         let mut rng = random::stream(7, 1);
         let mut entry = |_| 3.0 + random::normal(&mut rng) as f32;
@@ -134,7 +133,7 @@ mod tests {
         let models = models(13, 4);
         let honest_mean = merged("mean", &models[..13]);
         assert_eq!(merged("sieve", &models), honest_mean);
-        // Where each parameter is looked at alone, the lies pull.
+        // A rule that looks at each parameter alone is pulled by the Byzantine models.
         let pull = |out: &[f32]| honest_mean.iter().sum::<f32>() - out.iter().sum::<f32>();
         assert!(pull(&merged("median", &models)) > 8.0);
     }

@@ -253,7 +253,7 @@ pub fn evidence(bytes: &[u8]) {
     assert!(!evidence.to_string().is_empty());
 }
 
-/// A command that a peer asks its cluster members to submit.
+/// A command that a peer asks the other members of its cluster to submit.
 fn petition() -> Vec<u8> {
     let log_entry = LogEntry::Lost { nonce: [3; 16] };
     let said = Said::sign(network().id(), &Gullible(id(2)), 0, 0, 1, log_entry);

@@ -1,4 +1,4 @@
-//! How much to keep, as people write it.
+//! Retention limits, as people write them.
 
 use super::time::parse_time;
 use std::time::Duration;

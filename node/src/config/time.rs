@@ -3,10 +3,10 @@
 use hamlet_overlay::base::duration;
 use std::time::Duration;
 
-/// Reads a duration.
+/// Parses a duration with a unit.
 ///
 /// # Errors
-/// If the text is not one.
+/// If the text is not a duration.
 pub fn parse_time(text: &str) -> Result<Duration, &'static str> {
     duration::parse(text, None).ok_or("expected a number with ms, s, m, h or d, for example 1.5h")
 }

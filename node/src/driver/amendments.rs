@@ -1,5 +1,5 @@
-//! The owner's copy of its amendments: the last roster that changed them, in a file that belongs into a backup. The journal
-//! does not, and without the copy an owner that is restored while no peer is up would lift all bans.
+//! The owner's copy of its amendments: the last roster that changed them, in a file that should be backed up, unlike the
+//! journal. Without the copy, an owner restored while no peer is up would lift all bans.
 
 use super::{DriverConfig, Opened};
 use crate::{

@@ -166,7 +166,7 @@ impl PeerHandle {
         self.ask(Request::Receptions).await
     }
 
-    /// Submits a statement to the peer's cluster. Returns the command, if the peer is a member.
+    /// Submits a log entry to the peer's cluster. Returns the signed command, or `None` if the peer is not a member.
     pub async fn say(&self, log_entry: LogEntry) -> Result<Option<ClusterCommand>, Stopped> {
         self.ask(|answer| Request::Say(log_entry, answer)).await
     }

@@ -270,7 +270,7 @@ impl<T: Transport> Driver<T> {
         self.input(Input::Addresses { unix_ms, addresses });
     }
 
-    /// Tells the replica of topics, if there is one, what the peer knows now.
+    /// Passes the peer's current state to the topic replica, if there is one.
     fn tell_topics(&mut self) {
         let ledger = self.made.peer.state().and_then(|state| state.ledger());
         let ((told, at), now) = (&self.told_topics, self.clock.now());

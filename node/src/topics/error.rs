@@ -1,4 +1,4 @@
-//! Why something cannot be done with a topic.
+//! Errors of operations on topics.
 
 use crate::{
     driver::Stopped,

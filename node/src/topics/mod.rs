@@ -1,4 +1,4 @@
-//! The topics of a node's cluster: what all doors to them share.
+//! The topics of a node's cluster: the code that all their APIs share.
 //!
 //! | module | what is in it |
 //! | --- | --- |

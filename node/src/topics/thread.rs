@@ -1,4 +1,4 @@
-//! The thread that drives a replica: all that waits goes into one step, and so into one write to the disk.
+//! The thread that drives the topic replica. All pending inputs are batched into one step, and so into one disk write.
 
 use super::{
     disk::{Content, Disk},
@@ -132,7 +132,7 @@ impl Thread {
                 }
             }
         }
-        // The file is closed in good order only if nobody reads it.
+        // The file closes cleanly only if nobody reads it.
         drop(self.view.send_replace(Err(Stopped.into())));
         Ok(())
     }

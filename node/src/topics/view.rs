@@ -1,4 +1,4 @@
-//! The topics of a node as of one moment. Readers hold up nobody by looking.
+//! A snapshot of a node's topics. Readers block nobody.
 
 use super::{disk::Content, error::TopicError};
 use crate::error::{Failure, Kind};
@@ -24,7 +24,7 @@ pub fn unix_ms() -> u64 {
 
 /// The topics of a node as of one moment.
 pub struct View {
-    /// The logs of its topics, by name.
+    /// The topic logs, by the topic's name.
     pub shelves: BTreeMap<String, TopicLog>,
     /// What its cluster has agreed on, while the peer is a member.
     pub standing: Option<Standing>,

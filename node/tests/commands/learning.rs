@@ -1,4 +1,4 @@
-//! Nodes that learn together as processes: salaries of two countries, Byzantine peers among the peers, one node killed.
+//! Nodes that learn together as processes: salaries of two countries, some Byzantine peers, one node killed.
 
 use crate::support::town::{Process, Town, run, wait};
 use hamlet_gossip_learning::{
@@ -219,7 +219,7 @@ fn nodes_learn_of_people_like_them_and_of_everybody_whoever_lies_or_crashes() {
         said["like_me"].as_str().unwrap().parse::<f64>().unwrap()
     };
     assert!(2.0 * answer(0) < answer(3), "{} {}", answer(0), answer(3));
-    // Who lies is refused by those that it wants to teach.
+    // The Byzantine peer's models are refused by their receivers.
     let adversary = learners.town.key(BYZANTINE);
     wait("a refusal", || {
         let heard = learners.shown(3)?;
@@ -264,7 +264,8 @@ fn what_does_not_fit_a_task_is_an_error_that_says_why() {
     );
 }
 
-/// Prints how good models get where clusters change, a fifth of the peers lie, one crashes, and a stream plays beside it.
+/// Prints how good models get where clusters change, a fifth of the peers are Byzantine, one crashes, and a stream plays
+/// beside it.
 #[test]
 #[ignore = "measures for three minutes"]
 fn twelve_nodes() {

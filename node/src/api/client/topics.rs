@@ -1,4 +1,4 @@
-//! Requests about topics. All can be repeated without harm, so they outlast a restart of the node.
+//! Requests about topics. All are idempotent, so they can be retried across a restart of the node.
 
 use super::{Client, json, not_running, whole};
 use crate::{
@@ -27,7 +27,7 @@ const AGAIN: Duration = Duration::from_millis(200);
 pub struct RetryingClient {
     /// The node's data folder.
     pub folder: Folder,
-    /// The timeout, after which it gives up.
+    /// The timeout: how long it keeps retrying.
     pub patience: Duration,
 }
 

@@ -132,7 +132,7 @@ pub enum Why {
     LeaseOver,
     /// It was silent for too long.
     Silent,
-    /// It relayed too little to most of its cluster members.
+    /// It relayed too little to most other members of its cluster.
     Withheld,
     /// Evidence proves that it cheated.
     Barred,

@@ -1,4 +1,4 @@
-//! Answers to players: to those who may read from this node, and to those who have a ticket for one stream.
+//! Serves players: those with read access to this node, and those with a ticket for one stream.
 
 use super::{
     api::{NO_STORE, PLACE, Refused, bad_request, refused, with_status},

@@ -14,7 +14,7 @@ pub struct Around {
     pub peer: String,
     /// Its cluster; `None` if it is in none of the clusters around.
     pub cluster: Option<u64>,
-    /// Whether it is a member of this peer's cluster.
+    /// Whether it is a cluster member: in the same cluster as this peer.
     pub fellow: bool,
     /// Whether it is connected; `None` if no connection is needed.
     pub connected: Option<bool>,

@@ -1,4 +1,4 @@
-//! The pipes that run beside this node, as they tell it every second.
+//! The status of the pipes that run beside this node, which they report every second.
 
 use super::api::{ApiState, Body, Refused, read, require_token};
 use axum::{Extension, Json, Router, extract::State, http::HeaderMap, routing::get};

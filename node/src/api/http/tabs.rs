@@ -62,7 +62,7 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 /// A probe has this many messages, and at most this many bytes.
 const PADDINGS: usize = 8;
 const MAX_PROBE_BYTES: usize = 256 << 10;
-/// How often a tab may have a wish, and how many it may have at once.
+/// The rate limit on a tab's requests: their interval, and the burst.
 const WISH_EVERY: Duration = Duration::from_millis(250);
 const WISHES_AT_ONCE: u32 = 8;
 /// A tab gets extra sockets if it lags at two checks within this time.
@@ -198,7 +198,7 @@ struct Session<'a> {
     stun: Option<StunAddress>,
     begun: Time,
     lagged_at: Option<Time>,
-    /// When it may next have a wish, and the quality that it gets from the next keyframe on.
+    /// The state of the rate limit on its requests, and the quality that it gets from the next keyframe on.
     wish_at: Instant,
     wanted: Option<Quality>,
 }

@@ -1,4 +1,4 @@
-//! Requests of consumers for records and offsets.
+//! Consumers' requests for records and offsets.
 
 use super::{
     errors::{Call, Code, Refused, only},

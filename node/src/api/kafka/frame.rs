@@ -1,4 +1,4 @@
-//! Each request and response follows its length.
+//! Framing: each request and response is prefixed with its length.
 
 use super::wire::Field;
 use bytes::Bytes;

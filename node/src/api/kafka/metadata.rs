@@ -1,4 +1,4 @@
-//! Where things are, and how topics are set: one broker leads every topic and coordinates every group.
+//! Metadata and topic configuration. One broker leads every topic and coordinates every group.
 
 use super::{
     brokers::{BROKER, Brokers},

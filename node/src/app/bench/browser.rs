@@ -1,4 +1,4 @@
-//! A Chromium without a window, driven through the DevTools protocol over a pipe.
+//! A headless Chromium, driven through the DevTools protocol over a pipe.
 
 use crate::error::{Failure, Kind};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! How soon, how late and how steadily the stream of a demonstration is shown.
+//! Measures start-up time, latency and stalls of a demonstration's stream.
 
 use super::browser::{Browser, CHROMIUM, Page};
 use crate::{

@@ -17,7 +17,7 @@ const PORT_FREE: Duration = Duration::from_secs(5);
 const TRY_AGAIN: Duration = Duration::from_millis(100);
 
 impl Runtime {
-    /// Carries out a command, and answers it.
+    /// Carries out a control request, and returns the response.
     pub(super) async fn obey(&mut self, control: ControlRequest) -> Result<(), Failure> {
         let ControlRequest { peer, act, answer } = control;
         let number = |one: &Peer| self.table.number(one.handle.id());

@@ -1,4 +1,4 @@
-//! The processes of a pipe, and the state with which they begin: only what has counted.
+//! The processes of a pipe, and their initial state, which holds only committed changes.
 
 use super::{
     program::{Output, Program},

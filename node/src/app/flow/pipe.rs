@@ -1,5 +1,5 @@
-//! A running pipe. Output, state and cursor are one change, which counts only if the cursor stands where this pipe found
-//! or left it. So any number of copies may run: whoever loses forgets what it made, and stands by.
+//! A running pipe. Output, state and cursor are committed atomically, and only if the cursor is where this pipe found or
+//! left it. So any number of copies may run: one that loses the race discards its output and stands by.
 
 use super::{
     blame::{Blame, Verdict},

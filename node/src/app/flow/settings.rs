@@ -1,4 +1,4 @@
-//! What a pipe is.
+//! The settings of a pipe.
 
 use crate::{config::parse_time, topics::framing::Framing};
 use clap::Args;

@@ -149,7 +149,7 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Submits a statement to the cluster. Returns the command, if the peer is a member.
+    /// Submits a log entry to the cluster. Returns the signed command, or `None` if the peer is not a member.
     fn say(&mut self, log_entry: LogEntry) -> Option<ClusterCommand> {
         self.made.peer.state()?;
         let command = self.made.peer.say(log_entry)?;

@@ -255,7 +255,8 @@ impl Publisher {
         self.max_rate(asked).await
     }
 
-    /// The highest rate at which this peer may publish, if it may. Waits a moment for a roster that may allow the rate that is `asked`.
+    /// The highest rate at which this peer may publish; `None` if it may not. Waits briefly for a roster that may allow the
+    /// `asked` rate.
     pub async fn max_rate(&self, asked: Option<Rate>) -> Option<Rate> {
         let rate = |network: &Network| certificate::rate(network, self.handle.id());
         let allows = |network: &Network| rate(network).is_some_and(|rate| Some(rate) >= asked);

@@ -119,7 +119,7 @@ impl Hls {
     }
 
     fn topic_log(&self) -> MutexGuard<'_, TopicLog> {
-        // Nothing that holds the lock can leave the topic log half changed.
+        // Nothing that holds the lock can leave the playlist's state half changed.
         self.topic_log
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

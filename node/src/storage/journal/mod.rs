@@ -2,8 +2,8 @@
 //! that streams never wait for either.
 //!
 //! Synced records survive `kill -9` and loss of power: they are in a committed transaction of a redb database (`tables`).
-//! Others are held in memory and may be lost, which the protocol allows; nothing is ever half there. A peer that finds its
-//! journal gone takes part in no epoch that may have begun before ([`Journal::open`]).
+//! Others are held in memory and may be lost, which the protocol allows; no record is ever partly written. A peer that
+//! finds its journal gone takes part in no epoch that may have begun before ([`Journal::open`]).
 
 mod tables;
 mod worker;
@@ -84,7 +84,7 @@ pub struct Content {
     pub nonce: Nonce,
     /// The peer's cluster, if it has left its first one.
     pub home: Option<Home>,
-    /// Whether anything was ever lost.
+    /// Whether the peer ever lost its store, or a part of it.
     pub forgetful: bool,
     /// Evidence that was kept, and when, in milliseconds since 1970.
     pub evidence: Vec<(u64, Vec<u8>)>,

@@ -1,4 +1,4 @@
-//! Topics, and the members that keep them.
+//! Topics and their replicas.
 
 use crate::topics::view::View;
 use hamlet_overlay::{

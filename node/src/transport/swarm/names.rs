@@ -1,4 +1,4 @@
-//! Names of hosts in addresses, looked up at every dial: they may lead elsewhere by then.
+//! Host names in addresses. They are resolved at every dial, since DNS records may change.
 
 use libp2p::{Multiaddr, multiaddr::Protocol};
 use std::{net::IpAddr, time::Duration};

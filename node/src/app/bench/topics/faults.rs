@@ -1,4 +1,4 @@
-//! Counts lost, doubled and moved records while servers fail and writers go on at others.
+//! Counts lost, duplicated and moved records while servers fail and writers fail over.
 
 use super::servers::{Outcome, Rows, Servers, Writer, percentiles, retry};
 use bytes::Bytes;

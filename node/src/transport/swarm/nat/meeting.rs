@@ -1,8 +1,8 @@
-//! The first version of hole punching, for peers that know no [circuits](super::circuit).
+//! The first version of hole punching, for peers that do not support [circuits](super::circuit).
 //!
-//! Two peers that cannot reach each other alone ask one that both are linked with to bring them together. It tells each how it
-//! sees the other and a port of its own ([`relay`](super::relay)), and both dial at one moment. So routers open that let in
-//! only whom their hosts have written to; where they do not, the two are linked through the relay.
+//! Two peers that cannot reach each other directly ask a peer that both are connected to. It tells each the other's
+//! observed address and a port of its own ([`relay`](super::relay)), and both dial at the same moment. This opens NATs that
+//! admit only addresses their hosts have sent to; behind other NATs the two connect through the relay.
 
 use futures::{AsyncReadExt, AsyncWriteExt};
 use hamlet_overlay::base::{

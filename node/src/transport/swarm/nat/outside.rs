@@ -1,7 +1,7 @@
-//! How others see this peer. Behind a router it does not know its own address, but whoever it is connected with does.
+//! This peer's public address, as observed by the peers it is connected to. Behind NAT it cannot know that itself.
 //!
-//! An address counts once two peers see it, and a third of all that say anything: some may lie, and a router that gives
-//! every connection a port of its own has none that others could use.
+//! An address counts once at least two peers, and a third of all that report one, observe it: some may be Byzantine, and a
+//! symmetric NAT has no address that others could use.
 
 use crate::transport::swarm::multiaddress::{ip_socket, ip_towards};
 use hamlet_overlay::base::identity::PeerId;
@@ -116,7 +116,7 @@ mod tests {
         assert_eq!(outside.hear(peer(1), at(4)), None);
         assert_eq!(outside.hear(peer(1), at(4)), None);
         assert_eq!(outside.hear(peer(2), at(4)), Some(vec![at(4).to_string()]));
-        // One Byzantine peer is too few.
+        // One report is not enough: it may be Byzantine.
         assert_eq!(outside.hear(peer(3), at(9)), None);
         // The router gives another port: the address is new once enough say so.
         assert_eq!(outside.hear(peer(1), at(5)), None);
