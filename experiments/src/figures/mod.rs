@@ -10,7 +10,7 @@ use page::Page;
 use runs::Runs;
 use std::{path::PathBuf, process::ExitCode};
 
-/// Regenerate the simulated tables of the documentation, and the README's plot
+/// Regenerate the simulated tables of the documentation, and the comparison's plot
 ///
 /// It runs the command above each table that is marked `<!-- figures -->`, once for every row, and writes the page after each run.
 /// A row's cell under `options` replaces the word OPTIONS in that command. All of them take hours. The comparison needs a build with `--features plumtree`.

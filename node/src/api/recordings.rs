@@ -1,10 +1,13 @@
 //! The stored shows of a node's streams, and the tasks that record them.
 
-use super::service::Service;
 use crate::{
-    diagnosis::{Diagnosis, Raised, Reason},
+    diagnosis::{Diagnoses, Diagnosis, Raised, Reason},
+    driver::PeerHandle,
     error::Failure,
-    media::archive::{Archive, Retention},
+    media::{
+        archive::{Archive, Retention},
+        playback::Playback,
+    },
     storage::data::Folder,
     tasks::{blocking, vital},
 };
@@ -22,16 +25,25 @@ type Archives = BTreeMap<StreamNumber, Result<Arc<Archive>, Raised>>;
 pub(crate) struct Recordings {
     folder: Folder,
     retention: Retention,
+    handle: PeerHandle,
+    diagnoses: Diagnoses,
     archives: Mutex<Archives>,
     /// The streams that have a recorder, and these. It is locked while a stream is switched.
     recorders: tokio::sync::Mutex<(BTreeSet<StreamNumber>, JoinSet<()>)>,
 }
 
 impl Recordings {
-    pub fn new(folder: Folder, retention: Retention) -> Recordings {
+    pub fn new(
+        folder: Folder,
+        retention: Retention,
+        handle: PeerHandle,
+        diagnoses: Diagnoses,
+    ) -> Recordings {
         Recordings {
             folder,
             retention,
+            handle,
+            diagnoses,
             archives: Mutex::default(),
             recorders: tokio::sync::Mutex::default(),
         }
@@ -44,13 +56,13 @@ impl Recordings {
     /// Opens the stored shows of a stream, and starts or stops recording it. Without its archive a stream is live all the same.
     pub async fn switch(
         &self,
-        service: &Service,
+        playback: &Playback,
         stream: StreamNumber,
         is_on: bool,
     ) -> Result<(), Failure> {
         let (recorded, tasks) = &mut *self.recorders.lock().await;
         if self.archive(stream).is_none() {
-            self.open(service, stream, is_on).await;
+            self.open(stream, is_on).await;
         }
         let Some(archive) = self.archive(stream) else {
             return Ok(());
@@ -58,9 +70,9 @@ impl Recordings {
         archive.set_recording(is_on);
         if is_on && recorded.insert(stream) {
             let recorder = archive.record(
-                service.playback().record(stream).await?,
-                service.handle().clone(),
-                service.diagnoses().clone(),
+                playback.record(stream).await?,
+                self.handle.clone(),
+                self.diagnoses.clone(),
             );
             tasks.spawn(vital("recording", recorder));
         }
@@ -68,13 +80,13 @@ impl Recordings {
     }
 
     #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-    async fn open(&self, service: &Service, stream: StreamNumber, creates: bool) {
-        let path = self.folder.video(service.handle().network().id(), stream);
+    async fn open(&self, stream: StreamNumber, creates: bool) {
+        let path = self.folder.video(self.handle.network().id(), stream);
         let retention = self.retention.clone();
         let open = move || (creates || path.exists()).then(|| Archive::open(path, retention));
         let opened = blocking(open).await.map(|opened| {
             opened.map(Arc::new).map_err(|error| {
-                service.diagnoses().raise(Diagnosis::new(
+                self.diagnoses.raise(Diagnosis::new(
                     Reason::NotRecording,
                     format!("shows are neither recorded nor replayed: {error}"),
                     "mend that, and start again",

@@ -9,10 +9,11 @@ use crate::{
     error::{Failure, Kind},
     learning::Learning,
     media::{
-        archive::Archive,
+        archive::{Archive, Retention},
         ingest::Publisher,
         playback::{Playback, UNWATCHED},
     },
+    storage::data::Folder,
     tickets::Tickets,
     topics::Topics,
 };
@@ -146,8 +147,16 @@ impl Service {
     }
 
     /// Lets the node store shows, unless it does.
-    pub(crate) fn open_recordings(&self, recordings: Recordings) -> &Recordings {
-        self.recordings.get_or_init(|| recordings)
+    pub(crate) fn open_recordings(&self, folder: Folder, retention: Retention) -> &Recordings {
+        let open = || {
+            Recordings::new(
+                folder,
+                retention,
+                self.handle.clone(),
+                self.diagnoses.clone(),
+            )
+        };
+        self.recordings.get_or_init(open)
     }
 
     pub(crate) fn recordings(&self) -> Option<&Recordings> {

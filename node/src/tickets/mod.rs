@@ -298,9 +298,14 @@ impl Tickets {
         wanted: Wanted,
         relays: bool,
     ) -> Result<Ticket, Failure> {
-        if wanted.lasts > LONGEST || wanted.lasts.is_zero() || wanted.viewers == Some(0) {
-            let text = "a link is for at least one viewer, and lasts a second to a year";
-            return Err(Failure::new(Kind::Input, text));
+        if wanted.lasts > LONGEST || wanted.lasts.is_zero() {
+            return Err(Failure::new(Kind::Input, "a link lasts a second to a year"));
+        }
+        if wanted.viewers == Some(0) {
+            return Err(Failure::new(
+                Kind::Input,
+                "a link is for at least one viewer",
+            ));
         }
         let mut hosts = self.hosts(&wanted, relays)?;
         let seats: u32 = hosts.iter().map(|host| u32::from(host.seats)).sum();

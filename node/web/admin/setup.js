@@ -1,7 +1,7 @@
 // What it takes to go live: the stream key, a preview, and whether outsiders can connect.
 
 import { byId, field, make, report, write } from "../channel/dom.js";
-import { addressOf } from "./sharing.js";
+import { ownAddressOf } from "./sharing.js";
 
 /** Where the preview is loaded from. */
 let embed = "";
@@ -32,7 +32,9 @@ export function mountSetup(change) {
 /** @param {import("./admin.js").Overview} overview */
 export function showSetup(overview) {
   const { reached_from_outside: isReached, outside } = overview;
-  embed = addressOf(overview, "embed", location.href);
+  const before = embed;
+  embed = ownAddressOf(overview, "embed");
+  if (embed !== before) byId("preview").querySelector("iframe")?.setAttribute("src", embed);
   field("show-preview").disabled = !embed;
   write(byId("reach"), isReached ? "Outsiders can connect." : "No outsider has connected yet.");
   byId("reach").classList.toggle("warn", !isReached);

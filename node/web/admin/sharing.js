@@ -12,17 +12,28 @@ import { byId, dateAndTime, field, fill, make, onSubmit, report, write } from ".
 let chosen = "";
 
 /** @param {Overview} overview */
-const chosenLink = ({ links }) => links?.find(({ name }) => name === chosen) ?? links?.[0];
+const longestLink = ({ links }) => [...(links ?? [])].sort((a, b) => b.until_unix_s - a.until_unix_s)[0];
+/** @param {Overview} overview */
+const chosenLink = (overview) => overview.links?.find(({ name }) => name === chosen) ?? longestLink(overview);
 
 /**
- * The address of one of the channel's pages; empty if a private channel has no link.
+ * The address of one of the channel's pages to give out, under the link that is shown; empty if a private channel has no link.
  * @param {Overview} overview
  * @param {string} page
- * @param {string} [site]
  */
-export function addressOf(overview, page, site) {
+export function addressOf(overview, page) {
   const link = overview.links ? chosenLink(overview)?.link : `${overview.site}/`;
-  return link ? new URL(page + new URL(link).hash, site ?? link).href : "";
+  return link ? new URL(page + new URL(link).hash, link).href : "";
+}
+
+/**
+ * The same for the streamer's own use: at this page's site, and under the link that lasts longest.
+ * @param {Overview} overview
+ * @param {string} page
+ */
+export function ownAddressOf(overview, page) {
+  const link = overview.links ? longestLink(overview)?.link : overview.site;
+  return link ? new URL(page + new URL(link).hash, location.href).href : "";
 }
 
 /** @param {Change} change */
@@ -64,12 +75,13 @@ export function showSharing(overview, change) {
     embed:
       embed &&
       `<iframe src="${embed}" width="640" height="400" title="Live video" allow="autoplay; fullscreen" style="border:0;max-width:100%"></iframe>`,
-    overlay: addressOf(overview, "chat", location.href),
+    overlay: ownAddressOf(overview, "chat"),
     moderators: key ? `${site}/admin#${key}` : "",
   };
   for (const [id, value] of Object.entries(values)) if (field(id).value !== value) field(id).value = value;
-  byId("page").setAttribute("href", addressOf(overview, "./", location.href) || "./");
+  byId("page").setAttribute("href", ownAddressOf(overview, "./") || "./");
   write(byId("shared"), links ? (link?.name ?? "no link works") : "anybody can watch");
+  write(byId("stored-link"), link ? `A title links to its recording, for those who have "${link.name}".` : "");
   byId("private").hidden = !links;
   byId("add-moderators").hidden = Boolean(key);
   byId("with-moderators").hidden = !key;

@@ -34,7 +34,9 @@ let timeline;
 /** The number of the recording that the address names, until it plays. */
 let wantedShow = Number(new URLSearchParams(location.search).get('show'));
 const channel = location.pathname.endsWith('/w') ? null : new Channel(replay);
+byId('share').hidden = true;
 const { fragment, other_nodes: others, first_node: first } = channel ? await enter(says) : { fragment: location.hash.slice(1) };
+byId('share').hidden = false;
 // People paste a link with the end of the sentence in which it stood.
 const [ticket, suffix] = fragment.replace(/([.,!)]|%3E)+$/, '').split('.');
 const sharing = new Sharing(suffix, byId('mark'), byId('sharing'), byId('mode'));
@@ -117,7 +119,7 @@ function notice(text) {
   noticeUntil = Date.now() + IDLE_MS;
 }
 
-/** Until the sound was on once, a prompt stands in for the button. */
+/** Until the sound was on once, a prompt asks for it. */
 let hadSound = false;
 function showSound() {
   if (sharing.feed) sharing.feed.qualities.isMuted = video.muted;
@@ -126,7 +128,6 @@ function showSound() {
   byId('volume').value = video.muted ? 0 : video.volume;
   hadSound ||= !video.muted;
   byId('unmute').hidden = hadSound;
-  byId('mute').hidden = !hadSound;
 }
 
 /** Plays a recording from its beginning; by default the newest. */

@@ -36,7 +36,7 @@ mod tests {
     use crate::base::time::Duration;
 
     #[test]
-    fn orders_are_not_repeated_before_the_log_moves() {
+    fn commands_are_not_repeated_before_the_log_moves() {
         let second = |second| Time::ZERO + Duration::from_secs(second);
         assert_eq!(Submitted::default().again_at(0), Time::ZERO);
         let submitted = Submitted::new(7, second(4));

@@ -202,7 +202,7 @@ impl Peer {
             return;
         }
         let mut due = Time::NEVER;
-        let (mut pass, mut command) = (Vec::new(), Vec::new());
+        let (mut pass, mut to_submit) = (Vec::new(), Vec::new());
         for kept in self.locations.kept.values_mut() {
             if kept.pass_at <= now {
                 (kept.pass_at, kept.again_at) = (Time::NEVER, now + PASS_EVERY);
@@ -210,7 +210,7 @@ impl Peer {
             }
             if kept.submit_at <= now {
                 kept.submit_at = now + AGAIN;
-                command.push(kept.claim.clone());
+                to_submit.push(kept.claim.clone());
             }
             due = due.min(kept.pass_at).min(kept.submit_at);
         }
@@ -225,7 +225,7 @@ impl Peer {
         let Some(home) = &mut self.join.home else {
             return;
         };
-        for claim in command {
+        for claim in to_submit {
             let is_news = |state: &ClusterState| state.is_news(&claim);
             if home.state().is_some_and(is_news) {
                 home.propose(now, &ClusterCommand::Location(Box::new(claim)));

@@ -144,8 +144,8 @@ fn a_visitor_without_an_invitation_learns_no_address_and_is_kept_from_applicatio
         let is_told = said(&mut peer).0.iter().any(|(to, _)| to.contains(&id(9)));
         let is_listed = peer.understanding(VERSION).contains(&id(9));
         assert_eq!([is_told, is_listed], [is_served; 2]);
-        for message in [Message::EpochRequest { epoch: 0 }, Message::Learning] {
-            let frame = message.frame();
+        let model = Message::Learning.frame_with(b"model"[..].into());
+        for frame in [Message::EpochRequest { epoch: 0 }.frame(), model] {
             peer.handle(now, Input::Frame { from: id(9), frame });
         }
         let refused = peer.report().refused.get(&Refusal::NotOwed).copied();

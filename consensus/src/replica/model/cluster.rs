@@ -322,10 +322,9 @@ impl Model for Cluster {
                     |member: &Arc<Local>| member.executed(1).is_some_and(|block| block.view > 1);
                 state.members.iter().any(late)
             }),
-            Property::sometimes(
-                "a Byzantine member is proved to be one",
-                |_, state: &State| state.members.iter().any(|member| member.accuses),
-            ),
+            Property::sometimes("a member is proved Byzantine", |_, state: &State| {
+                state.members.iter().any(|member| member.accuses)
+            }),
         ]
     }
 }

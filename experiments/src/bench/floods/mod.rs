@@ -34,8 +34,8 @@ const STRANGER: u64 = 999;
 
 /// Measures what floods cost the peer that receives them, for each byte sent.
 ///
-/// One peer sends messages that look useful as fast as a line of 100 Mbit/s carries them, with true or false signatures: a cluster member
-/// member, a member of a neighbouring cluster, or a stranger that waits for a place. The time is that of the receiver's processor,
+/// One peer sends messages that look useful as fast as a line of 100 Mbit/s carries them, with true or false signatures: a member
+/// of its cluster, a member of a neighbouring cluster, or a stranger that waits for a place. The time is that of the receiver's processor,
 /// signature checks included, transport excluded.
 ///
 /// Example:

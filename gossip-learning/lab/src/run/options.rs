@@ -134,10 +134,10 @@ options! {
     #[arg(long, value_name = "SHARE|TRACE", help_heading = "Network")]
     churn: String,
 
-    /// Share of the peers that lie [default: 0]
+    /// Share of the peers that are Byzantine [default: 0]
     #[arg(long, value_name = "SHARE", help_heading = "Byzantine peers")]
     byzantine: f64,
-    /// How they lie: none, sign-flip, label-flip, gaussian, little-is-enough, inner-product, negated-mean, dissensus,
+    /// Their attack: none, sign-flip, label-flip, gaussian, little-is-enough, inner-product, negated-mean, dissensus,
     /// repulsion, age-inflation, stale-replay, not-a-number, huge-weights, wrong-community; a strength may follow, as in
     /// `sign-flip:2`. Or `reconstruct`, which recovers rows from the models of honest peers
     #[arg(long, value_name = "ATTACK", help_heading = "Byzantine peers")]

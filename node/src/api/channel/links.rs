@@ -107,8 +107,8 @@ impl Links {
         Err(Failure::new(Kind::Input, problem))
     }
 
-    pub fn remove(&mut self, ticket: &Ticket) {
-        self.links.retain(|it| it.ticket.name() != ticket.name());
+    pub fn retain(&mut self, keeps: impl Fn(&Ticket) -> bool) {
+        self.links.retain(|it| keeps(&it.ticket));
     }
 
     /// It blocks.

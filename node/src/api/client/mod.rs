@@ -427,7 +427,7 @@ fn not_running(folder: &Folder) -> Failure {
         folder.command()
     );
     if !folder.genesis().exists() {
-        text += ". This folder has joined no network yet: if a command waits to join one, the source's node or its port is not reachable, \
+        text += ". This folder is missing or has joined no network yet: if a command waits to join one, the source's node or its port is not reachable, \
                  and `hamlet doctor` at the source says why";
     }
     Failure::new(Kind::Unreachable, text)

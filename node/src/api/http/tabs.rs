@@ -63,8 +63,8 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 const PADDINGS: usize = 8;
 const MAX_PROBE_BYTES: usize = 256 << 10;
 /// The rate limit on a tab's requests: their interval, and the burst.
-const WISH_EVERY: Duration = Duration::from_millis(250);
-const WISHES_AT_ONCE: u32 = 8;
+const REQUEST_EVERY: Duration = Duration::from_millis(250);
+const REQUESTS_AT_ONCE: u32 = 8;
 /// A tab gets extra sockets if it lags at two checks within this time.
 const LAGS_WITHIN: Duration = Duration::from_secs(3);
 
@@ -199,7 +199,7 @@ struct Session<'a> {
     begun: Time,
     lagged_at: Option<Time>,
     /// The state of the rate limit on its requests, and the quality that it gets from the next keyframe on.
-    wish_at: Instant,
+    request_at: Instant,
     wanted: Option<Quality>,
 }
 
@@ -241,7 +241,7 @@ async fn serve(
         stun: service.tabs().stun().await,
         begun: service.tabs().now(),
         lagged_at: None,
-        wish_at: Instant::now(),
+        request_at: Instant::now(),
         wanted: None,
     };
     drop(service);
@@ -324,16 +324,16 @@ impl Session<'_> {
         })
     }
 
-    fn grant(&mut self, member: &Member, wish: &str) -> Result<(), End> {
+    fn grant(&mut self, member: &Member, request: &str) -> Result<(), End> {
         let now = Instant::now();
-        self.wish_at = self.wish_at.max(now) + WISH_EVERY;
+        self.request_at = self.request_at.max(now) + REQUEST_EVERY;
         // A tab awaits one probe before it asks for the next.
         let has_room = self
             .sockets
             .unflushed()
             .is_none_or(|(_, bytes)| bytes < 2 * MAX_PROBE_BYTES);
-        let wish = serde_json::from_str(wish).ok();
-        match wish.filter(|_| self.wish_at <= now + WISH_EVERY * WISHES_AT_ONCE) {
+        let request = serde_json::from_str(request).ok();
+        match request.filter(|_| self.request_at <= now + REQUEST_EVERY * REQUESTS_AT_ONCE) {
             Some(TabRequest::Busy) => member.note_busy(),
             Some(TabRequest::Stalled) => member.note_stall(),
             Some(TabRequest::Quality(quality)) => self.wanted = Some(quality),

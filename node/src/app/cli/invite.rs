@@ -21,6 +21,12 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let folder = arguments.folder.folder();
     let network = folder.network()?;
     let signer = Ed25519Signer::from_secret(&SecretKey::read(&folder.key())?.secret());
-    let invitation = invite(&network, &signer, arguments.key)?;
+    let in_folder = |it: Failure| {
+        Failure::new(
+            it.kind,
+            format!("{}: {}", folder.path().display(), it.error),
+        )
+    };
+    let invitation = invite(&network, &signer, arguments.key).map_err(in_folder)?;
     output::print(&format!("{invitation}\n"))
 }

@@ -15,6 +15,7 @@ use crate::{
     config::{LogSettings, Origin, parse_time, uri::StreamUri},
     error::Failure,
     text::printable,
+    transport::swarm::is_local,
 };
 use clap::Args;
 use hamlet_overlay::base::identity::PeerId;
@@ -54,7 +55,7 @@ pub(super) struct Arguments {
 /// The options of a new link.
 #[derive(Args, Debug)]
 struct Offer {
-    /// Name by which a private channel lists the link, for example who gets it [default: Link 2, Link 3, …]
+    /// Name by which a private channel lists the link, for example who gets it [default: Link 1, Link 2, …]
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
     /// Stream to show; not needed if the network has only one
@@ -171,6 +172,10 @@ async fn give(node: &Client, request: LinkRequest) -> Result<Written, Failure> {
     }
     let host = written.link.split('/').nth(2).unwrap_or_default();
     match host.parse::<SocketAddr>().map(|at| at.ip()) {
+        // That of a private channel, whose start says how others reach it.
+        Ok(ip) if is_local(ip) && !written.link.contains("/w#") => {
+            warn!("the Internet does not reach {host}; see the line \"outside\" of `hamlet live`");
+        }
         Ok(ip) if ip.is_loopback() => {
             warn!("only this machine reaches {host}; start the node with --http 0.0.0.0:PORT");
         }

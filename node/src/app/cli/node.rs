@@ -5,7 +5,6 @@ use crate::{
     api::{
         channel::Switch,
         http::status::{Reason, Status, StreamStatus},
-        recordings::Recordings,
         service::Service,
         tabs::StunAddress,
     },
@@ -71,14 +70,14 @@ impl ServingArguments {
             service.tabs().announce_stun(stun);
         }
         let has_option = self.retention().is_set();
-        let recordings = service.open_recordings(Recordings::new(folder.clone(), self.retention()));
+        let recordings = service.open_recordings(folder.clone(), self.retention());
         let channel = service
             .channel()
             .map(|it| (it.stream(), it.is_on(Switch::Recording)));
         for stream in uri::certified(&service.handle().network()) {
             let own = channel.filter(|(own, _)| *own == stream);
             let is_on = own.map_or(has_option, |(_, is_on)| is_on);
-            recordings.switch(service, stream, is_on).await?;
+            recordings.switch(service.playback(), stream, is_on).await?;
         }
         let mut diagnoses = service.diagnoses().list().into_iter();
         if diagnoses.any(|it| it.reason == Reason::NotRecording) {

@@ -60,7 +60,7 @@ const DISCONTINUITY_WRAP: u64 = 1 << 31;
 /// A stream as a playlist.
 #[derive(Debug, Default)]
 pub struct Hls {
-    topic_log: Mutex<TopicLog>,
+    window: Mutex<Window>,
     changes: watch::Sender<()>,
 }
 
@@ -70,7 +70,7 @@ impl Hls {
         let (filled, mut player) = (hls.clone(), Player::new(segments, Duration::MAX, None));
         crate::tasks::spawn_vital("HLS", async move {
             while let Some(played) = player.next_decodable().await {
-                if filled.topic_log().push(&played) {
+                if filled.window().push(&played) {
                     filled.changes.send_replace(());
                 }
             }
@@ -82,18 +82,18 @@ impl Hls {
     /// every media segment.
     pub async fn playlist(&self, query: &str) -> String {
         let mut changes = self.changes.subscribe();
-        let max_wait = Instant::now() + TIMEOUT;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             changes.mark_unchanged();
-            let late = Instant::now() >= max_wait;
-            self.topic_log().expire(Instant::now().into_std());
-            if let Some(playlist) = self.topic_log().playlist(late, query) {
+            let late = Instant::now() >= deadline;
+            self.window().expire(Instant::now().into_std());
+            if let Some(playlist) = self.window().playlist(late, query) {
                 return playlist;
             }
             match late {
                 // The sender lives as long as this.
                 true => drop(changes.changed().await),
-                false => drop(timeout_at(max_wait, changes.changed()).await),
+                false => drop(timeout_at(deadline, changes.changed()).await),
             }
         }
     }
@@ -105,30 +105,25 @@ impl Hls {
 
     /// The same in one quality, if it has that.
     pub(crate) fn media_in(&self, sequence: u64, quality: Option<Quality>) -> Option<Vec<Bytes>> {
-        let mut topic_log = self.topic_log();
-        let media = topic_log
-            .media
-            .iter_mut()
-            .find(|it| it.sequence == sequence)?;
+        let mut window = self.window();
+        let media = window.media.iter_mut().find(|it| it.sequence == sequence)?;
         let rendition = quality.and_then(|quality| media.rendition(quality));
         Some(rendition.map_or_else(|| media.bytes.clone(), |it| vec![it]))
     }
 
     pub(super) fn withdraw(&self, until: std::time::Instant) {
-        self.topic_log().withdraw(until);
+        self.window().withdraw(until);
     }
 
-    fn topic_log(&self) -> MutexGuard<'_, TopicLog> {
+    fn window(&self) -> MutexGuard<'_, Window> {
         // Nothing that holds the lock can leave the playlist's state half changed.
-        self.topic_log
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.window.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// The newest media segments, and the one that is being filled.
 #[derive(Debug, Default)]
-struct TopicLog {
+struct Window {
     media: VecDeque<Media>,
     filling: Option<Filling>,
     tables: Tables,
@@ -224,7 +219,7 @@ fn ticks(from: u64, to: u64) -> u64 {
     (to + PTS_WRAP - from) % PTS_WRAP
 }
 
-impl TopicLog {
+impl Window {
     /// Ends the playlist if its show has ended by this time.
     fn expire(&mut self, now: std::time::Instant) {
         if self.came.take_if(|came| now > *came + OVER).is_some() {
@@ -434,17 +429,17 @@ mod tests {
     }
 
     /// Segments of a quarter second with these numbers; one in `apart` has a key frame.
-    fn fill(topic_log: &mut TopicLog, numbers: std::ops::Range<u64>, apart: u64) {
+    fn fill(window: &mut Window, numbers: std::ops::Range<u64>, apart: u64) {
         for number in numbers {
             let starts = number.is_multiple_of(apart);
-            topic_log.push(&played(number, number * 22_500, starts, false));
+            window.push(&played(number, number * 22_500, starts, false));
         }
     }
 
-    fn topic_log(segments: u64) -> TopicLog {
-        let mut topic_log = TopicLog::default();
-        fill(&mut topic_log, 0..segments, 4);
-        topic_log
+    fn window(segments: u64) -> Window {
+        let mut window = Window::default();
+        fill(&mut window, 0..segments, 4);
+        window
     }
 
     /// The number after a tag.
@@ -462,37 +457,37 @@ mod tests {
 
     #[test]
     fn media_segments_go_from_key_frame_to_key_frame() {
-        let playlist = topic_log(9).playlist(true, "?stream=7").unwrap();
+        let playlist = window(9).playlist(true, "?stream=7").unwrap();
         let expected = "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:0\n#EXT-X-DISCONTINUITY-SEQUENCE:0\n#EXTINF:1.000,\n0.ts?stream=7\n#EXTINF:1.000,\n1.ts?stream=7\n";
         assert_eq!(playlist, expected);
     }
 
     #[test]
     fn a_playlist_is_three_target_durations_long_before_it_is_shown() {
-        assert_eq!(topic_log(4 * 6).playlist(false, ""), None);
-        let mut topic_log = topic_log(4 * 6 + 1);
-        assert_eq!(durations(&topic_log.playlist(false, "").unwrap()), [1.0; 6]);
+        assert_eq!(window(4 * 6).playlist(false, ""), None);
+        let mut window = window(4 * 6 + 1);
+        assert_eq!(durations(&window.playlist(false, "").unwrap()), [1.0; 6]);
         // A player that has waited long gets what there is, and so do all after it.
-        let mut short = self::topic_log(5);
+        let mut short = self::window(5);
         assert!(short.playlist(true, "").is_some() && short.playlist(false, "").is_some());
-        assert_eq!(self::topic_log(4).playlist(true, ""), None);
+        assert_eq!(self::window(4).playlist(true, ""), None);
     }
 
     #[test]
     fn old_media_segments_leave_the_list_before_they_are_gone() {
-        let mut topic_log = topic_log(4 * 60 + 1);
-        let playlist = topic_log.playlist(false, "").unwrap();
+        let mut window = window(4 * 60 + 1);
+        let playlist = window.playlist(false, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-MEDIA-SEQUENCE"), 50);
         assert_eq!(durations(&playlist), [1.0; 10]);
-        assert_eq!(topic_log.media[0].sequence, 36);
+        assert_eq!(window.media[0].sequence, 36);
     }
 
     #[test]
     fn every_media_segment_keeps_to_the_target_duration() {
         for apart in 1..50 {
-            let mut topic_log = TopicLog::default();
-            fill(&mut topic_log, 0..200, apart);
-            let playlist = topic_log.playlist(false, "").unwrap();
+            let mut window = Window::default();
+            fill(&mut window, 0..200, apart);
+            let playlist = window.playlist(false, "").unwrap();
             assert_eq!(value(&playlist, "#EXT-X-TARGETDURATION"), 2);
             let durations = durations(&playlist);
             assert!(
@@ -507,72 +502,72 @@ mod tests {
     fn numbers_never_go_back_when_the_playlist_is_begun_anew() {
         let mut last = 0;
         for begins in [0, 41, 400, 1_700_000_000_000] {
-            let mut topic_log = TopicLog::default();
-            fill(&mut topic_log, begins..begins + 41, 4);
-            let playlist = topic_log.playlist(false, "").unwrap();
+            let mut window = Window::default();
+            fill(&mut window, begins..begins + 41, 4);
+            let playlist = window.playlist(false, "").unwrap();
             let first = value(&playlist, "#EXT-X-MEDIA-SEQUENCE");
             assert!(first >= last, "{playlist}");
-            last = topic_log.media.back().unwrap().sequence;
+            last = window.media.back().unwrap().sequence;
             assert!(value(&playlist, "#EXT-X-DISCONTINUITY-SEQUENCE") < 1 << 31);
         }
     }
 
     #[test]
     fn a_hole_and_a_new_clock_are_discontinuities_and_last_no_time() {
-        let mut topic_log = topic_log(8);
+        let mut window = window(8);
         // Half a minute later by the same clock.
-        topic_log.push(&played(128, 128 * 22_500, true, true));
+        window.push(&played(128, 128 * 22_500, true, true));
         // The source begins again, first without a key frame.
-        topic_log.push(&played(129, 100, false, false));
-        topic_log.push(&played(130, 22_600, true, false));
-        let playlist = topic_log.playlist(true, "").unwrap();
+        window.push(&played(129, 100, false, false));
+        window.push(&played(130, 22_600, true, false));
+        let playlist = window.playlist(true, "").unwrap();
         assert_eq!(durations(&playlist), [1.0, 1.0, 0.25]);
         assert_eq!(playlist.matches("#EXT-X-DISCONTINUITY\n").count(), 1);
         for number in 1..40 {
-            topic_log.push(&played(130 + number, 22_600 + number * 90_000, true, false));
+            window.push(&played(130 + number, 22_600 + number * 90_000, true, false));
         }
-        let playlist = topic_log.playlist(false, "").unwrap();
+        let playlist = window.playlist(false, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-DISCONTINUITY-SEQUENCE"), 2);
     }
 
     #[test]
     fn a_playlist_ends_with_its_show_and_the_next_show_has_its_own() {
-        let (mut topic_log, now) = (topic_log(10), std::time::Instant::now());
-        topic_log.expire(now + OVER / 2);
-        assert!(topic_log.playlist(true, "").unwrap().ends_with("\n1.ts\n"));
-        topic_log.expire(now + OVER * 2);
+        let (mut window, now) = (window(10), std::time::Instant::now());
+        window.expire(now + OVER / 2);
+        assert!(window.playlist(true, "").unwrap().ends_with("\n1.ts\n"));
+        window.expire(now + OVER * 2);
         assert!(
-            topic_log
+            window
                 .playlist(false, "")
                 .unwrap()
                 .ends_with("\n2.ts\n#EXT-X-ENDLIST\n")
         );
-        fill(&mut topic_log, 12..17, 4);
-        let playlist = topic_log.playlist(true, "").unwrap();
+        fill(&mut window, 12..17, 4);
+        let playlist = window.playlist(true, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-MEDIA-SEQUENCE"), 3);
         assert!(playlist.ends_with("\n3.ts\n"));
     }
 
     #[test]
     fn what_is_withdrawn_is_neither_listed_nor_kept() {
-        let (mut topic_log, now) = (topic_log(10), std::time::Instant::now());
-        topic_log.withdraw(now);
-        assert_eq!(topic_log.playlist(true, ""), None);
-        topic_log.expire(now + OVER * 2);
-        let playlist = topic_log.playlist(true, "").unwrap();
+        let (mut window, now) = (window(10), std::time::Instant::now());
+        window.withdraw(now);
+        assert_eq!(window.playlist(true, ""), None);
+        window.expire(now + OVER * 2);
+        let playlist = window.playlist(true, "").unwrap();
         assert!(
-            playlist.ends_with("SEQUENCE:0\n#EXT-X-ENDLIST\n") && topic_log.media.is_empty(),
+            playlist.ends_with("SEQUENCE:0\n#EXT-X-ENDLIST\n") && window.media.is_empty(),
             "{playlist}"
         );
     }
 
     #[test]
     fn other_codecs_are_a_discontinuity() {
-        let mut topic_log = topic_log(8);
+        let mut window = window(8);
         let hevc = fixtures::pmt_of(0, 0x24, 0x0f);
-        topic_log.push(&played_as(hevc.clone(), 8, 8 * 22_500, true, false));
-        topic_log.push(&played_as(hevc, 12, 12 * 22_500, true, false));
-        let playlist = topic_log.playlist(true, "").unwrap();
+        window.push(&played_as(hevc.clone(), 8, 8 * 22_500, true, false));
+        window.push(&played_as(hevc, 12, 12 * 22_500, true, false));
+        let playlist = window.playlist(true, "").unwrap();
         assert_eq!(
             playlist.matches("#EXT-X-DISCONTINUITY\n").count(),
             1,
@@ -582,16 +577,16 @@ mod tests {
 
     #[test]
     fn a_media_segment_that_does_not_end_is_given_up() {
-        let mut topic_log = topic_log(9);
+        let mut window = window(9);
         let large = Bytes::from(vec![0; 1 << 20]);
         for number in 9..109 {
             let mut next = played(number, 0, false, false);
             // Sound alone, perhaps: nothing that tells the time.
             Arc::get_mut(&mut next.piece).unwrap().payload = vec![large.clone()];
-            topic_log.push(&next);
-            let filling = topic_log.filling.as_ref();
+            window.push(&next);
+            let filling = window.filling.as_ref();
             assert!(filling.is_none_or(|filling| total(&filling.bytes) <= BYTES + large.len()));
         }
-        assert!(topic_log.filling.is_none() && topic_log.discontinuity);
+        assert!(window.filling.is_none() && window.discontinuity);
     }
 }

@@ -191,9 +191,9 @@ fn a_public_channel_is_not_made_private_and_a_private_one_survives_a_recovery() 
     assert!(code == 3 && error.contains("--private --folder"), "{error}");
 
     let mut private = Live::new(&["--private"]);
-    private.stop();
     let (code, _, error) = run(private.town.on(0, &["network", "recover"]));
     assert_eq!(code, 0, "{error}");
+    private.stop();
     fs::remove_file(private.town.peer(0).join("channel.json")).unwrap();
     private.start(&[]);
     let status = |path: &str| request(private.at(), "GET", path, "", b"").0;

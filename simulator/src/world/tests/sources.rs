@@ -106,7 +106,7 @@ fn a_source_whose_cluster_members_are_adversaries_is_heard_all_the_same() {
     });
     assert_eq!(
         figures.byzantine, 3,
-        "all cluster members in a cluster of four"
+        "all other members of a cluster of four"
     );
     assert!(figures.captured_cluster_share > 0.0);
     assert!(figures.on_time_ratio > 0.99, "{}", figures.on_time_ratio);

@@ -208,7 +208,7 @@ pub(super) async fn change(
         Change::Chat(moderation) => blocking(move || channel.moderate(moderation)).await?,
         Change::Switch { name, on } => {
             if let Some(recordings) = service.recordings().filter(|_| name == Switch::Recording) {
-                recordings.switch(&service, stream, on).await?;
+                recordings.switch(service.playback(), stream, on).await?;
             }
             blocking(move || channel.switch(name, on)).await?;
         }

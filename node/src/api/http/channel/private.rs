@@ -13,7 +13,7 @@ use crate::{
     error::{Failure, Kind},
     storage::data::Ticket,
     tasks::blocking,
-    tickets::{Refusal, Wanted},
+    tickets::{LONGEST, Refusal, Wanted},
 };
 use axum::{
     extract::{Query, Request, State},
@@ -93,6 +93,34 @@ pub(crate) fn list(service: &Service) -> Result<Vec<Listed>, Failure> {
     links.iter().map(|it| Listed::of(service, it)).collect()
 }
 
+/// The link that `hamlet live` prints, which is created if it is missing. Links from before a recovery of the network are dropped.
+#[expect(clippy::disallowed_methods, reason = "only at the start")]
+pub(crate) async fn main_link(service: &Service) -> Result<Listed, Failure> {
+    const NAME: &str = "Main link";
+    let (channel, tickets) = (service.own_channel()?, links::tickets(service)?);
+    let holds = |ticket: &Ticket| tickets.check(&ticket.to_string()).is_ok();
+    if !channel.links()?.valid().all(|it| holds(&it.ticket)) {
+        channel.change_links(|it| {
+            it.retain(holds);
+            Ok(())
+        })?;
+    }
+    let known = channel.links()?.named(NAME).cloned();
+    let link = match known {
+        Some(link) => link,
+        None => {
+            create(
+                service,
+                NAME.to_owned(),
+                Wanted::for_all(channel.stream(), LONGEST),
+                false,
+            )
+            .await?
+        }
+    };
+    Listed::of(service, &link)
+}
+
 /// Creates a link. An empty name is replaced by a number.
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(crate) async fn create(
@@ -128,7 +156,7 @@ pub(crate) fn revoke(service: &Service, channel: &Channel, link: &Link) -> Resul
     let ticket = tickets.with_chosen_nodes(&link.ticket);
     tickets.take_back(&ticket)?;
     channel.change_links(|it| {
-        it.remove(&ticket);
+        it.retain(|other| other.name() != ticket.name());
         Ok(())
     })?;
     Ok(ticket)

@@ -2,17 +2,12 @@
 
 use super::{Arguments, host::Host, router::Router};
 use crate::{
-    api::{
-        channel::Sources,
-        http::channel::private::{self, Listed},
-        service::Service,
-    },
+    api::{channel::Sources, http::channel::private::main_link, service::Service},
     app::cli::output,
     config::Settings,
     error::{Failure, Kind},
     media::ingest::live::{Address, Protocol},
     storage::data::{Contact, Folder, SecretKey},
-    tickets::{LONGEST, Wanted},
     transport::swarm::is_local,
 };
 use hamlet_overlay::network::view::StreamNumber;
@@ -97,26 +92,6 @@ pub(super) struct Addresses {
     outside: String,
     /// When the link of a private channel expires.
     link_until_unix_s: Option<u32>,
-}
-
-/// The link that a private channel prints: the one named so, or else a new one for a year.
-async fn main_link(service: &Service) -> Result<Listed, Failure> {
-    const NAME: &str = "Main link";
-    let channel = service.own_channel()?;
-    let known = channel.links()?.named(NAME).cloned();
-    let link = match known {
-        Some(link) => link,
-        None => {
-            private::create(
-                service,
-                NAME.to_owned(),
-                Wanted::for_all(channel.stream(), LONGEST),
-                false,
-            )
-            .await?
-        }
-    };
-    Listed::of(service, &link)
 }
 
 impl Addresses {
@@ -216,11 +191,13 @@ impl Addresses {
         output::qr_code(watch)?;
         let mut invitation = "";
         if let Some(until) = self.link_until_unix_s {
-            invitation = "\n          A node needs an invitation: hamlet invite KEY";
+            invitation = "\n          A node needs an invitation: hamlet invite KEY, with this channel's --folder";
             output::print(&format!(
                 "private   Whoever has this link can watch until {}. Create and revoke\n          links on the admin page, or with `hamlet link`.\n",
                 output::utc(u64::from(until) * 1000)
             ))?;
+        } else {
+            output::print("public    Anybody who reaches this address can watch.\n")?;
         }
         output::print(&format!(
             "HLS       {playlist}\njoin      hamlet node --join {join}{invitation}\n{encoder}camera    {studio} (keep it secret)\nadmin     {admin} (keep it secret)\noutside   not confirmed. {outside}\n"

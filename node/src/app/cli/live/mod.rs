@@ -309,6 +309,13 @@ impl Arguments {
             };
             network.is_private = self.private;
             network.host(host.ip().await?).port(port).create(&folder)?;
+            let path = folder.path().display();
+            match self.private {
+                true => info!("created a private channel in {path}"),
+                false => {
+                    info!("created a public channel in {path}: anybody who reaches it can watch")
+                }
+            }
         }
         let port = addresses::peer_port(&folder, self.port)?;
         let mut settings = self.settings()?;

@@ -72,7 +72,7 @@ pub(super) fn end(state: &mut ClusterState, unix_ms: u64) -> Vec<Epoch> {
 
 /// Members submit commands for others only if these have an effect.
 #[test]
-fn orders_without_effect_are_not_submitted() {
+fn commands_without_effect_are_not_submitted() {
     let mut closed = state_of(2, |_| {});
     let cluster = closed.shared.cluster;
     let refused = asked(&closed, 30, cluster, Credential::Key);
