@@ -173,9 +173,7 @@ impl Client {
 
     /// The links of the node's private channel.
     #[cfg(feature = "app")]
-    pub(crate) async fn links(
-        &self,
-    ) -> Result<Vec<super::http::channel::private::Listed>, Failure> {
+    pub(crate) async fn links(&self) -> Result<Vec<super::http::links::private::Listed>, Failure> {
         self.get("/api/v1/links").await
     }
 

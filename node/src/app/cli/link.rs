@@ -7,10 +7,7 @@ use super::{folder::NodeArguments, output};
 use crate::{
     api::{
         client::Client,
-        http::{
-            channel::private::Listed,
-            links::{LinkRequest, NewLink, TakeBack, TakenBack, Written},
-        },
+        http::links::{LinkRequest, NewLink, TakeBack, TakenBack, Written, private::Listed},
     },
     config::{LogSettings, Origin, parse_time, uri::StreamUri},
     error::Failure,

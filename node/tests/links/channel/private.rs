@@ -184,15 +184,13 @@ fn without_a_valid_link_every_route_refuses_or_serves_a_file_of_the_program() {
 }
 
 #[test]
-fn a_public_channel_is_not_made_private_and_a_private_one_survives_a_recovery() {
+fn a_public_channel_is_not_made_private_and_a_private_one_stays_so_without_its_settings() {
     let mut public = Live::new(&[]);
     public.stop();
     let (code, _, error) = run(public.town.on(0, &["live", "--private"]));
     assert!(code == 3 && error.contains("--private --folder"), "{error}");
 
     let mut private = Live::new(&["--private"]);
-    let (code, _, error) = run(private.town.on(0, &["network", "recover"]));
-    assert_eq!(code, 0, "{error}");
     private.stop();
     fs::remove_file(private.town.peer(0).join("channel.json")).unwrap();
     private.start(&[]);

@@ -1,6 +1,6 @@
 //! What the admin page reads and changes. Its requests carry the streamer's key, or that of the moderators.
 
-use super::{about, health::health, private};
+use super::{about, health::health};
 use crate::{
     api::{
         channel::{
@@ -9,7 +9,9 @@ use crate::{
         },
         http::{
             api::{self, NO_STORE, Refused, with_status},
-            diagnoses, links, replay,
+            diagnoses,
+            links::{self, private},
+            replay,
         },
         service::Service,
     },
@@ -142,7 +144,7 @@ async fn overview(service: &Service, channel: &Channel) -> Result<Value, Failure
     );
     let (status, setup) = (channel.status(), channel.setup().clone());
     let mut all = about::describe(channel);
-    all["site"] = super::public_site(service)?.into();
+    all["site"] = links::public_site(service)?.into();
     all["advice"] = json!(health.advice());
     all["diagnoses"] = json!(diagnoses::all(service).await?);
     all["recording"] = archive.as_ref().is_some_and(|it| it.is_recording()).into();

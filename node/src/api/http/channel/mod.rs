@@ -3,8 +3,8 @@
 mod about;
 mod admin;
 mod download;
+mod gate;
 mod health;
-pub(crate) mod private;
 mod studio;
 
 pub(crate) use health::health;
@@ -72,13 +72,7 @@ pub(crate) fn routes(service: Arc<Service>) -> Router {
             service.clone(),
             first_playlist,
         ))
-        .layer(middleware::from_fn_with_state(service, private::gate))
-}
-
-/// The site that others open: the one that the router forwards, or else the node's own.
-fn public_site(service: &Service) -> Result<String, Failure> {
-    let forwarded = service.own_channel()?.setup().forwarded.clone();
-    forwarded.map_or_else(|| Ok(links::tickets(service)?.site()?.to_string()), Ok)
+        .layer(middleware::from_fn_with_state(service, gate::admit))
 }
 
 /// The value of a parameter in a query.

@@ -2,7 +2,7 @@
 
 use super::{Arguments, host::Host, router::Router};
 use crate::{
-    api::{channel::Sources, http::channel::private::main_link, service::Service},
+    api::{channel::Sources, http::links::private::main_link, service::Service},
     app::cli::output,
     config::Settings,
     error::{Failure, Kind},

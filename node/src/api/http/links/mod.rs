@@ -1,9 +1,8 @@
 //! Links with which others watch a stream in a browser.
 
-use super::{
-    api::{ApiState, Body, Refused, bad_request, read, require_token},
-    channel::private::{self, Listed},
-};
+pub(crate) mod private;
+
+use super::api::{ApiState, Body, Refused, bad_request, read, require_token};
 use crate::{
     api::service::Service,
     config::{Origin, uri::StreamUri},
@@ -15,6 +14,7 @@ use crate::{
 use axum::{Json, extract::State, http::HeaderMap};
 use data_encoding::BASE64URL_NOPAD;
 use hamlet_overlay::base::identity::PeerId;
+use private::Listed;
 use serde::{Deserialize, Serialize};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
@@ -120,6 +120,12 @@ pub(super) fn fragment(
 pub(super) fn tickets(service: &Service) -> Result<&Arc<Tickets>, Failure> {
     let tickets = service.tickets();
     tickets.ok_or_else(|| Failure::new(Kind::Refused, "this peer gives out no links"))
+}
+
+/// The site that others open: the one that the router forwards, or else the node's own.
+pub(super) fn public_site(service: &Service) -> Result<String, Failure> {
+    let forwarded = service.own_channel()?.setup().forwarded.clone();
+    forwarded.map_or_else(|| Ok(tickets(service)?.site()?.to_string()), Ok)
 }
 
 pub(super) async fn write(

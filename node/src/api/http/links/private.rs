@@ -1,64 +1,16 @@
-//! A private channel: the gate of its port, and the creation and revocation of its links.
+//! The named links of a private channel.
 
-use super::admin::{Role, role};
 use crate::{
     api::{
         channel::{Channel, links::Link},
-        http::{
-            api::{Refused, refused, with_status},
-            links, page,
-        },
         service::Service,
     },
-    error::{Failure, Kind},
+    error::Failure,
     storage::data::Ticket,
     tasks::blocking,
-    tickets::{LONGEST, Refusal, Wanted},
-};
-use axum::{
-    extract::{Query, Request, State},
-    http::{Method, StatusCode},
-    middleware::Next,
-    response::Response,
+    tickets::{LONGEST, Wanted},
 };
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
-
-/// Pages that are the same for every channel.
-const PAGES: [&str; 4] = ["/admin", "/chat", "/embed", "/studio"];
-/// Routes that check a key of their own.
-const WITH_KEY: [&str; 3] = ["/admin.json", "/download", "/studio.ws"];
-
-#[derive(Deserialize)]
-struct Shown {
-    ticket: String,
-}
-
-/// Middleware that refuses every other request to a private channel, unless it has the ticket of a link or the streamer's key.
-/// Handlers find the [`Link`] among the request's extensions.
-pub(super) async fn gate(
-    State(service): State<Arc<Service>>,
-    mut request: Request,
-    next: Next,
-) -> Result<Response, Refused> {
-    let (channel, path) = (service.own_channel()?, request.uri().path());
-    let is_static = matches!(*request.method(), Method::GET | Method::HEAD)
-        && (page::is_file(path) || PAGES.contains(&path));
-    let is_streamer =
-        path == "/picture" && role(channel, request.headers()) == Some(Role::Streamer);
-    if !channel.is_private() || is_static || WITH_KEY.contains(&path) || is_streamer {
-        return Ok(next.run(request).await);
-    }
-    let Query(Shown { ticket }) = Query::try_from_uri(request.uri()).map_err(|_| {
-        let text = "This channel is private. Open the whole link that you were given.";
-        with_status(StatusCode::FORBIDDEN, Kind::Refused, text)
-    })?;
-    let ticket = links::tickets(&service)?.check(&ticket).map_err(refused)?;
-    let link = channel.links()?.of(&ticket).cloned();
-    let link = link.ok_or_else(|| refused(Refusal::TakenBack))?;
-    request.extensions_mut().insert(link);
-    Ok(next.run(request).await)
-}
 
 /// A link as the streamer sees it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -77,7 +29,7 @@ impl Listed {
             true => super::public_site(service)?,
             false => link.ticket.terms.hosts[0].site.clone(),
         };
-        let fragment = links::fragment(service, &link.ticket, relays)?;
+        let fragment = super::fragment(service, &link.ticket, relays)?;
         Ok(Listed {
             name: link.name.clone(),
             link: format!("{site}/#{fragment}"),
@@ -93,11 +45,11 @@ pub(crate) fn list(service: &Service) -> Result<Vec<Listed>, Failure> {
     links.iter().map(|it| Listed::of(service, it)).collect()
 }
 
-/// The link that `hamlet live` prints, which is created if it is missing. Links from before a recovery of the network are dropped.
+/// The link that `hamlet live` prints, which is created if it is missing. Links whose tickets are no longer valid are dropped.
 #[expect(clippy::disallowed_methods, reason = "only at the start")]
 pub(crate) async fn main_link(service: &Service) -> Result<Listed, Failure> {
     const NAME: &str = "Main link";
-    let (channel, tickets) = (service.own_channel()?, links::tickets(service)?);
+    let (channel, tickets) = (service.own_channel()?, super::tickets(service)?);
     let holds = |ticket: &Ticket| tickets.check(&ticket.to_string()).is_ok();
     if !channel.links()?.valid().all(|it| holds(&it.ticket)) {
         channel.change_links(|it| {
@@ -129,7 +81,7 @@ pub(crate) async fn create(
     mut wanted: Wanted,
     server_only: bool,
 ) -> Result<Link, Failure> {
-    let (channel, tickets) = (service.own_channel()?.clone(), links::tickets(service)?);
+    let (channel, tickets) = (service.own_channel()?.clone(), super::tickets(service)?);
     let follows_nodes = wanted.viewers.is_none() && wanted.site.is_none() && wanted.with.is_none();
     // The page learns of the other nodes later, which keeps the link short.
     wanted.with.get_or_insert_with(|| match follows_nodes {
@@ -152,7 +104,7 @@ pub(crate) async fn create(
 /// Revokes a link here and at the channel's other nodes. Returns the ticket whose revocation these confirm. It blocks.
 #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
 pub(crate) fn revoke(service: &Service, channel: &Channel, link: &Link) -> Result<Ticket, Failure> {
-    let tickets = links::tickets(service)?;
+    let tickets = super::tickets(service)?;
     let ticket = tickets.with_chosen_nodes(&link.ticket);
     tickets.take_back(&ticket)?;
     channel.change_links(|it| {

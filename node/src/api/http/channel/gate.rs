@@ -1,0 +1,58 @@
+//! The gate of a private channel's port.
+
+use super::admin::{Role, role};
+use crate::{
+    api::{
+        http::{
+            api::{Refused, refused, with_status},
+            links, page,
+        },
+        service::Service,
+    },
+    error::Kind,
+    tickets::Refusal,
+};
+use axum::{
+    extract::{Query, Request, State},
+    http::{Method, StatusCode},
+    middleware::Next,
+    response::Response,
+};
+use serde::Deserialize;
+use std::sync::Arc;
+
+/// Pages that are the same for every channel.
+const PAGES: [&str; 4] = ["/admin", "/chat", "/embed", "/studio"];
+/// Routes that check a key of their own.
+const WITH_KEY: [&str; 3] = ["/admin.json", "/download", "/studio.ws"];
+
+#[derive(Deserialize)]
+struct Shown {
+    ticket: String,
+}
+
+/// Middleware that refuses every other request to a private channel, unless it has the ticket of a link or the streamer's key.
+/// Handlers find the `Link` among the request's extensions.
+pub(super) async fn admit(
+    State(service): State<Arc<Service>>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, Refused> {
+    let (channel, path) = (service.own_channel()?, request.uri().path());
+    let is_static = matches!(*request.method(), Method::GET | Method::HEAD)
+        && (page::is_file(path) || PAGES.contains(&path));
+    let is_streamer =
+        path == "/picture" && role(channel, request.headers()) == Some(Role::Streamer);
+    if !channel.is_private() || is_static || WITH_KEY.contains(&path) || is_streamer {
+        return Ok(next.run(request).await);
+    }
+    let Query(Shown { ticket }) = Query::try_from_uri(request.uri()).map_err(|_| {
+        let text = "This channel is private. Open the whole link that you were given.";
+        with_status(StatusCode::FORBIDDEN, Kind::Refused, text)
+    })?;
+    let ticket = links::tickets(&service)?.check(&ticket).map_err(refused)?;
+    let link = channel.links()?.of(&ticket).cloned();
+    let link = link.ok_or_else(|| refused(Refusal::TakenBack))?;
+    request.extensions_mut().insert(link);
+    Ok(next.run(request).await)
+}
