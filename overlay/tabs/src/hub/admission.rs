@@ -4,6 +4,7 @@
 //!   and less, until it fits. It *starves* until it has enough relays to play by their repairs.
 //! * **admission**: the cheapest first, and of those the one that came first. One tab is always served.
 //! * **eviction**: only while the uplink is overloaded, and in the opposite order, so that the fewest have to wait.
+//! * **pages**: while newcomers wait for their pages, nobody is admitted, and in a large audience tabs that others carry yield.
 //! * **offices**: tabs at an address that many share come last, since what they get from the node crosses their common line.
 
 use super::{Hub, Session};
@@ -65,10 +66,9 @@ impl<K: Copy + Ord> Hub<K> {
                 (*waits, spare, load, served) = (true, spare + *cost, load - *cost, served - 1);
             }
         }
-        let (is_short, is_closed) = (
-            self.budget.is_short(now),
-            is_overloaded || self.budget.downloads_wait,
-        );
+        let (is_short, downloads_wait) =
+            (self.budget.is_short(now), self.budget.downloads_wait(now));
+        let is_closed = is_overloaded || downloads_wait;
         for (id, (_, cost), mut waits) in tabs {
             let Some((session, audience)) = self.find(id) else {
                 continue;
@@ -77,8 +77,8 @@ impl<K: Copy + Ord> Hub<K> {
             let stays_aside = is_short
                 && audience.planner.is_carried(id)
                 && audience.planner.len() > super::SMALL_AUDIENCE;
-            if stays_aside && !waits && cost == 0.0 {
-                waits = true;
+            if stays_aside && !waits && (cost == 0.0 || downloads_wait) {
+                (waits, spare, load) = (true, spare + cost, load - cost);
             } else if waits
                 && ((cost == 0.0 && !stays_aside)
                     || (cost > 0.0 && cost <= spare && !is_closed)

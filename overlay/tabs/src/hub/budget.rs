@@ -2,7 +2,8 @@
 //!
 //! 1. Other traffic, such as that of peers and of players, takes what the driver reports.
 //! 2. Roots get up to two fifths of the rest, and chats a tenth.
-//! 3. Tabs that are served keep their share, and repairs are sent while the backlog is short.
+//! 3. Tabs that are served keep their share. Repairs for the others are sent while the backlog is short, and up to a share of the
+//!    budget: more of them would delay the roots, and so cause further requests.
 //! 4. Downloads get what is left, and a tenth in any case.
 //! 5. A tab that waits is served from what downloads have lately left unused.
 
@@ -22,6 +23,8 @@ const FOR_CHATS: f64 = 0.1;
 const FOR_DOWNLOADS: f64 = 0.1;
 /// A budget of this share of what tabs play leaves room for repairs.
 const FOR_REPAIRS: f64 = 0.15;
+/// Repairs are refused once they and signalling take this share of the budget, or twice as much if many depend on the tab.
+const MOST_FOR_REPAIRS: f64 = 0.15;
 /// What the signalling of a pair takes, and what the transport adds to a small message.
 const PAIR_BYTES: f64 = 2800.0;
 const PACKET_BYTES: usize = 70;
@@ -33,6 +36,8 @@ const SHORT_FOR: Duration = Duration::from_secs(900);
 const SMOOTHING: Duration = Duration::from_secs(2);
 /// What downloads have taken stays reserved for about this time.
 const PEAK_FADES: Duration = Duration::from_secs(20);
+/// Downloads come in bursts. They count as waiting for this long after they have taken nearly all that they may.
+const DOWNLOADS_WAIT: Duration = Duration::from_secs(3);
 /// A load this far above the upload limit is an overload.
 const OVER_LIMIT: f64 = 1.1;
 
@@ -64,8 +69,7 @@ pub(super) struct Budget {
     pub load: f64,
     /// What they would take if none relayed.
     pub demand: f64,
-    /// Whether downloads have just taken nearly all that they may.
-    pub downloads_wait: bool,
+    downloads_wait_until: Time,
     short_until: Time,
     updated_at: Time,
 }
@@ -133,6 +137,10 @@ impl Budget {
         now < self.short_until
     }
 
+    pub fn downloads_wait(&self, now: Time) -> bool {
+        now < self.downloads_wait_until
+    }
+
     pub fn repair_source(&self, now: Time) -> RepairSource {
         let has_room = |budget: f64| budget >= FOR_REPAIRS * self.demand;
         match self.proven_for_tabs() {
@@ -161,9 +169,17 @@ impl Budget {
         let is_over_limit = self
             .limit
             .is_some_and(|it| self.load + self.fixed() + self.aside.bytes as f64 > it);
+        // The mean of the last seconds' rate and of what has been sent since the last plan.
+        let aside =
+            (self.aside.bytes_per_s + self.aside.bytes as f64 / PLAN_EVERY.as_secs_f64()) / 2.0;
+        let is_within = |share: f64| self.proven().is_none_or(|it| aside < share * it);
         match is_urgent {
-            true => !self.is_full(),
-            false => !self.uplink.is_behind(REPAIR_BACKLOG) && !is_over_limit,
+            true => !self.is_full() && is_within(2.0 * MOST_FOR_REPAIRS),
+            false => {
+                !self.uplink.is_behind(REPAIR_BACKLOG)
+                    && !is_over_limit
+                    && is_within(MOST_FOR_REPAIRS)
+            }
         }
     }
 
@@ -184,9 +200,10 @@ impl Budget {
         let took = now
             .since(std::mem::replace(&mut self.updated_at, now))
             .max(PLAN_EVERY);
-        self.downloads_wait = self
-            .for_downloads()
-            .is_some_and(|it| self.downloads.bytes as f64 > 0.75 * it * took.as_secs_f64());
+        let is_used_up = |rate: f64| self.downloads.bytes as f64 > 0.75 * rate * took.as_secs_f64();
+        if self.for_downloads().is_some_and(is_used_up) {
+            self.downloads_wait_until = now + DOWNLOADS_WAIT;
+        }
         for meter in [&mut self.aside, &mut self.chats, &mut self.downloads] {
             meter.advance(took);
         }
@@ -241,5 +258,44 @@ impl<K> Hub<K> {
     /// The same for the readers of chats.
     pub fn chat_bits_per_s(&self) -> Option<u64> {
         Some((8.0 * FOR_CHATS * self.budget.in_all()?) as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::at;
+
+    fn limited() -> Budget {
+        Budget {
+            limit: Some(1e6),
+            ..Budget::default()
+        }
+    }
+
+    #[test]
+    fn repairs_take_a_bounded_share_and_urgent_ones_twice_as_much() {
+        for (is_urgent, share) in [(false, 0.15), (true, 0.3)] {
+            let mut budget = limited();
+            for plan in 1..=120 {
+                while budget.grants_repair(is_urgent) && budget.aside.bytes < 250_000 {
+                    budget.aside.bytes += 500;
+                }
+                budget.update(at(plan * 250), Load::default(), false);
+            }
+            let taken = budget.aside.bytes_per_s / 1e6;
+            assert!((taken - share).abs() < 0.01, "{taken} for {share}");
+        }
+    }
+
+    #[test]
+    fn downloads_still_wait_between_their_bursts() {
+        let mut budget = limited();
+        budget.downloads.bytes = 250_000;
+        let waits = [250, 500, 3000, 3250].map(|ms| {
+            budget.update(at(ms), Load::default(), false);
+            budget.downloads_wait(at(ms))
+        });
+        assert_eq!(waits, [true, true, true, false]);
     }
 }
