@@ -74,10 +74,6 @@ pub struct Ledger {
     pub by_segment: Vec<Arrivals>,
     /// Ends of links that came up since the first segment was cut.
     pub connections: u64,
-    /// The shards that honest members of a network with an owner received.
-    pub shards: u64,
-    /// Those of them that came from partners.
-    pub drawn_shards: u64,
     /// How often a peer left.
     pub departures: u64,
     /// When each peer ended a stream for good.
@@ -160,8 +156,6 @@ impl Ledger {
     pub fn add(&mut self, other: &Ledger) {
         self.connections += other.connections;
         self.departures += other.departures;
-        self.shards += other.shards;
-        self.drawn_shards += other.drawn_shards;
         self.stopped.extend(&other.stopped);
         self.comings.extend(&other.comings);
         self.control.add(&other.control);

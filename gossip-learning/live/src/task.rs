@@ -143,9 +143,9 @@ pub enum TaskError {
         /// The node's.
         ours: String,
     },
-    /// There can be no such task.
+    /// The task that was asked for is invalid.
     #[error("{0}")]
-    NewTask(String),
+    Wish(String),
     /// A table is none, or does not fit the task.
     #[error(transparent)]
     Data(#[from] DataError),
@@ -188,7 +188,7 @@ impl Task {
     /// # Errors
     /// When they contradict each other, or their text is too long.
     pub fn sign(terms: Terms, network: &Network, signer: &dyn Signer) -> Result<Task, TaskError> {
-        terms.check().map_err(TaskError::NewTask)?;
+        terms.check().map_err(TaskError::Wish)?;
         let text = wire::encode(&terms);
         let task = Task {
             name: name(network.id(), signer.id(), &text),
@@ -199,7 +199,7 @@ impl Task {
         };
         match task.text().len() <= MAX_TEXT_BYTES {
             true => Ok(task),
-            false => Err(TaskError::NewTask(
+            false => Err(TaskError::Wish(
                 "this takes too many columns, categories or parameters to describe: leave some out"
                     .to_owned(),
             )),
@@ -309,7 +309,7 @@ impl Terms {
         now_unix_ms: u64,
         network: &Network,
     ) -> Result<Terms, TaskError> {
-        let wrong = |error: &dyn fmt::Display| TaskError::NewTask(error.to_string());
+        let wrong = |error: &dyn fmt::Display| TaskError::Wish(error.to_string());
         let encoder = encoder.ok_or_else(|| {
             wrong(&"a LIBSVM file has no columns to describe: take a table with named columns")
         })?;
@@ -371,7 +371,7 @@ impl Terms {
     /// When the table does not fit.
     pub fn rows(&self, table: &Source, name: &str) -> Result<(Rows, Vec<String>), TaskError> {
         match table {
-            _ if self.is_own() => Err(TaskError::NewTask(
+            _ if self.is_own() => Err(TaskError::Wish(
                 "only its owner can read this task's model: take part from Python, `hamlet.join`"
                     .to_owned(),
             )),
@@ -379,7 +379,7 @@ impl Terms {
                 let (rows, notes) = self.encoder.rows(table, self.labels, &self.classes)?;
                 Ok((shuffled(&rows), notes))
             }
-            Source::Sparse(_) => Err(TaskError::NewTask(format!(
+            Source::Sparse(_) => Err(TaskError::Wish(format!(
                 "{name}: a LIBSVM file has no named columns"
             ))),
         }

@@ -34,7 +34,7 @@ pub enum Domain {
     /// The tag of the simulated signer.
     SimulatedSignature,
     /// The name of a command of a cluster's log.
-    ClusterCommand,
+    Order,
     /// The name of a walk, and its steps.
     Walk,
     /// The walks that leave a cluster.
@@ -76,7 +76,7 @@ impl Domain {
         Domain::Node,
         Domain::Chain,
         Domain::SimulatedSignature,
-        Domain::ClusterCommand,
+        Domain::Order,
         Domain::Walk,
         Domain::Walks,
         Domain::Work,
@@ -106,7 +106,7 @@ impl Domain {
             Domain::Node => "hamlet v1 node",
             Domain::Chain => "hamlet v1 chain",
             Domain::SimulatedSignature => "hamlet v1 simulated signature",
-            Domain::ClusterCommand => "hamlet v1 order name",
+            Domain::Order => "hamlet v1 order name",
             Domain::Walk => "hamlet v1 walk",
             Domain::Walks => "hamlet v1 walks",
             Domain::Work => "hamlet v1 work",

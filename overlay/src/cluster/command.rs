@@ -175,7 +175,7 @@ impl ClusterCommand {
 
     /// The command's hash, which identifies it.
     pub fn id(&self) -> Hash {
-        Domain::ClusterCommand.hash(&[&wire::encode(self)])
+        Domain::Order.hash(&[&wire::encode(self)])
     }
 }
 

@@ -36,8 +36,8 @@ impl Region {
         let receiver = self.actor(peer).peer();
         if is_shard && receiver.view().newest().own.place(receiver.id()).is_some() {
             let is_drawn = receiver.partnership(truth.directory.id(from)).is_some();
-            self.ledger.shards += 1;
-            self.ledger.drawn_shards += u64::from(is_drawn);
+            self.shards += 1;
+            self.drawn_shards += u64::from(is_drawn);
         }
     }
 }

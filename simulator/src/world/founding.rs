@@ -263,6 +263,8 @@ fn region(
         factory: Arc::new(factory),
         payloads: Randomness::new(settings.seed, Purpose::Payload),
         ledger: Ledger::new(peers),
+        shards: 0,
+        drawn_shards: 0,
         audit: Audit::default(),
         invariants: match settings.is_dynamic() {
             true => Rules::of_streams(),

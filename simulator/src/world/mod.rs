@@ -355,8 +355,7 @@ impl World {
 
     /// Of the shards that honest members have received, the share that came from a verified partner; `None` without an owner.
     pub fn drawn_shards_ratio(&self) -> Option<f64> {
-        let ledgers = self.regions.iter().map(|it| &it.ledger);
-        let (all, drawn) = ledgers.fold((0, 0), |sum, it| {
+        let (all, drawn) = self.regions.iter().fold((0, 0), |sum, it| {
             (sum.0 + it.shards, sum.1 + it.drawn_shards)
         });
         (all > 0).then(|| drawn as f64 / all as f64)

@@ -101,6 +101,9 @@ pub(super) struct Region {
     /// The payloads of segments.
     pub payloads: Randomness,
     pub ledger: Ledger,
+    /// The shards that honest members of a network with an owner have received, and those of them that came from partners.
+    pub shards: u64,
+    pub drawn_shards: u64,
     pub audit: Audit,
     pub invariants: Rules,
     pub violations: Vec<Violation>,
