@@ -76,6 +76,14 @@ impl Tickets {
         (load.players_bits_per_s, load.tabs_bits_per_s) = (for_players, for_tabs);
     }
 
+    /// Whether it has no room for another tab. One that others can feed needs only a seat.
+    pub(crate) fn is_full(&self, stream: StreamNumber, tabs_relay: bool) -> bool {
+        self.spare(stream).is_some_and(|spare| match tabs_relay {
+            true => self.state().seats.count(Instant::now()) >= spare.seats.into(),
+            false => spare.bits_per_s == 0,
+        })
+    }
+
     /// What tabs leave to players of MP4, HLS and replays. The uplink's measured rate limits only visitors.
     pub(super) fn room_for_players(&self, is_visitor: bool) -> Room {
         let (room, state) = (self.room(), self.state());

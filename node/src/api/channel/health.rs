@@ -99,7 +99,7 @@ pub(crate) struct Health {
     pub fitting_bits_per_s: Option<u64>,
     #[serde(skip)]
     pub was_short: bool,
-    /// Whether this node has no room for one more stream.
+    /// Whether this node has no room for one more tab.
     pub is_full: bool,
     pub tabs_relay: bool,
     pub unreached_stun_port: Option<u16>,

@@ -43,9 +43,7 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
         fitting_bits_per_s,
         was_short,
         store_trouble: service.store_trouble(),
-        is_full: tickets
-            .spare(channel.stream())
-            .is_some_and(|it| it.bits_per_s == 0),
+        is_full: tickets.is_full(channel.stream(), channel.relays),
         tabs_relay: channel.relays,
         unreached_stun_port: tabs.unreached_stun_port,
         delivery: service.tabs().delivery() + channel.samples().elsewhere,
