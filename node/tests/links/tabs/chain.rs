@@ -6,21 +6,21 @@ use crate::support::{
     live::Live,
     viewer::{PLAYS, SMALL},
 };
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-/// Has a tab refuse all others but those whose place is at most `window.reach` from its own.
+/// Has a tab refuse all relays but the one before it, until `window.isFree` is set.
 const NEIGHBOURS_ONLY: &str = "{
     const { prototype } = RTCPeerConnection;
     const local = Object.getOwnPropertyDescriptor(prototype, 'localDescription').get;
     const accept = prototype.setRemoteDescription;
-    window.reach = 1;
     Object.defineProperty(prototype, 'localDescription', { get() {
         const { type, sdp } = local.call(this);
         return new RTCSessionDescription({ type, sdp: sdp.replace('s=-', `s=${window.place}`) });
     } });
     prototype.setRemoteDescription = function (remote) {
-        const distance = Math.abs(remote.sdp.match(/^s=(\\d)/m)[1] - window.place);
-        return distance <= window.reach ? accept.call(this, remote) : Promise.reject(new Error('unreachable'));
+        const distance = window.place - remote.sdp.match(/^s=(\\d)/m)[1];
+        const isReached = window.isFree || remote.type === 'answer' || distance === 1;
+        return isReached ? accept.call(this, remote) : Promise.reject(new Error('unreachable'));
     };
 }";
 
@@ -35,12 +35,22 @@ async fn four_tabs_in_a_chain_play_on_when_one_in_the_middle_closes() {
         let early = format!("window.place = {place}; {NEIGHBOURS_ONLY}{SMALL}");
         viewers.push(playing(live.address("watch"), &early).await);
     }
-    // Only the first gets whole stripes from the node, so the last is three relays deep.
-    for viewer in &mut viewers[1..] {
-        viewer.until("player.state().sharing.relays >= 8").await;
+    // The node can send the others five of their 24 stripes. So three stripes at least reach the last through three relays.
+    let begun = Instant::now();
+    loop {
+        let states = states(&mut viewers).await;
+        let relays: Vec<u64> = states
+            .iter()
+            .filter_map(|it| it["sharing"]["relays"].as_u64())
+            .collect();
+        if relays[0] == 0 && relays.iter().sum::<u64>() >= 19 {
+            break println!("relayed stripes: {relays:?}");
+        }
+        assert!(begun.elapsed() < Duration::from_secs(90), "{relays:?}");
+        tokio::time::sleep(Duration::from_millis(500)).await;
     }
     for viewer in &mut viewers {
-        viewer.until("window.reach = 2").await;
+        viewer.until("window.isFree = true").await;
     }
     drop(viewers.remove(1));
     tokio::time::sleep(Duration::from_secs(5)).await;
@@ -54,4 +64,6 @@ async fn four_tabs_in_a_chain_play_on_when_one_in_the_middle_closes() {
         assert!(state["verified"] == true && state["errors"] == 0, "{state}");
         println!("stalls: {}", state["stalls"]);
     }
+    let log = live.process.as_ref().unwrap().log();
+    assert!(!log.contains("new viewers are refused"), "{log}");
 }
