@@ -102,6 +102,8 @@ pub enum ToTab {
     Stripe(Claim, Vec<Shard>),
     /// From a relay: it begins to send this segment to its receivers, and this one comes last.
     Burst(SegmentNumber),
+    /// From a relay, after a long message. It means nothing, but has the relay's browser send more of that message at once.
+    Flush,
 }
 
 /// A message from a receiver to its relay.

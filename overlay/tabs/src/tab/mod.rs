@@ -363,7 +363,7 @@ impl Tab {
                     self.drop_silent_relays(now);
                 }
             }
-            ToTab::Stripe(..) | ToTab::Burst(_) => return Err(Invalid),
+            ToTab::Stripe(..) | ToTab::Burst(_) | ToTab::Flush => return Err(Invalid),
         }
         Ok(())
     }

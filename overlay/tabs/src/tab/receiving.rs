@@ -38,6 +38,7 @@ pub(super) struct Relay {
     /// The burst that it has announced, and when.
     burst: Option<(SegmentNumber, Time)>,
     allowance: Bucket,
+    flushes: Bucket,
 }
 
 impl Relay {
@@ -52,6 +53,7 @@ impl Relay {
             early: VecDeque::new(),
             burst: None,
             allowance: allowance(),
+            flushes: allowance(),
         }
     }
 }
@@ -74,6 +76,7 @@ impl Tab {
             _ => 1,
         };
         match message {
+            ToTab::Flush if has_trees && relay.flushes.take(1, now) => Ok(()),
             _ if !relay.allowance.take(count as u64, now) => Err(Invalid),
             ToTab::Shard(shard) if stream.stripe_of(shard.number) == relay.stripe => {
                 self.take_shard(now, stream, id, shard)

@@ -3,7 +3,7 @@
 //! * **forwarding**: a stripe has come, or the segment can be decoded without it → it goes to the stripe's receivers, as one burst.
 //! * **repairs**: a receiver's request is answered as soon as it can be, from the upload that the receivers leave.
 
-use super::{Output, Tab, allowance, window::Invalid};
+use super::{Output, Tab, allowance, speed::Burst, window::Invalid};
 use crate::{
     message::{PairId, ToRelay, ToTab},
     stream::Stream,
@@ -21,14 +21,18 @@ use std::collections::VecDeque;
 const WANTS: usize = 8;
 /// The most credit for repairs, in stripes.
 const CREDIT: usize = 8;
+/// For each message a browser sends four packets at most (`Max.Burst` of RFC 9260), and the rest only a round trip later, even if its
+/// congestion window has room. So a [`ToTab::Flush`] follows for every further four packets, up to this many.
+const MAX_BURST_BYTES: usize = 4400;
+const MAX_FLUSHES: usize = 8;
 
 /// A tab to which this one relays a stripe.
 pub(super) struct Receiver {
     pub stripe: u8,
     pub is_open: bool,
     wants: VecDeque<(SegmentNumber, ShardSet)>,
-    /// The last burst that it was asked to time, and the bytes of that.
-    burst: Option<(SegmentNumber, usize)>,
+    /// The last burst that it was asked to time, and its size.
+    burst: Option<(SegmentNumber, Burst)>,
     allowance: Bucket,
 }
 
@@ -72,8 +76,8 @@ impl Tab {
                 self.answer(stream, segment);
             }
             ToRelay::Dispersion(segment, micros) => {
-                if let Some((_, bytes)) = receiver.burst.take_if(|(it, _)| *it == segment) {
-                    self.speed.take_sample(bytes, micros);
+                if let Some((_, burst)) = receiver.burst.take_if(|(it, _)| *it == segment) {
+                    self.speed.take_sample(burst, micros);
                 }
             }
         }
@@ -129,7 +133,8 @@ impl Tab {
         if self.has_trees() {
             receivers[turn as usize..].rotate_left(1);
             let last = receivers[count - 1];
-            self.receivers.get_mut(&last)?.burst = Some((segment, bytes));
+            let streams = count as f64 / f64::from(stream.stripes());
+            self.receivers.get_mut(&last)?.burst = Some((segment, Burst { bytes, streams }));
             self.give(last, ToTab::Burst(segment).encode());
         }
         for id in receivers {
@@ -185,8 +190,13 @@ impl Tab {
         open.map(|(id, _)| *id).collect()
     }
 
-    fn give(&mut self, to: PairId, message: Bytes) {
+    pub(super) fn give(&mut self, to: PairId, message: Bytes) {
+        let flushes = MAX_FLUSHES.min(message.len() / MAX_BURST_BYTES);
         self.counts.given_bytes += message.len() as u64;
         self.outputs.push_back(Output::ToPeer(to, message));
+        if self.has_trees() {
+            let flush = |_| Output::ToPeer(to, ToTab::Flush.encode());
+            self.outputs.extend((0..flushes).map(flush));
+        }
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! The tab announces a burst to the receiver that it serves last, and that one reports how much later its stripe came. Receivers
 //! take turns and the median counts, so a minority cannot move the result.
+//!
+//! On a lossy path a stripe also waits for its congestion window, which says nothing of the uplink and dominates a short burst. So
+//! the result is a lower bound: the tab gives less than before only if its bursts themselves take longer than its share of the time.
 
 use crate::{message::MAX_STREAMS, rate::Rate, stream::Stream};
 use hamlet_overlay::base::digest::Header;
@@ -17,10 +20,19 @@ const HYSTERESIS: f64 = 0.1;
 /// With each segment the peak of the stream's rate fades by this share.
 const FADING: f64 = 1.0 / 64.0;
 
+/// One stripe of a segment, for all of its receivers.
+#[derive(Clone, Copy)]
+pub(super) struct Burst {
+    pub bytes: usize,
+    /// How many streams such bursts add up to.
+    pub streams: f64,
+}
+
 /// Rates are in bytes of payload per second.
 #[derive(Default)]
 pub(super) struct Speed {
-    samples: VecDeque<f64>,
+    /// The rates of the last bursts.
+    samples: VecDeque<(f64, Burst)>,
     stream: Rate,
     stream_peak: f64,
     /// How many streams the tab gives.
@@ -42,10 +54,10 @@ impl Speed {
         (self.stream, self.stream_peak, self.streams) = Default::default();
     }
 
-    pub fn take_sample(&mut self, bytes: usize, micros: u32) {
+    pub fn take_sample(&mut self, burst: Burst, micros: u32) {
+        let rate = 1e6 * burst.bytes as f64 / f64::from(micros.max(1));
         self.samples.truncate(SAMPLES - 1);
-        self.samples
-            .push_front(1e6 * bytes as f64 / f64::from(micros.max(1)));
+        self.samples.push_front((rate, burst));
     }
 
     pub fn take_header(&mut self, header: &Header) {
@@ -62,8 +74,12 @@ impl Speed {
             return;
         }
         let mut samples = Vec::from(self.samples.clone());
-        samples.sort_by(f64::total_cmp);
-        let streams = SHARE * samples[(samples.len() - 1) / 2] / self.stream_peak.max(1.0);
+        samples.sort_by(|a, b| a.0.total_cmp(&b.0));
+        let (rate, burst) = samples[(samples.len() - 1) / 2];
+        let streams = SHARE * rate / self.stream_peak.max(1.0);
+        if (burst.streams..self.streams.unwrap_or(1.0)).contains(&streams) {
+            return;
+        }
         // With one receiver it goes on measuring.
         let streams = streams.clamp(0.25, MAX_STREAMS.into());
         if self

@@ -145,9 +145,12 @@ fn a_relay_that_lacks_its_stripe_says_so_and_is_kept_longer() {
 fn a_tab_gives_70_percent_of_what_most_receivers_measure_and_eight_streams_at_most() {
     // Three stripes of 8 bytes in 10 ms are twenty times the stream's 120 bytes a second.
     for (micros, lie, capacity) in [
-        (50_000, 1, 10),
-        (50_000, u32::MAX, 10),
-        (10_000, 10_000, 30),
+        (50_000, 1, Some(10)),
+        (50_000, u32::MAX, Some(10)),
+        (10_000, 10_000, Some(30)),
+        // It gives less than one stream only if its bursts take over 70 % of the 250 ms.
+        (160_000, 160_000, None),
+        (200_000, 200_000, Some(2)),
     ] {
         let (mut tab, mut told) = (in_trees(&[0, 1, 2, 3], 3), None);
         for number in 5..40 {
@@ -166,6 +169,28 @@ fn a_tab_gives_70_percent_of_what_most_receivers_measure_and_eight_streams_at_mo
                 .find(|it| outputs.contains(&to_node(ToNode::Capacity(Some(*it)))))
                 .or(told);
         }
-        assert_eq!(told, Some(capacity), "{micros} {lie}");
+        assert_eq!(told, capacity, "{micros} {lie}");
+    }
+}
+
+#[test]
+fn a_long_message_is_flushed_except_to_older_tabs_and_flushes_are_bounded() {
+    let flush = ToTab::Flush.encode();
+    for (mut tab, bytes, flushes) in [
+        (in_trees(&[], 1), 4_000, 0),
+        (in_trees(&[], 1), 10_000, 2),
+        (in_trees(&[], 1), 1_000_000, 8),
+        (tab(Mode::Relay, 1), 10_000, 0),
+    ] {
+        tab.give(RECEIVER, vec![0; bytes].into());
+        let outputs = std::iter::from_fn(|| tab.poll());
+        let sent = outputs.filter(|it| *it == Output::ToPeer(RECEIVER, flush.clone()));
+        assert_eq!(sent.count(), flushes, "{bytes}");
+    }
+    for (count, is_dropped) in [(200, false), (201, true)] {
+        let flushes = (0..count).map(|_| Input::FromPeer(0, flush.clone()));
+        let outputs = give(&mut in_trees(&[0], 0), 1000, flushes);
+        let close = to_node(ToNode::Close(0, Reason::Invalid));
+        assert_eq!(outputs.contains(&close), is_dropped, "{count}");
     }
 }
