@@ -1,4 +1,4 @@
-//! A hub whose tabs do not pair, behind one uplink and a downlink each. Rates are multiples of the stream.
+//! A hub whose tabs are behind one uplink and a downlink each, and pair only if told to. Rates are multiples of the stream.
 
 use super::{
     Bottleneck, Hub,
@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     coded::Coded,
-    message::{ToNode, ToTab, VERSION},
+    message::{Role, TREES, ToNode, ToTab, VERSION},
     tests::{K, PAYLOAD, at, coded, stream},
 };
 use hamlet_consensus::test_kit::Dice;
@@ -140,6 +140,12 @@ impl World {
             self.busy_until_ms + self.foreign_queue_ms + viewer.latency_ms + self.dice.below(20)
         };
         viewer.busy_until_ms = viewer.busy_until_ms.max(reaches_ms) + takes_ms(viewer.downlink);
+        if let Ok(ToTab::Pair(pair, Role::Receiver, _)) = ToTab::decode(&sent.message) {
+            let confirm = ToNode::Confirm(pair).encode();
+            self.hub
+                .receive(at(self.now_ms), id as u64, &confirm)
+                .unwrap();
+        }
         match (sent.segment, sent.offered) {
             (_, Some(_)) => viewer.headers.push_back(viewer.busy_until_ms),
             (Some(number), _) => {
@@ -179,6 +185,28 @@ fn on_a_short_uplink_the_first_play_on_and_the_others_wait_while_it_lasts() {
         assert_eq!(world.run(130), [1.0; 8]);
         assert_eq!(world.hub.spare_bits_per_s(at(world.now_ms)), None);
         assert!(world.viewers[6].resumes > 0 && world.viewers[7].resumes == 0);
+    }
+}
+
+#[test]
+fn in_a_large_audience_tabs_that_others_carry_yield_to_the_pages_of_newcomers() {
+    for (tabs, pages_wait, yields) in [(40, true, true), (40, false, false), (20, true, false)] {
+        let mut world = World::new(0, 1000.0, 0);
+        let capacity = ToNode::Capacity(Some(24)).encode();
+        for id in 0..tabs as u64 {
+            world.join(TREES);
+            world.hub.receive(at(world.now_ms), id, &capacity).unwrap();
+        }
+        world.run(30);
+        let (hub, now) = (&mut world.hub, at(world.now_ms));
+        let planner = &hub.audiences[&((), true)].planner;
+        let id = (0..tabs as u64).find(|id| planner.is_carried(*id)).unwrap();
+        hub.sessions.get_mut(&id).unwrap().repaired_share = 0.1;
+        hub.budget.note_shortage(now);
+        hub.set_limit(Some(1_000_000_000));
+        hub.count_download(usize::from(pages_wait) * 100_000_000);
+        hub.plan(now);
+        assert_eq!(hub.sessions[&id].waits, yields, "{tabs} tabs, {pages_wait}");
     }
 }
 
