@@ -574,6 +574,11 @@ impl Tickets {
         }
     }
 
+    /// Whether this node wrote a ticket, which has not expired or been revoked. That also holds while its stream is removed.
+    pub(crate) fn is_own_and_valid(&self, ticket: &Ticket) -> bool {
+        ticket.is_of(self.setup.network, self.me()) && self.check_again(ticket).is_ok()
+    }
+
     /// Gives a player a seat, or lets it keep the one that it has.
     pub fn seat(&self, ticket: &Ticket, player: u64) -> Result<Viewer, Refusal> {
         self.seat_from(ticket, player, None)

@@ -145,6 +145,35 @@ fn players_get_what_tabs_and_peers_leave_and_tabs_are_left_to_the_hub() {
 }
 
 #[test]
+fn a_ticket_outlasts_the_removal_of_its_stream_but_not_its_revocation() {
+    let folder = TempDir::new().unwrap();
+    let [mut source, other, _] = nodes(&folder);
+    let ticket = source.write_for(wanted(Some(1)), false).unwrap();
+    source.setup.publishers[0].max_bits_per_s = 0;
+    assert!(source.check(&ticket.to_string()).is_err());
+    assert!(source.is_own_and_valid(&ticket) && !other.is_own_and_valid(&ticket));
+    source.setup.publishers[0].max_bits_per_s = 1_000;
+    source.take_back(&ticket).unwrap();
+    assert!(!source.is_own_and_valid(&ticket));
+}
+
+#[test]
+fn tabs_that_relay_fill_a_node_by_their_number_and_others_by_their_upload() {
+    let folder = TempDir::new().unwrap();
+    let source = node(&folder, 0, Some(3));
+    let ticket = source.write_for(wanted(None), true).unwrap();
+    let are_full = || [true, false].map(|tabs_relay| source.is_full(0, tabs_relay));
+    source.seat_tab(&ticket, 0, None).unwrap();
+    source.seat_tab(&ticket, 1, None).unwrap();
+    assert_eq!(are_full(), [false, false]);
+    source.note_load(2, Some(0));
+    assert_eq!(are_full(), [false, true]);
+    source.note_load(2, None);
+    source.seat_tab(&ticket, 2, None).unwrap();
+    assert_eq!(are_full(), [true, true]);
+}
+
+#[test]
 fn one_address_gets_a_third_of_the_upload_live_or_in_replay() {
     for is_live in [true, false] {
         let folder = TempDir::new().unwrap();

@@ -45,12 +45,12 @@ pub(crate) fn list(service: &Service) -> Result<Vec<Listed>, Failure> {
     links.iter().map(|it| Listed::of(service, it)).collect()
 }
 
-/// The link that `hamlet live` prints, which is created if it is missing. Links whose tickets are no longer valid are dropped.
+/// The link that `hamlet live` prints, which is created if it is missing. Links that can never work again are dropped.
 #[expect(clippy::disallowed_methods, reason = "only at the start")]
 pub(crate) async fn main_link(service: &Service) -> Result<Listed, Failure> {
     const NAME: &str = "Main link";
     let (channel, tickets) = (service.own_channel()?, super::tickets(service)?);
-    let holds = |ticket: &Ticket| tickets.check(&ticket.to_string()).is_ok();
+    let holds = |ticket: &Ticket| tickets.is_own_and_valid(ticket);
     if !channel.links()?.valid().all(|it| holds(&it.ticket)) {
         channel.change_links(|it| {
             it.retain(holds);
