@@ -59,7 +59,11 @@ impl Uplink {
         let (tickets, tabs, now) = (service.tickets()?, service.tabs(), Instant::now());
         let to_viewers = self.to_viewers.take(now, tickets.sent_bytes());
         let to_peers = self.to_peers.take(now, peer.transport.sent_bytes_total());
-        let capacity = self.capacity(peer.uplink_estimate, peer.uplink_bits_per_s, to_viewers);
+        let capacity = self.capacity(
+            peer.uplink.estimated_bits_per_s,
+            peer.uplink.measured_bits_per_s,
+            to_viewers,
+        );
         // Viewers in the node's own network do not use its uplink.
         let capacity = capacity.filter(|_| tabs.summary().capacity_bits_per_s.is_none());
         let planned = capacity.map(|it| it / 100 * PLANNED_PERCENT);

@@ -62,18 +62,12 @@ pub struct PeerStatus {
     /// What it has to do with each connected peer in the forests.
     #[serde(skip)]
     pub(crate) relations: Vec<Relation>,
-    /// If its uplink is too slow for its own stream: the rate of a stream that would fit.
-    #[serde(skip)]
-    pub(crate) fitting_bits_per_s: Option<u64>,
     /// The addresses at which its settings say that others reach it.
     #[serde(skip)]
     pub(crate) external_addresses: Vec<String>,
-    /// The measured rate of its uplink, if that limits it.
+    /// What it knows of its uplink.
     #[serde(skip)]
-    pub(crate) uplink_bits_per_s: Option<u64>,
-    /// What it expects its uplink to carry, once it has run a speed test.
-    #[serde(skip)]
-    pub(crate) uplink_estimate: Option<u64>,
+    pub(crate) uplink: UplinkStatus,
     /// How many hosts on the Internet have connected to it by QUIC, and by TCP.
     #[serde(skip)]
     pub(crate) inbound_hosts: [usize; 2],
@@ -83,6 +77,17 @@ pub struct PeerStatus {
     pub report: Report,
     /// Counters of the transport.
     pub transport: TransportReport,
+}
+
+/// What a peer knows of its uplink.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct UplinkStatus {
+    /// The measured rate, if that limits the peer.
+    pub measured_bits_per_s: Option<u64>,
+    /// The rate that the peer expects, once it has run a speed test.
+    pub estimated_bits_per_s: Option<u64>,
+    /// If it is too slow for the peer's own stream: the rate of a stream that would fit.
+    pub fitting_bits_per_s: Option<u64>,
 }
 
 /// A link that a peer wants.

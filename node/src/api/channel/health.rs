@@ -1,6 +1,9 @@
 //! The figures on the streamer's page, with advice on those that are bad.
 
-use crate::diagnosis::{Diagnosis, Reason};
+use crate::{
+    config::Rate,
+    diagnosis::{Diagnosis, Reason},
+};
 use serde::{Deserialize, Serialize};
 use std::{collections::VecDeque, ops::Add};
 
@@ -87,6 +90,14 @@ impl Samples {
     }
 }
 
+/// A measured rate, rounded down to two digits.
+pub(crate) fn rounded(bits_per_s: u64) -> Rate {
+    let step = 10u64.pow(bits_per_s.max(10).ilog10() - 1);
+    Rate {
+        bits_per_s: bits_per_s / step * step,
+    }
+}
+
 /// `None` is what cannot be known now.
 #[derive(Default, Serialize)]
 pub(crate) struct Health {
@@ -169,7 +180,7 @@ impl Health {
             && (saved_bytes as f64) < LEAST_SAVED * sent_bytes.saturating_add(saved_bytes) as f64;
         Advice {
             rate: match self.fitting_bits_per_s {
-                Some(fitting) => Some(format!("Lower the encoder's bitrate to {} kbit/s, which your uplink carries to all.", (fitting / 100_000).max(1) * 100)),
+                Some(fitting) => Some(format!("Lower the encoder's bitrate to {} kbit/s, which your uplink carries to all.", rounded(fitting).bits_per_s / 1000)),
                 None => (self.bits_per_s > Some(HIGHEST_BITS_PER_S)).then(|| "Many viewers' lines are slower. Lower the encoder's bitrate to 6000 kbit/s.".to_owned()),
             },
             keyframes: (self.keyframe_interval_ms > Some(LONGEST_KEYFRAME_INTERVAL_MS))

@@ -5,7 +5,7 @@ use crate::{
     driver::{
         Fault, Made,
         handle::{Request, Terms},
-        status::{AgreementStatus, KnownEvidence, LinkStatus, PeerStatus},
+        status::{AgreementStatus, KnownEvidence, LinkStatus, PeerStatus, UplinkStatus},
     },
     transport::Transport,
 };
@@ -128,7 +128,6 @@ impl<T: Transport> Driver<T> {
             addresses: addresses.collect(),
             receptions: self.receptions(),
             relations: peer.relations().collect(),
-            fitting_bits_per_s: self.uplink.fitting_rate(),
             routes: self.routes.clone(),
             network: self.terms.borrow().clone(),
             around: self.around(),
@@ -140,8 +139,11 @@ impl<T: Transport> Driver<T> {
             forwarded: self.reach.forwarded.clone(),
             inbound_hosts: self.reach.inbound_hosts(),
             external_addresses: self.origin.config.addresses.clone(),
-            uplink_bits_per_s: self.uplink.measured,
-            uplink_estimate: peer.uplink_estimate(),
+            uplink: UplinkStatus {
+                measured_bits_per_s: self.uplink.measured,
+                estimated_bits_per_s: peer.uplink_estimate(),
+                fitting_bits_per_s: self.uplink.fitting_rate(),
+            },
             learners: peer.understanding(LEARNING),
             running_ms: self.clock.now().since(self.started).as_millis() as u64,
             report: peer.report().clone(),

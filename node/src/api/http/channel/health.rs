@@ -23,14 +23,15 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
     );
     // The peer measures what viewers leave of the uplink.
     let by_peer = peer
-        .uplink_bits_per_s
+        .uplink
+        .measured_bits_per_s
         .zip(to_viewers)
         .map(|(own, others)| own + others);
     let uplinks = summary.capacity_bits_per_s.into_iter().chain(by_peer);
     let fitting_bits_per_s = tabs
         .fitting_bits_per_s
         .into_iter()
-        .chain(peer.fitting_bits_per_s)
+        .chain(peer.uplink.fitting_bits_per_s)
         .min();
     let was_short = channel
         .samples()

@@ -34,7 +34,7 @@ impl Connectivity {
             },
             inbound_quic_hosts,
             inbound_tcp_hosts,
-            uplink_bits_per_s: status.uplink_bits_per_s,
+            uplink_bits_per_s: status.uplink.measured_bits_per_s,
         }
     }
 }

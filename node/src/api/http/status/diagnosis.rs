@@ -2,7 +2,7 @@
 
 use super::term::banned;
 use crate::{
-    api::service::Service,
+    api::{channel::health::rounded, service::Service},
     config::Rate,
     diagnosis::{Diagnosis, Reason},
     driver::PeerStatus,
@@ -80,14 +80,6 @@ impl Reception {
 
 fn is_recent(ago_ms: Option<u64>) -> bool {
     ago_ms.is_some_and(|ms| Duration::from_millis(ms) < STALLED)
-}
-
-/// A measured rate, rounded down to two digits.
-fn rounded(bits_per_s: u64) -> Rate {
-    let step = 10u64.pow(bits_per_s.max(10).ilog10() - 1);
-    Rate {
-        bits_per_s: bits_per_s / step * step,
-    }
 }
 
 /// What a diagnosis rests on.
@@ -179,7 +171,7 @@ pub(in crate::api::http) async fn diagnose(
         publishes: (tally.published(stream)).is_some_and(|at| at.elapsed() < STALLED),
         drops: tally.dropped().is_some_and(|at| at.elapsed() < LATELY),
         fitting: [
-            status.fitting_bits_per_s,
+            status.uplink.fitting_bits_per_s,
             service.tabs().status().fitting_bits_per_s,
         ]
         .into_iter()
