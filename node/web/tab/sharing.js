@@ -14,6 +14,12 @@ const UNVERIFIED = {
   node: "Not verified: no WebSocket reaches this server. You trust it for what it shows.",
 };
 
+const EXPOSED = {
+  server: "",
+  receive: " · Viewers see your IP address",
+  relay: " · You upload to viewers, who see your IP address",
+};
+
 const REPLAY = "Stored video. It is verified against the source's signature, which covers the time shown.";
 
 /** @typedef {import("./feed.js").Mode} Mode */
@@ -100,7 +106,7 @@ export class Sharing {
     const text = unverified ? UNVERIFIED[unverified] : isReplay ? REPLAY : this.#figures();
     write(this.#says, text);
     const checked = isReplay || feed?.counts?.from_node_bytes ? "✓ Verified" : "How it works";
-    const exposed = isReplay || feed?.mode === "server" ? "" : " · Viewers see your IP address";
+    const exposed = isReplay || !feed ? "" : EXPOSED[feed.mode];
     write(this.#mark, unverified ? "Not verified" : checked + exposed);
     this.#mark.classList.toggle("warn", Boolean(unverified));
     this.#choice.hidden = Boolean(unverified) || this.#choice.disabled;
