@@ -141,6 +141,15 @@ pub fn run(arguments: Arguments) -> Outcome {
         )
         .into());
     }
+    if arguments.subnets > arguments.office.max(1) {
+        let Arguments {
+            office, subnets, ..
+        } = arguments;
+        return Err(format!(
+            "--subnets {subnets} exceeds --office {office}; each subnet needs a tab of the office"
+        )
+        .into());
+    }
     interrupt::listen()?;
     let seeds: Vec<u64> = arguments.seeds.iter().collect();
     let style = ProgressStyle::with_template("{wide_bar} {percent} %, {elapsed} gone, {eta} left")?;

@@ -127,7 +127,8 @@ pub struct Figures {
     /// Its 99th percentile.
     pub latency_p99_ms: u64,
     /// The 95th percentile of the time from opening the link to the first frame. A tab that has none counts with its wait so far.
-    pub first_frame_p95_ms: u64,
+    /// `None` if no tab has arrived during the measurement.
+    pub first_frame_p95_ms: Option<u64>,
     /// A node's mean upload, in multiples of the stream.
     pub node_upload_streams: f64,
     /// The same in its busiest second.

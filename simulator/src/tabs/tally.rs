@@ -58,7 +58,8 @@ impl Tally {
             within_3_s_ratio: within(LATE_DEADLINE),
             latency_p50_ms: percentile_ms(&self.latencies, 50),
             latency_p99_ms: percentile_ms(&self.latencies, 99),
-            first_frame_p95_ms: percentile_ms(&self.first_frames, 95),
+            first_frame_p95_ms: (!self.first_frames.is_empty())
+                .then(|| percentile_ms(&self.first_frames, 95)),
             node_upload_streams: mean(&uploads),
             node_peak_streams: uploads.iter().copied().fold(0.0, f64::max),
             uplink_queue_p99_ms: percentile_ms(&self.queues, 99),
