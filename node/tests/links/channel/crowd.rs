@@ -14,6 +14,7 @@ use hamlet_overlay::base::{
     identity::{Ed25519Verifier, PeerId, Signature, Statement, Verifier},
     time::Time,
 };
+use hamlet_simulator::tabs::Audience;
 use hamlet_tabs::{
     message::{PairId, Role, TREES},
     tab::{Input, Mode, Output, Tab},
@@ -24,7 +25,7 @@ use std::{
     fs, mem,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicU32, Ordering::Relaxed},
+        atomic::{AtomicU32, AtomicU64, Ordering::Relaxed},
     },
     time::{Duration, UNIX_EPOCH},
 };
@@ -42,7 +43,11 @@ use tokio_tungstenite::{
     tungstenite::{Message, protocol::WebSocketConfig},
 };
 
-const FILM: &str = "-f lavfi -i testsrc2=s=160x90:r=12:d=8 -c:v libx264 -g 12 -bf 0 -pix_fmt yuv420p -b:v 100k -maxrate 100k -bufsize 50k";
+const FILM: &str =
+    "-f lavfi -i testsrc2=s=160x90:r=12:d=8 -c:v libx264 -g 12 -bf 0 -pix_fmt yuv420p";
+const FILM_S: u64 = 8;
+const THIN: &str = "-b:v 100k -maxrate 100k -bufsize 50k";
+const PADDED: &str = "-b:v 1M -maxrate 1M -bufsize 250k -x264-params nal-hrd=cbr";
 const DEADLINE_MS: u64 = 1500;
 /// About the length of an SDP.
 const SIGNAL_BYTES: usize = 600;
@@ -65,6 +70,8 @@ struct Crowd {
     playing: AtomicU32,
     reading: AtomicU32,
     cut_off: AtomicU32,
+    /// What the node has sent, in bytes on the wire.
+    received: AtomicU64,
     is_over: watch::Sender<bool>,
 }
 
@@ -85,7 +92,14 @@ struct Score {
 }
 
 impl Crowd {
-    async fn request(&self, line: &str, body: &str) -> String {
+    /// Counts a message of the node, with the headers of its packets on Ethernet.
+    fn count(&self, bytes: usize) {
+        let on_the_wire = bytes + 70 * bytes.div_ceil(1448);
+        self.received.fetch_add(on_the_wire as u64, Relaxed);
+    }
+
+    /// The head and the body of an answer.
+    async fn ask(&self, line: &str, body: &str) -> (String, String) {
         let (mut socket, mut answer) = (TcpStream::connect(&self.at).await.unwrap(), String::new());
         let request = format!(
             "{line} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}",
@@ -93,7 +107,14 @@ impl Crowd {
         );
         socket.write_all(request.as_bytes()).await.unwrap();
         socket.read_to_string(&mut answer).await.unwrap();
-        answer.split_once("\r\n\r\n").unwrap().1.to_owned()
+        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        (head.to_owned(), body.to_owned())
+    }
+
+    async fn get(&self, path: &str) -> String {
+        let (head, body) = self.ask(&format!("GET {path}"), "").await;
+        self.count(head.len() + body.len());
+        body
     }
 
     async fn socket(&self, path: &str) -> Option<WebSocketStream<TcpStream>> {
@@ -110,8 +131,7 @@ impl Crowd {
 
     async fn visit(self: Arc<Self>, mode: Mode) -> Score {
         let arrived_unix_ms = now_ms();
-        let entry: Value =
-            serde_json::from_str(&self.request("GET /channel.json", "").await).unwrap();
+        let entry: Value = serde_json::from_str(&self.get("/channel.json").await).unwrap();
         let (ticket, suffix) = entry["fragment"].as_str().unwrap().split_once('.').unwrap();
         let fingerprint = BASE64URL_NOPAD.decode(suffix.as_bytes()).unwrap()[1..]
             .try_into()
@@ -150,8 +170,8 @@ impl Crowd {
 
     async fn poll(&self, query: &str) {
         loop {
-            self.request(&format!("GET /live.json{query}"), "").await;
-            self.request("GET /about.json", "").await;
+            self.get(&format!("/live.json{query}")).await;
+            self.get("/about.json").await;
             sleep(Duration::from_secs(20)).await;
         }
     }
@@ -161,6 +181,7 @@ impl Crowd {
         let mut has_read = false;
         loop {
             let update = socket.next().await?.ok()?.into_text().ok()?;
+            self.count(update.len());
             if update.contains("\"text\":") && !mem::replace(&mut has_read, true) {
                 self.reading.fetch_add(1, Relaxed);
             }
@@ -179,11 +200,7 @@ impl Crowd {
         for number in 0_u64.. {
             let now = now_ms();
             let post = json!({ "token": format!("{writer} {number}"), "name": "Ann", "text": now.to_string() });
-            if self
-                .request("POST /chat", &post.to_string())
-                .await
-                .is_empty()
-            {
+            if self.ask("POST /chat", &post.to_string()).await.1.is_empty() {
                 self.posted.lock().unwrap().push(now);
             }
             sleep(pause).await;
@@ -248,6 +265,7 @@ impl Crowd {
                 biased;
                 _ = inputs.recv_many(&mut batch, 64) => {}
                 message = socket.next() => if let Message::Binary(bytes) = message?.ok()? {
+                    self.count(bytes.len());
                     batch.push(Input::FromNode(bytes));
                 },
             }
@@ -277,12 +295,19 @@ fn usage(process: u32) -> (f64, f64) {
 }
 
 /// Tabs arrive evenly, 40 % of them phones, and stay so long after the last. The writers each post after every pause.
-async fn gather(tabs: u32, [arrival_s, stay_s]: [u64; 2], writers: u32, pause: Duration) {
+/// Returns the bit rates of the stream and of the node's upload during the stay.
+async fn gather(
+    rate: &str,
+    tabs: u32,
+    [arrival_s, stay_s]: [u64; 2],
+    writers: u32,
+    pause: Duration,
+) -> [u64; 2] {
     let mut live = Live::on(Host::this());
     rlimit::increase_nofile_limit(u64::MAX).unwrap();
 
     let film = live.town.path("film.ts").display().to_string();
-    assert_eq!(run(live.encoder(&format!("{FILM} {film}"))).0, 0);
+    assert_eq!(run(live.encoder(&format!("{FILM} {rate} {film}"))).0, 0);
     live.start(&[&film, "--loop", "--chat"]);
     sleep(Duration::from_secs(2)).await;
     let (node, begun) = (live.process.as_ref().unwrap().id(), Instant::now());
@@ -307,7 +332,9 @@ async fn gather(tabs: u32, [arrival_s, stay_s]: [u64; 2], writers: u32, pause: D
         visits.push(tokio::spawn(crowd.clone().visit(mode)));
     }
     let (before_s, _) = usage(node);
+    crowd.received.store(0, Relaxed);
     sleep(Duration::from_secs(stay_s)).await;
+    let upload = 8 * crowd.received.load(Relaxed) / stay_s;
     let (cpu_s, memory_mb) = usage(node);
     // What was cut or posted last is still on its way.
     sleep(Duration::from_secs(2)).await;
@@ -377,16 +404,37 @@ async fn gather(tabs: u32, [arrival_s, stay_s]: [u64; 2], writers: u32, pause: D
         format!("the node takes {cores:.2} cores (under 1)"),
     );
     assert!(memory_mb < 500.0);
+    [8 * fs::metadata(film).unwrap().len() / FILM_S, upload]
 }
 
 #[tokio::test]
 #[ignore = "needs ffmpeg"]
 async fn the_viewer_limit_grows_with_the_audience_and_all_play_beside_a_flood_of_chat() {
-    gather(230, [6, 4], 20, Duration::ZERO).await;
+    gather(THIN, 230, [6, 4], 20, Duration::ZERO).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes two cores for 90 s"]
 async fn two_thousand_tabs_arrive_within_half_a_minute() {
-    gather(2000, [30, 60], 1, Duration::from_secs(1)).await;
+    gather(THIN, 2000, [30, 60], 1, Duration::from_secs(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes two minutes"]
+async fn the_lab_predicts_the_upload_of_a_node_with_a_busy_chat() {
+    let begun = now();
+    let [stream, upload] = gather(PADDED, 200, [20, 60], 10, Duration::from_millis(100)).await;
+    let (measured, real) = (since(begun), upload as f64 / stream as f64);
+    let mut lab = Audience::default();
+    (lab.tabs, lab.bits_per_s, lab.duration) = (200, stream, Duration::from_secs(60));
+    (lab.byzantine, lab.unreachable, lab.loss) = (0.0, 0.0, 0.0);
+    lab.has_upload_limit = false;
+    let simulated = lab.run(|| false).node_upload_streams;
+    target(
+        &measured,
+        (simulated / real - 1.0).abs() <= 0.25,
+        format!(
+            "the node uploads {real:.1} streams, and {simulated:.1} in the lab (within a quarter)"
+        ),
+    );
 }
