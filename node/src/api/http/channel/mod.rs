@@ -7,6 +7,7 @@ mod gate;
 mod health;
 mod studio;
 
+#[cfg(feature = "app")]
 pub(crate) use health::health;
 
 use super::{
