@@ -29,10 +29,13 @@ pub struct Room {
 }
 
 impl Room {
-    /// How many can watch a stream of this rate.
+    /// How many can watch a stream of this rate. Viewers for whom no upload is planned need none to be left.
     pub fn seats(self, stream_bits_per_s: u64) -> u16 {
-        let carried = self.bits_per_s.unwrap_or(u64::MAX) / stream_bits_per_s.max(1);
-        carried.min(self.viewers.unwrap_or(u16::MAX).into()) as u16
+        let carried = self
+            .bits_per_s
+            .and_then(|it| it.checked_div(stream_bits_per_s));
+        let most = self.viewers.unwrap_or(u16::MAX);
+        carried.map_or(most, |it| it.min(most.into()) as u16)
     }
 }
 

@@ -145,6 +145,17 @@ fn players_get_what_tabs_and_peers_leave_and_tabs_are_left_to_the_hub() {
 }
 
 #[test]
+fn tabs_get_seats_even_if_the_upload_limit_leaves_players_nothing() {
+    let folder = TempDir::new().unwrap();
+    let mut source = node(&folder, 0, Some(10));
+    source.setup.room.bits_per_s = Some(1_400);
+    source.state().rates.measure(0, 1_000);
+    assert!(source.write_for(wanted(None), false).is_err());
+    let ticket = source.write_for(wanted(None), true).unwrap();
+    assert!(source.seat_tab(&ticket, 0, None).is_ok());
+}
+
+#[test]
 fn a_ticket_outlasts_the_removal_of_its_stream_but_not_its_revocation() {
     let folder = TempDir::new().unwrap();
     let [mut source, other, _] = nodes(&folder);
