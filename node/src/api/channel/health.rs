@@ -180,7 +180,7 @@ impl Health {
             && (saved_bytes as f64) < LEAST_SAVED * sent_bytes.saturating_add(saved_bytes) as f64;
         Advice {
             rate: match self.fitting_bits_per_s {
-                Some(fitting) => Some(format!("Lower the encoder's bitrate to {} kbit/s, which your uplink carries to all.", rounded(fitting).bits_per_s / 1000)),
+                Some(fitting) => Some(format!("Lower the encoder's bitrate to {} kbit/s, which your uplink carries to all.", rounded(fitting).bits_per_s.div_ceil(1000))),
                 None => (self.bits_per_s > Some(HIGHEST_BITS_PER_S)).then(|| "Many viewers' lines are slower. Lower the encoder's bitrate to 6000 kbit/s.".to_owned()),
             },
             keyframes: (self.keyframe_interval_ms > Some(LONGEST_KEYFRAME_INTERVAL_MS))

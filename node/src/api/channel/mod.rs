@@ -61,7 +61,8 @@ pub(crate) enum Switch {
 #[derive(Clone, Default)]
 pub(crate) struct Setup {
     pub sources: Sources,
-    pub web_port: u16,
+    /// The port of its pages, unless `--web-listen` leaves out `localhost`.
+    pub localhost_port: Option<u16>,
     /// What to do so that others reach the channel, and its site on the Internet if the router forwards one.
     pub outside: String,
     pub forwarded: Option<String>,

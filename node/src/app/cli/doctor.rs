@@ -225,7 +225,7 @@ fn tabs(tabs: &TabsStatus) -> Finding {
                 "{found}; no STUN request has reached UDP port {port}, and tabs behind NAT need STUN"
             ),
             format!(
-                "open or forward that port; a reverse proxy or tunnel on another host does not, so add --stun THIS-HOST:{port}, or name another STUN server"
+                "unless all viewers have opted out of relaying, open or forward that port; a reverse proxy or tunnel on another host does not, so add --stun THIS-HOST:{port}, or name another STUN server"
             ),
         ),
         (0, None) => Finding::fine(

@@ -230,13 +230,16 @@ pub(super) async fn change(
         }
         Change::StreamKey {} => {
             let setup = channel.setup();
-            return match is_from_this_machine(from.ip(), &headers) {
-                true => answer(json!(setup.sources)),
-                false => Err(forbidden(&format!(
-                    "The stream key is shown only on the node's own machine, and not through a proxy. There, open this page at http://localhost:{}/admin with the same key, or read what `hamlet live` has printed.",
-                    setup.web_port
-                ))),
-            };
+            if is_from_this_machine(from.ip(), &headers) {
+                return answer(json!(setup.sources));
+            }
+            let page = setup.localhost_port.map(|port| {
+                format!("open this page at http://localhost:{port}/admin with the same key, or ")
+            });
+            return Err(forbidden(&format!(
+                "The stream key is shown only on the node's own machine, and not through a proxy. There, {}read what `hamlet live` has printed.",
+                page.unwrap_or_default()
+            )));
         }
     }
     Ok(StatusCode::NO_CONTENT.into_response())

@@ -148,7 +148,7 @@ pub(super) struct Arguments {
     /// Address to which OBS on another machine sends, for example 0.0.0.0:1935. With a certificate it takes RTMPS too
     #[arg(long, value_name = "ADDRESS", value_parser = parse_rtmp, conflicts_with = "rtmp_port")]
     rtmp: Option<SocketAddr>,
-    /// Write the addresses as JSON to this file; - is standard output
+    /// Write the addresses as JSON to this file, instead of printing them; - is standard output
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
     #[command(flatten)]
@@ -428,7 +428,8 @@ impl Arguments {
             Server::open_for_viewers(listener, settings.certificate()?, sites, proxies, routes)?;
         let addresses = Addresses::of(self, service, settings, router, shows.encoder()).await?;
         channel.setup().sources = addresses.sources.clone();
-        channel.setup().web_port = router.web_port;
+        let is_on_localhost = self.web_ip().is_none_or(|it| it.is_loopback());
+        channel.setup().localhost_port = is_on_localhost.then_some(router.web_port);
         if self.open {
             addresses.open_admin_page();
         }
