@@ -147,7 +147,7 @@ async fn a_browser_shows_the_stream_behind_a_link() {
     });
     let mut browser = Browser::start(&chromium).await.unwrap();
     let page = browser.open(&link, "").await.unwrap();
-    let look = "(() => { const video = document.querySelector('video'); return { time: video?.currentTime ?? 0, says: document.getElementById('says')?.textContent, delay: document.getElementById('delay')?.textContent }; })()";
+    let look = "(() => { const video = document.querySelector('video'); return { time: video?.currentTime ?? 0, says: document.getElementById('says')?.textContent, delay: document.getElementById('delay')?.textContent, marked: document.getElementById('mark')?.checkVisibility({ visibilityProperty: true }) }; })()";
     let mut until = async |what: &str, is_so: &dyn Fn(&Value) -> bool| {
         let begun = Instant::now();
         loop {
@@ -164,12 +164,13 @@ async fn a_browser_shows_the_stream_behind_a_link() {
         seen["time"].as_f64() > Some(2.0)
             && text(seen, "says").is_empty()
             && text(seen, "delay").contains("behind live")
+            && seen["marked"] == true
     })
     .await;
     let (code, _, error) = run(town.on(0, &["link", "--take-back", &link]));
     assert_eq!(code, 0, "{error}");
     until("it says why it ends", &|seen| {
-        text(seen, "says").contains("revoked")
+        text(seen, "says").contains("revoked") && seen["marked"] == false
     })
     .await;
     publish.stop();

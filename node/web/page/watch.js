@@ -171,6 +171,7 @@ function show(state) {
   const isOver = Boolean(between) && state.about.phase !== 'interrupted';
   stage.classList.toggle('empty', isOver || !(video.src || state.replay));
   stage.classList.toggle('between', isOver);
+  document.body.classList.toggle('forbidden', Boolean(state.forbidden));
   byId('replay').hidden = !(timeline?.kept || channel?.lastShow) || !(isOver || state.state === 'ended');
   if (Date.now() > noticeUntil) {
     const text = plays ? (video.readyState > 1 && !video.videoWidth ? 'Audio only' : '') : between || (STARVED.has(state.state) && state.note) || SENTENCES[state.state] || state.message || state.note || 'Waiting for the stream.';

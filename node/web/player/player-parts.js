@@ -50,7 +50,11 @@ export async function fetchPart(address, signal, heard) {
     // The node was restarted, or the format has changed.
     if (response.status === 410) throw Object.assign(lost(), { anew: true });
     const why = failure(STATES[response.status] ?? "failed", error ?? `The node answered ${response.status}.`);
-    throw Object.assign(why, { ends: response.status === 415, retryAfterMs: retryAfterMs(response) });
+    throw Object.assign(why, {
+      ends: response.status === 415,
+      forbidden: response.status === 403,
+      retryAfterMs: retryAfterMs(response),
+    });
   }
   const reader = response.body.getReader();
   const chunks = [];

@@ -56,6 +56,7 @@ const BOTTLENECKS = new Map([
 /// | --- | --- |
 /// | `state` | connecting, waiting, playing, stalled, silent, paused, unsupported, failed or closed |
 /// | `message` | what it is waiting for, or what to do; empty while it plays |
+/// | `forbidden` | whether the node refuses the ticket, as after it was revoked |
 /// | `note` | what is wrong with the stream, and what to do; empty if nothing is |
 /// | `shortage` | why it has just stalled or skipped, if a line or the processor is too slow; otherwise empty |
 /// | `unheard` | the codec of its sound, if browsers cannot play it |
@@ -420,6 +421,7 @@ class Player {
     const ms = (seconds) => (Number.isFinite(seconds) ? Math.round(seconds * 1000) : null);
     return {
       ...this.status,
+      forbidden: Boolean(this.trouble?.forbidden),
       // While it plays, the reason why others cannot start does not matter.
       note: (this.about.state === "playing" || this.status.state !== "playing" ? this.about.says : null) ?? "",
       shortage: now() - this.lastShortage?.at < SHORTAGE_S ? this.lastShortage.cause : "",

@@ -43,7 +43,7 @@ function refusal(response, message) {
   const leastMs = retryAfterMs(response);
   const state = leastMs === null ? "failed" : "waiting";
   const error = message ? failure(state, message) : failure("connecting", "Reconnecting to the node.");
-  return Object.assign(error, { retryAfterMs: leastMs });
+  return Object.assign(error, { forbidden: response.status === 403, retryAfterMs: leastMs });
 }
 
 export class Feed {
