@@ -183,8 +183,10 @@ def _check_merges(each: dict[str, dict[str, Any]]) -> None:
     }
     if len(defaults) > 1:
         together, pairwise = defaults["average"], defaults[None]
-        problem = f"variant {together!r} averages five models a round, and {pairwise!r} sends one and merges pairs"
-        warn(f"{problem}: give all the same models_per_round, or each its merge")
+        models, remedy = "five models a round", "give all the same models_per_round, or each its merge"
+        if callable(each[together].get("sampler")):
+            models, remedy = "what its sampler routes", f"give {pairwise!r} models_per_round or merge"
+        warn(f"variant {together!r} averages {models}, and {pairwise!r} sends one and merges pairs: {remedy}")
 
 
 def _judge_after_averaging(name: str, given: dict[str, Any]) -> None:

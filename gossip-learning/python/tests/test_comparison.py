@@ -111,6 +111,12 @@ def test_variants_that_merge_differently_by_default_get_a_warning(halves: Rows, 
         hamlet.compare("logistic", *halves, models_per_round=1, **same)
 
 
+def test_the_warning_does_not_count_the_models_of_a_sampler(halves: Rows) -> None:
+    variants: dict[str, dict[str, object]] = {"plain": {}, "ring": {"sampler": lambda peer: [(peer + 1) % 20]}}
+    with pytest.warns(UserWarning, match="'ring' averages what its sampler routes.*give 'plain' models_per_round"):
+        hamlet.compare("logistic", *halves, variants=variants, peers=20, rounds=2, seeds=[1])
+
+
 def test_a_warning_names_its_variant_and_comes_once(halves: Rows) -> None:
     variants = {"few": {"models_per_round": 2}, "many": {"models_per_round": 20}}
     with pytest.warns(UserWarning) as seen:
