@@ -2,9 +2,11 @@
 
 use super::show::{film, playing, states};
 use crate::support::{
+    benchmark::target,
     hosts::Host,
     live::Live,
     viewer::{PLAYS, SMALL},
+    wall_clock::{now, since},
 };
 use std::time::{Duration, Instant};
 
@@ -52,17 +54,23 @@ async fn four_tabs_in_a_chain_play_on_when_one_in_the_middle_closes() {
     for viewer in &mut viewers {
         viewer.until("window.isFree = true").await;
     }
-    drop(viewers.remove(1));
+    let closing = viewers.remove(1);
+    let (first, closed) = (states(&mut viewers).await, now());
+    drop(closing);
     tokio::time::sleep(Duration::from_secs(5)).await;
     let before = states(&mut viewers).await;
-    for (viewer, before) in viewers.iter_mut().zip(before) {
+    for ((viewer, before), first) in viewers.iter_mut().zip(before).zip(first) {
         let has_gone_on = format!(
             "{PLAYS} && player.state().frames > {} + 100 && player.state()",
             before["frames"]
         );
         let state = viewer.until(&has_gone_on).await;
         assert!(state["verified"] == true && state["errors"] == 0, "{state}");
-        println!("stalls: {}", state["stalls"]);
+        let stalled_ms =
+            state["stalled_ms"].as_u64().unwrap() - first["stalled_ms"].as_u64().unwrap();
+        let says =
+            format!("a tab stalls for {stalled_ms} ms after a relay has closed (at most 1000)");
+        target(&since(closed), stalled_ms <= 1000, says);
     }
     let log = live.process.as_ref().unwrap().log();
     assert!(!log.contains("new viewers are refused"), "{log}");

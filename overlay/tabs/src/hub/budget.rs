@@ -212,6 +212,7 @@ impl Budget {
         self.uplink
             .count_sent((self.others * took.min(SMOOTHING).as_secs_f64()) as usize);
         load.carried += self.fixed() + self.downloads.bytes_per_s;
+        let is_needed = is_needed || self.downloads_wait(now);
         self.uplink.update(now, &load, is_needed);
     }
 
@@ -264,7 +265,7 @@ impl<K> Hub<K> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::at;
+    use crate::{hub::path::Reading, tests::at};
 
     fn limited() -> Budget {
         Budget {
@@ -285,6 +286,25 @@ mod tests {
             }
             let taken = budget.aside.bytes_per_s / 1e6;
             assert!((taken - share).abs() < 0.01, "{taken} for {share}");
+        }
+    }
+
+    #[test]
+    fn downloads_that_wait_have_the_uplink_probed() {
+        for (used, grows) in [(0.5, false), (1.0, true)] {
+            let (mut budget, mut congestion) = (Budget::default(), Load::default());
+            let lagging = Reading {
+                lags: true,
+                ..Reading::default()
+            };
+            (congestion.paths, congestion.carried) = (vec![lagging; 2], 1e6);
+            budget.update(at(0), congestion, false);
+            let before = budget.in_all();
+            for plan in 1..=40 {
+                budget.downloads.bytes = (used * budget.for_downloads().unwrap() / 4.0) as usize;
+                budget.update(at(plan * 250), Load::default(), false);
+            }
+            assert_eq!(budget.in_all() > before, grows, "{used}");
         }
     }
 

@@ -4,8 +4,8 @@
 //!   minority's false reports cause it, and other traffic counts only by what it takes.
 //! * **no shared bottleneck**: a third of the paths carry more than those that lag, without a queue → this is no congestion.
 //! * **backlog**: what is sent above the capacity adds up in a virtual queue, which shows overload before any tab can.
-//! * **probing**: tabs wait → the capacity grows, ever faster. It rests twice as long each time that this finds nothing.
-//! * **expiry**: no tab has waited for a quarter of an hour → the capacity is unknown again, and limits nothing.
+//! * **probing**: tabs or downloads wait → the capacity grows, ever faster. It rests twice as long each time that this finds nothing.
+//! * **expiry**: nothing has waited for a quarter of an hour → the capacity is unknown again, and limits nothing.
 
 use super::path::Reading;
 use hamlet_overlay::base::time::{Duration, Time};
@@ -113,7 +113,7 @@ impl Uplink {
         }
     }
 
-    /// Takes a measurement, and whether any tab waits.
+    /// Takes a measurement, and whether anything waits.
     pub fn update(&mut self, now: Time, load: &Load, is_needed: bool) {
         if load.shows_congestion() && !self.is_congested(now) {
             let mut queues: Vec<Duration> = load.paths.iter().map(|it| it.queue).collect();

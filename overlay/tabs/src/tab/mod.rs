@@ -336,7 +336,7 @@ impl Tab {
                 }
                 if self.window.add(&stream, shard)?.is_some() {
                     self.counts.from_node_bytes += bytes;
-                    self.pass_on(&stream, number);
+                    self.pass_on(now, &stream, number);
                 }
             }
             ToTab::Echo(sent_ms, came_ms) => {

@@ -144,7 +144,7 @@ impl Tab {
         let is_owed = stream.stripe_of(number) == relay.stripe;
         if self.window.add(stream, shard)? == Some(true) {
             self.counts.from_peers_bytes += bytes;
-            self.pass_on(stream, segment);
+            self.pass_on(now, stream, segment);
         }
         if is_owed {
             self.note_delivery(now, stream, id, (segment, number));

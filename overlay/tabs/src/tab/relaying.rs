@@ -77,7 +77,7 @@ impl Tab {
             }
             ToRelay::Dispersion(segment, micros) => {
                 if let Some((_, burst)) = receiver.burst.take_if(|(it, _)| *it == segment) {
-                    self.speed.take_sample(burst, micros);
+                    self.speed.take_sample(now, burst, micros);
                 }
             }
         }
@@ -91,7 +91,7 @@ impl Tab {
     }
 
     /// Sends what has become possible of a segment.
-    pub(super) fn pass_on(&mut self, stream: &Stream, segment: SegmentNumber) {
+    pub(super) fn pass_on(&mut self, now: Time, stream: &Stream, segment: SegmentNumber) {
         let Some(assembly) = self
             .window
             .get(segment)
@@ -107,17 +107,26 @@ impl Tab {
         let stripes: Set64 = stripes.iter().filter(is_complete).collect();
         assembly.forwarded = assembly.forwarded.union(stripes);
         for stripe in stripes.iter() {
-            self.forward(stream, segment, stripe);
+            self.forward(now, stream, segment, stripe);
         }
         if !stripes.is_empty() {
             self.answer(stream, segment);
         }
     }
 
-    fn forward(&mut self, stream: &Stream, segment: SegmentNumber, stripe: u8) -> Option<()> {
+    fn forward(
+        &mut self,
+        now: Time,
+        stream: &Stream,
+        segment: SegmentNumber,
+        stripe: u8,
+    ) -> Option<()> {
         let mut receivers = self.receivers_of(Set64::one(stripe));
-        let (count, assembly) = (receivers.len(), self.window.get(segment)?);
-        let turn = segment.checked_rem(count as u64)?;
+        let count = Some(receivers.len()).filter(|it| *it > 0)?;
+        // One burst of each segment is timed, by all receivers in turn.
+        let all = self.receivers_of(Set64(!0));
+        let timing = all[(segment % all.len() as u64) as usize];
+        let assembly = self.window.get(segment)?;
         let (claim, shards) = (
             assembly.claim,
             assembly.shards(stream, stream.shards_of(stripe))?,
@@ -130,12 +139,18 @@ impl Tab {
                 .map(|it| ToTab::Shard(it).encode())
                 .collect(),
         };
-        if self.has_trees() {
-            receivers[turn as usize..].rotate_left(1);
-            let last = receivers[count - 1];
+        if self.has_trees() && receivers.contains(&timing) {
+            receivers.sort_by_key(|it| *it == timing);
             let streams = count as f64 / f64::from(stream.stripes());
-            self.receivers.get_mut(&last)?.burst = Some((segment, Burst { bytes, streams }));
-            self.give(last, ToTab::Burst(segment).encode());
+            self.receivers.get_mut(&timing)?.burst = Some((
+                segment,
+                Burst {
+                    at: now,
+                    bytes,
+                    streams,
+                },
+            ));
+            self.give(timing, ToTab::Burst(segment).encode());
         }
         for id in receivers {
             messages.iter().for_each(|it| self.give(id, it.clone()));

@@ -1,13 +1,14 @@
 //! The rate of a tab's uplink, from the dispersion of its bursts, as with a packet train.
 //!
-//! The tab announces a burst to the receiver that it serves last, and that one reports how much later its stripe came. Receivers
+//! For each segment the tab announces a burst to the receiver that it serves last, and that one reports how much later its stripe came. Receivers
 //! take turns and the median counts, so a minority cannot move the result.
 //!
-//! On a lossy path a stripe also waits for its congestion window, which says nothing of the uplink and dominates a short burst. So
-//! the result is a lower bound: the tab gives less than before only if its bursts themselves take longer than its share of the time.
+//! On a lossy path a stripe may also wait a round trip for its congestion window, which says nothing of the uplink. So a burst that
+//! takes about a round trip or longer gives only a lower bound. It lowers the limit only if it takes longer than the tab's share of
+//! the time.
 
 use crate::{message::MAX_STREAMS, rate::Rate, stream::Stream};
-use hamlet_overlay::base::digest::Header;
+use hamlet_overlay::base::{digest::Header, time::Time};
 use std::collections::VecDeque;
 
 /// The share of its uplink that a tab gives.
@@ -15,6 +16,8 @@ const SHARE: f64 = 0.7;
 /// The median is that of this many samples, and of so many at least. Until then the tab gives one stream.
 const SAMPLES: usize = 15;
 const LEAST_SAMPLES: usize = 3;
+/// A burst that takes less than this share of a round trip has not waited for an acknowledgement.
+const WITHIN_ROUND_TRIP: f64 = 0.75;
 /// A result counts once it differs by this share, so that noise closes no pairs.
 const HYSTERESIS: f64 = 0.1;
 /// With each segment the peak of the stream's rate fades by this share.
@@ -23,16 +26,24 @@ const FADING: f64 = 1.0 / 64.0;
 /// One stripe of a segment, for all of its receivers.
 #[derive(Clone, Copy)]
 pub(super) struct Burst {
+    pub at: Time,
     pub bytes: usize,
     /// How many streams such bursts add up to.
     pub streams: f64,
 }
 
+#[derive(Clone, Copy)]
+struct Sample {
+    rate: f64,
+    streams: f64,
+    is_lower_bound: bool,
+}
+
 /// Rates are in bytes of payload per second.
 #[derive(Default)]
 pub(super) struct Speed {
-    /// The rates of the last bursts.
-    samples: VecDeque<(f64, Burst)>,
+    /// Those of the last bursts.
+    samples: VecDeque<Sample>,
     stream: Rate,
     stream_peak: f64,
     /// How many streams the tab gives.
@@ -54,10 +65,16 @@ impl Speed {
         (self.stream, self.stream_peak, self.streams) = Default::default();
     }
 
-    pub fn take_sample(&mut self, burst: Burst, micros: u32) {
-        let rate = 1e6 * burst.bytes as f64 / f64::from(micros.max(1));
+    /// A receiver reports that a burst took this long.
+    pub fn take_sample(&mut self, now: Time, burst: Burst, micros: u32) {
+        let seconds = f64::from(micros.max(1)) / 1e6;
+        let round_trip = now.since(burst.at).as_secs_f64() - seconds;
         self.samples.truncate(SAMPLES - 1);
-        self.samples.push_front((rate, burst));
+        self.samples.push_front(Sample {
+            rate: burst.bytes as f64 / seconds,
+            streams: burst.streams,
+            is_lower_bound: seconds >= WITHIN_ROUND_TRIP * round_trip,
+        });
     }
 
     pub fn take_header(&mut self, header: &Header) {
@@ -74,10 +91,11 @@ impl Speed {
             return;
         }
         let mut samples = Vec::from(self.samples.clone());
-        samples.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let (rate, burst) = samples[(samples.len() - 1) / 2];
-        let streams = SHARE * rate / self.stream_peak.max(1.0);
-        if (burst.streams..self.streams.unwrap_or(1.0)).contains(&streams) {
+        samples.sort_by(|a, b| a.rate.total_cmp(&b.rate));
+        let median = samples[(samples.len() - 1) / 2];
+        let streams = SHARE * median.rate / self.stream_peak.max(1.0);
+        let inconclusive = median.streams..self.streams.unwrap_or(1.0);
+        if median.is_lower_bound && inconclusive.contains(&streams) {
             return;
         }
         // With one receiver it goes on measuring.

@@ -144,13 +144,16 @@ fn a_relay_that_lacks_its_stripe_says_so_and_is_kept_longer() {
 #[test]
 fn a_tab_gives_70_percent_of_what_most_receivers_measure_and_eight_streams_at_most() {
     // Three stripes of 8 bytes in 10 ms are twenty times the stream's 120 bytes a second.
-    for (micros, lie, capacity) in [
-        (50_000, 1, Some(10)),
-        (50_000, u32::MAX, Some(10)),
-        (10_000, 10_000, Some(30)),
-        // It gives less than one stream only if its bursts take over 70 % of the 250 ms.
-        (160_000, 160_000, None),
-        (200_000, 200_000, Some(2)),
+    for (micros, lie, reply_ms, capacity) in [
+        (50_000, 1, 70, Some(10)),
+        (50_000, u32::MAX, 70, Some(10)),
+        (10_000, 10_000, 30, Some(30)),
+        // It gives less than one stream only if its bursts take over 70 % of the 250 ms,
+        (160_000, 160_000, 240, None),
+        (200_000, 200_000, 240, Some(2)),
+        // or much less than a round trip.
+        (160_000, 160_000, 360, None),
+        (160_000, 160_000, 400, Some(3)),
     ] {
         let (mut tab, mut told) = (in_trees(&[0, 1, 2, 3], 3), None);
         for number in 5..40 {
@@ -162,15 +165,28 @@ fn a_tab_gives_70_percent_of_what_most_receivers_measure_and_eight_streams_at_mo
             let report = ToRelay::Dispersion(number, if timing == RECEIVER { lie } else { micros });
             outputs.extend(give(
                 &mut tab,
-                ms,
+                ms + reply_ms,
                 [Input::FromPeer(timing, report.encode())],
             ));
             told = (0..64)
                 .find(|it| outputs.contains(&to_node(ToNode::Capacity(Some(*it)))))
                 .or(told);
         }
-        assert_eq!(told, capacity, "{micros} {lie}");
+        assert_eq!(told, capacity, "{micros} {lie} {reply_ms}");
     }
+}
+
+#[test]
+fn the_receivers_of_all_stripes_take_turns_to_time_one_burst_of_a_segment() {
+    let (mut tab, other) = (in_trees(&[0, 1, 2, 3], 2), RECEIVER + 2);
+    from_node(&mut tab, 0, [ToTab::Pair(other, Role::Relay, 1).encode()]);
+    give(&mut tab, 0, [Input::Opened(other)]);
+    let timing = [6, 7, 8].map(|number| {
+        let outputs = relayed(&mut tab, 0, &coded(1, number, PAYLOAD), &[0, 1, 2, 3]);
+        let burst = |id: PairId| Output::ToPeer(id, ToTab::Burst(number).encode());
+        Vec::from_iter((RECEIVER..=other).filter(|id| outputs.contains(&burst(*id))))
+    });
+    assert_eq!(timing, [[RECEIVER], [RECEIVER + 1], [other]]);
 }
 
 #[test]
