@@ -71,25 +71,42 @@ async fn firefox_and_chromium_feed_each_other() {
         (firefox.evaluate(PLAYS) == true).then_some(())
     });
     let mut chromium = playing(&link, SMALL).await;
-    chromium.until("player.state().sharing.relays >= 4").await;
 
-    let begun = now();
-    let before = [chromium.state().await, firefox.evaluate("player.state()")];
-    tokio::time::sleep(Duration::from_secs(30)).await;
-    let after = [chromium.state().await, firefox.evaluate("player.state()")];
-    for (before, after) in before.into_iter().zip(after) {
-        println!("{after}");
-        assert!(after["verified"] == true && after["errors"] == 0);
-        let [from, to] = [&before, &after].map(|it| it["frames"].as_u64().unwrap());
-        let (frames, share) = (to - from, from_peers(&[before], &[after]));
+    // The node may let one of two tabs relay everything, so each takes its turn.
+    for (relay, modes) in [
+        ("Firefox", ["relay", "receive"]),
+        ("Chromium", ["receive", "relay"]),
+    ] {
+        firefox.evaluate(&format!(
+            "Object.assign(document.getElementById('mode'), {{ value: '{}' }}).dispatchEvent(new Event('change'))",
+            modes[0]
+        ));
+        chromium.choose("mode", modes[1]).await;
+        let pairs = if relay == "Firefox" {
+            "relays"
+        } else {
+            "receivers"
+        };
+        chromium
+            .until(&format!("player.state().sharing.{pairs} >= 6"))
+            .await;
+
+        let begun = now();
+        let before = [chromium.state().await, firefox.evaluate("player.state()")];
+        tokio::time::sleep(Duration::from_secs(20)).await;
+        let after = [chromium.state().await, firefox.evaluate("player.state()")];
+        let receiver = usize::from(relay == "Chromium");
+        let (before, after) = (&before[receiver..=receiver], &after[receiver..=receiver]);
         assert!(
-            frames > 0 && share > 0.0,
-            "{frames} frames, {share} from peers"
+            after[0]["verified"] == true && after[0]["errors"] == 0,
+            "{}",
+            after[0]
         );
-        target(
-            &since(begun),
-            frames > 400 && share >= 0.3,
-            format!("{frames} frames (over 400), and {share:.2} from peers (at least 0.3)"),
-        );
+        let [from, to] = [before, after].map(|it| it[0]["frames"].as_u64().unwrap());
+        let (frames, share) = (to - from, from_peers(before, after));
+        let says =
+            format!("{frames} frames (over 270), and {share:.2} from {relay} (at least 0.6)");
+        assert!(frames > 0 && share > 0.0, "{says}");
+        target(&since(begun), frames > 270 && share >= 0.6, says);
     }
 }
