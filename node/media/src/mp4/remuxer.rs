@@ -538,10 +538,20 @@ mod tests {
                     && played.iter().all(|it| sent.contains(it)),
                 "{options}"
             );
-            assert!(
-                played.starts_with(whole) || options.contains("-bf"),
-                "{options}"
-            );
+            // The pause follows frame 33, and a group has up to three B-frames.
+            let spanning = if options.contains("-bf") {
+                &sent[30..37]
+            } else {
+                &[]
+            };
+            let others = |frames: &[String]| -> Vec<String> {
+                frames
+                    .iter()
+                    .filter(|it| !spanning.contains(it))
+                    .cloned()
+                    .collect()
+            };
+            assert!(others(&played).starts_with(&others(whole)), "{options}");
         }
     }
 

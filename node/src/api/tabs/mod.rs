@@ -81,7 +81,7 @@ pub struct TabsStatus {
     pub waiting: usize,
     /// While the uplink is short, the rate of a stream that it would carry to all.
     pub fitting_bits_per_s: Option<u64>,
-    /// The UDP port of the node's STUN server, if tabs are sent there and no request has arrived.
+    /// The UDP port of the node's STUN server, if tabs that could relay to each other are sent there, and no request has arrived.
     pub unreached_stun_port: Option<u16>,
 }
 
@@ -189,7 +189,9 @@ impl Tabs {
     pub fn status(&self) -> TabsStatus {
         let summary = self.summary();
         let stun = self.stun.get().and_then(Option::as_ref);
-        let unreached = stun.filter(|it| !it.was_reached() && self.announced_stun.get().is_none());
+        let unreached = stun.filter(|it| {
+            summary.pairable > 0 && !it.was_reached() && self.announced_stun.get().is_none()
+        });
         TabsStatus {
             watching: summary.tabs,
             relaying: summary.relaying,

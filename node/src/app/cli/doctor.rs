@@ -225,13 +225,13 @@ fn tabs(tabs: &TabsStatus) -> Finding {
                 "{found}; no STUN request has reached UDP port {port}, and tabs behind NAT need STUN"
             ),
             format!(
-                "unless all viewers have opted out of relaying, open or forward that port; a reverse proxy or tunnel on another host does not, so add --stun THIS-HOST:{port}, or name another STUN server"
+                "open or forward that port; a reverse proxy or tunnel on another host does not, so add --stun THIS-HOST:{port}, or name another STUN server"
             ),
         ),
         (0, None) => Finding::fine(
             "tabs",
             format!(
-                "{found}; phones and tabs behind symmetric NAT do not, nor do any if --stun is wrong"
+                "{found}; phones, viewers who have opted out and tabs behind symmetric NAT do not, nor do any if --stun is wrong"
             ),
         ),
         _ => Finding::fine("tabs", found),

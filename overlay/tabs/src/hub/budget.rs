@@ -3,7 +3,7 @@
 //! 1. Other traffic, such as that of peers and of players, takes what the driver reports.
 //! 2. Roots get up to two fifths of the rest, and chats a tenth.
 //! 3. Tabs that are served keep their share. Repairs for the others are sent while the backlog is short, and up to a share of the
-//!    budget: more of them would delay the roots, and so cause further requests.
+//!    budget that the others leave: more of them would delay the roots, and so cause further requests.
 //! 4. Downloads get what is left, and a tenth in any case.
 //! 5. A tab that waits is served from what downloads have lately left unused.
 
@@ -25,10 +25,13 @@ const FOR_DOWNLOADS: f64 = 0.1;
 const FOR_REPAIRS: f64 = 0.15;
 /// Repairs are refused once they and signalling take this share of the budget, or twice as much if many depend on the tab.
 const MOST_FOR_REPAIRS: f64 = 0.15;
+/// They may take this share even if the planned load leaves less.
+const LEAST_FOR_REPAIRS: f64 = 0.05;
 /// What the signalling of a pair takes, and what the transport adds to a small message.
 const PAIR_BYTES: f64 = 2800.0;
 const PACKET_BYTES: usize = 70;
-/// A tab that other tabs carry gets repairs only while the backlog is shorter than this, unless many depend on it.
+/// A tab that other tabs carry gets repairs only while the backlog is shorter than this, or twice this if many depend on it.
+/// Repairs alone thus never overload the uplink.
 const REPAIR_BACKLOG: Duration = Duration::from_millis(150);
 /// The uplink counts as short for this long after a tab has had to wait.
 const SHORT_FOR: Duration = Duration::from_secs(900);
@@ -53,6 +56,11 @@ impl Meter {
         let rate = std::mem::take(&mut self.bytes) as f64 / by.as_secs_f64();
         self.bytes_per_s += weight * (rate - self.bytes_per_s);
     }
+
+    /// The mean of the last seconds' rate and of the rate since the last plan.
+    fn recent_bytes_per_s(&self) -> f64 {
+        (self.bytes_per_s + self.bytes as f64 / PLAN_EVERY.as_secs_f64()) / 2.0
+    }
 }
 
 #[derive(Default)]
@@ -62,6 +70,8 @@ pub(super) struct Budget {
     others: f64,
     /// What goes to tabs and is not measured on their paths: signalling, headers, and repairs for those without headers.
     aside: Meter,
+    /// Repairs for the other tabs that wait. They are measured on their paths, but are no part of the planned load.
+    repairs: Meter,
     chats: Meter,
     downloads: Meter,
     downloads_peak: f64,
@@ -169,22 +179,19 @@ impl Budget {
         let is_over_limit = self
             .limit
             .is_some_and(|it| self.load + self.fixed() + self.aside.bytes as f64 > it);
-        // The mean of the last seconds' rate and of what has been sent since the last plan.
-        let aside =
-            (self.aside.bytes_per_s + self.aside.bytes as f64 / PLAN_EVERY.as_secs_f64()) / 2.0;
-        let is_within = |share: f64| self.proven().is_none_or(|it| aside < share * it);
-        match is_urgent {
-            true => !self.is_full() && is_within(2.0 * MOST_FOR_REPAIRS),
-            false => {
-                !self.uplink.is_behind(REPAIR_BACKLOG)
-                    && !is_over_limit
-                    && is_within(MOST_FOR_REPAIRS)
-            }
-        }
+        let factor = 1 + u32::from(is_urgent);
+        let most = |budget: f64| {
+            let share = f64::from(factor) * MOST_FOR_REPAIRS;
+            (budget - self.others - self.load).clamp(LEAST_FOR_REPAIRS * budget, share * budget)
+        };
+        let taken = self.aside.recent_bytes_per_s() + self.repairs.recent_bytes_per_s();
+        !self.uplink.is_behind(REPAIR_BACKLOG * factor)
+            && (is_urgent || !is_over_limit)
+            && self.proven().is_none_or(|it| taken < most(it))
     }
 
-    /// Counts a message for a tab, whose path may be measured.
-    pub fn count_outgoing(&mut self, outgoing: &Outgoing, is_measured: bool) {
+    /// Counts a message for a tab, whose path may be measured, and which may be waiting.
+    pub fn count_outgoing(&mut self, outgoing: &Outgoing, is_measured: bool, waits: bool) {
         let bytes = match outgoing.payload_bytes {
             0 => outgoing.message.len() + PACKET_BYTES,
             bytes => bytes,
@@ -192,6 +199,8 @@ impl Budget {
         self.uplink.count_sent(bytes);
         if outgoing.payload_bytes == 0 || !is_measured {
             self.aside.bytes += bytes;
+        } else if outgoing.is_repair && waits {
+            self.repairs.bytes += bytes;
         }
     }
 
@@ -204,7 +213,12 @@ impl Budget {
         if self.for_downloads().is_some_and(is_used_up) {
             self.downloads_wait_until = now + DOWNLOADS_WAIT;
         }
-        for meter in [&mut self.aside, &mut self.chats, &mut self.downloads] {
+        for meter in [
+            &mut self.aside,
+            &mut self.repairs,
+            &mut self.chats,
+            &mut self.downloads,
+        ] {
             meter.advance(took);
         }
         let kept = 1.0 - (took.as_secs_f64() / PEAK_FADES.as_secs_f64()).min(1.0);
@@ -276,8 +290,13 @@ mod tests {
 
     #[test]
     fn repairs_take_a_bounded_share_and_urgent_ones_twice_as_much() {
-        for (is_urgent, share) in [(false, 0.15), (true, 0.3)] {
-            let mut budget = limited();
+        for (is_urgent, load, share) in [
+            (false, 0.0, 0.15),
+            (true, 0.0, 0.3),
+            (true, 8e5, 0.2),
+            (true, 1e6, 0.05),
+        ] {
+            let mut budget = Budget { load, ..limited() };
             for plan in 1..=120 {
                 while budget.grants_repair(is_urgent) && budget.aside.bytes < 250_000 {
                     budget.aside.bytes += 500;

@@ -254,7 +254,7 @@ impl<K: Copy + Ord> Hub<K> {
         session.path.count_sent(outgoing.payload_bytes);
         self.sent_bytes += outgoing.payload_bytes as u64;
         self.budget
-            .count_outgoing(&outgoing, session.headers_withheld == 0);
+            .count_outgoing(&outgoing, session.headers_withheld == 0, session.waits);
         Some(outgoing)
     }
 

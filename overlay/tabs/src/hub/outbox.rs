@@ -29,6 +29,8 @@ pub struct Outgoing {
     pub segment: Option<SegmentNumber>,
     /// For a header, when its segment was offered.
     pub offered: Option<Time>,
+    /// Whether it is a shard that the tab has requested.
+    pub(super) is_repair: bool,
 }
 
 impl Outgoing {
@@ -38,6 +40,7 @@ impl Outgoing {
             payload_bytes: 0,
             segment: None,
             offered: None,
+            is_repair: false,
         }
     }
 }
@@ -53,6 +56,7 @@ struct Begun {
     at: Time,
     has_sent_header: bool,
     unsent: ShardSet,
+    repairs: ShardSet,
 }
 
 #[derive(Default)]
@@ -121,6 +125,7 @@ impl Outbox {
             at: now,
             has_sent_header: !has_header,
             unsent,
+            repairs: ShardSet::EMPTY,
         });
     }
 
@@ -129,6 +134,7 @@ impl Outbox {
         let mut awaited = self.begun.iter_mut().filter(|it| now < it.at + SKIP_AFTER);
         if let Some(begun) = awaited.find(|it| it.offer.coded.number == number) {
             begun.unsent = begun.unsent.union(shards);
+            begun.repairs = begun.repairs.union(shards);
             self.unfinished = self.begun.len();
         }
     }
@@ -166,6 +172,7 @@ impl Begun {
         Some(Outgoing {
             segment,
             payload_bytes: *shard_bytes,
+            is_repair: shard.without(self.repairs).is_empty(),
             ..Outgoing::of(message)
         })
     }

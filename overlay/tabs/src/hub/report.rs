@@ -55,6 +55,8 @@ pub struct Summary {
     pub tabs: usize,
     /// Those of them that relay.
     pub relaying: usize,
+    /// Those that could relay to each other, if they connected.
+    pub pairable: usize,
     /// Those for which nothing of the uplink is left.
     pub waiting: usize,
     /// Those that neither wait nor lag.
@@ -156,6 +158,11 @@ impl<K: Copy + Ord> Hub<K> {
         Summary {
             tabs: self.sessions.len(),
             relaying: self.audiences.values().map(|it| it.planner.relays()).sum(),
+            pairable: self
+                .audiences
+                .values()
+                .map(|it| it.planner.pairable())
+                .sum(),
             waiting: count(&|it| it.starves_since.is_some()),
             playing: count(&|it| it.starves_since.is_none() && !is_recent(now, it.lagged_at)),
             rebuffering: count(&|it| it.stalled_at.is_some_and(|at| now < at + STALL_COUNTS)),

@@ -211,6 +211,54 @@ fn in_a_large_audience_tabs_that_others_carry_yield_to_the_pages_of_newcomers() 
 }
 
 #[test]
+fn repairs_for_tabs_that_wait_stay_within_their_share_of_the_budget() {
+    let mut world = World::new(0, 1000.0, 0);
+    let capacity = ToNode::Capacity(Some(24)).encode();
+    for id in 0..20 {
+        world.join(TREES);
+        world.hub.receive(at(world.now_ms), id, &capacity).unwrap();
+    }
+    world.run(30);
+    let streams = 4.0;
+    let stream_bytes_per_s = SEGMENT_BYTES as f64 * 1000.0 / SEGMENT_MS as f64;
+    world
+        .hub
+        .set_limit(Some((8.0 * streams * stream_bytes_per_s) as u64));
+    world.hub.budget.note_shortage(at(world.now_ms));
+    // Every tab asks for all of every segment.
+    let ask = |world: &mut World| {
+        let want = ToNode::Want(world.segment.number, stream(1).data_shards()).encode();
+        for id in 0..20 {
+            world.hub.receive(at(world.now_ms), id, &want).unwrap();
+            world.step();
+        }
+        (0..5).for_each(|_| world.step());
+    };
+    (0..40).for_each(|_| ask(&mut world));
+    let before = world.hub.sent_bytes;
+    (0..40).for_each(|_| ask(&mut world));
+    let sent = (world.hub.sent_bytes - before) as f64 / 10.0 / stream_bytes_per_s;
+    assert!(sent <= 1.1 * streams, "{sent} streams");
+}
+
+#[test]
+fn tabs_are_pairable_if_one_offers_to_relay_and_another_has_not_opted_out() {
+    for (capacities, pairable) in [
+        ([Some(8), Some(0), None], 2),
+        ([Some(0), Some(0), None], 0),
+        ([Some(8), None, None], 0),
+    ] {
+        let mut world = World::new(0, 1000.0, 0);
+        for (id, capacity) in (0..).zip(capacities) {
+            world.join(TREES);
+            let message = ToNode::Capacity(capacity).encode();
+            world.hub.receive(at(0), id, &message).unwrap();
+        }
+        assert_eq!(world.hub.summary(at(0)).pairable, pairable);
+    }
+}
+
+#[test]
 fn a_slow_line_gets_whole_fresh_segments_from_a_keyframe_on_and_harms_nobody() {
     for seed in SEEDS {
         let mut world = World::new(seed, 20.0, 2);

@@ -277,6 +277,15 @@ impl Planner {
         self.tabs.entry(id).and_modify(|it| it.standing = standing);
     }
 
+    /// How many tabs could relay to each other: none unless one offers to, and another has not opted out.
+    pub(crate) fn pairable(&self) -> usize {
+        let capacities = || self.tabs.values().filter_map(|it| it.capacity);
+        match capacities().count() {
+            count @ 2.. if capacities().any(|it| it > 0) => count,
+            _ => 0,
+        }
+    }
+
     /// How many tabs relay.
     pub fn relays(&self) -> usize {
         self.tabs.values().filter(|it| it.confirmed > 0).count()

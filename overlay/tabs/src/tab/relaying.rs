@@ -106,12 +106,17 @@ impl Tab {
         let stripes = Set64::below(stream.trees()).without(assembly.forwarded);
         let stripes: Set64 = stripes.iter().filter(is_complete).collect();
         assembly.forwarded = assembly.forwarded.union(stripes);
-        for stripe in stripes.iter() {
-            self.forward(now, stream, segment, stripe);
+        if stripes.is_empty() {
+            return;
         }
-        if !stripes.is_empty() {
-            self.answer(stream, segment);
+        // One burst of each segment is timed, by all receivers in turn.
+        let all = self.receivers_of(Set64(!0));
+        if let Some(turn) = segment.checked_rem(all.len() as u64) {
+            for stripe in stripes.iter() {
+                self.forward(now, stream, segment, stripe, all[turn as usize]);
+            }
         }
+        self.answer(stream, segment);
     }
 
     fn forward(
@@ -120,12 +125,10 @@ impl Tab {
         stream: &Stream,
         segment: SegmentNumber,
         stripe: u8,
+        timing: PairId,
     ) -> Option<()> {
         let mut receivers = self.receivers_of(Set64::one(stripe));
         let count = Some(receivers.len()).filter(|it| *it > 0)?;
-        // One burst of each segment is timed, by all receivers in turn.
-        let all = self.receivers_of(Set64(!0));
-        let timing = all[(segment % all.len() as u64) as usize];
         let assembly = self.window.get(segment)?;
         let (claim, shards) = (
             assembly.claim,
