@@ -1,6 +1,10 @@
 //! An invited peer joins a running network: it watches at once, gets a place, and has it again after a restart.
 
-use crate::support::town::{Peer, Process, Town, run, wait};
+use crate::support::{
+    benchmark::target,
+    town::{Peer, Process, Town, run, wait},
+    wall_clock::{now, since},
+};
 use serde_json::Value;
 use std::{fs::File, io::Write};
 
@@ -54,11 +58,18 @@ fn who_is_invited_watches_at_once_and_walks_to_a_place() {
         &newcomer,
         count(&wait_for_segments(&newcomer, 4), "delivered") + 40,
     );
+    let (begun, rested) = (now(), count(&last, "skipped"));
     wait("five seconds without a skipped segment", || {
         let status = wait_for_segments(&newcomer, count(&last, "delivered") + 20);
         let before = std::mem::replace(&mut last, status);
         (count(&before, "skipped") == count(&last, "skipped")).then_some(())
     });
+    let skipped = count(&last, "skipped") - rested;
+    target(
+        &since(begun),
+        skipped == 0,
+        format!("{skipped} segments are skipped from second 10 on (none)"),
+    );
     let cluster = place(&newcomer);
     // After it was killed it has the same place again.
     newcomer.start(&["--play", &uri]);

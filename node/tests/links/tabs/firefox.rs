@@ -95,18 +95,18 @@ async fn firefox_and_chromium_feed_each_other() {
         let before = [chromium.state().await, firefox.evaluate("player.state()")];
         tokio::time::sleep(Duration::from_secs(20)).await;
         let after = [chromium.state().await, firefox.evaluate("player.state()")];
+        let frames = [0, 1].map(|it| {
+            let (before, after) = (&before[it], &after[it]);
+            assert!(after["verified"] == true && after["errors"] == 0, "{after}");
+            after["frames"].as_u64().unwrap() - before["frames"].as_u64().unwrap()
+        });
         let receiver = usize::from(relay == "Chromium");
-        let (before, after) = (&before[receiver..=receiver], &after[receiver..=receiver]);
-        assert!(
-            after[0]["verified"] == true && after[0]["errors"] == 0,
-            "{}",
-            after[0]
+        let share = from_peers(&before[receiver..=receiver], &after[receiver..=receiver]);
+        let says = format!(
+            "{frames:?} frames (over 270 each), and {share:.2} from {relay} (at least 0.6)"
         );
-        let [from, to] = [before, after].map(|it| it[0]["frames"].as_u64().unwrap());
-        let (frames, share) = (to - from, from_peers(before, after));
-        let says =
-            format!("{frames} frames (over 270), and {share:.2} from {relay} (at least 0.6)");
-        assert!(frames > 0 && share > 0.0, "{says}");
-        target(&since(begun), frames > 270 && share >= 0.6, says);
+        let least = frames[0].min(frames[1]);
+        assert!(least > 0 && share > 0.0, "{says}");
+        target(&since(begun), least > 270 && share >= 0.6, says);
     }
 }

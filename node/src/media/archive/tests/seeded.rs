@@ -30,8 +30,8 @@ struct Weeks {
     run: usize,
     /// How many reports there were at the last start.
     reported: usize,
-    /// Whether a change has failed, which a restart may undo.
-    is_uncertain: bool,
+    /// The shows that were begun or changed while the list could not be written. A restart may undo that.
+    unstored: BTreeSet<u64>,
     rules: BTreeSet<Rule>,
 }
 
@@ -97,15 +97,15 @@ impl Weeks {
             "seed {}: shows keep their numbers",
             self.seed
         );
-        if std::mem::take(&mut self.is_uncertain) {
-            let shows = &self.rig.archive.index().shows;
-            self.hidden.retain(|number| {
-                shows
-                    .iter()
-                    .any(|it| it.number == *number && it.public == Some(false))
-            });
-            self.pinned
-                .retain(|number| shows.iter().any(|it| it.number == *number && it.pinned));
+        for number in std::mem::take(&mut self.unstored) {
+            let index = self.rig.archive.index();
+            let show = index.shows.iter().find(|it| it.number == number);
+            if show.is_none_or(|it| it.public != Some(false)) {
+                self.hidden.remove(&number);
+            }
+            if show.is_none_or(|it| !it.pinned) {
+                self.pinned.remove(&number);
+            }
         }
     }
 
@@ -146,7 +146,7 @@ impl Weeks {
                     "seed {}",
                     self.seed
                 );
-                self.is_uncertain |= changed.is_err();
+                self.unstored.extend(changed.is_err().then_some(number));
                 let set = if matches!(action, Action::Pin | Action::Unpin) {
                     &mut self.pinned
                 } else {
@@ -201,7 +201,9 @@ impl Weeks {
             }
         }
         // The number of a show that was never stored may be used again.
-        self.is_uncertain |= free == 0;
+        if free == 0 && shows.iter().all(|it| it.number != sent.show) {
+            self.unstored.insert(sent.show);
+        }
         self.sent.insert(self.rig.next - 1, sent);
     }
 
@@ -322,7 +324,7 @@ fn video_goes_only_by_a_reported_rule_and_nothing_hidden_is_served() {
             pinned: BTreeSet::new(),
             run: 0,
             reported: 0,
-            is_uncertain: false,
+            unstored: BTreeSet::new(),
             rules,
         };
         weeks.rig.segment_ms = 2_000;
