@@ -3,6 +3,8 @@
 //! * **report**: every second, a node that offers to serve viewers tells each connected source how it fares, and what it has of the chat.
 //! * **chat**: the source sends an edge what it lacks, after each report and each change. So a lost update costs a second.
 //!   An edge that gets no answers closes its chat, and its readers go to the source.
+//! * **withdrawal**: every second, the source names the last segment of a hidden or removed show that has stopped, and an edge serves
+//!   none up to that one. An edge that no longer gets answers serves nothing of a show that has stopped.
 
 use super::{channel::health::Delivery, service::Service};
 use crate::{
@@ -10,7 +12,10 @@ use crate::{
     tickets::{Spare, Tickets},
 };
 use hamlet_consensus::wire;
-use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
+use hamlet_overlay::{
+    base::{digest::SegmentNumber, identity::PeerId},
+    network::view::StreamNumber,
+};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Weak, time::Duration};
 use tokio::{
@@ -25,6 +30,8 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 enum Message {
     Report(Report),
     Chat(Update),
+    /// Earlier releases ignore it.
+    Withdrawn(SegmentNumber),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -44,7 +51,7 @@ enum Event {
 struct Edges {
     /// At a source, the last one of each edge.
     reports: BTreeMap<PeerId, Report>,
-    /// At an edge, when the source of each chat was last heard.
+    /// At an edge, when the source of each stream was last heard.
     heard: BTreeMap<StreamNumber, Instant>,
 }
 
@@ -62,7 +69,7 @@ pub(crate) async fn talk(node: Weak<Service>) -> Option<()> {
         };
         let service = node.upgrade()?;
         chat = chat.or_else(|| Some(service.chats().of(service.channel()?.stream()).subscribe()));
-        for (to, message) in edges.handle(&service, service.tickets()?, event) {
+        for (to, message) in edges.handle(&service, service.tickets()?, event).await {
             Tickets::send(service.handle(), to, wire::encode(&message))
                 .await
                 .ok()?;
@@ -84,7 +91,7 @@ fn sources(service: &Service) -> Vec<(StreamNumber, PeerId)> {
 }
 
 impl Edges {
-    fn handle(
+    async fn handle(
         &mut self,
         service: &Service,
         tickets: &Tickets,
@@ -100,9 +107,20 @@ impl Edges {
                         .values()
                         .fold(Delivery::default(), |sum, it| sum + it.delivery);
                 }
-                for (stream, _) in self.heard.extract_if(.., |_, at| at.elapsed() > TIMEOUT) {
-                    service.chats().of(stream).send_replace(History::default());
+                for (&stream, _) in self.heard.iter().filter(|(_, at)| at.elapsed() > TIMEOUT) {
+                    let chat = service.chats().of(stream);
+                    chat.send_if_modified(|it| std::mem::take(it) != History::default());
+                    if let Some(live) = service.playback().live(stream).await {
+                        live.withdraw_if_stopped();
+                    }
                 }
+                let withdrawn = service
+                    .channel()
+                    .and_then(|it| service.playback().withdrawn(it.stream()));
+                let withdrawals = self
+                    .reports
+                    .keys()
+                    .filter_map(|node| Some((*node, Message::Withdrawn(withdrawn?))));
                 let others = sources(service)
                     .into_iter()
                     .filter(|(_, it)| *it != service.handle().id());
@@ -114,7 +132,7 @@ impl Edges {
                     };
                     Some((source, Message::Report(report)))
                 });
-                reports.collect()
+                reports.chain(withdrawals).collect()
             }
             Event::Chat => self
                 .reports
@@ -123,19 +141,21 @@ impl Edges {
                 .collect(),
             Event::Mail(from, body) => Vec::from_iter(
                 self.hear(service, tickets, from, &body)
+                    .await
                     .map(|it| (from, it)),
             ),
         }
     }
 
     /// Takes a message, and returns the answer.
-    fn hear(
+    async fn hear(
         &mut self,
         service: &Service,
         tickets: &Tickets,
         from: PeerId,
         body: &[u8],
     ) -> Option<Message> {
+        let stream = || Some(sources(service).into_iter().find(|(_, it)| *it == from)?.0);
         match wire::decode(body).ok()? {
             Message::Report(report) if tickets.serving().contains(&from) => {
                 tickets.note_spare(from, report.spare);
@@ -144,12 +164,19 @@ impl Edges {
             }
             Message::Report(_) => None,
             Message::Chat(update) => {
-                let (stream, _) = sources(service).into_iter().find(|(_, it)| *it == from)?;
+                let stream = stream()?;
                 self.heard.insert(stream, Instant::now());
                 service
                     .chats()
                     .of(stream)
                     .send_if_modified(|it| it.apply(update));
+                None
+            }
+            Message::Withdrawn(through) => {
+                service
+                    .playback()
+                    .withdraw_through(stream()?, through)
+                    .await;
                 None
             }
         }

@@ -3,11 +3,13 @@
 //! | module | for whom |
 //! | --- | --- |
 //! | `player` | the newest segments, and ordinary players: the transport stream as it was published |
+//! | `arrivals` | all of them: which segments are withdrawn |
 //! | [`browser`], [`mp4`] | browsers: the same pictures and sound as fragmented MP4 |
 //! | `proven` | tabs that verify and relay: signed headers, and shards with their Merkle paths |
 //! | `qualities` | these and playlists: the qualities of a stream |
 //! | [`hls`], `master_playlist` | phones and television sets: a playlist of transport streams |
 
+mod arrivals;
 pub mod browser;
 pub mod hls;
 pub(crate) mod master_playlist;
@@ -31,8 +33,9 @@ use crate::{
     driver::{PeerHandle, Stopped},
     media::{quality::Quality, show::Phase, ts::trailer::About},
 };
+use arrivals::Arrivals;
 use browser::Browser;
-use hamlet_overlay::{io::Segment, network::view::StreamNumber};
+use hamlet_overlay::{base::digest::SegmentNumber, io::Segment, network::view::StreamNumber};
 use hls::Hls;
 use meter::{Meter, Reading};
 use player::{Channel, Window};
@@ -61,6 +64,8 @@ pub struct Playback {
     handle: PeerHandle,
     unwatched: Duration,
     streams: Arc<Streams>,
+    /// They outlast the reception of a stream, since other peers may send its last segments again.
+    arrivals: std::sync::Mutex<BTreeMap<StreamNumber, Arrivals>>,
 }
 
 type Streams = Mutex<BTreeMap<StreamNumber, Arc<Stream>>>;
@@ -70,6 +75,7 @@ type Streams = Mutex<BTreeMap<StreamNumber, Arc<Stream>>>;
 struct Stream {
     segments: Channel<Segment>,
     heard: std::sync::Mutex<Heard>,
+    arrivals: Arrivals,
     wanted: Wanted,
     meter: std::sync::Mutex<Meter>,
     browser: OnceLock<Arc<Browser>>,
@@ -91,11 +97,20 @@ impl Live {
     /// Serves no segment any more that came up to this time, in any shape.
     pub fn withdraw(&self, until: Instant) {
         let Live(stream) = self;
+        stream.arrivals.withdraw(until);
         stream.segments.send_modify(|it| it.withdraw(until));
         stream.browser.get().inspect(|it| it.withdraw(until));
         stream.hls.get().inspect(|it| it.withdraw(until));
         for proven in stream.show().proven.values() {
             proven.send_modify(|it| it.withdraw(until));
+        }
+    }
+
+    /// Withdraws all segments, unless the show is live.
+    pub fn withdraw_if_stopped(&self) {
+        let last = self.0.heard().last;
+        if last.is_some_and(|it| Phase::after(it.elapsed()) != Phase::Live) {
+            self.withdraw(Instant::now());
         }
     }
 }
@@ -141,6 +156,7 @@ impl Playback {
             handle,
             unwatched,
             streams: Arc::default(),
+            arrivals: Default::default(),
         }
     }
 
@@ -183,6 +199,30 @@ impl Playback {
             player,
             live: Live(stream),
         })
+    }
+
+    /// What players get of a stream, if it is received.
+    pub(crate) async fn live(&self, stream: StreamNumber) -> Option<Live> {
+        self.streams.lock().await.get(&stream).cloned().map(Live)
+    }
+
+    /// The last segment of a stream that is served no more.
+    pub(crate) fn withdrawn(&self, stream: StreamNumber) -> Option<SegmentNumber> {
+        self.arrivals(stream).withdrawn()
+    }
+
+    /// Serves no segment up to this one any more, whether it has come yet or not.
+    pub(crate) async fn withdraw_through(&self, stream: StreamNumber, number: SegmentNumber) {
+        if let Some(until) = self.arrivals(stream).withdraw_through(number)
+            && let Some(live) = self.live(stream).await
+        {
+            live.withdraw(until);
+        }
+    }
+
+    fn arrivals(&self, stream: StreamNumber) -> Arrivals {
+        let mut all = self.arrivals.lock().unwrap_or_else(PoisonError::into_inner);
+        all.entry(stream).or_default().clone()
     }
 
     /// Receives this stream, and waits until it has had a keyframe.
@@ -257,6 +297,7 @@ impl Playback {
         let stream = Arc::new(Stream {
             segments: Channel::default(),
             heard: Default::default(),
+            arrivals: self.arrivals(number),
             wanted: Wanted::new(Instant::now()),
             meter: Meter::start().into(),
             browser: OnceLock::new(),
@@ -299,17 +340,21 @@ async fn fill(
         tokio::select! {
             segment = segments.recv() => match segment {
                 Ok(segment) => {
+                    let came = Instant::now();
+                    if !stream.arrivals.admit(segment.number, came) {
+                        continue;
+                    }
                     stream.show().note(&segment);
                     stream.heard().note(&segment);
                     stream.meter().note(segment.cut_unix_ms, segment.random_access, &segment.payload);
-                    stream.segments.send_modify(|window| window.push(segment, Instant::now()));
+                    stream.segments.send_modify(|window| window.push(segment, came));
                 }
                 // The next segment's number shows players what is missing.
                 Err(RecvError::Lagged(missed)) => debug!(number, missed, "playback lags"),
                 Err(RecvError::Closed) => break,
             },
             _ = looks.tick() => {
-                // Only a channel's own node knows whether its last show is hidden.
+                // Only a channel's own node and its edges know whether its last show is hidden.
                 let last = stream.heard().last;
                 let is_channel = stream.show().about.is_some();
                 if is_channel && !is_own && last.is_some_and(|it| Phase::after(it.elapsed()) == Phase::Over) {

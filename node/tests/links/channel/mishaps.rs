@@ -4,10 +4,16 @@ use super::{CLIP, ask, replay::archive};
 use crate::support::{
     hosts::Host,
     live::Live,
-    town::{run, wait},
+    town::{self, free_ports, run, wait},
 };
 use serde_json::Value;
-use std::{fs, io::Write, process::Stdio, thread};
+use std::{
+    fs,
+    io::Write,
+    process::Stdio,
+    thread,
+    time::{Duration, Instant},
+};
 
 fn about(live: &Live) -> Value {
     let answer = ask(live.at(), "GET", "/about.json").1;
@@ -111,6 +117,59 @@ fn a_hidden_show_is_not_served_once_it_has_stopped() {
     wait("its end", || (!has_video(&live)).then_some(()));
     assert!(!ask(live.at(), "GET", &part).1.contains("moov"));
     assert_eq!(about(&live)["shows"], Value::Array(Vec::new()));
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn an_edge_serves_a_stopped_show_until_it_is_hidden_or_the_source_is_gone() {
+    let mut live = Live::new(&[]);
+    let at = format!("127.0.0.1:{}", free_ports(1));
+    let words = [
+        "node",
+        "--join",
+        live.address("join"),
+        "--viewers",
+        "50",
+        "--http",
+        &at,
+    ];
+    let _friend = live.town.start("friend", live.at_viewer("friend", &words));
+    let key = wait("the friend", || {
+        town::ask(live.at_viewer("friend", &["status"]))
+    })["peer"]
+        .take();
+    live.start(&["--keep-shows", "2", "--with", key.as_str().unwrap()]);
+    let ticket = wait("a ticket that names the friend", || {
+        let answer = ask(live.at(), "GET", "/channel.json").1;
+        let entry: Value = serde_json::from_str(answer.split_once("\r\n\r\n")?.1).ok()?;
+        entry["other_nodes"].get(0)?;
+        entry["fragment"].as_str().map(str::to_owned)
+    });
+    let part = format!("/live.mp4?after=&player=1&ticket={ticket}");
+    let is_served = || ask(&at, "GET", &part).1.contains("moov");
+    let words = format!(
+        "-re -stream_loop -1 -i {CLIP} -c copy -f flv {}",
+        live.rtmp()
+    );
+    for hides in [true, false] {
+        let obs = live.town.start("obs", live.encoder(&words));
+        wait("video at the friend", || is_served().then_some(()));
+        drop(obs);
+        let stopped = Instant::now();
+        thread::sleep(Duration::from_secs(5));
+        assert!(is_served());
+        match hides {
+            true => assert_eq!(run(live.town.on(0, &["shows", "hide", "1"])).0, 0),
+            false => live.stop(),
+        }
+        wait("its withdrawal", || (!is_served()).then_some(()));
+        // After 30 s every node withdraws it.
+        assert!(stopped.elapsed() < Duration::from_secs(25), "{hides}");
+        if hides {
+            // The next show would inherit its hiding.
+            assert_eq!(run(live.town.on(0, &["shows", "unhide", "1"])).0, 0);
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
