@@ -43,6 +43,7 @@ use std::{
     time::Instant,
 };
 use tokio::sync::Notify;
+use tracing::warn;
 use writer::Writer;
 
 /// The most segments that are read at once.
@@ -92,6 +93,29 @@ pub(crate) enum Hole {
         ms: u64,
     },
     End,
+}
+
+impl Hole {
+    /// Logs that the export of this show lacks it.
+    pub fn warn(&self, show: u64) {
+        match *self {
+            Hole::Beginning => warn!(
+                "the beginning of show {show} is missing: it was deleted, damaged or not recorded"
+            ),
+            Hole::Within { at_ms, ms } => warn!(
+                "{:.1} s of show {show} are missing at {}: they were damaged or not recorded",
+                ms as f64 / 1e3,
+                hours(at_ms)
+            ),
+            Hole::End => warn!("the end of show {show} is missing: it was damaged or not recorded"),
+        }
+    }
+}
+
+/// A time within a show, as H:MM:SS.
+pub(crate) fn hours(ms: u64) -> String {
+    let s = ms / 1000;
+    format!("{}:{:02}:{:02}", s / 3600, s / 60 % 60, s % 60)
 }
 
 impl Archive {

@@ -133,9 +133,9 @@ fn write(
         sent.map_err(|_| Failure::new(Kind::Failed, "the browser has cancelled it"))
     };
     if let Container::Ts = container {
-        return archive
-            .read_show(number, |_, payload| send(payload))
-            .map(drop);
+        let holes = archive.read_show(number, |_, payload| send(payload))?;
+        holes.iter().for_each(|it| it.warn(number));
+        return Ok(());
     }
     let unfit = |error: Error| {
         let text = format!("show {number}: {error}; use `hamlet shows export {number} -o show.ts`");
@@ -146,7 +146,7 @@ fn write(
         send(part.into())
     };
     let (mut mp4, mut part) = (Mp4Export::default(), Vec::new());
-    archive.read_show(number, |header, payload| {
+    let holes = archive.read_show(number, |header, payload| {
         part.extend(mp4.push(header, payload).map_err(unfit)?);
         match part.len() < BOX_BYTES {
             true => Ok(()),
@@ -156,6 +156,7 @@ fn write(
             ),
         }
     })?;
+    holes.iter().for_each(|it| it.warn(number));
     let (head, tail) = mp4.file.finish().map_err(unfit)?;
     part.extend(tail);
     with_head(part, head)

@@ -1,10 +1,9 @@
 //! `hamlet shows export`
 
-use super::hours;
 use crate::{
     app::cli::output,
     error::{Failure, Kind, kind_of},
-    media::archive::{Archive, Hole, Mp4Export},
+    media::archive::{Archive, Mp4Export},
     os::{disk, signals},
 };
 use hamlet_media::export::Error;
@@ -85,21 +84,7 @@ fn write(
         file.write_all(&mp4.push(header, payload).map_err(unfit)?)
             .map_err(failed)
     })?;
-    for hole in holes {
-        match hole {
-            Hole::Beginning => warn!(
-                "the beginning of show {number} is missing: it was deleted, damaged or not recorded"
-            ),
-            Hole::Within { at_ms, ms } => warn!(
-                "{:.1} s of show {number} are missing at {}: they were damaged or not recorded",
-                ms as f64 / 1e3,
-                hours(at_ms)
-            ),
-            Hole::End => {
-                warn!("the end of show {number} is missing: it was damaged or not recorded")
-            }
-        }
-    }
+    holes.iter().for_each(|it| it.warn(number));
     if let Some(mp4) = mp4.map(|it| it.file) {
         if mp4.has_several_audio_formats() {
             warn!(

@@ -10,7 +10,7 @@ use crate::{
     },
     config::LogSettings,
     error::{Failure, Kind},
-    media::archive::{Action, Archive, Kept, Retention},
+    media::archive::{Action, Archive, Kept, Retention, hours},
     storage::data::{Folder, FolderError},
 };
 use clap::{Args, Subcommand};
@@ -179,9 +179,4 @@ fn table(shows: &[Kept]) -> String {
         ])
     });
     row(["show", "began", "length", "size", "state", "title"]) + &rows.collect::<String>()
-}
-
-fn hours(ms: u64) -> String {
-    let s = ms / 1000;
-    format!("{}:{:02}:{:02}", s / 3600, s / 60 % 60, s % 60)
 }
