@@ -3,7 +3,7 @@
 use crate::{
     config::CertificateFiles,
     error::{Failure, Kind},
-    tasks::blocking,
+    tasks::{blocking, spawn_vital},
 };
 use std::{
     fs, io,
@@ -87,7 +87,7 @@ impl Certificate {
     pub(crate) fn read(files: CertificateFiles) -> Result<Certificate, Failure> {
         let known = changed(&files);
         let (sender, acceptor) = watch::channel(read(&files)?);
-        tokio::spawn(follow(files, known, sender));
+        spawn_vital("the certificate", follow(files, known, sender));
         Ok(Certificate(acceptor))
     }
 
