@@ -82,6 +82,7 @@ fn write(
     if let Some(path) = &arguments.report {
         let written = fs::write(path, report::html(scenario, runs, doubts)?);
         written.map_err(|problem| format!("cannot write {}: {problem}", path.display()))?;
+        eprintln!("wrote the report to {}", path.display());
     }
     (arguments.json.iter()).try_for_each(|path| json::write(path, results))
 }
