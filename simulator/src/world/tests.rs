@@ -3,6 +3,7 @@
 mod draw;
 mod dynamic;
 mod health;
+mod shortage;
 mod sources;
 mod trouble;
 
