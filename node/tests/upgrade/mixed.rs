@@ -3,9 +3,10 @@
 //! The other version is the program that HAMLET_OLD names; `run` builds one and begins these tests.
 
 use crate::support::{
+    hosts::Host,
     live::Live,
     tools::hamlet,
-    town::{Process, Town, free_ports, run, wait},
+    town::{self, Process, Town, free_ports, run, wait},
 };
 use serde_json::{Value, json};
 use std::{
@@ -21,6 +22,8 @@ const PEERS: usize = 8;
 /// The publisher's node is replaced before its stream begins, and that of the first watcher last.
 const FIRST: [usize; PEERS - 1] = [0, 7, 6, 5, 4, 3, 2];
 const LAST: usize = 1;
+/// Enough viewers for a forest.
+const FOREST: usize = 18;
 
 fn old() -> PathBuf {
     let path = env::var_os("HAMLET_OLD").expect("HAMLET_OLD names the `hamlet` of another version");
@@ -177,6 +180,52 @@ fn old_nodes_are_replaced_by_new_ones() {
 #[ignore = "is run by `node/tests/upgrade/run`"]
 fn new_nodes_are_replaced_by_old_ones() {
     replace_all(&hamlet(), &old());
+}
+
+#[test]
+#[ignore = "is run by `node/tests/upgrade/run`"]
+fn an_upgraded_channel_draws_partners_and_old_nodes_play_in_its_forest() {
+    let mut live = Live::on(Host::this());
+    live.town.program = old();
+    if run(live.town.hamlet(&["live", "--help"])).0 != 0 {
+        return eprintln!("that version has no channels");
+    }
+    live.start(&["--clip"]);
+    live.town.program = hamlet();
+    live.start(&["--clip"]);
+    let uri = live.ask(&["status"])["streams"][0]["uri"].take();
+    let viewers: Vec<(String, Process)> = (0..FOREST)
+        .map(|viewer| {
+            let (age, program) = [("new", hamlet()), ("old", old())][viewer % 2].clone();
+            let name = format!("{age}-{viewer}");
+            live.town.program = program;
+            let (node, _) = live.join(&name, &["--play", uri.as_str().unwrap()]);
+            (name, node)
+        })
+        .collect();
+    live.town.program = hamlet();
+    let ask = |name: &str, what| wait(what, || town::ask(live.at_viewer(name, &[what])));
+    for (name, _) in viewers.iter().step_by(2) {
+        wait(&format!("a drawn parent of {name}"), || {
+            let is_drawn = |it: &Value| !it["partner"].is_null() && it["parent_shards"] != 0;
+            ask(name, "peers")
+                .as_array()?
+                .iter()
+                .any(is_drawn)
+                .then_some(())
+        });
+    }
+    let counts = |name: &str| {
+        let status = ask(name, "status");
+        ["delivered", "skipped"].map(|it| status["streams"][0][it].as_u64().unwrap())
+    };
+    let before: Vec<[u64; 2]> = viewers.iter().map(|(name, _)| counts(name)).collect();
+    for ((name, _), [delivered, skipped]) in viewers.iter().zip(before) {
+        let [_, now_skipped] = wait(&format!("segments at {name}"), || {
+            Some(counts(name)).filter(|[it, _]| *it >= delivered + 80)
+        });
+        assert_eq!(now_skipped, skipped, "{name}");
+    }
 }
 
 #[test]
