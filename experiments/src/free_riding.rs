@@ -21,6 +21,9 @@ use std::{path::PathBuf, time::Duration};
 /// threshold; the protocol removes them below 4. The second shows the mean share of shards that medians lack, and the bytes that
 /// peers sent and received, over those of the stream. `modelled` is how often in an hour an honest peer would be removed by mistake
 /// if it lacked each shard independently, with the probability measured.
+///
+/// In a forest (`--network init`, from 16 members on) members owe each other nothing, and a parent limits what a free rider gets.
+/// Only `received` and `sent` apply there.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
     hamlet-lab free-riding --peers 960 --byzantine 0.3 --seconds 40 --seeds 1..5\n  \
@@ -131,6 +134,16 @@ fn watch(scenario: &Scenario, seed: u64) -> Result<Figures, SettingsError> {
             seen.look(median, since);
         }
     }
+    if world.drawn_shards_ratio().is_some() {
+        eprintln!(
+            "note: from 16 members on this network runs a forest, where nobody is removed for free riding; only `received` and `sent` apply then"
+        );
+    } else if now.since(began) <= FILLING {
+        eprintln!(
+            "note: `lacking`, `worst` and `modelled` are measured only after the first {} s; raise --seconds",
+            FILLING.as_secs()
+        );
+    }
     let streamed = world.truth().all_published().iter();
     let streamed: usize = streamed.map(|segment| segment.first.payload.len()).sum();
     let peers: Vec<(Seen, Dealings)> = seen.into_iter().zip(world.dealings()).collect();
@@ -204,6 +217,8 @@ fn part(peers: &[(Seen, Dealings)], streamed: usize, byzantine: bool) -> Part {
     let some: Vec<&(Seen, Dealings)> = some.collect();
     let count = some.len().max(1) as f64;
     let lacking = || some.iter().map(|(seen, _)| seen.lacking_ratio());
+    // The `sum` of no numbers is -0.
+    let total = |sum: f64, it: f64| sum + it;
     let bytes = |of: &dyn Fn(&Dealings) -> u64| {
         let bytes: u64 = some.iter().map(|(_, dealings)| of(dealings)).sum();
         bytes as f64 / count / streamed.max(1) as f64
@@ -211,9 +226,9 @@ fn part(peers: &[(Seen, Dealings)], streamed: usize, byzantine: bool) -> Part {
     let (received, sent) = (bytes(&|of| of.received_bytes), bytes(&|of| of.sent_bytes));
     Part {
         peers: some.len(),
-        lacking_ratio_mean: lacking().sum::<f64>() / count,
+        lacking_ratio_mean: lacking().fold(0.0, total) / count,
         lacking_ratio_worst: lacking().fold(0.0, f64::max),
-        modelled_removals_per_peer_hour: lacking().map(modelled).sum::<f64>() / count,
+        modelled_removals_per_peer_hour: lacking().map(modelled).fold(0.0, total) / count,
         received_ratio: received,
         sent_ratio: sent,
         received_per_sent_ratio: received / sent.max(f64::MIN_POSITIVE),
@@ -264,7 +279,7 @@ fn print(figures: &Figures) {
         ("Byzantine", &figures.byzantine_part),
     ] {
         println!(
-            "| {name:9} | {:13.4} | {:.4} | {:.3e} | {:8.4} | {:6.3} | {:17.3} |",
+            "| {name:9} | {:13.4} | {:.4} | {:9.3e} | {:8.4} | {:6.3} | {:17.3} |",
             part.lacking_ratio_mean,
             part.lacking_ratio_worst,
             part.modelled_removals_per_peer_hour,

@@ -18,7 +18,8 @@ use std::{fs, path::PathBuf, time::Duration};
 ///
 /// Tries behaviours, attacks, shares and onsets: at first at random, then changes of the worst that it found. It prints that as
 /// a scenario, which `hamlet-lab simulate` runs and `hamlet-lab shrink` makes smaller. Links, churn and machines
-/// are those of the given scenario, by default 40 s of the preset `streamer`. Equal arguments try the same. Ctrl-C ends the search and prints what there is.
+/// are those of the given scenario, by default 40 s of the preset `streamer`, whose values replace the defaults below.
+/// Equal arguments try the same. Ctrl-C ends the search and prints what there is.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
     hamlet-lab hunt --tries 200 --save worst.toml\n  \

@@ -71,7 +71,7 @@ impl Source {
         self.results = serde_json::from_str(&self.text).map_err(|problem| problem.to_string())?;
         let text = self.results["scenario"].as_str();
         let text = text.ok_or(
-            "these results record no scenario: give the file or the options that they came from",
+            "these results record no scenario: give the file or the options that they came from, or the file of `hunt --save`",
         )?;
         self.text = text.to_owned();
         if let Some(name) = self.results["custom_adversary"]

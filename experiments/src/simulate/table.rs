@@ -227,11 +227,12 @@ pub fn print(mut to: impl Write, runs: &[Run]) -> io::Result<()> {
     let of = &first.figures;
     writeln!(
         to,
-        "{} peers ({} Byzantine: {}) in {} clusters of {} to {}, h = {}, n = {}, k = {}; {} segments, {} bytes",
+        "{} peers ({} Byzantine: {}) in {} cluster{} of {} to {}, h = {}, n = {}, k = {}; {} segments, {} bytes",
         of.peers,
         of.byzantine,
         first.behavior,
         of.clusters,
+        if of.clusters == 1 { "" } else { "s" },
         of.g_min,
         of.g_max,
         of.h,
