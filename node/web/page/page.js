@@ -329,6 +329,7 @@ function tell(demo) {
     : ['Each shard goes to one slot, which a member of every cluster holds.',
       'The holder of the slot checks the shard and passes it on at once: to its own cluster, and to the same slot in the next clusters on each cycle.',
       'others replace what silent relays do not send'];
+  byId('overlay').textContent = `Peers form clusters that run Byzantine agreement, and random Hamiltonian cycles link the clusters.${page.forest ? ' Each term draws both anew.' : ''}`;
   byId('story').replaceChildren(
     step(html('b', {}, 'Encode.'), ` The source turns each segment of the video into ${n} shards, any ${k} of which decode it. ${first}`),
     step(html('b', {}, 'Relay.'), ` ${relay}`),
