@@ -1,7 +1,10 @@
 //! The rate of a tab's uplink, from the dispersion of its bursts, as with a packet train.
 //!
 //! For each segment the tab announces a burst to the receiver that it serves last, and that one reports how much later its stripe came. Receivers
-//! take turns and the median counts, so a minority cannot move the result.
+//! take turns, so a minority cannot move the result.
+//!
+//! Loss, jitter and a busy receiver delay small bursts far more than the uplink does, and a lower limit closes pairs. So the limit
+//! rises to the median, but falls only to a rate that over two thirds of the bursts do not exceed.
 //!
 //! On a lossy path a stripe may also wait a round trip for its congestion window, which says nothing of the uplink. So a burst that
 //! takes about a round trip or longer gives only a lower bound. It lowers the limit only if it takes longer than the tab's share of
@@ -13,8 +16,8 @@ use std::collections::VecDeque;
 
 /// The share of its uplink that a tab gives.
 const SHARE: f64 = 0.7;
-/// The median is that of this many samples, and of so many at least. Until then the tab gives one stream.
-const SAMPLES: usize = 15;
+/// It keeps this many samples, and needs so many at least. Until then the tab gives one stream.
+const SAMPLES: usize = 31;
 const LEAST_SAMPLES: usize = 3;
 /// A burst that takes less than this share of a round trip has not waited for an acknowledgement.
 const WITHIN_ROUND_TRIP: f64 = 0.75;
@@ -92,10 +95,12 @@ impl Speed {
         }
         let mut samples = Vec::from(self.samples.clone());
         samples.sort_by(|a, b| a.rate.total_cmp(&b.rate));
-        let median = samples[(samples.len() - 1) / 2];
-        let streams = SHARE * median.rate / self.stream_peak.max(1.0);
-        let inconclusive = median.streams..self.streams.unwrap_or(1.0);
-        if median.is_lower_bound && inconclusive.contains(&streams) {
+        let last = samples.len() - 1;
+        let (median, fast) = (samples[last / 2], samples[last - last / 3]);
+        let streams_by = |it: Sample| SHARE * it.rate / self.stream_peak.max(1.0);
+        let given = self.streams.unwrap_or(1.0);
+        let streams = given.clamp(streams_by(median), streams_by(fast));
+        if fast.is_lower_bound && (fast.streams..given).contains(&streams) {
             return;
         }
         // With one receiver it goes on measuring.

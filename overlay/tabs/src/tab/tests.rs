@@ -141,6 +141,23 @@ fn a_relay_that_lacks_its_stripe_says_so_and_is_kept_longer() {
     }
 }
 
+/// The capacities that a tab with three receivers announces before segment `end`. `micros` is what a receiver reports of a segment's burst.
+fn capacities(end: u64, reply_ms: u64, micros: impl Fn(PairId, u64) -> u32) -> Vec<u8> {
+    let (mut tab, mut told) = (in_trees(&[0, 1, 2, 3], 3), Vec::new());
+    for number in 5..end {
+        let ms = 250 * number;
+        let mut outputs = relayed(&mut tab, ms, &cut_at(1, number, PAYLOAD, ms), &[0, 1, 2, 3]);
+        let is_timing =
+            |id: &PairId| outputs.contains(&Output::ToPeer(*id, ToTab::Burst(number).encode()));
+        let timing = (RECEIVER..RECEIVER + 3).find(is_timing).unwrap();
+        let report = ToRelay::Dispersion(number, micros(timing, number));
+        let report = Input::FromPeer(timing, report.encode());
+        outputs.extend(give(&mut tab, ms + reply_ms, [report]));
+        told.extend((0..64).find(|it| outputs.contains(&to_node(ToNode::Capacity(Some(*it))))));
+    }
+    told
+}
+
 #[test]
 fn a_tab_gives_70_percent_of_what_most_receivers_measure_and_eight_streams_at_most() {
     // Three stripes of 8 bytes in 10 ms are twenty times the stream's 120 bytes a second.
@@ -154,25 +171,27 @@ fn a_tab_gives_70_percent_of_what_most_receivers_measure_and_eight_streams_at_mo
         // or much less than a round trip.
         (160_000, 160_000, 360, None),
         (160_000, 160_000, 400, Some(3)),
+        (160_000, 1, 400, Some(3)),
     ] {
-        let (mut tab, mut told) = (in_trees(&[0, 1, 2, 3], 3), None);
-        for number in 5..40 {
-            let ms = 250 * number;
-            let mut outputs = relayed(&mut tab, ms, &cut_at(1, number, PAYLOAD, ms), &[0, 1, 2, 3]);
-            let is_timing =
-                |id: &PairId| outputs.contains(&Output::ToPeer(*id, ToTab::Burst(number).encode()));
-            let timing = (RECEIVER..RECEIVER + 3).find(is_timing).unwrap();
-            let report = ToRelay::Dispersion(number, if timing == RECEIVER { lie } else { micros });
-            outputs.extend(give(
-                &mut tab,
-                ms + reply_ms,
-                [Input::FromPeer(timing, report.encode())],
-            ));
-            told = (0..64)
-                .find(|it| outputs.contains(&to_node(ToNode::Capacity(Some(*it)))))
-                .or(told);
-        }
-        assert_eq!(told, capacity, "{micros} {lie} {reply_ms}");
+        let told = capacities(40, reply_ms, |receiver, _| match receiver {
+            RECEIVER => lie,
+            _ => micros,
+        });
+        assert_eq!(told.last().copied(), capacity, "{micros} {lie} {reply_ms}");
+    }
+}
+
+#[test]
+fn a_tab_gives_less_only_if_over_two_thirds_of_its_bursts_are_slow() {
+    // From segment 40 on, so many of every five bursts take 160 ms in place of 10.
+    for (slow, expected) in [(3, &[30][..]), (4, &[30, 3])] {
+        let told = capacities(120, 400, |_, number| {
+            match number >= 40 && number % 5 < slow {
+                true => 160_000,
+                false => 10_000,
+            }
+        });
+        assert_eq!(told, expected, "{slow}");
     }
 }
 
