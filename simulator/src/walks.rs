@@ -34,7 +34,7 @@ pub enum Steering {
     Near,
     /// They try several keys and contacts, and moments to ask.
     Choose,
-    /// They are members of the contact cluster and withhold the order, so that the walk is asked for again in the next epoch.
+    /// They are members of the contact cluster and withhold the command, so that the walk is asked for again in the next epoch.
     Withhold,
     /// As `Choose`, with beacons that are known beforehand: as it would be if beacons were not secret.
     Foresee,

@@ -30,7 +30,7 @@ pub(crate) fn field(at: &str, name: impl Display) -> String {
     }
 }
 
-/// Refuses what is no share.
+/// Refuses what is not a ratio from 0 to 1.
 pub(crate) fn share(field: String, value: f64) -> Result<(), Wrong> {
     within(field, value, 0.0, 1.0)
 }
@@ -41,12 +41,12 @@ pub(crate) fn within(field: String, value: f64, low: f64, high: f64) -> Result<(
         true => Ok(()),
         false => Err(Wrong::new(
             field,
-            format!("{value} is not a number from {low} to {high}"),
+            format!("invalid value {value}: expected a number from {low} to {high}"),
         )),
     }
 }
 
-/// Refuses a stretch whose low end is above its high end.
+/// Refuses a range whose low end is above its high end.
 pub(crate) fn ordered<T: PartialOrd + Display>(
     at: &str,
     unit: &str,

@@ -460,7 +460,7 @@ mod tests {
             &[
                 "world.toml, line 2",
                 "links.jitter_ms",
-                "not a number from 0",
+                "expected a number from 0",
             ],
         );
         names(&problem("peers = 1\n"), &["world.toml", "2 peers or more"]);

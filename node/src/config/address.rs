@@ -8,10 +8,10 @@ use libp2p::{Multiaddr, multiaddr::Protocol};
 /// # Errors
 /// Says what is wrong with the address, and what to write instead.
 pub fn check_address(address: &str) -> Result<(), String> {
-    const FORMS: &str = "write for example /ip4/0.0.0.0/udp/4711/quic-v1 or /ip4/0.0.0.0/tcp/4711";
+    const FORMS: &str =
+        "expected for example /ip4/0.0.0.0/udp/4711/quic-v1 or /ip4/0.0.0.0/tcp/4711";
     let parts = address.parse::<Multiaddr>();
-    let parts =
-        parts.map_err(|error| format!("{address:?} is not an address ({error}); {FORMS}"))?;
+    let parts = parts.map_err(|error| format!("invalid address {address:?} ({error}): {FORMS}"))?;
     let mut parts = parts.iter().collect::<Vec<_>>();
     // The peer's name may follow.
     parts.pop_if(|last| matches!(last, Protocol::P2p(_)));

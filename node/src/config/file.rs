@@ -256,7 +256,7 @@ pub(crate) fn check_level(level: &str) -> Result<(), String> {
         .map(drop)
         .map_err(|error| {
             format!(
-                "{level:?} is not a log level ({error}); write error, warn, info, debug or trace"
+                "invalid log level {level:?} ({error}): expected error, warn, info, debug or trace"
             )
         })
 }

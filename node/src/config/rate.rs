@@ -14,7 +14,7 @@ pub struct Rate {
 /// A text that is not a rate.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} is not a bit rate: write a number above 0 with bit, kbit, Mbit or Gbit, for example 400kbit or 1.5Mbit"
+    "invalid bit rate {0:?}: expected a number above 0 with bit, kbit, Mbit or Gbit, for example 400kbit or 1.5Mbit"
 )]
 pub struct ParseRateError(String);
 

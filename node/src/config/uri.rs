@@ -23,7 +23,7 @@ pub struct StreamUri {
 /// A text that is not the URI of a stream.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} is not a stream: write hamlet:NETWORK/KEY, with 64 hexadecimal digits each; `hamlet status` shows a node's streams"
+    "invalid stream {0:?}: expected hamlet:NETWORK/KEY, with 64 hexadecimal digits each; `hamlet status` shows a node's streams"
 )]
 pub struct ParseStreamUriError(String);
 

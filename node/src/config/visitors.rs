@@ -47,7 +47,9 @@ impl FromStr for HostName {
         let host = text.trim().parse::<Authority>().ok();
         let host = host.filter(|host| !host.as_str().contains('@'));
         host.map(HostName).ok_or_else(|| {
-            format!("{text:?} is not a host name; write it alone, for example tv.example.org")
+            format!(
+                "invalid host name {text:?}: expected the name alone, for example tv.example.org"
+            )
         })
     }
 }
@@ -66,7 +68,7 @@ impl Origin {
         let (origin, path) = Origin::split_path(text);
         let wrong = |_| {
             format!(
-                "{text:?} is not a web site; write for example https://my.site or https://my.site/tv"
+                "invalid site {text:?}: expected for example https://my.site or https://my.site/tv"
             )
         };
         let site = origin.parse::<Origin>().map_err(wrong)?.0 + path;
@@ -123,7 +125,7 @@ impl FromStr for Origin {
         };
         origin().ok_or_else(|| {
             format!(
-                "{text:?} is not a web site; write its scheme and host alone, for example https://my.site"
+                "invalid site {text:?}: expected a scheme and a host alone, for example https://my.site"
             )
         })
     }

@@ -160,7 +160,7 @@ pub enum TransportKind {
 pub enum TransportError {
     /// An address is not one that we can listen on or dial.
     #[error(
-        "{address:?} is not a valid address; write for example /ip4/0.0.0.0/udp/4711/quic-v1 or /ip4/0.0.0.0/tcp/4711"
+        "invalid address {address:?}: expected for example /ip4/0.0.0.0/udp/4711/quic-v1 or /ip4/0.0.0.0/tcp/4711"
     )]
     Address {
         /// The address as it was given.

@@ -114,7 +114,7 @@ fn a_wrong_address_fails_at_once() {
     let other_network = other_stream.split('/').next().unwrap();
     for (address, expected, says) in [
         (stream.to_owned(), 2, "ask for its whole address"),
-        (format!("{stream}@nowhere"), 2, "not a multiaddress"),
+        (format!("{stream}@nowhere"), 2, "invalid multiaddress"),
         (
             format!("{other_network}/{key}@{place}"),
             3,

@@ -213,8 +213,8 @@ class Player {
     try {
       for (;;) {
         // If no node is quick, the viewer's own line is slow.
-        const patience = this.nodes.count > 1 && !this.slowLine ? HASTY_MS : ANSWER_MS;
-        const part = await this.ask(place, abort.signal, patience).catch((error) => error);
+        const timeoutMs = this.nodes.count > 1 && !this.slowLine ? HASTY_MS : ANSWER_MS;
+        const part = await this.ask(place, abort.signal, timeoutMs).catch((error) => error);
         abort.signal.throwIfAborted();
         if (part instanceof Error) {
           if (part.ends) throw part;
@@ -273,13 +273,13 @@ class Player {
     return waited && (await this.nodes.standby()) > newest + BEHIND_S * 1000;
   }
 
-  /// The part that begins at this place; null if it has not come yet. The node may be silent for `patienceMs` at a time.
-  ask(place, closing, patienceMs) {
+  /// The part that begins at this place; null if it has not come yet. The node may be silent for `timeoutMs` at a time.
+  ask(place, closing, timeoutMs) {
     const address = this.nodes.address();
     address.searchParams.set("delay_ms", Math.round(this.playout.delay * 1000));
     address.searchParams.set("after", place);
     address.searchParams.set("player", this.number);
-    return withIdleTimeout(closing, patienceMs, async (signal, heard) => {
+    return withIdleTimeout(closing, timeoutMs, async (signal, heard) => {
       if (await this.feed?.verifiesAt(address, this.nodes.count)) return this.feed.part(address, place, signal);
       return fetchPart(address, signal, heard);
     });

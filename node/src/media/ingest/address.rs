@@ -47,7 +47,7 @@ pub enum AddressError {
     Protocol(String),
     /// Not well formed.
     #[error(
-        "{0:?} is not an address to listen on; write for example rtmp://127.0.0.1:1935/live/stream, srt://127.0.0.1:9000 or udp://127.0.0.1:5004"
+        "invalid address to listen on {0:?}: expected for example rtmp://127.0.0.1:1935/live/stream, srt://127.0.0.1:9000 or udp://127.0.0.1:5004"
     )]
     Form(String),
     /// A passphrase that SRT does not take.

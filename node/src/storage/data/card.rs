@@ -16,7 +16,7 @@ const MAX_TEXT_BYTES: usize = 4096;
 pub enum CardError {
     /// It is something else.
     #[error(
-        "this is not a peer's card; `hamlet member card` prints one, a line that begins with {PREFIX}"
+        "invalid peer card: expected a line that begins with {PREFIX}, as `hamlet member card` prints it"
     )]
     NotACard,
     /// It is not valid in this network.

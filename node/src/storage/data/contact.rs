@@ -39,7 +39,7 @@ impl FromStr for Contact {
         };
         let address = |text: &str| {
             text.parse::<Multiaddr>()
-                .map_err(|error| format!("{text:?} is not a multiaddress: {error}"))
+                .map_err(|error| format!("invalid multiaddress {text:?}: {error}"))
         };
         if let Some((key, place)) = rest.split_once('@') {
             address(place)?;

@@ -42,7 +42,7 @@ impl FromStr for Invitation {
         let digits = text.trim().strip_prefix(PREFIX);
         let bytes = digits.and_then(unhex::<BYTES>).ok_or_else(|| {
             format!(
-                "this is not an invitation; `hamlet invite KEY` prints one, a line that begins with {PREFIX}"
+                "invalid invitation: expected a line that begins with {PREFIX}, as `hamlet invite KEY` prints it"
             )
         })?;
         let (mut by, mut signature) = ([0; 32], [0; 64]);

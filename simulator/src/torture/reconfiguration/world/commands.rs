@@ -82,7 +82,7 @@ impl World {
     /// Everything that is not done yet, in words; none if all is done.
     pub(super) fn missing(&self) -> Option<String> {
         if self.open > 0 || self.now < self.plan.stable_at {
-            return Some(format!("{} orders not submitted", self.open));
+            return Some(format!("{} commands not submitted", self.open));
         }
         let newest = self.oracle.newest();
         let names: BTreeSet<Tag> = newest.iter().map(|epoch| tag(epoch)).collect();
