@@ -47,6 +47,8 @@ struct Seat {
     since: Instant,
     kept_until: Instant,
     share: Share,
+    /// The lowest planned rate since it was last found to fit.
+    granted: u64,
     /// When what it has taken would be over at the allowed rate. Several viewers under one number run ahead of the clock.
     busy_until: Instant,
     /// Where its viewer is, if the seats of that address are limited.
@@ -56,9 +58,9 @@ struct Seat {
 }
 
 impl Seats {
-    /// Gives a viewer one of its ticket's `seats`, or lets it keep the one that it has. If the stream's rate has risen so far
-    /// that the viewers exceed the upload by a quarter, some lose their seats, so that the others play on. At a full node, so do
-    /// those of an address that has more than its share.
+    /// Gives a viewer one of its ticket's `seats`, or lets it keep the one that it has. If the stream's rate has risen by a
+    /// quarter, and the viewers exceed the upload by as much, some lose their seats, so that the others play on. At a full node, so do
+    /// those of an address that has more than its share. Less room alone costs nobody a seat.
     pub fn take(
         &mut self,
         viewer: Viewer,
@@ -68,7 +70,8 @@ impl Seats {
         now: Instant,
     ) -> Result<(), Refusal> {
         if let Some(seat) = self.0.get_mut(&viewer) {
-            let (has_risen, from) = (share.planned > seat.share.planned, seat.from);
+            seat.granted = seat.granted.min(share.planned);
+            let (has_risen, from) = (share.planned > and_a_quarter(seat.granted), seat.from);
             (seat.kept_until, seat.share) = (now + KEPT, share);
             let Some(most) = room.bits_per_s.filter(|_| has_risen) else {
                 return Ok(());
@@ -76,9 +79,14 @@ impl Seats {
             self.count(now);
             let is_full = self.upload().saturating_add(share.whole) > most;
             let crowds_out = from.is_some_and(|from| is_full && self.has_share(from, viewer, most));
-            if crowds_out || self.upload() > most.saturating_add(most / 4) {
+            if crowds_out || self.upload() > and_a_quarter(most) {
                 self.0.remove(&viewer);
                 return Err(Refusal::Full);
+            }
+            if self.upload() <= most {
+                self.0
+                    .entry(viewer)
+                    .and_modify(|seat| seat.granted = share.planned);
             }
             return Ok(());
         }
@@ -97,6 +105,7 @@ impl Seats {
                 since: now,
                 kept_until: now + KEPT,
                 share,
+                granted: share.planned,
                 busy_until: now,
                 from: None,
                 session: None,
@@ -275,6 +284,10 @@ impl Seats {
     }
 }
 
+fn and_a_quarter(bits_per_s: u64) -> u64 {
+    bits_per_s.saturating_add(bits_per_s / 4)
+}
+
 /// Streams may exceed their rate by a tenth.
 fn time_for(bytes: usize, bits_per_s: u64) -> Duration {
     Duration::from_secs_f64(bytes as f64 * 8.0 / (1.1 * bits_per_s.max(1) as f64))
@@ -310,6 +323,20 @@ mod tests {
         assert_eq!([1_000, 1_200].map(&mut seated), [10, 10]);
         seated(5_000);
         assert_eq!(seated(5_000), 2);
+    }
+
+    #[test]
+    fn a_player_keeps_its_seat_when_tabs_take_the_room_and_the_rate_only_varies() {
+        let (mut seats, now) = (Seats::default(), Instant::now());
+        let steps = [(400, 600), (380, 200), (420, 200), (475, 200), (480, 200)];
+        let plays = steps.map(|(rate, left)| {
+            let room = Room {
+                viewers: None,
+                bits_per_s: Some(left),
+            };
+            seats.take(((0, 0), 0), 20, share(rate), room, now).is_ok()
+        });
+        assert_eq!(plays, [true, true, true, true, false]);
     }
 
     #[test]
