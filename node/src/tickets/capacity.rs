@@ -8,7 +8,7 @@ use crate::os::usage::raise_file_limit;
 use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
 use hamlet_tabs::balance;
 use serde::{Deserialize, Serialize};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The most viewers that wait for the uplink, or that are not measured: those of HLS and replays.
 const UNPROVEN: u16 = 200;
@@ -19,6 +19,8 @@ const FILES_PER_VIEWER: u64 = 5;
 
 /// A player's parts go out at this percentage of the stream's rate.
 const PACE_PERCENT: u64 = 150;
+/// How long the streamer is told that a player was refused.
+const REFUSAL_SHOWN: Duration = Duration::from_secs(60);
 
 /// The room at a node.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -40,6 +42,8 @@ pub(super) struct Load {
     /// What is planned for tabs, and what tabs and peers leave to players if the uplink has a known limit.
     tabs_bits_per_s: u64,
     players_bits_per_s: Option<u64>,
+    /// When a player was last refused for lack of upload.
+    pub refused_at: Option<Instant>,
 }
 
 impl Load {
@@ -82,6 +86,12 @@ impl Tickets {
             true => self.state().seats.count(Instant::now()) >= spare.seats.into(),
             false => spare.bits_per_s == 0,
         })
+    }
+
+    /// Whether a player was lately refused for lack of upload.
+    pub(crate) fn refuses_players(&self) -> bool {
+        let refused_at = self.state().load.refused_at;
+        refused_at.is_some_and(|at| at.elapsed() < REFUSAL_SHOWN)
     }
 
     /// What tabs leave to players of MP4, HLS and replays. The uplink's measured rate limits only visitors.

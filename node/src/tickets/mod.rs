@@ -187,7 +187,9 @@ pub enum Refusal {
     #[error("this link was revoked by whoever gave it out")]
     TakenBack,
     /// As many watch as may.
-    #[error("this link has reached its viewer limit; the video starts when somebody leaves")]
+    #[error(
+        "this link has reached its viewer limit, or the node has no upload left; the video starts when somebody leaves"
+    )]
     Full,
     /// A viewer takes more than the stream.
     #[error("this session downloads more than one viewer needs; the video goes on in a moment")]
@@ -618,7 +620,9 @@ impl Tickets {
             self.room_for_players(from.is_some()),
             Instant::now(),
         );
-        let State { seats, rates, .. } = &mut *self.state();
+        let State {
+            seats, rates, load, ..
+        } = &mut *self.state();
         let mut share = rates.share(ticket.terms.stream, source.max_bits_per_s);
         if is_tab {
             (share, room.bits_per_s) = (share.of_tab(), None);
@@ -629,6 +633,9 @@ impl Tickets {
                 .bits_per_s
                 .is_some_and(|it| seats.upload() + share.planned > it);
             if !seats.evict_for(viewer, from, most, lacks_upload, now) {
+                if lacks_upload {
+                    load.refused_at = Some(now);
+                }
                 return Err(full);
             }
         }

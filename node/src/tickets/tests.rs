@@ -152,7 +152,8 @@ fn tabs_get_seats_even_if_the_upload_limit_leaves_players_nothing() {
     source.state().rates.measure(0, 1_000);
     assert!(source.write_for(wanted(None), false).is_err());
     let ticket = source.write_for(wanted(None), true).unwrap();
-    assert!(source.seat_tab(&ticket, 0, None).is_ok());
+    assert!(source.seat_tab(&ticket, 0, None).is_ok() && !source.refuses_players());
+    assert!(source.seat(&ticket, 1).is_err() && source.refuses_players());
 }
 
 #[test]

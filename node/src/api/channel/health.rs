@@ -112,6 +112,8 @@ pub(crate) struct Health {
     pub was_short: bool,
     /// Whether this node has no room for one more tab.
     pub is_full: bool,
+    #[serde(skip)]
+    pub refuses_players: bool,
     pub tabs_relay: bool,
     pub unreached_stun_port: Option<u16>,
     /// Why no segment numbers can be reserved.
@@ -186,7 +188,8 @@ impl Health {
             keyframes: (self.keyframe_interval_ms > Some(LONGEST_KEYFRAME_INTERVAL_MS))
                 .then_some("Viewers wait this long after a loss. Set it to 1 s (OBS: Settings, Output, Output Mode: Advanced)."),
             uplink: is_tight.then_some("Pause other uploads, lower the bitrate, or add a friend's node with --with."),
-            audience: self.is_full.then_some("This node is full. Raise --viewers or --upload-limit if you set them, or add a node with --with."),
+            audience: self.is_full.then_some("This node is full. Raise --viewers or --upload-limit if you set them, or add a node with --with.")
+                .or(self.refuses_players.then_some("No upload is left for players of HLS, which cost a whole stream each. Send them the page's link, or raise --upload-limit if you set it.")),
             rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short {
                 true => "Your uplink is the likely cause.",
                 false => "Check the encoder for dropped frames. For viewers on slow lines, add --qualities 720p,360p.",
@@ -252,6 +255,7 @@ mod tests {
         );
         assert_eq!(advised(|it| it.upload_bits_per_s = Some(17)), "uplink");
         assert_eq!(advised(|it| it.is_full = true), "audience");
+        assert_eq!(advised(|it| it.refuses_players = true), "audience");
         assert_eq!(advised(|it| it.delivery.rebuffering = 2), "rebuffering");
         assert_eq!(advised(|it| it.delivery.sent_bytes = 80), "saved");
     }

@@ -45,6 +45,7 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
         was_short,
         store_trouble: service.store_trouble(),
         is_full: tickets.is_full(channel.stream(), channel.relays),
+        refuses_players: tickets.refuses_players(),
         tabs_relay: channel.relays,
         unreached_stun_port: tabs.unreached_stun_port,
         delivery: service.tabs().delivery() + channel.samples().elsewhere,
