@@ -76,7 +76,7 @@ pub struct Overrides {
     /// Number of the cluster whose operators add this peer, in networks that peers cannot join by themselves
     #[arg(long, env = "HAMLET_CLUSTER", value_name = "NUMBER")]
     pub cluster: Option<u64>,
-    /// Peer to join the network through: the stream's address that `hamlet network init` printed, KEY@MULTIADDRESS, or a multiaddress
+    /// Peer to join the network through: the stream's address that `hamlet live` or `hamlet network init` printed, KEY@MULTIADDRESS, or a multiaddress
     /// with /p2p/; may be repeated. If it is away, the node waits for it
     #[arg(
         long,

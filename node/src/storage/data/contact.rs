@@ -21,7 +21,7 @@ pub struct Contact {
 }
 
 const FORMS: &str = "write KEY@MULTIADDRESS, for example 17…ab@/ip4/192.0.2.7/udp/4711/quic-v1, or the hamlet:NETWORK/KEY@MULTIADDRESS \
-                     that `hamlet network init` printed";
+                     that `hamlet live` or `hamlet network init` printed";
 
 const NO_PLACE: &str = "this names a stream, but not where to reach it; ask for its whole address, hamlet:NETWORK/KEY@MULTIADDRESS, which \
                         `hamlet status` and the page show at its source";
