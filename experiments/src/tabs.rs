@@ -7,11 +7,15 @@ use hamlet_simulator::tabs::{Audience, Fault, Uplinks};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{path::PathBuf, time::Duration};
 
+/// A lower rate probably lacks its unit.
+const LEAST_LIKELY_BITS_PER_S: u64 = 20_000;
+
 /// Simulate browser tabs that watch at nodes and relay to each other
 ///
 /// Tabs stay for 2 to 20 minutes and leave without a word; links take 20 to 100 ms. The node also sends the page's files and a
 /// busy chat. The figures are those of honest tabs, from 40 s after the first audience has arrived. A segment is on time if it is
-/// shown at most 1.5 s after its cut; waiting counts as late from 5 s after the link is opened.
+/// shown at most 1.5 s after its cut; waiting counts as late from 5 s after the link is opened. The first frame is that of
+/// tabs that arrive during the measurement, and is empty if none does.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  \
     hamlet-lab tabs --seeds 1..3\n  \
@@ -149,6 +153,14 @@ pub fn run(arguments: Arguments) -> Outcome {
             "--subnets {subnets} exceeds --office {office}; each subnet needs a tab of the office"
         )
         .into());
+    }
+    for (option, rate) in [("--rate", &arguments.rate), ("--uplink", &arguments.uplink)] {
+        if rate.bits_per_s < LEAST_LIKELY_BITS_PER_S {
+            eprintln!(
+                "warning: {option} is only {} bit/s; write its unit, as in 2.5Mbit",
+                rate.bits_per_s
+            );
+        }
     }
     interrupt::listen()?;
     let seeds: Vec<u64> = arguments.seeds.iter().collect();
