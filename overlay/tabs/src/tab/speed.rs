@@ -16,8 +16,9 @@ use std::collections::VecDeque;
 
 /// The share of its uplink that a tab gives.
 const SHARE: f64 = 0.7;
-/// It keeps this many samples, and needs so many at least. Until then the tab gives one stream.
+/// It keeps this many samples, and takes the median of the recent ones. Until it has the least number, the tab gives one stream.
 const SAMPLES: usize = 31;
+const RECENT_SAMPLES: usize = 15;
 const LEAST_SAMPLES: usize = 3;
 /// A burst that takes less than this share of a round trip has not waited for an acknowledgement.
 const WITHIN_ROUND_TRIP: f64 = 0.75;
@@ -80,6 +81,13 @@ impl Speed {
         });
     }
 
+    /// So many of the newest samples, the slowest first.
+    fn by_rate(&self, count: usize) -> Vec<Sample> {
+        let mut samples: Vec<Sample> = self.samples.iter().take(count).copied().collect();
+        samples.sort_by(|a, b| a.rate.total_cmp(&b.rate));
+        samples
+    }
+
     pub fn take_header(&mut self, header: &Header) {
         self.stream
             .measure(header.segment, header.cut_unix_ms, header.length as usize);
@@ -93,14 +101,12 @@ impl Speed {
         if self.samples.len() < LEAST_SAMPLES {
             return;
         }
-        let mut samples = Vec::from(self.samples.clone());
-        samples.sort_by(|a, b| a.rate.total_cmp(&b.rate));
-        let last = samples.len() - 1;
-        let (median, fast) = (samples[last / 2], samples[last - last / 3]);
+        let (recent, all) = (self.by_rate(RECENT_SAMPLES), self.by_rate(SAMPLES));
+        let (median, fast) = (recent[(recent.len() - 1) / 2], all[2 * all.len() / 3]);
         let streams_by = |it: Sample| SHARE * it.rate / self.stream_peak.max(1.0);
         let given = self.streams.unwrap_or(1.0);
-        let streams = given.clamp(streams_by(median), streams_by(fast));
-        if fast.is_lower_bound && (fast.streams..given).contains(&streams) {
+        let streams = given.min(streams_by(fast)).max(streams_by(median));
+        if median.is_lower_bound && (median.streams..given).contains(&streams) {
             return;
         }
         // With one receiver it goes on measuring.

@@ -141,8 +141,9 @@ fn a_relay_that_lacks_its_stripe_says_so_and_is_kept_longer() {
     }
 }
 
-/// The capacities that a tab with three receivers announces before segment `end`. `micros` is what a receiver reports of a segment's burst.
-fn capacities(end: u64, reply_ms: u64, micros: impl Fn(PairId, u64) -> u32) -> Vec<u8> {
+/// The capacities that a tab with three receivers announces before segment `end`. `timed` is the microseconds that a receiver reports
+/// of a segment's burst, and the milliseconds until that report comes.
+fn capacities(end: u64, timed: impl Fn(PairId, u64) -> (u32, u64)) -> Vec<u8> {
     let (mut tab, mut told) = (in_trees(&[0, 1, 2, 3], 3), Vec::new());
     for number in 5..end {
         let ms = 250 * number;
@@ -150,7 +151,8 @@ fn capacities(end: u64, reply_ms: u64, micros: impl Fn(PairId, u64) -> u32) -> V
         let is_timing =
             |id: &PairId| outputs.contains(&Output::ToPeer(*id, ToTab::Burst(number).encode()));
         let timing = (RECEIVER..RECEIVER + 3).find(is_timing).unwrap();
-        let report = ToRelay::Dispersion(number, micros(timing, number));
+        let (micros, reply_ms) = timed(timing, number);
+        let report = ToRelay::Dispersion(number, micros);
         let report = Input::FromPeer(timing, report.encode());
         outputs.extend(give(&mut tab, ms + reply_ms, [report]));
         told.extend((0..64).find(|it| outputs.contains(&to_node(ToNode::Capacity(Some(*it))))));
@@ -173,9 +175,9 @@ fn a_tab_gives_70_percent_of_what_most_receivers_measure_and_eight_streams_at_mo
         (160_000, 160_000, 400, Some(3)),
         (160_000, 1, 400, Some(3)),
     ] {
-        let told = capacities(40, reply_ms, |receiver, _| match receiver {
-            RECEIVER => lie,
-            _ => micros,
+        let told = capacities(40, |receiver, _| match receiver {
+            RECEIVER => (lie, reply_ms),
+            _ => (micros, reply_ms),
         });
         assert_eq!(told.last().copied(), capacity, "{micros} {lie} {reply_ms}");
     }
@@ -185,14 +187,21 @@ fn a_tab_gives_70_percent_of_what_most_receivers_measure_and_eight_streams_at_mo
 fn a_tab_gives_less_only_if_over_two_thirds_of_its_bursts_are_slow() {
     // From segment 40 on, so many of every five bursts take 160 ms in place of 10.
     for (slow, expected) in [(3, &[30][..]), (4, &[30, 3])] {
-        let told = capacities(120, 400, |_, number| {
-            match number >= 40 && number % 5 < slow {
-                true => 160_000,
-                false => 10_000,
-            }
+        let told = capacities(120, |_, number| match number >= 40 && number % 5 < slow {
+            true => (160_000, 400),
+            false => (10_000, 400),
         });
         assert_eq!(told, expected, "{slow}");
     }
+}
+
+#[test]
+fn a_slow_tab_gives_less_even_if_its_fastest_bursts_take_a_round_trip() {
+    let told = capacities(40, |_, number| match number % 5 {
+        0 | 1 => (150_000, 200),
+        _ => (160_000, 400),
+    });
+    assert_eq!(told, [3]);
 }
 
 #[test]
