@@ -328,7 +328,15 @@ mod tests {
     #[test]
     fn a_player_keeps_its_seat_when_tabs_take_the_room_and_the_rate_only_varies() {
         let (mut seats, now) = (Seats::default(), Instant::now());
-        let steps = [(400, 600), (380, 200), (420, 200), (475, 200), (480, 200)];
+        let steps = [
+            // A rise that has fitted is not held against it later.
+            (200, 600),
+            (400, 600),
+            (380, 200),
+            (420, 200),
+            (475, 200),
+            (480, 200),
+        ];
         let plays = steps.map(|(rate, left)| {
             let room = Room {
                 viewers: None,
@@ -336,7 +344,7 @@ mod tests {
             };
             seats.take(((0, 0), 0), 20, share(rate), room, now).is_ok()
         });
-        assert_eq!(plays, [true, true, true, true, false]);
+        assert_eq!(plays, [true, true, true, true, true, false]);
     }
 
     #[test]
