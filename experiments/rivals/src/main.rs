@@ -5,6 +5,7 @@ mod race;
 mod simplex;
 
 use clap::Parser;
+use hamlet_overlay::base::duration;
 use race::{Figures, Row, Run, Signatures};
 use std::{fs::File, io, path::PathBuf, process::ExitCode};
 
@@ -27,7 +28,7 @@ struct Arguments {
     #[arg(long, value_name = "MEMBERS", value_delimiter = ',', default_value = "4,7,16,32", value_parser = clap::value_parser!(u8).range(4..=64))]
     members: Vec<u8>,
     /// Delays of links, in ms, 0 to 1000.
-    #[arg(long, value_name = "MS", value_delimiter = ',', default_value = "0,1,20,100", value_parser = clap::value_parser!(u64).range(0..=1000))]
+    #[arg(long, value_name = "MS", value_delimiter = ',', default_value = "0,1,20,100", value_parser = duration::milliseconds::<u64>(0..=1000))]
     links: Vec<u64>,
     /// Write the figures as JSON, `-` for the standard output.
     #[arg(long, value_name = "PATH")]

@@ -5,7 +5,10 @@ use super::{
     Scheduled, Slander, Withhold,
 };
 use crate::units::as_text;
-use hamlet_overlay::base::time::{Duration, Time};
+use hamlet_overlay::base::{
+    duration,
+    time::{Duration, Time},
+};
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
 
@@ -225,15 +228,19 @@ fn parse_kind(text: &str) -> Result<Kind, ParseSpecError> {
     let Some(number) = number else {
         return Ok(*kind);
     };
-    let kind = number.parse().ok().and_then(|number| kind.with(number));
+    let number = match kind {
+        Kind::Late(_) => duration::milliseconds(0..=u64::MAX)(number).ok(),
+        _ => number.parse().ok(),
+    };
+    let kind = number.and_then(|number| kind.with(number));
     kind.ok_or_else(|| ParseSpecError::Number(text.trim().to_owned()))
 }
 
 fn parse_rhythm(text: &str) -> Option<Rhythm> {
     let (on, every) = text.split_once('/')?;
     let seconds = |text: &str| {
-        let seconds = text.trim().parse::<f64>().ok()?;
-        (seconds > 0.0 && seconds <= 86_400.0).then(|| Duration::from_secs_f64(seconds))
+        duration::parse(text, Some(duration::SECOND))
+            .filter(|it| !it.is_zero() && *it <= Duration::from_secs(86_400))
     };
     let (on, every) = (seconds(on)?, seconds(every)?);
     (on <= every).then_some(Rhythm { on, every })
@@ -258,3 +265,29 @@ impl fmt::Display for AdversarySpec {
 }
 
 as_text!(AdversarySpec);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_may_have_units() {
+        let read = |text: &str| text.parse::<AdversarySpec>().map(|it| it.to_string());
+        for text in [
+            "late:600@0.5/60",
+            "late:600ms@500ms/1m",
+            "late:0.6s@.5s/60 s",
+        ] {
+            assert_eq!(read(text).as_deref(), Ok("late:600@0.5/60"), "{text}");
+        }
+        for wrong in [
+            "late:1h",
+            "sparing:3s",
+            "silent@0s/1s",
+            "silent@1m/8s",
+            "silent@1/2d",
+        ] {
+            assert!(read(wrong).is_err(), "{wrong}");
+        }
+    }
+}
