@@ -143,7 +143,7 @@ fn an_outage_however_long_leaves_few_views_open() {
         ..Settings::default()
     });
     cluster.course.lose = |message| matches!(message, Message::Proposal(_));
-    cluster.input(0, Input::Submit(vec!["patience".into()]));
+    cluster.input(0, Input::Submit(vec!["deferred".into()]));
     cluster.pass(Duration::from_secs(7 * 24 * 3600));
     for replica in cluster.machines() {
         assert_eq!(replica.height(), 0);
@@ -156,6 +156,6 @@ fn an_outage_however_long_leaves_few_views_open() {
     cluster.course.lose = |_| false;
     cluster.pass(Duration::from_secs(7 * 24 * 3600));
     for replica in cluster.machines() {
-        assert_eq!(replica.application().text, b"patience");
+        assert_eq!(replica.application().text, b"deferred");
     }
 }

@@ -72,7 +72,7 @@ def check_model(given: dict[str, Any], is_network: bool) -> None:
     elif callable(model):
         refuse(given, TRAINING, "a step function takes its steps itself")
     else:
-        raise TypeError(f"model: {type(model).__name__} is no network of PyTorch, no function, and no name of a model")
+        raise TypeError(f"model: invalid type {type(model).__name__}: expected a PyTorch module, a function or a name")
 
 
 def check_run(given: dict[str, Any]) -> None:

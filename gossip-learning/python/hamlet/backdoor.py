@@ -63,7 +63,7 @@ def _target(attack: Backdoor, labels: Labels) -> int:
         raise ValueError("attack: a backdoor needs one class for each row: set task='classes', or take another attack")
     classes: list[Any] = labels.classes.tolist()
     if attack.target not in classes:
-        raise ValueError(f"attack: the backdoor's target {attack.target!r} is no class: take one of {classes[:20]}")
+        raise ValueError(f"attack: invalid backdoor target {attack.target!r}: expected one of {classes[:20]}")
     return classes.index(attack.target)
 
 

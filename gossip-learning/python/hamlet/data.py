@@ -112,7 +112,7 @@ class Labels:
         if unknown.any():
             row = int(np.argmax(unknown))
             known = ", ".join(map(str, self.classes[:20]))
-            raise ValueError(f"{name}[{row}] is {y[row]!r}, which is no class to learn: these are {known}")
+            raise ValueError(f"{name}[{row}]: invalid class {y[row]!r}: expected one of {known}")
         return numbers.astype(np.float32)
 
     def decode(self, numbers: Array) -> Array:

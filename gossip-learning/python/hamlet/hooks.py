@@ -97,7 +97,7 @@ class Defence(Hook):
             known["memory"] = self.memories.setdefault((peer, is_local), {})
         merged = shaped(self.function(**{name: known[name] for name in self.wanted}), own.shape, "defence")
         if not np.isfinite(merged).all():
-            raise ValueError(f"round {self.round}, peer {peer}: defence() returned what is no finite number")
+            raise ValueError(f"round {self.round}, peer {peer}: invalid result of defence(): expected finite numbers")
         return merged
 
 

@@ -60,5 +60,5 @@ def _array(X: Mapping[str, Any], key: str, name: str) -> Array:
     except ValueError:
         raise ValueError(f"{name}[{key!r}]: its rows differ in length: pad them to one") from None
     if found.dtype.kind not in "biuf" or not found.ndim or not np.isfinite(found).all():
-        raise ValueError(f"{name}[{key!r}] is no array of finite numbers: encode it, or leave it out")
+        raise ValueError(f"invalid {name}[{key!r}]: expected an array of finite numbers; encode it, or leave it out")
     return found

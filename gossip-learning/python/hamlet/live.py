@@ -103,7 +103,7 @@ def new_task(
         model: A PyTorch network, for its parameters and running statistics: at most 65,536 numbers.
         label: What the model predicts, for people.
         classes: The classes, in the order of the model's outputs; none for a regression.
-        start: For models that are no PyTorch network: the first parameters, flat.
+        start: For models that are not PyTorch modules: the first parameters, flat.
         norm_max: The largest Euclidean norm of an honest model.
         round_s: How long a round lasts, in seconds; by default as long as the models need that may use a twentieth of a
             stream's rate.
@@ -115,7 +115,7 @@ def new_task(
         refuse({"start": start}, ["start"], "all peers start from the network's own parameters")
         start = first_model(model)
     elif model is not None and start is None:
-        raise ValueError(f"model: {type(model).__name__} is no network of PyTorch: give its first parameters as start=")
+        raise ValueError(f"model: {type(model).__name__} is not a PyTorch module: give its first parameters as start=")
     if start is None:
         raise ValueError("start is missing: give the parameters that all peers begin with, flat")
     first = np.ascontiguousarray(plain(start), dtype=np.float32)
@@ -410,7 +410,7 @@ class Peer:
             return {"number": request["number"], "losses": losses.tolist()}
         learned = np.concatenate([self._learn(models, request["ages"], place) for place in range(len(models))])
         if not np.isfinite(learned).all():
-            raise ValueError("step made a parameter that is no finite number: take a smaller learning rate")
+            raise ValueError("step made a parameter that is not finite: take a smaller learning rate")
         if np.linalg.norm(learned, axis=1).max() > self._norm_max:
             problem = f"the model's norm exceeds the task's norm_max, {self._norm_max:.3g}, so other peers refuse it"
             warn(f"{problem}: scale features and labels, or make a task with a larger norm_max")

@@ -31,8 +31,8 @@ def peers_of(nodes: Sequence[Any], owners: Sequence[Any] | None) -> list[int]:
         return [known[key] for key in found]
     counts_peers = any(set(found) == set(range(first, first + len(known))) for first in (0, 1))
     if known and not counts_peers and (len(found) != len(known) or not known.keys().isdisjoint(found)):
-        strays = [f"node {key!r} is no owner in deal=" for key in found if key not in known]
-        lacking = [f"owner {key!r} is no node" for key in known.keys() - set(found)]
+        strays = [f"node {key!r} is missing from deal=" for key in found if key not in known]
+        lacking = [f"owner {key!r} is missing from the graph" for key in known.keys() - set(found)]
         raise ValueError(f"graph: {', and '.join(strays[:1] + sorted(lacking)[:1])}: give both the same names")
     order = ordered(nodes) if _are_numbers(found) else list(range(len(nodes)))
     if owners and not (counts_peers and _are_numbers(list(known))):

@@ -88,7 +88,7 @@ def test_adaptive_attacks_go_exactly_as_far_as_honest_models_do() -> None:
     [
         ({"defence": lambda models: models}, "defence: its function wants 'models', and can get own, received"),
         ({"defence": lambda received: received}, r"defence\(\) returned the shape \(\d+, 5\), and \(5,\)"),
-        ({"defence": lambda own: own * np.nan}, r"round 1, peer 0: defence\(\) returned what is no finite"),
+        ({"defence": lambda own: own * np.nan}, r"round 1, peer 0: invalid result of defence\(\)"),
         ({"byzantine": 0.2, "attack": lambda honest: honest}, r"attack\(\) returned the shape \(24, 5\)"),
         ({"byzantine": 0.2, "attack": lambda own: own, "attack_strength": 2}, "attack_strength: .* no argument"),
         ({"byzantine": 0.2, "attack": "label-flip", "attack_strength": 2}, "attack_strength: this attack has no"),

@@ -65,7 +65,7 @@ def test_what_does_not_fit_says_so_and_the_node_goes_on(town: list[Path], tmp_pa
     hamlet.new_task(task, label="side", classes=["above", "below"], start=np.zeros(5), round_s=0.2, folder=folder)
     with pytest.raises(ValueError, match="bring 10"):
         hamlet.join(task, logistic_step, X[:3], y[:3], folder=folder)
-    with pytest.raises(ValueError, match="is no class to learn"):
+    with pytest.raises(ValueError, match="invalid class"):
         hamlet.join(task, logistic_step, X, np.full(20, "aside"), folder=folder)
     with pytest.raises(ConnectionError, match="no node runs here"):
         hamlet.join(task, logistic_step, X, y, folder=tmp_path)

@@ -44,7 +44,7 @@ def test_owners_and_nodes_meet_however_they_were_saved(tmp_path: Path) -> None:
 
 
 def test_nodes_without_owners_are_named() -> None:
-    with pytest.raises(ValueError, match="node 'sight 3' is no owner in deal=, and owner 'site 3' is no node"):
+    with pytest.raises(ValueError, match="node 'sight 3' is missing from deal=, and owner 'site 3' is missing from"):
         run(NAMES[OWNER], nx.relabel_nodes(NAMED, {"site 3": "sight 3"}))
     with pytest.warns(UserWarning, match="paired in order .* 2 is 'site 10'"):
         run(NAMES[OWNER], CLIQUES)

@@ -144,7 +144,7 @@ def test_data_sets_and_loaders_bring_rows_labels_and_batches(halves: Rows) -> No
         hamlet.learn(net, DataLoader(rows, 32), batch_size=8)
     with pytest.raises(ValueError, match="without its sampler"):
         hamlet.learn(net, DataLoader(rows, 32, sampler=WeightedRandomSampler([1.0] * 400, 400)))
-    with pytest.raises(ValueError, match="its items are no pairs"):
+    with pytest.raises(ValueError, match="invalid items"):
         hamlet.learn(net, TensorDataset(X))
 
     class Jittered(TensorDataset):

@@ -43,7 +43,7 @@ def _pair(batch: Any, name: str) -> tuple[dict[str | None, Array], Array]:
     if isinstance(batch, Mapping) and (label := next((key for key in ("labels", "label") if key in batch), None)):
         batch = {key: one for key, one in batch.items() if key != label}, batch[label]
     if not (isinstance(batch, tuple | list) and len(batch) == 2):
-        raise ValueError(f"{name}: its items are no pairs: let it return (row, label), or a dictionary with 'labels'")
+        raise ValueError(f"{name}: invalid items: expected (row, label), or a dictionary with 'labels'")
     inputs = batch[0] if isinstance(batch[0], Mapping) else {None: batch[0]}
     # A DataLoader turns rows that are lists into a list of columns.
     if any(isinstance(one, list) and isinstance(one[0], torch.Tensor) for one in inputs.values()):
