@@ -17,7 +17,7 @@ const UNVERIFIED = {
 const EXPOSED = {
   server: "",
   receive: " · Viewers see your IP address",
-  relay: " · You upload to viewers, who see your IP address",
+  relay: " · You may upload to viewers, who see your IP address",
 };
 
 const REPLAY = "Stored video. It is verified against the source's signature, which covers the time shown.";
