@@ -17,8 +17,9 @@ const MOST: u16 = 5_000;
 /// A viewer has sockets for video, chat and requests, and the node needs others.
 const FILES_PER_VIEWER: u64 = 5;
 
-/// A player's parts go out at this percentage of the stream's rate.
-const PACE_PERCENT: u64 = 150;
+/// A player's parts go out at a percentage of the stream's rate between these. It needs the least to make up for its round trips.
+const MIN_PACE_PERCENT: u64 = 120;
+const MAX_PACE_PERCENT: u64 = 150;
 /// How long the streamer is told that a player was refused.
 const REFUSAL_SHOWN: Duration = Duration::from_secs(60);
 
@@ -42,7 +43,7 @@ pub(super) struct Load {
     /// What is planned for tabs, and what tabs and peers leave to players if the uplink has a known limit.
     tabs_bits_per_s: u64,
     players_bits_per_s: Option<u64>,
-    /// When a player was last refused for lack of upload.
+    /// When a player was last refused for lack of upload, or because its address had its share.
     pub refused_at: Option<Instant>,
 }
 
@@ -88,7 +89,7 @@ impl Tickets {
         })
     }
 
-    /// Whether a player was lately refused for lack of upload.
+    /// Whether a player was lately refused for lack of upload, or because its address had its share.
     pub(crate) fn refuses_players(&self) -> bool {
         let refused_at = self.state().load.refused_at;
         refused_at.is_some_and(|at| at.elapsed() < REFUSAL_SHOWN)
@@ -123,17 +124,14 @@ impl Tickets {
         self.state().seats.has_visitors()
     }
 
-    /// The rate at which a visitor's parts are sent, if the uplink has a known limit.
-    pub(crate) fn pace(&self, viewer: Viewer) -> Option<u64> {
-        let state = self.state();
-        state.load.players_bits_per_s?;
-        Some(
-            state
-                .seats
-                .visitors_rate(viewer)?
-                .saturating_mul(PACE_PERCENT)
-                / 100,
-        )
+    /// When a visitor's next bytes may be sent, if the uplink has a known limit. All players fetch a new segment at once, so they
+    /// share what peers and tabs leave.
+    pub(crate) fn pace(&self, viewer: Viewer, bytes: usize, now: Instant) -> Option<Instant> {
+        let mut state = self.state();
+        let room = state.load.players_bits_per_s?;
+        let percent = room.saturating_mul(100) / state.seats.upload().max(1);
+        let percent = percent.clamp(MIN_PACE_PERCENT, MAX_PACE_PERCENT);
+        state.seats.pace(viewer, bytes, percent, now)
     }
 
     /// Whether the limit has fallen below the audience. Then tabs that wait have to leave, since even they cost upload.

@@ -188,7 +188,7 @@ pub enum Refusal {
     TakenBack,
     /// As many watch as may.
     #[error(
-        "this link has reached its viewer limit, or the node has no upload left; the video starts when somebody leaves"
+        "this link has reached its viewer limit, in total or for your IP address, or the node has no upload left; the video starts as soon as there is room"
     )]
     Full,
     /// A viewer takes more than the stream.
@@ -640,7 +640,9 @@ impl Tickets {
             }
         }
         if let Some(from) = from {
-            seats.limit_address(viewer, from, if is_tab { usize::MAX } else { most }, room)?;
+            seats
+                .limit_address(viewer, from, if is_tab { usize::MAX } else { most }, room)
+                .inspect_err(|_| load.refused_at = Some(now))?;
         }
         Ok(viewer)
     }

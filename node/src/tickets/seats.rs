@@ -15,6 +15,10 @@ const KEPT: Duration = Duration::from_secs(10);
 const IDLE_AFTER: Duration = Duration::from_secs(3);
 /// How much of the stream a viewer may take at once, as players do when they begin.
 const BURST: Duration = Duration::from_secs(20);
+/// Pacing makes up for a timer that is this late.
+const TIMER_SLACK: Duration = Duration::from_millis(30);
+/// Pacing pauses no longer than this, since a stream's measured rate can be near zero.
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// A ticket's name, and the number that a viewer has chosen.
 pub type Viewer = ((StreamNumber, u64), u64);
@@ -51,6 +55,8 @@ struct Seat {
     granted: u64,
     /// When what it has taken would be over at the allowed rate. Several viewers under one number run ahead of the clock.
     busy_until: Instant,
+    /// When its next bytes may be sent.
+    paced_until: Instant,
     /// Where its viewer is, if the seats of that address are limited.
     from: Option<IpAddr>,
     /// Dropping it ends the WebSocket of its viewer.
@@ -107,6 +113,7 @@ impl Seats {
                 share,
                 granted: share.planned,
                 busy_until: now,
+                paced_until: now,
                 from: None,
                 session: None,
             },
@@ -151,12 +158,25 @@ impl Seats {
         self.0.values().any(|it| it.from.is_some())
     }
 
-    /// The rate of a viewer's stream, if that viewer is at a public address.
-    pub fn visitors_rate(&self, viewer: Viewer) -> Option<u64> {
-        self.0
-            .get(&viewer)
-            .filter(|it| it.from.is_some())
-            .map(|it| it.share.whole)
+    /// When these bytes are due at this percentage of the stream's rate, if their viewer is at a public address. All its requests
+    /// share that rate: ffmpeg, for one, fetches two segments in parallel.
+    pub fn pace(
+        &mut self,
+        viewer: Viewer,
+        bytes: usize,
+        percent: u64,
+        now: Instant,
+    ) -> Option<Instant> {
+        let seat = self.0.get_mut(&viewer).filter(|it| it.from.is_some())?;
+        let bits_per_s = (seat.share.whole.saturating_mul(percent) / 100).max(1);
+        let takes = Duration::from_micros(8_000_000 * bytes as u64 / bits_per_s);
+        let due = if now <= seat.paced_until + TIMER_SLACK {
+            seat.paced_until
+        } else {
+            now
+        };
+        seat.paced_until = due + takes.min(LONGEST_PAUSE);
+        Some(due)
     }
 
     /// Frees a viewer's new seat again if others at its address have this many, or their share of the upload.

@@ -135,7 +135,14 @@ fn players_get_what_tabs_and_peers_leave_and_tabs_are_left_to_the_hub() {
             .count(),
         1
     );
-    assert_eq!(source.pace((tabs.name(), 1)), Some(1_500));
+    let mut now = Instant::now();
+    for (room, each_ms) in [(9_000, 400), (1_250, 480), (0, 500)] {
+        source.note_uplink(Some(room), 2_000);
+        now += Duration::from_secs(2);
+        // Parallel requests wait for each other, and idle time earns no burst.
+        let waits = [(); 3].map(|()| source.pace((tabs.name(), 1), 75, now).unwrap() - now);
+        assert_eq!(waits.map(|it| it.as_millis()), [0, each_ms, 2 * each_ms]);
+    }
     assert_eq!(
         (10..19)
             .filter(|it| source.seat(&tabs, *it).is_ok())
@@ -201,6 +208,7 @@ fn one_address_gets_a_third_of_the_upload_live_or_in_replay() {
         };
         assert_eq!((0..100).filter(|player| admits(*player, 1)).count(), 7);
         assert!(admits(0, 1) && admits(100, 2));
+        assert_eq!(source.refuses_players(), is_live);
     }
 }
 

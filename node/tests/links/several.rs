@@ -291,7 +291,7 @@ async fn watch(stage: &Stage, number: usize) -> (usize, Duration, usize) {
         let (mut socket, mut answer) = (TcpStream::connect(at).await.unwrap(), Vec::new());
         socket.write_all(request.as_bytes()).await.unwrap();
         socket.read_to_end(&mut answer).await.unwrap();
-        let head = String::from_utf8_lossy(&answer[..answer.len().min(400)]);
+        let head = String::from_utf8_lossy(&answer[..answer.len().min(600)]);
         if let Some(next) = head
             .lines()
             .find_map(|line| line.strip_prefix("x-hamlet-place: "))

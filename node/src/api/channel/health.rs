@@ -189,7 +189,7 @@ impl Health {
                 .then_some("Viewers wait this long after a loss. Set it to 1 s (OBS: Settings, Output, Output Mode: Advanced)."),
             uplink: is_tight.then_some("Pause other uploads, lower the bitrate, or add a friend's node with --with."),
             audience: self.is_full.then_some("This node is full. Raise --viewers or --upload-limit if you set them, or add a node with --with.")
-                .or(self.refuses_players.then_some("No upload is left for players of HLS, which cost a whole stream each. Send them the page's link, or raise --upload-limit if you set it.")),
+                .or(self.refuses_players.then_some("Only HLS players are refused: each costs a whole stream, and the upload or the share of their IP address is used up. Send them the page's link, or raise --upload-limit if you set it.")),
             rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short {
                 true => "Your uplink is the likely cause.",
                 false => "Check the encoder for dropped frames. For viewers on slow lines, add --qualities 720p,360p.",

@@ -27,6 +27,8 @@ use std::{fmt, sync::Arc};
 /// The place where the next part begins.
 pub(super) const PLACE: HeaderName = HeaderName::from_static("x-hamlet-place");
 pub(super) const NO_STORE: (HeaderName, &str) = (header::CACHE_CONTROL, "no-store");
+/// The seconds that a player is to wait at a full node.
+const RETRY_AFTER: (HeaderName, &str) = (header::RETRY_AFTER, "2");
 
 /// The state that all requests to a node share.
 #[derive(Clone)]
@@ -101,9 +103,10 @@ pub(super) fn with_status(status: StatusCode, kind: Kind, error: impl fmt::Displ
 /// The answer to somebody who may not watch.
 pub(super) fn refused(why: tickets::Refusal) -> Refused {
     match why {
-        tickets::Refusal::Full | tickets::Refusal::Shared => {
-            Failure::new(Kind::Unreachable, why).into()
+        tickets::Refusal::Full => {
+            Refused::with(([RETRY_AFTER], Failure::new(Kind::Unreachable, why)).into_response())
         }
+        tickets::Refusal::Shared => Failure::new(Kind::Unreachable, why).into(),
         _ => with_status(StatusCode::FORBIDDEN, Kind::Refused, why),
     }
 }

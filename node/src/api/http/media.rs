@@ -25,7 +25,7 @@ use crate::{
         show::Phase,
     },
     storage::data::Ticket,
-    tickets::{Refusal, Viewer},
+    tickets::{Refusal, Tickets, Viewer},
 };
 use axum::{
     Extension, Json, Router,
@@ -409,30 +409,27 @@ async fn media(
     let seat = chosen
         .admitted
         .and_then(|it| it.seat)
-        .zip(service.tickets());
-    let body = paced(
-        bytes,
-        seat.and_then(|(viewer, tickets)| tickets.pace(viewer)),
-    );
+        .zip(service.tickets().cloned());
+    let body = paced(bytes, seat);
     Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
 }
 
-/// A body that goes out at this rate, if there is one. At the full rate of the uplink it would delay the shards of others.
-fn paced(parts: impl IntoIterator<Item = Bytes>, bits_per_s: Option<u64>) -> Body {
+/// A body that goes out at the pace of this seat, if it has one. At the full rate of the uplink it would delay the shards of others.
+fn paced(parts: impl IntoIterator<Item = Bytes>, seat: Option<(Viewer, Arc<Tickets>)>) -> Body {
     let pieces = |part: Bytes| {
         (0..part.len())
             .step_by(PIECE_BYTES)
             .map(move |at| part.slice(at..part.len().min(at + PIECE_BYTES)))
     };
-    let mut due = Instant::now();
     let pieces: Vec<Bytes> = parts.into_iter().flat_map(pieces).collect();
     Body::from_stream(stream::iter(pieces).then(move |piece| {
-        let takes = bits_per_s.map_or(0.0, |it| 8.0 * piece.len() as f64 / it.max(1) as f64);
-        let next = due + Duration::from_secs_f64(takes);
-        let at = std::mem::replace(&mut due, next);
+        let now = Instant::now().into_std();
+        let due = seat
+            .as_ref()
+            .and_then(|(viewer, tickets)| tickets.pace(*viewer, piece.len(), now));
         async move {
-            if bits_per_s.is_some() {
-                sleep_until(at).await;
+            if let Some(due) = due {
+                sleep_until(due.into()).await;
             }
             Ok::<_, Infallible>(piece)
         }

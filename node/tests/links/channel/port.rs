@@ -78,15 +78,13 @@ fn behind_a_trusted_proxy_viewers_count_by_their_own_addresses() {
     assert_eq!(live.ask(&["channel"])["reached_from_outside"], true);
     let channel = get(&live, 1, "channel.json");
     let ticket = values(&channel, r#""fragment":""#)[0];
-    let is_admitted = |host, player| {
-        !get(
-            &live,
-            host,
-            &format!("hls/0.ts?ticket={ticket}&player={player}"),
-        )
-        .contains("viewer limit")
+    let answer = |host, player| {
+        let path = format!("hls/0.ts?ticket={ticket}&player={player}");
+        get(&live, host, &path)
     };
+    let is_admitted = |host, player| !answer(host, player).contains("viewer limit");
     assert_eq!((0..70).filter(|player| is_admitted(1, *player)).count(), 50);
+    assert_eq!(values(&answer(1, 70), "retry-after: "), ["2"]);
     assert!(is_admitted(2, 70));
 }
 
