@@ -4,7 +4,7 @@ use super::{
     Beg, Behaviour, Chain, Flood, Late, Mute, Pollute, Replay, Rhythm, Satiate, Schedule,
     Scheduled, Slander, Withhold,
 };
-use crate::units::as_text;
+use crate::units::{as_text, seconds};
 use hamlet_overlay::base::{
     duration,
     time::{Duration, Time},
@@ -238,11 +238,7 @@ fn parse_kind(text: &str) -> Result<Kind, ParseSpecError> {
 
 fn parse_rhythm(text: &str) -> Option<Rhythm> {
     let (on, every) = text.split_once('/')?;
-    let seconds = |text: &str| {
-        duration::parse(text, Some(duration::SECOND))
-            .filter(|it| !it.is_zero() && *it <= Duration::from_secs(86_400))
-    };
-    let (on, every) = (seconds(on)?, seconds(every)?);
+    let (on, every) = (seconds(on).ok()?, seconds(every).ok()?);
     (on <= every).then_some(Rhythm { on, every })
 }
 
