@@ -43,6 +43,8 @@ pub(super) struct Load {
     /// What is planned for tabs, and what tabs and peers leave to players if the uplink has a known limit.
     tabs_bits_per_s: u64,
     players_bits_per_s: Option<u64>,
+    /// The pace of players. They all fetch a new segment at once, so they share what is left to them.
+    pace_percent: Option<u64>,
     /// When a player was last refused for lack of upload, or because its address had its share.
     pub refused_at: Option<Instant>,
 }
@@ -77,8 +79,11 @@ impl Tickets {
 
     /// The budget of the uplink has this much for players, and plans that much for tabs.
     pub(crate) fn note_uplink(&self, for_players: Option<u64>, for_tabs: u64) {
+        let planned = self.planned_for_players().max(1);
         let load = &mut self.state().load;
         (load.players_bits_per_s, load.tabs_bits_per_s) = (for_players, for_tabs);
+        load.pace_percent = for_players
+            .map(|it| (it.saturating_mul(100) / planned).clamp(MIN_PACE_PERCENT, MAX_PACE_PERCENT));
     }
 
     /// Whether it has no room for another tab. One that others can feed needs only a seat.
@@ -124,13 +129,10 @@ impl Tickets {
         self.state().seats.has_visitors()
     }
 
-    /// When a visitor's next bytes may be sent, if the uplink has a known limit. All players fetch a new segment at once, so they
-    /// share what peers and tabs leave.
+    /// When a visitor's next bytes may be sent, if the uplink has a known limit.
     pub(crate) fn pace(&self, viewer: Viewer, bytes: usize, now: Instant) -> Option<Instant> {
         let mut state = self.state();
-        let room = state.load.players_bits_per_s?;
-        let percent = room.saturating_mul(100) / state.seats.upload().max(1);
-        let percent = percent.clamp(MIN_PACE_PERCENT, MAX_PACE_PERCENT);
+        let percent = state.load.pace_percent?;
         state.seats.pace(viewer, bytes, percent, now)
     }
 

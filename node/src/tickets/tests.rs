@@ -143,6 +143,11 @@ fn players_get_what_tabs_and_peers_leave_and_tabs_are_left_to_the_hub() {
         let waits = [(); 3].map(|()| source.pace((tabs.name(), 1), 75, now).unwrap() - now);
         assert_eq!(waits.map(|it| it.as_millis()), [0, each_ms, 2 * each_ms]);
     }
+    // A late timer costs no rate, and no pause is longer than a second.
+    let due = now + Duration::from_millis(1_500);
+    let late = due + Duration::from_millis(16);
+    let times = [(); 2].map(|()| source.pace((tabs.name(), 1), 16_000, late).unwrap());
+    assert_eq!(times, [due, due + Duration::from_secs(1)]);
     assert_eq!(
         (10..19)
             .filter(|it| source.seat(&tabs, *it).is_ok())
