@@ -39,6 +39,18 @@ fn hidden_controls_take_no_tap_and_a_tap_shows_them() {
     }
 }
 
+#[test]
+#[ignore = "needs Chromium and its driver"]
+fn a_phone_shares_the_link_between_shows() {
+    let live = Live::new(&[]);
+    let phone = Driven::chromium(&live.town, true);
+    phone.open(live.address("watch"));
+    phone.until("stage.classList.contains('between')");
+    phone.value("void (navigator.share = async ({ url }) => window.shared = url)");
+    phone.press("share", "touch");
+    assert_eq!(phone.until("window.shared"), live.address("watch"));
+}
+
 fn a_click_pauses_and_keys_work_whatever_was_clicked(laptop: &Driven, live: &Live) {
     laptop.open(live.address("watch"));
     laptop.until(PLAYS);
