@@ -31,6 +31,8 @@ if (link.href !== location.href) history.replaceState(null, '', link.href);
 // A corrected address in the same tab is another link.
 addEventListener('hashchange', () => location.reload());
 await translatePage();
+// This stays if the node refuses the link.
+if (document.title === 'Live · Hamlet') document.title = `${t('Live')} · Hamlet`;
 let timeline, controls, recordings, lockScreen;
 const channel = location.pathname.endsWith('/w') ? null : new Channel(show => recordings?.play(show));
 const { fragment, other_nodes: others, first_node: first } = channel ? await enter(says) : { fragment: location.hash.slice(1) };

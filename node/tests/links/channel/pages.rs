@@ -106,8 +106,15 @@ async fn a_damaged_link_plays_in_arabic_within_a_newcomers_bytes() {
     );
     live.ask(&["link", "--revoke", "Main link"]);
     viewer.says("says", "تم إلغاء هذا الرابط").await;
-    viewer.go(&link.replace('#', "no/page#"), ARABIC).await;
-    viewer.says("says", "لا توجد صفحة").await;
+    let is_english = "[/[a-z]/.test(document.title.replace('Hamlet', '') || 'untitled')]";
+    for (address, reason) in [
+        (link, "تم إلغاء هذا الرابط"),
+        (&link.replace('#', "no/page#"), "لا توجد صفحة"),
+    ] {
+        viewer.go(address, ARABIC).await;
+        viewer.says("says", reason).await;
+        assert_eq!(viewer.until(is_english).await, json!([false]), "{address}");
+    }
     assert_eq!(viewer.until("home.href").await, link);
 }
 
