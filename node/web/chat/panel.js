@@ -4,6 +4,7 @@ import { isOwn } from "../channel/channel.js";
 import { byId, field, onSubmit, request, write } from "../channel/dom.js";
 import { t, translate } from "../lang/language.js";
 import { Input, Verifier } from "../tab/verifier.js";
+import { recall, remember } from "../viewer/storage.js";
 import { follow } from "./connection.js";
 import { showMessages } from "./messages.js";
 
@@ -12,11 +13,7 @@ const AUTHOR = "hamlet-chat";
 /** @returns {{ token: string, name: string }} */
 function rememberedAuthor() {
   const fresh = { token: crypto.getRandomValues(new Uint32Array(4)).join("-"), name: "" };
-  try {
-    return { ...fresh, ...JSON.parse(localStorage.getItem(AUTHOR) ?? "{}") };
-  } catch {
-    return fresh;
-  }
+  return { ...fresh, ...Object(recall(AUTHOR)) };
 }
 
 /**
@@ -52,11 +49,7 @@ export function mountChat({ ownUrl, servingUrl, fingerprint, isChannel }) {
   new ResizeObserver(([{ target }]) => target.scrollTo(0, target.scrollHeight)).observe(byId("messages"));
   onSubmit("chat-form", async () => {
     author.name = name.value;
-    try {
-      localStorage.setItem(AUTHOR, JSON.stringify(author));
-    } catch {
-      // It is forgotten with the page.
-    }
+    remember(AUTHOR, author);
     const sent = text.value;
     const ticket = new URL(ownUrl).searchParams.get("ticket");
     const body = JSON.stringify({ ...author, text: sent });
