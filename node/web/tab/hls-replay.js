@@ -1,7 +1,7 @@
 // Plays a recording by its HLS playlist, unverified: in a browser without media sources or WebAssembly, or on a television set.
 
 import { Backoff, retryAfterMs } from "../player-backoff.js";
-import { autoplay, detach } from "../player-buffer.js";
+import { detach } from "../player-buffer.js";
 import { Nodes } from "../player-nodes.js";
 
 const TICK_MS = 200;
@@ -14,6 +14,7 @@ const ABOUT_MS = 2000;
  * @property {NonNullable<State["about"]["kept"]>} kept
  * @property {number} atUnixMs
  * @property {State["about"]} about
+ * @property {() => void} start Plays the video, unless the viewer has paused it.
  * @property {() => void} onState
  */
 
@@ -74,7 +75,7 @@ export class HlsReplay {
     if (!this.#isPlaced || unixMs > this.#options.kept.to_unix_ms) return false;
     this.#atUnixMs = unixMs;
     this.#place();
-    autoplay(this.#video);
+    this.#options.start();
     return true;
   }
 
@@ -109,7 +110,7 @@ export class HlsReplay {
   #load() {
     this.#isPlaced = false;
     this.#video.src = playlistOf(this.#options.url);
-    autoplay(this.#video);
+    this.#options.start();
   }
 
   #place() {

@@ -1,7 +1,7 @@
 // Plays stored video from a node, verified like the live stream.
 
 import { Backoff, retryAfterMs } from "../player-backoff.js";
-import { autoplay, Boxes, detach, MediaBuffer } from "../player-buffer.js";
+import { Boxes, detach, MediaBuffer } from "../player-buffer.js";
 import { Nodes } from "../player-nodes.js";
 import { failure } from "../player-parts.js";
 import { Input, Verifier } from "./verifier.js";
@@ -30,6 +30,7 @@ const text = (/** @type {Uint8Array} */ bytes) => new TextDecoder().decode(bytes
  * @property {import("./ladder.js").Ladder} ladder
  * @property {import("./load.js").Load} load
  * @property {State["about"]} about
+ * @property {() => void} start Plays the video, unless the viewer has paused it.
  * @property {(state: State) => void} onState
  */
 
@@ -252,6 +253,6 @@ export class Replay {
     if (this.#closing.signal.aborted) return;
     [this.#buffer, this.#marks] = [new MediaBuffer(video, codecs), []];
     await this.#buffer.open();
-    autoplay(video);
+    this.#options.start();
   }
 }

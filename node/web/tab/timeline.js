@@ -2,7 +2,7 @@
 
 import { duration, write } from "../channel/dom.js";
 import { dateLocales, t } from "../lang/language.js";
-import { Source } from "../player-buffer.js";
+import { autoplay, Source } from "../player-buffer.js";
 import { HlsReplay, playlistOf, playsHls } from "./hls-replay.js";
 import { Ladder } from "./ladder.js";
 import { Replay } from "./replay.js";
@@ -84,6 +84,8 @@ export class Timeline {
   /** The show that is replayed. @type {About["kept"]} */
   #replayed = null;
   #isDragged = false;
+  /** Whether the viewer has paused. The element's own flag is also set while a new source loads. */
+  #isPaused = false;
   /** Whether a television set plays, or is being chosen. */
   #isRemote = false;
   #ladder = new Ladder();
@@ -111,6 +113,11 @@ export class Timeline {
       event.preventDefault();
       this.step(steps);
     });
+    for (const change of ["play", "pause"]) {
+      video.addEventListener(change, () => {
+        this.#isPaused = change === "pause";
+      });
+    }
     live.addEventListener("click", () => this.goLive());
     addEventListener("pagehide", () => this.#leave());
     addEventListener("pageshow", () => this.#comeBack?.());
@@ -197,6 +204,16 @@ export class Timeline {
 
   /**
    * @param {number} unixMs
+   * @param {About["kept"]} [kept]
+   */
+  playFrom(unixMs, kept) {
+    this.#isPaused = false;
+    this.seek(unixMs, kept);
+  }
+
+  /**
+   * What is paused stays so, unless this leads to the live edge.
+   * @param {number} unixMs
    * @param {About["kept"]} kept
    */
   seek(unixMs, kept = this.kept) {
@@ -223,7 +240,8 @@ export class Timeline {
     this.close();
     this.#replayed = kept;
     this.#offerAirPlay(url);
-    const options = { url, about, atUnixMs, onState: () => this.#show() };
+    const start = () => this.#isPaused || autoplay(this.#video);
+    const options = { url, about, atUnixMs, start, onState: () => this.#show() };
     this.#player =
       feed && this.#canVerify
         ? new Replay(this.#video, {
@@ -244,8 +262,8 @@ export class Timeline {
   /** Plays on from the frame at which it was paused, if that is stored. A recording that has ended begins anew. */
   resume() {
     const state = this.state();
-    if (state?.replay && state.state === "ended") this.seek(0);
-    else if (this.kept && !state?.replay && state?.source_unix_ms) this.step(0);
+    if (state?.replay && state.state === "ended") this.playFrom(0);
+    else if (this.kept && !state?.replay && state?.source_unix_ms) this.playFrom(state.source_unix_ms);
     else this.#video.play().catch(() => {});
   }
 

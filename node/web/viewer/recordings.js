@@ -61,7 +61,7 @@ export class Recordings {
    */
   play(kept = this.#timeline.kept, second = null) {
     if (!kept || !this.#timeline.canReplay) notice(t("This browser cannot play recordings."));
-    else this.#timeline.seek(beginning(kept, second, Object(recall(POSITIONS))[this.#key(kept)]), kept);
+    else this.#timeline.playFrom(beginning(kept, second, Object(recall(POSITIONS))[this.#key(kept)]), kept);
     // The keys go to the player from now on.
     byId("stage").focus();
   }
