@@ -67,8 +67,8 @@ impl Archive {
             return outlined.parts.clone();
         }
         let parts = outline(&self.folder, chunk, next);
-        // The next chunk may have been empty for a moment.
-        if next.is_none_or(|it| it.bytes > 0) {
+        // This chunk may have been unreadable for a moment, or the next one empty.
+        if !parts.is_empty() && next.is_none_or(|it| it.bytes > 0) {
             let parts = parts.clone();
             known.insert(chunk.first, Outlined { basis, parts });
         }
