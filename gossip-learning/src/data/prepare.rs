@@ -38,11 +38,26 @@ impl Table {
         let by = by
             .map(|by| self.find(by, "take as community"))
             .transpose()?;
-        let columns = self.read(recipe, wish.column, by, &mut summary)?;
-        let rows = self.complete(&columns, &mut summary)?;
+        let read = |table: &Table| {
+            let mut summary = summary.clone();
+            let columns = table.read(recipe, wish.column, by, &mut summary)?;
+            Ok::<_, DataError>((columns, summary))
+        };
+        let whole = read(self);
+        let totals_among = |(columns, _): &(Columns, Summary)| self.totals(&columns.learned());
+        let totals = match &whole {
+            Ok(found) => totals_among(found),
+            // A word such as `Total` may stand in a column of numbers.
+            Err(_) => read(&self.unannounced()).map_or(Vec::new(), |found| totals_among(&found)),
+        };
+        let rest = (!totals.is_empty()).then(|| self.without(&totals));
+        let table = rest.as_ref().unwrap_or(self);
+        let (columns, mut summary) = rest.as_ref().map_or(whole, read)?;
+        self.tell_totals(&totals, &mut summary);
+        let rows = table.complete(&columns, &mut summary)?;
 
         let label = columns.label.values.of_rows(&rows);
-        let labels = wish.labels(self, label, &rows)?;
+        let labels = wish.labels(table, label, &rows)?;
         summary.hint(labels.hint);
         let features: Vec<Column> = (columns.features.into_iter())
             .map(|Column { name, values }| Column {
@@ -183,24 +198,15 @@ impl Table {
         }
     }
 
-    /// The rows that have all values that they need, and are no totals.
+    /// The rows that have all values that they need.
     fn complete(&self, columns: &Columns, summary: &mut Summary) -> Result<Vec<u32>, DataError> {
         let missing = self.reading.missing;
         let features = columns.features.iter().filter(|_| missing != Missing::Mean);
         let needed = [&columns.label].into_iter().chain(&columns.by);
         let needed: Vec<&Column> = needed.chain(features).collect();
-        let all = [&columns.label].into_iter().chain(&columns.features);
-        let totals = self.totals(&all.map(|column| &column.values).collect::<Vec<_>>());
-        if let [first, others @ ..] = &totals[..] {
-            let line = self.lines[*first as usize];
-            summary.left_out(match others.len() {
-                0 => format!("line {line}, which holds totals"),
-                more => format!("line {line} and {more} more, which hold totals"),
-            });
-        }
         let mut gaps = vec![0usize; needed.len()];
         let (mut rows, mut first) = (Vec::with_capacity(self.rows()), None);
-        for row in (0..self.rows()).filter(|row| totals.binary_search(&(*row as u32)).is_err()) {
+        for row in 0..self.rows() {
             let mut complete = true;
             for (gaps, column) in gaps.iter_mut().zip(&needed) {
                 let gap = column.values.is_missing(row);
@@ -228,7 +234,7 @@ impl Table {
             );
             return Err(self.wrong(problem));
         }
-        let dropped = count(self.rows() - totals.len() - rows.len(), "row");
+        let dropped = count(self.rows() - rows.len(), "row");
         summary.left_out(format!(
             "{dropped} with missing values, the first at line {line}, most often in `{most}` (--missing)"
         ));
@@ -241,6 +247,13 @@ struct Columns {
     label: Column,
     by: Option<Column>,
     features: Vec<Column>,
+}
+
+impl Columns {
+    fn learned(&self) -> Vec<&Values> {
+        let all = [&self.label].into_iter().chain(&self.features);
+        all.map(|column| &column.values).collect()
+    }
 }
 
 /// The names of the communities that have a row to learn from, and that of each row. Rows of others are taken from

@@ -75,6 +75,23 @@ impl Table {
         self.names.iter()
     }
 
+    /// A table of these rows, with each cell as `written`.
+    pub(super) fn copy(&self, rows: &[usize], written: impl Fn(&str) -> &str) -> Table {
+        let column = |cells: &Cells| {
+            let mut copy = Cells {
+                as_written: cells.as_written,
+                ..Cells::default()
+            };
+            (rows.iter()).for_each(|row| copy.push(written(cells.get(*row))));
+            copy
+        };
+        Table {
+            columns: self.columns.iter().map(column).collect(),
+            lines: rows.iter().map(|row| self.lines[*row]).collect(),
+            ..self.clone()
+        }
+    }
+
     pub(super) fn wrong(&self, problem: impl Into<String>) -> DataError {
         DataError::new(&self.source, problem)
     }

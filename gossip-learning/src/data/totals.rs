@@ -1,6 +1,6 @@
 //! Rows that add up others, as spreadsheets have them below a table or below its groups.
 
-use super::{Table, columns::Values, spelling};
+use super::{Summary, Table, columns::Values, spelling};
 
 /// A cell with one of these words announces a sum.
 const WORDS: &str = "total totals totale subtotal sum summe gesamt ergebnis gesamtergebnis zwischensumme suma somme totaal";
@@ -25,7 +25,7 @@ impl Table {
             let is_total = match adding.count() {
                 0 => false,
                 2.. if row + 1 == self.rows() && row >= UNANNOUNCED => true,
-                _ => self.announces_a_sum(row),
+                _ => (self.columns.iter()).any(|cells| announces_a_sum(cells.get(row))),
             };
             for (numbers, [of_all, of_group]) in &mut columns {
                 if is_total {
@@ -40,13 +40,33 @@ impl Table {
         totals
     }
 
-    fn announces_a_sum(&self, row: usize) -> bool {
-        self.columns.iter().any(|cells| {
-            let cell = spelling::key(cells.get(row));
-            let mut words = cell.split(|letter: char| !letter.is_alphabetic());
-            words.any(|word| WORDS.split(' ').any(|known| known == word))
-        })
+    /// The table with empty cells in place of those that announce a sum.
+    pub(super) fn unannounced(&self) -> Table {
+        let rows: Vec<usize> = (0..self.rows()).collect();
+        self.copy(&rows, |cell| if announces_a_sum(cell) { "" } else { cell })
     }
+
+    /// The table without these rows, which ascend.
+    pub(super) fn without(&self, totals: &[u32]) -> Table {
+        let rows = (0..self.rows()).filter(|row| totals.binary_search(&(*row as u32)).is_err());
+        self.copy(&rows.collect::<Vec<_>>(), |cell| cell)
+    }
+
+    pub(super) fn tell_totals(&self, totals: &[u32], summary: &mut Summary) {
+        if let [first, others @ ..] = totals {
+            let line = self.lines[*first as usize];
+            summary.left_out(match others.len() {
+                0 => format!("line {line}, which holds totals"),
+                more => format!("line {line} and {more} more, which hold totals"),
+            });
+        }
+    }
+}
+
+fn announces_a_sum(cell: &str) -> bool {
+    let cell = spelling::key(cell);
+    let mut words = cell.split(|letter: char| !letter.is_alphabetic());
+    words.any(|word| WORDS.split(' ').any(|known| known == word))
 }
 
 #[derive(Clone, Copy, Default)]
