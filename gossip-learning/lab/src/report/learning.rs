@@ -157,9 +157,14 @@ fn title(groups: &[&Group<'_>]) -> String {
     let name = data.map_or("data", |path| path.rsplit('/').next().unwrap_or(path));
     let name = name.split(['.', ':']).next().unwrap_or(name);
     let name = group::capitalised(name);
+    let mut runs = groups.iter().flat_map(|group| &group.runs);
+    let mark = match runs.all(|run| run.is_finished()) {
+        true => "",
+        false => "Interrupted: ",
+    };
     match groups {
-        [_, _, ..] => format!("{name}: {} runs compared", groups.len()),
-        _ => format!("{name}, learned by gossip"),
+        [_, _, ..] => format!("{mark}{name}: {} runs compared", groups.len()),
+        _ => format!("{mark}{name}, learned by gossip"),
     }
 }
 
