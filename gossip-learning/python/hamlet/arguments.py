@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Iterable, Mapping
 from numbers import Integral, Real
+from os import PathLike
 from typing import Any
 
 from hamlet.attacks import ADAPTIVE
@@ -107,6 +108,8 @@ def check_run(given: dict[str, Any]) -> None:
         refuse(given, ["train_first"], f"algorithm={algorithm!r} always trains first")
     for file, drawn in (("trace", "churn"), ("pings", "delay")):
         if file in given:
+            if not isinstance(given[file], str | PathLike):
+                raise TypeError(f"{file}: invalid type {type(given[file]).__name__}: save it as CSV, and give the path")
             refuse(given, [drawn], f"{file}= replaces it")
             if "round_s" not in given and not has_clock(given):
                 raise ValueError(f"{file}: its times have to become rounds: set round_s, the seconds of a round")

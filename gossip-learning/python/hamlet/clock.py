@@ -34,10 +34,15 @@ def _rates(given: dict[str, Any], name: str, count: int, owners: list[Any] | Non
     """A rate for each of so many; infinite if it was not given."""
     found = given.get(name, np.inf)
     rates = plain(_by_name(found, name, count, owners) if isinstance(found, pd.Series | Mapping) else found)
-    if rates.dtype.kind not in "iuf" or rates.shape not in ((), (count,)) or not (rates > 0).all():
-        each = f", or one for each of the {count} peers" * (count > 1)
-        raise ValueError(f"{name}={given[name]!r:.40}: write a number above 0{each}")
-    return np.broadcast_to(rates.astype(float), count)
+    fits = rates.dtype.kind in "iuf" and rates.shape in ((), (count,))
+    if fits and (rates > 0).all():
+        return np.broadcast_to(rates.astype(float), count)
+    if fits and rates.ndim:
+        peer = int(np.argmin(rates > 0))
+        raise ValueError(f"{name}: peer {(owners or range(count))[peer]!r} has {rates[peer]}: write a number above 0")
+    shown = f"={found!r:.40}" if rates.ndim < 2 else f" has the shape {rates.shape}"
+    each = f", or one for each of the {count} peers" * (count > 1)
+    raise ValueError(f"{name}{shown}: write a number above 0{each}")
 
 
 def _by_name(rates: Any, name: str, count: int, owners: list[Any] | None) -> list[Any]:

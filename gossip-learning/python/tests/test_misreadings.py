@@ -89,6 +89,17 @@ def test_speeds_go_by_their_index(halves: Rows) -> None:
         seconds(["watch", "phone"], pd.Series(named))
 
 
+def test_a_missing_speed_and_a_table_in_place_of_a_file_are_named(halves: Rows) -> None:
+    owned: Any = {"peers": None, "deal": np.repeat(["phone", "watch"], 200)}
+    with pytest.raises(ValueError, match="rows_per_s: peer 'watch' has nan"):
+        learn(halves, rows_per_s=pd.Series({"watch": None, "phone": 5}), **owned)
+    with pytest.raises(ValueError, match=r"rows_per_s has the shape \(2, 1\)"):
+        learn(halves, rows_per_s=pd.DataFrame({"speed": [1, 2]}), **owned)
+    for name in ("trace", "pings"):
+        with pytest.raises(TypeError, match=f"{name}: invalid type DataFrame: save it as CSV"):
+            learn(halves, round_s=1, **{name: pd.DataFrame({"peer": [0], "from_s": [0], "to_s": [1]})})
+
+
 def test_speeds_of_peers_without_names_go_by_their_numbers_or_say_so(halves: Rows) -> None:
     def models(speeds: Any) -> Any:
         world = {"peers": 3, "graph": nx.path_graph(3), "rounds": 2, "asynchronous": True}
