@@ -22,15 +22,28 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
-def test_a_row_of_totals_does_not_change_how_the_columns_are_read() -> None:
-    def learn(table: pd.DataFrame) -> tuple[Any, str]:
-        table.to_csv("flats.csv")
-        words = "learn --data flats.csv --label rent --rounds 3 --json -"
-        done = subprocess.run([LAB, *words.split()], capture_output=True, text=True, check=False)
-        return done.stdout and json.loads(done.stdout)["curve"], done.stderr
-
+@pytest.fixture
+def flats() -> pd.DataFrame:
     areas = np.random.default_rng(1).integers(20, 140, 40)
-    flats = pd.DataFrame({"flats": 1, "area": areas, "rent": 900.5 + 11 * areas})
+    return pd.DataFrame({"flats": 1, "area": areas, "rent": 900.5 + 11 * areas})
+
+
+def learn(table: pd.DataFrame) -> tuple[Any, str]:
+    """The curve, if the table was read, and what the program said."""
+    table.to_csv("flats.csv")
+    words = "learn --data flats.csv --label rent --rounds 3 --json -"
+    done = subprocess.run([LAB, *words.split()], capture_output=True, text=True, check=False)
+    return done.stdout and json.loads(done.stdout)["curve"], done.stderr
+
+
+def test_the_index_of_filtered_or_shuffled_rows_is_named(flats: pd.DataFrame) -> None:
+    for table in (flats.drop(5), flats.sample(frac=1, random_state=1)):
+        assert "`1` numbers the rows" in learn(table)[1]
+    curve, said = learn(flats.set_axis(flats.index % 7))
+    assert curve and "numbers the rows" not in said
+
+
+def test_a_row_of_totals_does_not_change_how_the_columns_are_read(flats: pd.DataFrame) -> None:
     clean, _ = learn(flats)
     flats.loc["Total"] = flats.sum()
     curve, said = learn(flats)

@@ -7,7 +7,7 @@ use super::{
     shown, spelling,
     table::Cells,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A column that is learned from.
 #[derive(Clone, Debug)]
@@ -73,6 +73,16 @@ impl Values {
             }
             Values::Categories { .. } => false,
         }
+    }
+
+    /// Whether they are whole numbers that all differ, as those of rows stay when these are filtered or shuffled.
+    pub fn are_ids(&self) -> bool {
+        let Values::Numbers(values) = self else {
+            return false;
+        };
+        let mut seen = BTreeSet::new();
+        let is_new = |value: &f32| value.fract() == 0.0 && seen.insert(value.to_bits());
+        values.len() >= 10 && values.iter().all(is_new)
     }
 
     /// The values of these rows, and the categories that these rows have.

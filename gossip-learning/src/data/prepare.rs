@@ -167,9 +167,11 @@ impl Table {
             };
             // R's data sets have such a column, with gaps where rows were taken out.
             let names_rows = ["rownames", "row.names"].contains(&name.as_str());
-            if *of == Use::Feature && (names_rows || values.count_up()) {
+            let is_unnamed = self.unnamed.contains(column);
+            let counts_up = values.count_up();
+            if *of == Use::Feature && (names_rows || counts_up || is_unnamed && values.are_ids()) {
                 // Rows are often sorted by their labels, and their numbers then reveal these.
-                if self.unnamed.contains(column) {
+                if is_unnamed && counts_up {
                     summary.left_out("a column without a name that numbers the rows".to_owned());
                     continue;
                 }
