@@ -75,6 +75,9 @@ export async function enter(says) {
  */
 export const isOwn = (url) => new URL(".", url).href === new URL(".", location.href).href;
 
+/** @param {{ number?: number, title?: string }} recording */
+export const titleOf = ({ number, title }) => title || (number ? t("Show {number}", { number }) : "");
+
 export class Channel {
   /** @type {About | null} */
   about = null;
@@ -167,10 +170,7 @@ export class Channel {
     const row = () => make("li", {}, make("button", { type: "button" }));
     for (const [item, show] of fill(byId("shows"), shows ?? [], ({ number }) => number, row)) {
       const times = `${dateAndTime(show.from_unix_ms)} · ${duration(show.to_unix_ms - show.from_unix_ms)}`;
-      item.children[0].replaceChildren(
-        make("bdi", {}, show.title || t("Show {number}", { number: show.number })),
-        make("small", {}, times),
-      );
+      item.children[0].replaceChildren(make("bdi", {}, titleOf(show)), make("small", {}, times));
       item.onclick = () => this.#play(show);
     }
   }

@@ -1,7 +1,7 @@
 // The page of a link or a channel: one stream, and nothing else of the node. A link's ticket stands behind the # of the address, which
 // browsers do not send, and a public channel gives one to everybody. The page shows it with each request.
 
-import { Channel, enter } from '../channel/channel.js';
+import { Channel, enter, titleOf } from '../channel/channel.js';
 import { byId } from '../channel/dom.js';
 import { readLink } from '../channel/link.js';
 import { mountChat } from '../chat/panel.js';
@@ -80,7 +80,8 @@ function show(state) {
   if (sharing.feed) sharing.feed.qualities.isMuted = video.muted;
   sharing.show(state, video.readyState > 0);
   byId('checks').hidden = !state.verified;
-  about.update(state, channel?.about, state.replay && timeline.kept?.title);
+  const recording = state.replay && !timeline.isRewound && timeline.kept;
+  about.update(state, channel?.about, recording && titleOf(recording));
   lockScreen.show(byId('title').textContent, channel);
   showChat(state);
   recordings.show(state);
