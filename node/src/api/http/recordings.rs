@@ -4,7 +4,8 @@
 
 use super::{
     api::{NO_STORE, Refused, bad_request, refused},
-    gzip, replay,
+    gzip,
+    replay::{self, missing},
 };
 use crate::{
     api::service::Service,
@@ -47,6 +48,11 @@ pub(super) struct Request {
 
 pub(super) fn is_playlist(path: &str) -> bool {
     path.starts_with(FOLDER) && path.ends_with(PLAYLIST)
+}
+
+/// The path of a show's playlist.
+pub(super) fn playlist_of(number: u64) -> String {
+    format!("{FOLDER}{number}/{PLAYLIST}")
 }
 
 pub(super) async fn send(
@@ -99,10 +105,6 @@ pub(super) async fn send(
     let encoding = is_gzip.then_some([(header::CONTENT_ENCODING, "gzip")]);
     let bytes = reading.within_budget(playlist).await?;
     Ok(([content_type, NO_STORE], encoding, bytes).into_response())
-}
-
-fn missing() -> Failure {
-    Failure::new(Kind::Refused, "this recording is hidden or was removed")
 }
 
 /// A player's request for a show.

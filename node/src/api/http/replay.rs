@@ -59,6 +59,10 @@ pub(super) async fn read(
         .archive(number)
         .zip(service.stream_for_tabs(number))
         .ok_or_else(stores_nothing)?;
+    let is_offered = |wanted| archive.offered().iter().any(|it| it.number == wanted);
+    if !request.show.is_none_or(is_offered) {
+        return Err(missing().into());
+    }
     let show = archive
         .show_at(position)
         .filter(|it| request.show.is_none_or(|wanted| wanted == it.number));
@@ -120,6 +124,10 @@ pub(super) fn in_quality(
         ),
         None => (stream, claim, payload),
     }
+}
+
+pub(super) fn missing() -> Failure {
+    Failure::new(Kind::Refused, "this recording is hidden or was removed")
 }
 
 pub(crate) fn stores_nothing() -> Failure {

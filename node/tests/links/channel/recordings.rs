@@ -3,6 +3,7 @@
 use super::{
     CLIP,
     private::{change, request, ticket_of},
+    replay::archive,
     shows::{export, widths},
 };
 use crate::support::{
@@ -11,7 +12,10 @@ use crate::support::{
     viewer::{SMALL, Viewer},
 };
 use serde_json::json;
-use std::time::{Duration, Instant};
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
 const OLD_IPHONE: &str = "delete window.MediaSource; delete window.ManagedMediaSource";
 const REPLAYS: &str = "player.state().replay && player.state().state === 'playing'";
@@ -48,12 +52,15 @@ fn after_a_show(words: &[&str], source: &[&str], seconds: u64) -> Live {
 #[ignore = "needs ffmpeg"]
 fn a_playlist_has_every_frame_of_a_recording_until_that_is_hidden() {
     let live = after_a_show(&[], &[CLIP, "--loop"], 10);
-    let (playlist, copy) = (
-        format!("{}hls/shows/1/index.m3u8", live.address("watch")),
-        live.town.path("copy.ts"),
-    );
+    let site = live.address("watch");
+    // The recording's link leads players to it: some by its preview, and others by a redirect.
+    let page = text(&request(live.at(), "GET", "/?show=1", "", b"").1);
+    assert!(page.contains(&format!(
+        r#""og:video" content="{site}hls/shows/1/index.m3u8""#
+    )));
+    let copy = live.town.path("copy.ts");
     let (code, _, error) = run(live.encoder(&format!(
-        "-i {playlist} -map 0:v -c copy {}",
+        "-i {site}?show=1 -map 0:v -c copy {}",
         copy.display()
     )));
     assert_eq!((code, error.as_str()), (0, ""));
@@ -80,6 +87,17 @@ fn a_playlist_has_every_frame_of_a_recording_until_that_is_hidden() {
         ["1/index.m3u8", &media, &segment].map(|it| get(&live, it).0),
         [404; 3]
     );
+}
+
+#[test]
+fn a_playlist_has_what_could_not_be_read_for_a_moment() {
+    let live = after_a_show(&[], &["--clip"], 2);
+    let media = addresses(&get(&live, "1/index.m3u8").1).remove(0);
+    let (folder, away) = (archive(&live), live.town.path("away"));
+    for (from, to, is_readable) in [(&folder, &away, false), (&away, &folder, true)] {
+        fs::rename(from, to).unwrap();
+        assert_eq!(get(&live, &media).1.contains("#EXTINF"), is_readable);
+    }
 }
 
 #[test]
@@ -157,4 +175,52 @@ async fn with_and_without_media_sources_a_recording_opens_at_a_moment_resumes_an
             .await;
         viewer.says("says", "ends here").await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
+async fn a_seek_neither_starts_nor_pauses_a_recording() {
+    let live = after_a_show(&[], &["--clip"], 30);
+    let link = format!("{}?show=1&t=0", live.address("watch"));
+    let press = |key| {
+        format!(
+            "stage.dispatchEvent(new KeyboardEvent('keydown', {{ key: '{key}', bubbles: true }}))"
+        )
+    };
+    for lacks in ["", OLD_IPHONE] {
+        let mut viewer = Viewer::open(&link, &format!("{SMALL}; {lacks}")).await;
+        viewer.until(REPLAYS).await;
+        viewer.click("play").await;
+        let paused = viewer.until(&format!("!start.hidden && [{SECOND}]")).await[0].take();
+        viewer.until(&format!("[{}]", press("ArrowRight"))).await;
+        let has_moved =
+            format!("video.readyState > 1 && !video.seeking && {SECOND} > {paused} + 5");
+        let is_paused = viewer
+            .until(&format!("{has_moved} && [video.paused]"))
+            .await;
+        assert_eq!(is_paused, json!([true]), "{lacks}");
+        viewer.click("start").await;
+        viewer.until(REPLAYS).await;
+        // The second one comes while the first is loading.
+        viewer
+            .until(&format!("[{0}, {0}]", press("ArrowLeft")))
+            .await;
+        viewer.until(REPLAYS).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
+async fn a_recording_that_is_hidden_while_it_plays_says_so() {
+    let live = after_a_show(&[], &["--clip"], 25);
+    let mut viewer = Viewer::open(&format!("{}?show=1", live.address("watch")), SMALL).await;
+    viewer.until(REPLAYS).await;
+    viewer.says("title", "Show 1").await;
+    change(&live, &json!({ "show": { "number": 1, "action": "hide" } }));
+    viewer.says("says", "hidden or was removed").await;
+    change(
+        &live,
+        &json!({ "show": { "number": 1, "action": "unhide" } }),
+    );
+    viewer.until(REPLAYS).await;
 }

@@ -2,7 +2,11 @@
 
 use super::parameter;
 use crate::{
-    api::{channel::Channel, http::links, service::Service},
+    api::{
+        channel::Channel,
+        http::{links, recordings},
+        service::Service,
+    },
     error::{Failure, Kind},
     media::archive::Kept,
 };
@@ -88,7 +92,11 @@ pub(super) fn preview(service: &Service, recording: Option<u64>) -> Result<Strin
         offered.into_iter().find(|it| it.number == number)
     });
     let (show, query, video) = match recording {
-        Some(it) => (it.title, format!("?show={}", it.number), String::new()),
+        Some(it) => (
+            it.title,
+            format!("?show={}", it.number),
+            format!("{site}{}", recordings::playlist_of(it.number)),
+        ),
         None => (
             channel.status().title,
             String::new(),

@@ -149,14 +149,16 @@ async fn front_page(
     if host.is_none_or(|host| host.ip() != from.ip().to_canonical()) {
         service.own_channel()?.visited_from(from.ip());
     }
+    let show = parameter(&uri, "show").and_then(|it| it.parse().ok());
     let agent = text(header::USER_AGENT);
     if agent.is_some_and(|agent| PLAYERS.iter().any(|player| agent.contains(player))) {
-        return Ok(Redirect::temporary("hls/live.m3u8").into_response());
+        let playlist = show.map_or(PLAYLIST.to_owned(), recordings::playlist_of);
+        // Relative, since a reverse proxy may have stripped its own path.
+        return Ok(Redirect::temporary(playlist.trim_start_matches('/')).into_response());
     }
     if service.own_channel()?.is_private() {
         return Ok(page::watch(headers).await);
     }
-    let show = parameter(&uri, "show").and_then(|it| it.parse().ok());
     Ok(page::channel(&headers, &about::preview(&service, show)?))
 }
 
