@@ -22,6 +22,8 @@ const MIN_PACE_PERCENT: u64 = 120;
 const MAX_PACE_PERCENT: u64 = 150;
 /// How long the streamer is told that a player was refused.
 const REFUSAL_SHOWN: Duration = Duration::from_secs(60);
+/// A refused player counts as waiting for this long: it asks again after a segment or two.
+const PLAYER_WAITS: Duration = Duration::from_secs(4);
 
 /// The room at a node.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -43,10 +45,14 @@ pub(super) struct Load {
     /// What is planned for tabs, and what tabs and peers leave to players if the uplink has a known limit.
     tabs_bits_per_s: u64,
     players_bits_per_s: Option<u64>,
+    /// The capacity of the uplink that these come from.
+    assumed_bits_per_s: Option<u64>,
     /// The pace of players. They all fetch a new segment at once, so they share what is left to them.
     pace_percent: Option<u64>,
     /// When a player was last refused for lack of upload, or because its address had its share.
     pub refused_at: Option<Instant>,
+    /// The same for lack of upload alone.
+    pub lacked_upload_at: Option<Instant>,
 }
 
 impl Load {
@@ -84,6 +90,29 @@ impl Tickets {
         (load.players_bits_per_s, load.tabs_bits_per_s) = (for_players, for_tabs);
         load.pace_percent = for_players
             .map(|it| (it.saturating_mul(100) / planned).clamp(MIN_PACE_PERCENT, MAX_PACE_PERCENT));
+    }
+
+    /// The budget of the uplink counts on this capacity.
+    pub(crate) fn note_assumed_uplink(&self, bits_per_s: Option<u64>) {
+        self.state().load.assumed_bits_per_s = bits_per_s;
+    }
+
+    /// That capacity; `None` while the uplink has shown no limit.
+    pub(crate) fn assumed_uplink(&self) -> Option<u64> {
+        self.state().load.assumed_bits_per_s
+    }
+
+    /// The uplink does not carry the players that were admitted since this time. The newest lose their seats, until the others fit.
+    pub(crate) fn end_probe(&self, begun: Instant) {
+        if let Some(room) = self.room_for_players(true).bits_per_s {
+            self.state().seats.withdraw_since(begun, room);
+        }
+    }
+
+    /// Whether a player waits for upload.
+    pub(crate) fn players_wait(&self) -> bool {
+        let refused_at = self.state().load.lacked_upload_at;
+        refused_at.is_some_and(|at| at.elapsed() < PLAYER_WAITS)
     }
 
     /// Whether it has no room for another tab. One that others can feed needs only a seat.

@@ -518,7 +518,7 @@ impl Tickets {
             };
             if !seats.evict_for(viewer, limit, from, most, lacks_upload, now) {
                 if lacks_upload {
-                    load.refused_at = Some(now);
+                    (load.refused_at, load.lacked_upload_at) = (Some(now), Some(now));
                 }
                 return Err(full);
             }

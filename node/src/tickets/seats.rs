@@ -168,6 +168,19 @@ impl Seats {
             .is_some_and(|it| self.0.remove(&it).is_some())
     }
 
+    /// Frees the newest seats that players at public addresses have got since this time, until the rest fit this upload.
+    pub fn withdraw_since(&mut self, since: Instant, bits_per_s: u64) {
+        let is_on_trial =
+            |it: &Seat| it.since >= since && it.share.planned > 0 && it.from.is_some();
+        while self.upload() > bits_per_s
+            && let Some((&newest, _)) = (self.0.iter())
+                .filter(|(_, it)| is_on_trial(it))
+                .max_by_key(|(_, it)| it.since)
+        {
+            self.0.remove(&newest);
+        }
+    }
+
     pub fn has_visitors(&self) -> bool {
         self.0.values().any(|it| it.from.is_some())
     }
@@ -336,6 +349,21 @@ mod tests {
             planned: bits_per_s,
             whole: bits_per_s,
             allowed: bits_per_s,
+        }
+    }
+
+    #[test]
+    fn a_failed_probe_costs_only_the_newest_of_the_seats_that_it_gave() {
+        for (upload, left) in [(5_000, 5), (3_500, 3), (0, 2)] {
+            let (mut seats, room, start) = (Seats::default(), Room::default(), Instant::now());
+            for number in 0..5 {
+                let (viewer, from) = (((0, 0), number), IpAddr::from([203, 0, 113, number as u8]));
+                let now = start + Duration::from_secs(number);
+                seats.take(viewer, 20, share(1_000), room, now).unwrap();
+                seats.limit_address(viewer, from, 20, room).unwrap();
+            }
+            seats.withdraw_since(start + Duration::from_secs(2), upload);
+            assert!(seats.0.keys().map(|it| it.1).eq(0..left), "{upload}");
         }
     }
 

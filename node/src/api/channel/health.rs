@@ -104,7 +104,7 @@ pub(crate) struct Health {
     pub bits_per_s: Option<u64>,
     pub keyframe_interval_ms: Option<u64>,
     pub upload_bits_per_s: Option<u64>,
-    /// The upload limit, or what the uplink has carried when it was full.
+    /// The upload limit, or the capacity that is assumed of the uplink.
     pub uplink_bits_per_s: Option<u64>,
     /// While the uplink is short, the rate of a stream that would fit.
     pub fitting_bits_per_s: Option<u64>,
@@ -138,6 +138,13 @@ impl Health {
     /// The faults among its figures that no other part of the node diagnoses.
     pub fn diagnoses(&self) -> Vec<Diagnosis> {
         let advice = self.advice();
+        let refused = match self.uplink_bits_per_s {
+            Some(it) => format!(
+                "new viewers are refused, with an upload of {}/s assumed",
+                rounded(it)
+            ),
+            None => "new viewers are refused".to_owned(),
+        };
         let found = [
             (
                 Reason::HighRate,
@@ -147,7 +154,7 @@ impl Health {
                     .as_deref()
                     .filter(|_| self.fitting_bits_per_s.is_none()),
             ),
-            (Reason::Full, "new viewers are refused", advice.audience),
+            (Reason::Full, &refused, advice.audience),
             (
                 Reason::Rebuffering,
                 "the video of many viewers stalls",
@@ -217,6 +224,17 @@ mod tests {
                 health.advice().rebuffering.unwrap().contains("uplink")
             });
         assert_eq!(blames_uplink, [false, true, true, false]);
+    }
+
+    #[test]
+    fn a_refusal_names_the_upload_that_is_assumed() {
+        let health = Health {
+            refuses_players: true,
+            uplink_bits_per_s: Some(8_000_000),
+            ..Health::default()
+        };
+        let says = &health.diagnoses()[0].says;
+        assert!(says.ends_with("an upload of 8Mbit/s assumed"), "{says}");
     }
 
     #[test]

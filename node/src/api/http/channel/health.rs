@@ -16,18 +16,11 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
         .reading(channel.stream())
         .await
         .filter(|_| channel.status().live);
-    let (tabs, summary) = (service.tabs().status(), service.tabs().summary());
+    let tabs = service.tabs().status();
     let [to_viewers, to_peers] = channel.samples().uploads(
         channel.now_unix_ms(),
         [tickets.sent_bytes(), peer.transport.sent_bytes_total()],
     );
-    // The peer measures what viewers leave of the uplink.
-    let by_peer = peer
-        .uplink
-        .measured_bits_per_s
-        .zip(to_viewers)
-        .map(|(own, others)| own + others);
-    let uplinks = summary.capacity_bits_per_s.into_iter().chain(by_peer);
     let fitting_bits_per_s = tabs
         .fitting_bits_per_s
         .into_iter()
@@ -40,7 +33,9 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
         bits_per_s: encoder.map(|it| it.bits_per_s).filter(|it| *it > 0),
         keyframe_interval_ms: encoder.and_then(|it| it.keyframe_interval_ms),
         upload_bits_per_s: to_viewers.zip(to_peers).map(|(one, other)| one + other),
-        uplink_bits_per_s: uplinks.chain(tickets.upload_limit()).min(),
+        uplink_bits_per_s: (tickets.assumed_uplink().into_iter())
+            .chain(tickets.upload_limit())
+            .min(),
         fitting_bits_per_s,
         was_short,
         store_trouble: service.store_trouble(),

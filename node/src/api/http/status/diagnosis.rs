@@ -112,6 +112,8 @@ struct Symptoms {
     drops: bool,
     /// At the source, if its uplink is too slow: the rate that would fit, in bits per second.
     fitting: Option<u64>,
+    /// The capacity that is assumed of the uplink.
+    uplink: Option<u64>,
     /// At the source: whether viewers that depend on it were denied shards lately.
     denies: bool,
     /// At the source, if its audience has too little upload: the rate that would fit.
@@ -177,6 +179,7 @@ pub(in crate::api::http) async fn diagnose(
         .into_iter()
         .flatten()
         .min(),
+        uplink: service.tickets().and_then(|it| it.assumed_uplink()),
         is_downlink_short: (status.receptions.get(&stream)).is_some_and(|it| it.is_downlink_short),
         audience_carries: (status.receptions.get(&stream)).and_then(|it| it.fitting_bits_per_s),
         denies: (status.receptions.get(&stream))
@@ -223,8 +226,12 @@ impl Symptoms {
             false => "this node's uplink",
         };
         let (stream, fitting) = (rounded(self.reception.bits_per_s), rounded(fitting));
+        let assumed = self
+            .uplink
+            .map(|it| format!(": it is assumed to carry {}/s", rounded(it)));
+        let assumed = assumed.unwrap_or_default();
         Reason::SlowUplink.because(
-            format!("{line} is too slow for a stream of {stream}/s"),
+            format!("{line} is too slow for a stream of {stream}/s{assumed}"),
             &format!("encode at {fitting}/s or less, or raise --upload-limit if it is set"),
         )
     }
