@@ -181,7 +181,10 @@ export class Replay {
         this.#backoff.reset();
         return { place: Number(answer.headers.get("x-hamlet-place")), bytes };
       }
-      if (answer.status === 204) this.#stop = { state: "ended", message: "The stored video ends here." };
+      if (answer.headers.get("x-hamlet-show") === "missing") {
+        this.#stop = { state: "waiting", message: "This recording is hidden or was removed." };
+        this.#backoff.fail();
+      } else if (answer.status === 204) this.#stop = { state: "ended", message: "The stored video ends here." };
       else {
         const { error } = await answer.json().catch(() => ({}));
         this.#stop = {

@@ -4,8 +4,7 @@
 
 use super::{
     api::{NO_STORE, Refused, bad_request, refused},
-    gzip,
-    replay::{self, missing},
+    gzip, replay,
 };
 use crate::{
     api::service::Service,
@@ -105,6 +104,10 @@ pub(super) async fn send(
     let encoding = is_gzip.then_some([(header::CONTENT_ENCODING, "gzip")]);
     let bytes = reading.within_budget(playlist).await?;
     Ok(([content_type, NO_STORE], encoding, bytes).into_response())
+}
+
+fn missing() -> Failure {
+    Failure::new(Kind::Refused, "this recording is hidden or was removed")
 }
 
 /// A player's request for a show.

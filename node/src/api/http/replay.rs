@@ -61,7 +61,8 @@ pub(super) async fn read(
         .ok_or_else(stores_nothing)?;
     let is_offered = |wanted| archive.offered().iter().any(|it| it.number == wanted);
     if !request.show.is_none_or(is_offered) {
-        return Err(missing().into());
+        let missing = [("x-hamlet-show", "missing")];
+        return Ok((StatusCode::NO_CONTENT, [NO_STORE], missing).into_response());
     }
     let show = archive
         .show_at(position)
@@ -124,10 +125,6 @@ pub(super) fn in_quality(
         ),
         None => (stream, claim, payload),
     }
-}
-
-pub(super) fn missing() -> Failure {
-    Failure::new(Kind::Refused, "this recording is hidden or was removed")
 }
 
 pub(crate) fn stores_nothing() -> Failure {
