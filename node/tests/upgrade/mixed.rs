@@ -23,8 +23,6 @@ const PEERS: usize = 8;
 /// The publisher's node is replaced before its stream begins, and that of the first watcher last.
 const FIRST: [usize; PEERS - 1] = [0, 7, 6, 5, 4, 3, 2];
 const LAST: usize = 1;
-/// Enough viewers for a forest.
-const FOREST: usize = 18;
 
 fn old() -> PathBuf {
     let path = env::var_os("HAMLET_OLD").expect("HAMLET_OLD names the `hamlet` of another version");
@@ -183,19 +181,18 @@ fn new_nodes_are_replaced_by_old_ones() {
     replace_all(&hamlet(), &old());
 }
 
-#[test]
-#[ignore = "is run by `node/tests/upgrade/run`"]
-fn an_upgraded_channel_draws_partners_and_old_nodes_play_in_its_forest() {
+/// New and old viewers in turn play a channel that the old version has founded, and that the `source` program runs now.
+fn play_side_by_side(source: &Path, viewers: usize) {
     let mut live = Live::on(Host::this());
     live.town.program = old();
     if run(live.town.hamlet(&["live", "--help"])).0 != 0 {
         return eprintln!("that version has no channels");
     }
     live.start(&["--clip"]);
-    live.town.program = hamlet();
+    live.town.program = source.into();
     live.start(&["--clip"]);
     let uri = live.ask(&["status"])["streams"][0]["uri"].take();
-    let viewers: Vec<(String, Process)> = (0..FOREST)
+    let viewers: Vec<(String, Process)> = (0..viewers)
         .map(|viewer| {
             let (age, program) = [("new", hamlet()), ("old", old())][viewer % 2].clone();
             let name = format!("{age}-{viewer}");
@@ -206,7 +203,7 @@ fn an_upgraded_channel_draws_partners_and_old_nodes_play_in_its_forest() {
         .collect();
     live.town.program = hamlet();
     let ask = |name: &str, what| wait(what, || town::ask(live.at_viewer(name, &[what])));
-    for (name, _) in viewers.iter().step_by(2) {
+    for (name, _) in viewers.iter().step_by(2).filter(|_| source == hamlet()) {
         wait(&format!("a drawn parent of {name}"), || {
             let is_drawn = |it: &Value| !it["partner"].is_null() && it["parent_shards"] != 0;
             ask(name, "peers")
@@ -227,6 +224,21 @@ fn an_upgraded_channel_draws_partners_and_old_nodes_play_in_its_forest() {
         });
         assert_eq!(now_skipped, skipped, "{name}");
     }
+}
+
+#[test]
+#[ignore = "is run by `node/tests/upgrade/run`"]
+fn an_upgraded_channel_draws_partners_and_old_nodes_play_in_its_forest() {
+    // Old nodes expect a forest among 19, and none among 6.
+    for viewers in [18, 5] {
+        play_side_by_side(&hamlet(), viewers);
+    }
+}
+
+#[test]
+#[ignore = "is run by `node/tests/upgrade/run`"]
+fn new_nodes_play_in_a_small_channel_of_the_old_version() {
+    play_side_by_side(&old(), 5);
 }
 
 fn has_private_channels() -> bool {
