@@ -118,6 +118,17 @@ fn a_few_viewers_share_what_a_thin_source_cannot_send_to_each() {
 }
 
 #[test]
+fn the_proofs_of_small_shards_count_against_the_uplink() {
+    let lab = Lab::new();
+    for seed in 1..=2 {
+        let world = "--network init --peers 24 --seconds 20 --rate 200kbit --uplink 900kbit";
+        lab.run(&format!("simulate {world} --seed {seed} --json run.json"));
+        let settled = &lab.json("run.json")["course"][1];
+        assert_eq!(settled["on_time_ratio"], 1.0, "seed {seed}");
+    }
+}
+
+#[test]
 fn peers_that_claim_only_to_watch_get_only_the_allowance() {
     let world = "peers = 32\nseconds = 20\nbyzantine = 0.3\nattack = 'claim-to-watch'";
     assert_holds(world, |figure| {

@@ -21,11 +21,9 @@ def example(folder: Path, path: str, *words: str) -> str:
 
 
 @pytest.mark.skipif(LAB is None, reason="no `hamlet-lab`: HAMLET_LAB names one")
-@pytest.mark.parametrize(
-    "network", ["--network init --uplink 1500kbit --seed 1", "--membership fixed --uplink 900kbit --seeds 1..2"]
-)
+@pytest.mark.parametrize("network", ["--network init --seed 1", "--membership fixed --seeds 1..2"])
 def test_pandas_reproduces_the_printed_figures_from_the_tables(network: str, tmp_path: Path) -> None:
-    world = "--peers 24 --seconds 20 --rate 200kbit --loss 0.1 --byzantine 0.3 --churn-per-minute 2"
+    world = "--peers 24 --seconds 20 --rate 200kbit --uplink 900kbit --loss 0.1 --byzantine 0.3 --churn-per-minute 2"
     table = run(tmp_path, LAB, "simulate", *world.split(), *network.split(), "--tables", "raw")
     printed = {line[:24].strip(): line[24:36].strip() for line in table.splitlines()}
     found = dict(

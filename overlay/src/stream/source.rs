@@ -16,7 +16,7 @@ use crate::{
 const LEARNING: u64 = 12;
 
 /// About what the signed header and the proof add to a shard.
-const PROOF_BYTES: usize = 350;
+pub(super) const PROOF_BYTES: usize = 350;
 
 /// The state of the stream that this peer publishes itself.
 pub(super) struct Source {

@@ -1,6 +1,7 @@
 //! How many shards of each segment a peer gives.
 //!
-//! A viewer gives at most [`MOST_STREAMS`], and 70 % of its upload limit or of the estimate of its uplink.
+//! A viewer gives at most [`MOST_STREAMS`], and 70 % of its upload limit or of the estimate of its uplink. The source gives what its
+//! roots leave of 85 %: it is the last resort, and the only parent of some peers behind symmetric NAT.
 
 use super::Shared;
 use crate::base::{
@@ -12,8 +13,8 @@ use crate::base::{
 const MOST_STREAMS: usize = 8;
 /// What the source gives beside the roots' shards; one more for each peer that NAT cuts off.
 const MOST_STREAMS_AT_SOURCE: usize = 2;
-/// The percentage of the uplink that granted shards may take. Proofs and the transport's headers add an eighth, which makes 70 %.
-const GRANTED_PERCENT: u64 = 62;
+/// The percentage of the uplink that shards with their proofs may take, at a viewer and at the source. The transport's headers add a tenth.
+const GRANTED_PERCENT: [u64; 2] = [64, 78];
 /// What is left for shards in an uplink that is full, in eighths.
 const PAYLOAD_EIGHTHS: u64 = 7;
 /// With requested shards, it sends up to this percentage of what it may grant.
@@ -39,7 +40,8 @@ impl Capacity {
     pub fn update(&mut self, shared: &mut Shared, granted: usize, roots: usize) {
         let (now, k, upload) = (shared.now(), usize::from(shared.k), &shared.context.upload);
         let (slot, roots) = (shared.slot_bits_per_s(), roots as u64);
-        let most = (upload.usable() / 100 * GRANTED_PERCENT).saturating_sub(roots * slot);
+        let percent = GRANTED_PERCENT[usize::from(shared.is_source())];
+        let most = (upload.usable() / 100 * percent).saturating_sub(roots * slot);
         let line = upload.ceiling().map_or(u64::MAX, |it| {
             (it / 8 * PAYLOAD_EIGHTHS).saturating_sub(roots * slot)
         });

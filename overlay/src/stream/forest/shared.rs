@@ -12,7 +12,7 @@ use crate::{
         draw::Partnership,
         view::{SegmentNumber, StreamNumber},
     },
-    stream::{link::LinkState, rate::Rate, window::Window},
+    stream::{link::LinkState, rate::Rate, source::PROOF_BYTES, window::Window},
 };
 use bytes::Bytes;
 
@@ -51,13 +51,14 @@ impl Shared<'_> {
         self.rate.is_live(self.now())
     }
 
-    /// The rate of one slot. All streams get the same number of slots, so it includes that of the other live ones.
+    /// The rate of one slot with its proofs. All streams get the same number of slots, so it includes that of the other live ones.
     pub fn slot_bits_per_s(&self) -> u64 {
         let others = (self.context.upload.streams).saturating_sub(self.rate.bits_per_s(self.now()));
         let own = self
             .rate
             .expected(self.max_bits_per_s.min(USUAL_BITS_PER_S));
-        ((own + others) / u64::from(self.k)).max(1)
+        let proofs = 8_000 * PROOF_BYTES as u64 / self.rate.interval().as_millis().max(1) as u64;
+        ((own + others) / u64::from(self.k) + proofs).max(1)
     }
 
     /// Whether a link leads to a guest that its key has made a partner.

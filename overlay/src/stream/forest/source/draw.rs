@@ -15,8 +15,8 @@ use crate::{
 /// If this share of the peers is Byzantine, they hold too many roots in at most that share of the draws.
 const BYZANTINE: f64 = 0.3;
 const RISK: f64 = 0.01;
-/// It adds roots up to the first of these eighths of its uplink, and drops them beyond the second. The measured rate varies all the time.
-const EIGHTHS: [u64; 2] = [5, 7];
+/// It adds roots up to the first of these percentages of its uplink, and drops them beyond the second. The measured rate varies all the time.
+const PERCENTS: [u64; 2] = [70, 90];
 /// A peer that is no member is a candidate for this long after it was heard. One that wants offers of the source is heard each second.
 const HEARD: Duration = Duration::from_millis(1_125);
 
@@ -44,9 +44,9 @@ impl Roots {
             .remembered
             .filter(|_| shared.now() < self.drawn + TRIAL);
         let line = upload.ceiling().into_iter().chain(guess).min();
-        let [least, most] = EIGHTHS.map(|eighths| {
+        let [least, most] = PERCENTS.map(|percent| {
             line.map_or(usize::MAX, |it| {
-                (it / 8 * eighths / shared.slot_bits_per_s()) as usize
+                (it / 100 * percent / shared.slot_bits_per_s()) as usize
             })
         });
         let count = self.all.len().clamp(least, most);
@@ -89,16 +89,6 @@ impl Roots {
         })
     }
 
-    /// A slot of a root that was drawn too often for lack of others, if there is another now.
-    pub(super) fn hoarded(&self, shared: &Shared) -> Option<usize> {
-        let slot = self
-            .peers()
-            .position(|it| self.held_by(it) > shared.share().into())?;
-        let next = *self.candidates(shared).first()?;
-        let has_room = self.held_by(shared.context.links.peer(next)) < shared.share().into();
-        (has_room && shared.context.is_link_active(next)).then_some(slot)
-    }
-
     fn held_by(&self, peer: PeerId) -> usize {
         self.peers().filter(|it| *it == peer).count()
     }
@@ -106,8 +96,7 @@ impl Roots {
     /// The candidates in the order of the draw: first those that have not failed, that others can reach, and that hold the fewest slots.
     fn candidates(&self, shared: &Shared) -> Vec<LinkId> {
         let (epoch, links) = (shared.context.view.newest(), &shared.context.links);
-        let is_deserted = shared.now() < self.deserted_until;
-        let is_member = |link: LinkId| !is_deserted && epoch.cluster_of(links.peer(link)).is_some();
+        let is_member = |link: LinkId| epoch.cluster_of(links.peer(link)).is_some();
         let is_there = |link: LinkId| {
             is_member(link)
                 || shared.now() < links.heard_over(link) + HEARD && !links.only_watches(link)
@@ -115,6 +104,7 @@ impl Roots {
         let mut all: Vec<_> = (0..links.len())
             .filter(|&it| shared.is_usable(it) && links.understands(it, EXTENSIONS) && is_there(it))
             .collect();
+        let is_first = self.all.iter().all(|it| it.report.is_none());
         all.sort_by_cached_key(|&link| {
             let (peer, state) = (links.peer(link), &shared.links[link]);
             let held = self.held_by(peer);
@@ -128,6 +118,8 @@ impl Roots {
                 self.replaced.get(&peer),
                 !is_member(link),
                 held,
+                // The members of one cluster are connected with each other already.
+                is_first && epoch.own.place(peer).is_none(),
                 place,
             )
         });

@@ -4,7 +4,6 @@
 //! * **anticipation**: no show is live → it names the roots of the next one, and again whenever the draw changes.
 //! * **failure**: a root does not return its first shard or stops reporting; or the other roots say that it fails them, or that it
 //!   serves none of them → the next candidate gets its slot.
-//! * **mass departure**: most roots fall silent at once → only peers that have just been heard are candidates.
 //! * **rotation**: each term replaces the oldest root.
 
 mod draw;
@@ -52,8 +51,6 @@ pub(in crate::stream) struct Roots {
     /// When all were last drawn, and when a segment was last published.
     drawn: Time,
     published: Option<Time>,
-    /// Until when most peers count as gone, although their connections have not timed out.
-    deserted_until: Time,
 }
 
 struct Seat {
@@ -154,16 +151,6 @@ impl Roots {
         let before: Vec<PeerId> = self.peers().collect();
         let wanted = self.wanted(shared);
         self.all.truncate(wanted);
-        if self
-            .all
-            .iter()
-            .filter(|it| it.report.is_some() && it.reported + REPEAT < now)
-            .count()
-            * 2
-            > self.all.len()
-        {
-            self.deserted_until = now + TRIAL;
-        }
         let mut open = self.failed(shared);
         let term = shared.context.view.newest().own.term();
         if self.term.replace(term).is_some_and(|it| it != term) {
@@ -176,7 +163,6 @@ impl Roots {
             .map(|it| &self.all[*it])
             .filter(|it| it.since + GRACE <= now);
         self.replaced.extend(tested.map(|it| (it.peer, now)));
-        open.extend(self.hoarded(shared));
         for slot in open.into_iter().chain(self.all.len()..wanted) {
             let Some(seat) = self.next_seat(shared) else {
                 break;
