@@ -13,8 +13,8 @@ const LEAST_LIKELY_BITS_PER_S: u64 = 20_000;
 
 /// Simulate browser tabs that watch at nodes and relay to each other
 ///
-/// Tabs stay for 2 to 20 minutes and leave without a word; links take 20 to 100 ms. The node also sends the page's files and a
-/// busy chat. The figures are those of honest tabs, from 40 s after the first audience has arrived. A segment is on time if it is
+/// Tabs stay for 2 to 20 minutes and leave without a word; links take 20 to 100 ms. The node also sends the page's files, a newcomer's
+/// backlog and a busy chat. The figures are those of honest tabs, from 40 s after the first audience has arrived. A segment is on time if it is
 /// shown at most 1.5 s after its cut; waiting counts as late from 5 s after the link is opened. The first frame is that of
 /// tabs that arrive during the measurement, and is empty if none does.
 #[derive(Args)]
@@ -43,6 +43,9 @@ pub struct Arguments {
     /// The stream's rate
     #[arg(long, default_value = "2.5Mbit")]
     rate: units::Rate,
+    /// The time between its keyframes; OBS has 8 by default
+    #[arg(long, value_name = "SECONDS", default_value = "2", value_parser = units::seconds)]
+    keyframes: Duration,
     /// How many nodes serve them
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=8))]
     nodes: u8,
@@ -58,6 +61,9 @@ pub struct Arguments {
     /// The share of phones, which relay nothing
     #[arg(long, value_name = "SHARE", default_value = "0.4", value_parser = units::share)]
     phones: f64,
+    /// The share of the phones that go to the background for 5 to 30 s, after every 10 to 60 s
+    #[arg(long, value_name = "SHARE", default_value = "0", value_parser = units::share)]
+    background: f64,
     /// The share of Byzantine tabs
     #[arg(long, value_name = "SHARE", default_value = "0.3", value_parser = units::share)]
     byzantine: f64,
@@ -70,6 +76,12 @@ pub struct Arguments {
     /// The share of pairs of tabs that cannot connect
     #[arg(long, value_name = "SHARE", default_value = "0.2", value_parser = units::share)]
     unreachable: f64,
+    /// The share of tabs behind a symmetric NAT, which connect with no tab outside their office
+    #[arg(long, value_name = "SHARE", default_value = "0", value_parser = units::share)]
+    symmetric_nat: f64,
+    /// Give each data channel a congestion window, which halves at a loss
+    #[arg(long)]
+    congestion_window: bool,
     /// The share of packets that are lost
     #[arg(long, value_name = "SHARE", default_value = "0.002", value_parser = units::share)]
     loss: f64,
@@ -131,7 +143,10 @@ impl Arguments {
         audience.faults = self.faults.iter().map(fault).collect();
         audience.honest_phones = self.honest_phones;
         audience.unreachable = self.unreachable;
+        audience.symmetric_nat = self.symmetric_nat;
         audience.loss = self.loss;
+        audience.has_congestion_window = self.congestion_window;
+        (audience.keyframes, audience.background) = (self.keyframes, self.background);
         audience.duration = self.seconds;
         audience
     }

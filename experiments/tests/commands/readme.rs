@@ -10,7 +10,7 @@ const ROWS: [(&str, usize); 4] = [
     ("--seeds 1..3", 1),
     ("--peers 300 --seconds 60", 1),
     ("--tabs 200 --byzantine 0 --seeds 1..3", 1),
-    ("--tabs 1000 --byzantine 0.3 --seeds 1..3", 2),
+    ("--tabs 1000 --byzantine 0.3", 2),
 ];
 
 /// Whether a line of the results is the row with these options.

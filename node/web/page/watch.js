@@ -37,7 +37,7 @@ let timeline, controls, recordings, lockScreen;
 const channel = location.pathname.endsWith('/w') ? null : new Channel(show => recordings?.play(show));
 const { fragment, other_nodes: others, first_node: first } = channel ? await enter(says) : { fragment: location.hash.slice(1) };
 const [ticket, suffix] = fragment.split('.');
-const sharing = new Sharing(suffix, byId('mark'), byId('sharing'), byId('mode'));
+const sharing = new Sharing(suffix, byId('mark'), byId('sharing'), byId('mode'), byId('relay'));
 const about = new Show(sharing.feed, { header: byId('show'), title: byId('title'), audience: byId('audience'), quality: byId('quality') });
 const url = new URL('../live.mp4', import.meta.url);
 

@@ -1,5 +1,6 @@
 // The WebRTC data channels of a tab, one for each pair. The node passes their signalling on.
 
+import { compress, expand } from "./sdp.js";
 import { Input } from "./verifier.js";
 
 /** A channel with more unsent bytes is congested: about two seconds of a stripe at 8 Mbit/s. */
@@ -13,6 +14,8 @@ export class Channels {
   #tell;
   /** @type {RTCIceServer[]} */
   iceServers = [];
+  /** Whether the node pairs this tab only with those that read compact signalling. */
+  isCompact = false;
 
   /** @param {Tell} tell */
   constructor(tell) {
@@ -51,10 +54,11 @@ export class Channels {
     const connection = this.#pairs.get(pair)?.connection;
     if (!connection) return;
     this.#try(pair, async () => {
-      const { description, candidate } = JSON.parse(new TextDecoder().decode(bytes));
+      const { description, candidate } = expand(JSON.parse(new TextDecoder().decode(bytes)));
       // Another candidate may still work.
       if (candidate) return connection.addIceCandidate(candidate).catch(() => {});
-      if (/^m=(?!application )/m.test(description.sdp)) throw new Error("a pair has only a data channel");
+      if (!description?.sdp || /^m=(?!application )/m.test(description.sdp))
+        throw new Error("a pair has only a data channel");
       await connection.setRemoteDescription(description);
       if (description.type === "offer") await this.#describe(pair, connection);
     });
@@ -93,15 +97,19 @@ export class Channels {
    */
   async #describe(pair, connection) {
     await connection.setLocalDescription();
-    this.#signal(pair, { description: connection.localDescription });
+    this.#signal(pair, { description: connection.localDescription ?? undefined });
   }
 
   /**
    * @param {number} pair
-   * @param {object} message
+   * @param {import("./sdp.js").Signal} message
    */
   #signal(pair, message) {
-    this.#tell(Input.signal, pair, new TextEncoder().encode(JSON.stringify(message)));
+    this.#tell(
+      Input.signal,
+      pair,
+      new TextEncoder().encode(JSON.stringify(this.isCompact ? compress(message) : message)),
+    );
   }
 
   /**

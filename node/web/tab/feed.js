@@ -21,7 +21,7 @@ const STALLS_MS = 5000;
 const NO_BYTES = new Uint8Array();
 
 /**
- * @typedef {"server" | "receive" | "relay"} Mode
+ * @typedef {"server" | "receive" | "phone" | "relay"} Mode
  * @typedef {import("./queue.js").Part} Part
  */
 
@@ -81,6 +81,8 @@ export class Feed {
   qualities = new Qualities(this.load);
   /** What the node says holds this tab back: "uplink", "viewer" or "unknown". @type {string | null} */
   bottleneck = null;
+  /** Whether the node lacks upload. */
+  isShort = false;
   /** The quality that the node has been asked for. @type {number | null} */
   #wanted = null;
   /** Whether the node is the source, whether another tab has ever relayed, and when the last segments were cut. */
@@ -263,13 +265,14 @@ export class Feed {
    * @param {URL} url
    */
   #onText(message, url) {
-    const { quality, is_source, sent_ms, left, status, error } = message;
+    const { quality, is_source, version, sent_ms, left, status, error } = message;
     this.#heard = performance.now();
     if (error) this.#end(refusal({ status: Number(status) }, String(error)));
     else if (sent_ms !== undefined) this.qualities.arrives(Number(sent_ms));
     else if (left !== undefined) this.qualities.padding(Number(left));
     else if (quality !== undefined) {
       [this.#wanted, this.#isAtSource] = [null, is_source === true];
+      this.#channels.isCompact = Number(version) >= VERSION;
       this.qualities.begins(quality ? Number(quality) : null);
       this.#tell(Input.quality);
       this.#tell(Input[this.#mode]);
@@ -285,6 +288,7 @@ export class Feed {
     if (session && !this.load.isSaturated) this.#sockets?.widen(String(session), Number(extra_sockets));
     this.#channels.iceServers = stun_port ? [{ urls: `stun:${stun_host ?? url.hostname}:${Number(stun_port)}` }] : [];
     this.#isMeasured = waits !== undefined;
+    this.isShort = typeof room_bits_per_s === "number";
     this.bottleneck = bottleneck ? String(bottleneck) : null;
     this.qualities.uplink(waits === true, Number(room_bits_per_s ?? Number.POSITIVE_INFINITY));
     if (waits) this.#adapt();

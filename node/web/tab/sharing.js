@@ -2,9 +2,11 @@
 
 import { write } from "../channel/dom.js";
 import { locale, t } from "../lang/language.js";
+import { recall, remember } from "../viewer/storage.js";
 import { Feed } from "./feed.js";
 
 const CHOICE = "hamlet-sharing";
+const ASKED = "hamlet-sharing-asked";
 const FINGERPRINT_BYTES = 16;
 /** Rates and shares are those of about this time. */
 const RECENT_MS = 5000;
@@ -22,7 +24,10 @@ const EXPOSED = {
   relay: () => ` · ${t("You may upload to viewers, who see your IP address")}`,
 };
 
-/** @typedef {import("./feed.js").Mode} Mode */
+/**
+ * @typedef {keyof typeof EXPOSED} Choice
+ * @typedef {Partial<EventTarget> & { saveData?: boolean, type?: string }} Connection
+ */
 
 /**
  * Reads what follows the ticket in a link. Null if that is damaged.
@@ -38,25 +43,32 @@ function parse(suffix) {
   }
 }
 
-function isMetered() {
-  const { connection } = /** @type {{ connection?: { saveData?: boolean, type?: string } }} */ (
-    /** @type {unknown} */ (navigator)
-  );
+/** @returns {Connection} */
+const connection = () =>
+  /** @type {{ connection?: Connection }} */ (/** @type {unknown} */ (navigator)).connection ?? {};
+
+function isPhone() {
   // An iPad calls itself a Mac.
   const isTablet = /Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1;
-  const isPhone = /Mobi|Android|iPad/.test(navigator.userAgent);
-  return isPhone || isTablet || connection?.saveData === true || connection?.type === "cellular";
+  return isTablet || /Mobi|Android|iPad/.test(navigator.userAgent);
 }
 
-/** @returns {Mode} */
-function preferredMode() {
+/** Whether uploading costs the viewer nothing; null if a phone's browser does not say. */
+function isUnmetered() {
+  const { saveData, type } = connection();
+  if (saveData || type === "cellular") return false;
+  return !isPhone() || type === "wifi" || type === "ethernet" || null;
+}
+
+/** @returns {Choice | null} */
+function storedChoice() {
   try {
     const chosen = localStorage.getItem(CHOICE);
     if (chosen === "server" || chosen === "receive" || chosen === "relay") return chosen;
   } catch {
     // Storage may be forbidden.
   }
-  return isMetered() ? "receive" : "relay";
+  return null;
 }
 
 export class Sharing {
@@ -67,6 +79,10 @@ export class Sharing {
   #mark;
   #says;
   #choice;
+  #offer;
+  #chosen = storedChoice();
+  /** Whether a phone's viewer may still be asked to relay. */
+  #mayAsk = !recall(ASKED);
   /** @type {{ at: number, counts: NonNullable<Feed["counts"]> }[]} */
   #samples = [];
 
@@ -75,8 +91,10 @@ export class Sharing {
    * @param {HTMLElement} mark What is seen without opening anything.
    * @param {HTMLElement} says
    * @param {HTMLSelectElement} choice
+   * @param {HTMLElement} offer A button with which a phone's viewer agrees to relay.
    */
-  constructor(suffix, mark, says, choice) {
+  constructor(suffix, mark, says, choice, offer) {
+    this.#offer = offer;
     this.#mark = mark;
     this.#says = says;
     this.#choice = choice;
@@ -84,14 +102,26 @@ export class Sharing {
     this.isDamaged = Boolean(suffix) && !link;
     if (!link) return;
     const mayPair = link.relays && typeof RTCPeerConnection === "function";
-    const feed = new Feed(link.fingerprint, mayPair ? preferredMode() : "server");
+    const feed = new Feed(link.fingerprint, "server");
     this.feed = feed;
-    choice.value = feed.mode;
     choice.disabled = !mayPair;
+    const apply = () => {
+      const chosen = mayPair ? (this.#chosen ?? (isUnmetered() ? "relay" : "receive")) : "server";
+      choice.value = chosen;
+      feed.mode = chosen === "relay" && isPhone() ? "phone" : chosen;
+    };
+    apply();
+    connection().addEventListener?.("change", apply);
+    // It holds for this page only: the next time, the phone may be on a cellular line.
+    offer.addEventListener("click", () => {
+      this.#chosen = "relay";
+      apply();
+    });
     choice.addEventListener("change", () => {
-      feed.mode = /** @type {Mode} */ (choice.value);
+      this.#chosen = /** @type {Choice} */ (choice.value);
+      apply();
       try {
-        localStorage.setItem(CHOICE, feed.mode);
+        localStorage.setItem(CHOICE, this.#chosen);
       } catch {
         // It is forgotten with the page.
       }
@@ -110,10 +140,23 @@ export class Sharing {
     const verified = hasMedia ? how : "";
     write(this.#says, unverified ? UNVERIFIED[unverified]() : verified + (isReplay ? "" : this.#figures()));
     const checked = hasMedia ? `✓ ${t("Verified")}` : t("How it works");
-    const exposed = isReplay || !feed ? "" : EXPOSED[feed.mode]();
+    const exposed = isReplay || !feed ? "" : EXPOSED[feed.mode === "phone" ? "relay" : feed.mode]();
     write(this.#mark, unverified ? t("Not verified") : checked + exposed);
     this.#mark.classList.toggle("warn", Boolean(unverified));
     this.#choice.hidden = Boolean(unverified) || this.#choice.disabled;
+    this.#ask(!this.#choice.hidden && !isReplay && Boolean(feed?.isShort) && !this.#chosen && isUnmetered() === null);
+  }
+
+  /**
+   * Offers to relay, for one spell in which that would help.
+   * @param {boolean} wouldHelp
+   */
+  #ask(wouldHelp) {
+    if (!wouldHelp) this.#offer.hidden = true;
+    else if (this.#mayAsk) {
+      [this.#offer.hidden, this.#mayAsk] = [false, false];
+      remember(ASKED, true);
+    }
   }
 
   #figures() {

@@ -2,8 +2,8 @@
 
 import { Backoff, retryAfterMs } from "../player-backoff.js";
 
-/** `TREES` in `overlay/tabs/src/message.rs`. */
-export const VERSION = 2;
+/** `COMPACT` in `overlay/tabs/src/message.rs`. */
+export const VERSION = 3;
 
 export const Input = {
   connected: 0,
@@ -20,6 +20,7 @@ export const Input = {
   replay: 11,
   quality: 12,
   chat: 13,
+  phone: 14,
 };
 
 const OUTPUTS = /** @type {const} */ ([

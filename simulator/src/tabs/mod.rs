@@ -2,13 +2,15 @@
 //!
 //! The node's [hub](hamlet_tabs::hub) and the [tabs](hamlet_tabs::tab) are the real state machines. Messages wait in
 //! their sender's uplink and take 20 to 100 ms; a lost packet adds a round trip. Payloads are tiny, and take the time of real
-//! ones. A keyframe comes every 2 s, and a segment counts only if all since the last keyframe were played. The node also sends
-//! the page's files, the busiest chat that it allows, and heartbeats. Tabs leave without a word. Downlinks, congestion control,
-//! processors and the buffer that a new player fetches are left out.
+//! ones. A segment counts only if all since the last keyframe were played. The node also sends the page's files, a newcomer's backlog,
+//! the busiest chat that it allows, and heartbeats. Tabs leave without a word. Downlinks, processors and the congestion control of
+//! WebSockets are left out.
 
 mod network;
 mod node;
+mod source;
 mod tally;
+mod window;
 mod world;
 
 use serde::Serialize;
@@ -60,6 +62,8 @@ pub struct Audience {
     pub subnets: u64,
     /// The stream's rate.
     pub bits_per_s: u64,
+    /// The time between its keyframes.
+    pub keyframes: Duration,
     /// How many nodes serve them. Their traffic with each other is left out.
     pub nodes: usize,
     /// Each node's uplink.
@@ -70,6 +74,8 @@ pub struct Audience {
     pub crowd: f64,
     /// The share of phones, which relay nothing.
     pub phones: f64,
+    /// The share of those that go to the background for 5 to 30 s, after every 10 to 60 s. They lose their connections meanwhile.
+    pub background: f64,
     /// The share of Byzantine tabs, and the faults among which each draws its own.
     pub byzantine: f64,
     /// See `byzantine`.
@@ -78,8 +84,12 @@ pub struct Audience {
     pub honest_phones: bool,
     /// The share of pairs of tabs that cannot connect.
     pub unreachable: f64,
+    /// The share of tabs behind a symmetric NAT, which connect with no tab outside their office.
+    pub symmetric_nat: f64,
     /// The share of packets that are lost.
     pub loss: f64,
+    /// Whether each data channel has a congestion window, which halves at a loss.
+    pub has_congestion_window: bool,
     /// How long it is measured.
     pub duration: Duration,
 }
@@ -94,16 +104,20 @@ impl Default for Audience {
             office: 0,
             subnets: 1,
             bits_per_s: 2_500_000,
+            keyframes: Duration::from_secs(2),
             nodes: 1,
             node_bits_per_s: 250_000_000,
             has_upload_limit: true,
             crowd: 0.0,
             phones: 0.4,
+            background: 0.0,
             byzantine: 0.3,
             faults: vec![Fault::Pollute, Fault::Silent],
             honest_phones: false,
             unreachable: 0.2,
+            symmetric_nat: 0.0,
             loss: 0.002,
+            has_congestion_window: false,
             duration: Duration::from_secs(240),
         }
     }
@@ -249,6 +263,58 @@ mod tests {
             audience.run(|| false).on_time_ratio
         };
         assert!(on_time(1) < 0.8 && on_time(3) >= 0.999);
+    }
+
+    fn honest(change: impl FnOnce(&mut Audience)) -> Figures {
+        let mut audience = Audience {
+            tabs: 12,
+            byzantine: 0.0,
+            ..small(1, vec![Fault::Silent])
+        };
+        change(&mut audience);
+        audience.run(|| false)
+    }
+
+    #[test]
+    fn a_backlog_spares_newcomers_the_wait_for_a_keyframe_if_the_uplink_has_room() {
+        let first_frame_ms = |node_bits_per_s| {
+            let figures = honest(|it| {
+                (it.crowd, it.keyframes) = (0.5, Duration::from_secs(8));
+                it.node_bits_per_s = node_bits_per_s;
+            });
+            figures.first_frame_p95_ms.unwrap()
+        };
+        assert!(first_frame_ms(250_000_000) < 2000 && first_frame_ms(20_000_000) > 5000);
+    }
+
+    #[test]
+    fn tabs_behind_a_symmetric_nat_get_the_stream_from_the_node() {
+        let [none, half, all] = [0.0, 0.5, 1.0].map(|share| honest(|it| it.symmetric_nat = share));
+        assert!(none.from_peers_ratio > half.from_peers_ratio && half.from_peers_ratio > 0.0);
+        assert_eq!((all.from_peers_ratio, all.on_time_ratio), (0.0, 1.0));
+    }
+
+    #[test]
+    fn a_congestion_window_holds_data_channels_back_on_lossy_lines() {
+        let [free, held] = [false, true].map(|has_window| {
+            honest(|it| {
+                (it.bits_per_s, it.loss, it.has_congestion_window) = (6_000_000, 0.02, has_window)
+            })
+        });
+        assert!(
+            held.from_peers_ratio < free.from_peers_ratio - 0.1,
+            "{held:?} {free:?}"
+        );
+    }
+
+    #[test]
+    fn phones_play_again_when_they_return_from_the_background() {
+        let figures = honest(|it| (it.phones, it.background) = (1.0, 1.0));
+        assert!(
+            figures.first_frame_p95_ms.is_some_and(|it| it < 2000),
+            "{figures:?}"
+        );
+        assert_eq!(figures.on_time_ratio, 1.0);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Uplinks, and the paths between hosts.
 
-use super::Audience;
+use super::{Audience, window::Window};
 use crate::random::{Chance, Purpose, Randomness};
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::BTreeMap;
@@ -49,6 +49,7 @@ impl Uplink {
 pub(super) struct Paths {
     seed: u64,
     unreachable: Chance,
+    symmetric_nat: Chance,
     loss: f64,
     messages: u64,
     /// The subnet of each host in the office, and the bytes that have come through its line.
@@ -61,6 +62,7 @@ impl Paths {
         Paths {
             seed: audience.seed,
             unreachable: Chance::new(audience.unreachable),
+            symmetric_nat: Chance::new(audience.symmetric_nat),
             loss: audience.loss,
             messages: 0,
             office: BTreeMap::new(),
@@ -70,11 +72,14 @@ impl Paths {
 
     pub fn connects(&self, a: u64, b: u64) -> bool {
         let drawn = Randomness::new(self.seed, Purpose::Routers).at([a.min(b), a.max(b)]);
-        let are_apart = self
-            .office
-            .get(&a)
-            .zip(self.office.get(&b))
-            .is_some_and(|(a, b)| a != b);
+        let is_behind_symmetric_nat = |host| {
+            let drawn = Randomness::new(self.seed, Purpose::Routers).at([host, host]);
+            self.symmetric_nat.strikes(drawn)
+        };
+        let are_apart = match self.office.get(&a).zip(self.office.get(&b)) {
+            Some((a, b)) => a != b,
+            None => is_behind_symmetric_nat(a) || is_behind_symmetric_nat(b),
+        };
         !self.unreachable.strikes(drawn) && !are_apart
     }
 
@@ -88,12 +93,37 @@ impl Paths {
 
     /// When a message from `a` arrives at `b`.
     pub fn carry(&mut self, now: Time, uplink: &mut Uplink, [a, b]: [u64; 2], bytes: u64) -> Time {
+        self.count([a, b], bytes);
+        let drawn = Randomness::new(self.seed, Purpose::Loss).at([self.messages]);
+        let is_lost = Chance::new(self.loss * bytes.div_ceil(PACKET_BYTES) as f64).strikes(drawn);
+        uplink.send(now, bytes) + self.latency(a, b) * if is_lost { 3 } else { 1 }
+    }
+
+    /// The same if its packets also wait for a congestion window.
+    pub fn carry_within(
+        &mut self,
+        now: Time,
+        uplink: &mut Uplink,
+        window: &mut Window,
+        [a, b]: [u64; 2],
+        bytes: u64,
+    ) -> Time {
+        self.count([a, b], bytes);
+        let (latency, losses) = (
+            self.latency(a, b),
+            Randomness::new(self.seed, Purpose::Loss),
+        );
+        let packets = (0..bytes.div_ceil(PACKET_BYTES)).map(|packet| {
+            let is_lost = Chance::new(self.loss).strikes(losses.at([self.messages, packet]));
+            window.send(now, latency * 2, is_lost)
+        });
+        packets.fold(uplink.send(now, bytes), Time::max) + latency
+    }
+
+    fn count(&mut self, [a, b]: [u64; 2], bytes: u64) {
         self.messages += 1;
         if self.office.contains_key(&b) && !self.office.contains_key(&a) {
             self.office_bytes += on_the_wire(bytes);
         }
-        let drawn = Randomness::new(self.seed, Purpose::Loss).at([self.messages]);
-        let is_lost = Chance::new(self.loss * bytes.div_ceil(PACKET_BYTES) as f64).strikes(drawn);
-        uplink.send(now, bytes) + self.latency(a, b) * if is_lost { 3 } else { 1 }
     }
 }

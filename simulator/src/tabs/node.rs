@@ -11,7 +11,7 @@ pub(super) const SERVE_EVERY: Duration = Duration::from_millis(25);
 pub(super) const PAGE_BYTES: u64 = 290_000;
 const PIECE_BYTES: u64 = 16 << 10;
 /// TCP keeps about this queue in the uplink.
-const DOWNLOAD_QUEUE: Duration = Duration::from_millis(200);
+pub(super) const DOWNLOAD_QUEUE: Duration = Duration::from_millis(200);
 /// The bytes of a tab in a second: of the busiest chat, of heartbeats, and of its page's polls; and the most of all polls.
 const CHAT_BYTES: u64 = 1500;
 const HEARTBEAT_BYTES: u64 = 45;

@@ -204,7 +204,7 @@ impl Health {
             saved: saves_little.then(|| match self.unreached_stun_port {
                 _ if !self.tabs_relay => "--server-only keeps viewers from relaying to each other.".to_owned(),
                 Some(port) => format!("Viewers cannot connect to each other. Forward UDP port {port}, or set --stun."),
-                None => "Few viewers relay; phones never do by default. More can at a lower bitrate.".to_owned(),
+                None => "Few viewers relay; phones do only on Wi-Fi. More can at a lower bitrate.".to_owned(),
             }),
         }
     }

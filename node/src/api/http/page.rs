@@ -83,6 +83,7 @@ const ASSETS: &[(&str, &str)] = assets!["web":
     "/tab/qualities.js",
     "/tab/queue.js",
     "/tab/replay.js",
+    "/tab/sdp.js",
     "/tab/sharing.js",
     "/tab/show.js",
     "/tab/sockets.js",

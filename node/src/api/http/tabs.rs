@@ -4,7 +4,7 @@
 //!
 //! | from the node | when |
 //! | --- | --- |
-//! | `{"quality": …, "is_source": …}` | before the first message of each quality |
+//! | `{"quality": …, "is_source": …, "version": …}` | before the first message of each quality |
 //! | a [`Heartbeat`] | every second, since scripts do not see pings; every five while other tabs bring everything |
 //! | `{"sent_ms": …}` | before each segment; the tab learns the queuing delay of its downlink from it |
 //! | `{"via": …}` | in place of a shard that comes on an extra [socket](Sockets) |
@@ -38,7 +38,7 @@ use futures::FutureExt;
 use hamlet_overlay::{base::time::Time, network::view::SegmentNumber};
 use hamlet_tabs::{
     hub::{Bottleneck, Condition},
-    message::MAX_TO_NODE_BYTES,
+    message::{COMPACT, MAX_TO_NODE_BYTES},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -253,12 +253,9 @@ async fn serve(
     drop(service);
     session.send_heartbeat(Condition::default());
     session.send_time(session.begun);
-    // A player's buffer is not worth a scarce uplink.
-    let behind = match session.tabs.spare_bits_per_s() {
-        Some(_) => Duration::ZERO,
-        None => Duration::from_millis(request.delay_ms.into()),
-    };
+    let behind = Duration::from_millis(request.delay_ms.into());
     let mut feed = session.feed(request.quality, behind).await?;
+    feed.player = feed.player.within(session.tabs.backlog());
     let (mut checks, mut heard) = (interval(CHECK_EVERY), Instant::now());
     checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -320,8 +317,8 @@ impl Session<'_> {
             .publishers()
             .get(usize::from(number))
             .map(|it| it.stream);
-        let text =
-            json!({ "quality": quality, "is_source": source == Some(service.handle().id()) });
+        let is_source = source == Some(service.handle().id());
+        let text = json!({ "quality": quality, "is_source": is_source, "version": COMPACT });
         self.sockets.send_json(text);
         Ok(Feed {
             player,

@@ -31,6 +31,7 @@ use std::{
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     task::{Context, Poll, Waker},
+    time::Duration,
 };
 use stun::Stun;
 use tokio::sync::OnceCell;
@@ -145,6 +146,11 @@ impl Tabs {
     /// What live tabs leave of the uplink; `None` unless it was short lately.
     pub fn spare_bits_per_s(&self) -> Option<u64> {
         self.with(|it, now| it.hub.spare_bits_per_s(now))
+    }
+
+    /// How much of the stream's past a tab may get that has just joined.
+    pub fn backlog(&self) -> Duration {
+        self.with(|it, now| it.hub.backlog(now))
     }
 
     /// Tells the hub the most that the node may send, and what peers and players take of that. Returns what is left for these.

@@ -237,6 +237,28 @@ impl<T: Piece> Player<T> {
         Player { last, ..self }
     }
 
+    /// The same new reader, if it may get no piece that is older than this. It begins later if it has to, and with the next piece
+    /// that comes if a decoder can start with none of these.
+    pub(crate) fn within(self, age: Duration) -> Self {
+        let window = self.window.borrow();
+        let is_too_old =
+            |behind| matches!(window.start(behind), Found::Piece(_, came) if came.elapsed() > age);
+        let (behind, last) = match [self.behind, Duration::ZERO].map(is_too_old) {
+            [false, _] => (self.behind, None),
+            [true, false] => (Duration::ZERO, None),
+            [true, true] => (
+                self.behind,
+                window.pieces.back().map(|it| it.piece.number()),
+            ),
+        };
+        drop(window);
+        Player {
+            behind,
+            last,
+            ..self
+        }
+    }
+
     /// Like [`Player::next`], but after a gap it goes on where a decoder can start.
     pub(super) async fn next_decodable(&mut self) -> Option<Played<T>> {
         let mut played = self.next().await?;
@@ -358,6 +380,21 @@ mod tests {
         channel.send_modify(Window::end);
         // A hole before its first segment is no gap for a player.
         assert_eq!(reading.await.unwrap(), [(4, false), (5, false), (7, true)]);
+    }
+
+    #[tokio::test]
+    async fn a_newcomer_begins_no_earlier_than_it_may() {
+        for (age_s, first) in [(60, 4), (3, 8), (1, 10)] {
+            let (channel, now) = (Channel::default(), Instant::now());
+            for number in 4..10 {
+                let came = now - Duration::from_secs(10 - number);
+                channel.send_modify(|window| window.push(segment(number, Vec::new(), false), came));
+            }
+            let player = Player::new(&channel, Duration::from_secs(4), None);
+            let mut player = player.within(Duration::from_secs(age_s));
+            push(&channel, 10, false);
+            assert_eq!(player.next().await.unwrap().piece.number, first);
+        }
     }
 
     #[tokio::test]

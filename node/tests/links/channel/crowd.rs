@@ -16,7 +16,7 @@ use hamlet_overlay::base::{
 };
 use hamlet_simulator::tabs::Audience;
 use hamlet_tabs::{
-    message::{PairId, Role, TREES},
+    message::{COMPACT, PairId, Role},
     tab::{Input, Mode, Output, Tab},
 };
 use serde_json::{Value, json};
@@ -49,8 +49,8 @@ const FILM_S: u64 = 8;
 const THIN: &str = "-b:v 100k -maxrate 100k -bufsize 50k";
 const PADDED: &str = "-b:v 1M -maxrate 1M -bufsize 250k -x264-params nal-hrd=cbr";
 const DEADLINE_MS: u64 = 1500;
-/// About the length of an SDP.
-const SIGNAL_BYTES: usize = 600;
+/// About the length of a tab's compact signalling.
+const SIGNAL_BYTES: usize = 300;
 
 fn now_ms() -> u64 {
     UNIX_EPOCH.elapsed().unwrap().as_millis() as u64
@@ -141,7 +141,7 @@ impl Crowd {
             self.clone(),
             format!("?ticket={ticket}"),
         );
-        let path = format!("/live.ws{query}&version={TREES}");
+        let path = format!("/live.ws{query}&version={COMPACT}");
         let page = tokio::spawn(async move {
             let mut messages = 0;
             tokio::select! {

@@ -10,17 +10,18 @@ use crate::support::{
 };
 use std::time::{Duration, Instant};
 
-/// Has a tab refuse all relays but the one before it, until `window.isFree` is set.
+/// Has a tab refuse all relays but the one before it, until `window.isFree` is set. Its place travels as the last digit of the
+/// longest message.
 const NEIGHBOURS_ONLY: &str = "{
     const { prototype } = RTCPeerConnection;
     const local = Object.getOwnPropertyDescriptor(prototype, 'localDescription').get;
     const accept = prototype.setRemoteDescription;
     Object.defineProperty(prototype, 'localDescription', { get() {
         const { type, sdp } = local.call(this);
-        return new RTCSessionDescription({ type, sdp: sdp.replace('s=-', `s=${window.place}`) });
+        return new RTCSessionDescription({ type, sdp: sdp.replace(/(message-size:\\d+)\\d/, (_, rest) => rest + window.place) });
     } });
     prototype.setRemoteDescription = function (remote) {
-        const distance = window.place - remote.sdp.match(/^s=(\\d)/m)[1];
+        const distance = window.place - remote.sdp.match(/message-size:\\d+(\\d)/)[1];
         const isReached = window.isFree || remote.type === 'answer' || distance === 1;
         return isReached ? accept.call(this, remote) : Promise.reject(new Error('unreachable'));
     };

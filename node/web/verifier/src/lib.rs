@@ -174,6 +174,7 @@ pub extern "C" fn handle(now_ms: f64, kind: u32, pair: u32) {
                 let output = message.map(|it| (Kind::Chat, 0, it.into()));
                 return module.outputs.extend(output);
             }
+            14 => Input::Mode(Mode::Phone),
             _ => Input::Wake,
         };
         if let Some(tab) = &mut module.tab {

@@ -5,15 +5,18 @@
 //! * **admission**: the cheapest first, and of those the one that came first. One tab is always served.
 //! * **eviction**: only while the uplink is overloaded, and in the opposite order, so that the fewest have to wait.
 //! * **pages**: while newcomers wait for their pages, nobody is admitted, and in a large audience tabs that others carry yield.
+//! * **backlog**: a newcomer gets earlier segments only from upload that is spare, and so none in a crowd.
 //! * **offices**: tabs at an address that many share come last, since what they get from the node crosses their common line.
 
 use super::{Hub, Session};
 use crate::planner::TabId;
-use hamlet_overlay::base::time::Time;
+use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::BTreeMap;
 
 /// So many tabs at one address are an office.
 const OFFICE: usize = 16;
+/// A newcomer's backlog may take the spare upload of this time.
+const BACKLOG_WITHIN: Duration = Duration::from_secs(2);
 
 /// What a tab costs, in bytes per second.
 #[derive(Clone, Copy, Default)]
@@ -23,6 +26,19 @@ pub(super) struct Cost {
 }
 
 impl<K: Copy + Ord> Hub<K> {
+    /// How much of the stream's past a tab may get that has just joined. Its first segment has to be a keyframe that is no older,
+    /// or else the next one that comes.
+    pub fn backlog(&self, now: Time) -> Duration {
+        let Some(spare) = self.budget.spare() else {
+            return Duration::MAX;
+        };
+        if self.spare_bits_per_s(now).is_some() || self.budget.downloads_wait(now) {
+            return Duration::ZERO;
+        }
+        let seconds = BACKLOG_WITHIN.as_secs_f64() * spare / self.highest_rate();
+        Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
+    }
+
     pub(super) fn cost(&self, id: TabId, session: &Session<K>) -> Cost {
         let Some(audience) = self.audiences.get(&session.audience) else {
             return Cost::default();

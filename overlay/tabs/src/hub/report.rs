@@ -141,11 +141,7 @@ impl<K: Copy + Ord> Hub<K> {
             .budget
             .proven_for_tabs()
             .filter(|_| is_recent(now, self.starved_at));
-        let rate = self
-            .audiences
-            .values()
-            .map(|it| it.rate.bytes_per_s())
-            .fold(0.0, f64::max);
+        let rate = self.highest_rate();
         // What relays give in bytes does not depend on the stream's rate, but each tab is fed only once.
         let supply = |it: &Audience| it.planner.supply_streams(now) * it.rate.bytes_per_s();
         let given = USABLE_SUPPLY * self.audiences.values().map(supply).sum::<f64>();

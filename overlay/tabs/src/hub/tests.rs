@@ -7,10 +7,11 @@ use super::{
 };
 use crate::{
     coded::Coded,
-    message::{Role, TREES, ToNode, ToTab, VERSION},
+    message::{COMPACT, Role, TREES, ToNode, ToTab, VERSION},
     tests::{K, PAYLOAD, at, coded, stream},
 };
 use hamlet_consensus::test_kit::Dice;
+use hamlet_overlay::base::time::Duration;
 use std::{
     collections::{BTreeMap, VecDeque},
     ops::Range,
@@ -199,7 +200,7 @@ fn in_a_large_audience_tabs_that_others_carry_yield_to_the_pages_of_newcomers() 
         }
         world.run(30);
         let (hub, now) = (&mut world.hub, at(world.now_ms));
-        let planner = &hub.audiences[&((), true)].planner;
+        let planner = &hub.audiences[&((), true, false)].planner;
         let id = (0..tabs as u64).find(|id| planner.is_carried(*id)).unwrap();
         hub.sessions.get_mut(&id).unwrap().repaired_share = 0.1;
         hub.budget.note_shortage(now);
@@ -322,7 +323,7 @@ fn the_last_reading_of_a_tab_that_waits_hides_no_congestion() {
         world.run(2);
         let now = at(world.now_ms);
         world.hub.sessions.get_mut(&2).unwrap().waits = waits;
-        world.hub.measure(now);
+        (0..2).for_each(|_| world.hub.measure(now));
         assert_eq!(world.hub.budget.uplink.is_congested(now), waits);
     }
 }
@@ -347,7 +348,7 @@ fn fluent_paths_hide_no_congestion_if_they_are_few_or_carry_little() {
             fluent,
         };
         let mut uplink = Uplink::default();
-        uplink.update(at(0), &load, false);
+        (0..2).for_each(|_| uplink.update(at(0), &load, false));
         assert_eq!(
             uplink.is_congested(at(0)),
             is_congested,
@@ -435,4 +436,62 @@ fn a_newcomer_that_fills_its_buffer_does_not_make_the_uplink_look_short() {
         let streams = world.hub.budget.uplink.budget().unwrap() / (4 * SEGMENT_BYTES) as f64;
         assert!(streams > 4.0, "{streams}");
     }
+}
+
+#[test]
+fn one_reading_never_sets_the_capacity() {
+    let mut uplink = Uplink::default();
+    let mut read = |lags, carried| {
+        let path = Reading {
+            lags,
+            ..Reading::default()
+        };
+        let load = Load {
+            paths: vec![path; 2],
+            fluent: Vec::new(),
+            carried,
+        };
+        uplink.update(at(0), &load, false);
+        uplink.measured()
+    };
+    assert_eq!([read(true, 5.0), read(false, 9.0)], [None; 2]);
+    assert_eq!([read(true, 20.0), read(true, 12.0)], [None, Some(20.0)]);
+}
+
+#[test]
+fn a_queue_that_stands_is_congestion_while_pages_go_out_unpaced() {
+    for (seed, has_pages) in SEEDS.flat_map(|seed| [(seed, false), (seed, true)]) {
+        let mut world = World::new(seed, 20.0, 3);
+        world.foreign_queue_ms = 250;
+        for _ in 0..300 {
+            world.hub.count_download(usize::from(has_pages) * 10_000);
+            world.step();
+        }
+        assert_eq!(world.hub.budget.measured().is_some(), has_pages);
+    }
+}
+
+#[test]
+fn a_newcomer_gets_a_backlog_only_from_spare_upload() {
+    let mut world = World::new(0, 1000.0, 2);
+    assert_eq!(world.hub.backlog(at(world.now_ms)), Duration::MAX);
+    world.hub.set_limit(Some(5 * 32 * SEGMENT_BYTES as u64));
+    world.run(4);
+    assert_eq!(world.hub.backlog(at(world.now_ms)).as_secs(), 5);
+    world.hub.count_download(10 * SEGMENT_BYTES);
+    world.run(1);
+    assert_eq!(world.hub.backlog(at(world.now_ms)), Duration::ZERO);
+}
+
+#[test]
+fn only_tabs_that_know_compact_signalling_are_told_of_it_and_they_pair_with_no_others() {
+    let mut hub = Hub::default();
+    for (id, version) in [(0, TREES), (1, COMPACT), (2, COMPACT + 1)] {
+        hub.join(at(0), id, (), stream(1), version);
+        let mut messages = std::iter::from_fn(|| hub.poll(at(0), id));
+        let is_told = messages.any(|it| it.message == ToTab::Version(COMPACT).encode());
+        assert_eq!(is_told, version >= COMPACT);
+    }
+    let sizes = hub.audiences.values().map(|it| it.planner.len());
+    assert!(sizes.eq([1, 2]));
 }

@@ -1,6 +1,7 @@
 //! The capacity of a node's uplink. Rates are in bytes per second.
 //!
-//! * **congestion**: most paths lag, and two at least → the capacity is what all carry together. So neither one bad line nor a
+//! * **congestion**: most paths lag, and two at least, in two readings in a row → the capacity is the more of what all carried
+//!   together in these. So neither one bad line nor a
 //!   minority's false reports cause it, and other traffic counts only by what it takes.
 //! * **no shared bottleneck**: a third of the paths carry more than those that lag, without a queue → this is no congestion.
 //! * **backlog**: what is sent above the capacity adds up in a virtual queue, which shows overload before any tab can.
@@ -27,7 +28,7 @@ const ACCELERATION: f64 = 0.02;
 const EXPIRY: Duration = Duration::from_secs(900);
 
 /// What the paths show at one time.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Load {
     /// Those that are under load.
     pub paths: Vec<Reading>,
@@ -68,12 +69,16 @@ struct Estimate {
 }
 
 #[derive(Default)]
-pub(super) struct Uplink(Option<Estimate>);
+pub(super) struct Uplink {
+    estimate: Option<Estimate>,
+    /// What was carried at the last reading, if that showed congestion.
+    suspected: Option<f64>,
+}
 
 impl Uplink {
     /// The rate that may be planned; `None` without a known limit.
     pub fn budget(&self) -> Option<f64> {
-        self.0.as_ref().map(|it| it.capacity * PLANNED)
+        self.estimate.as_ref().map(|it| it.capacity * PLANNED)
     }
 
     /// The same without what probing has added.
@@ -83,12 +88,12 @@ impl Uplink {
 
     /// The most that it has carried since it was last congested.
     pub fn measured(&self) -> Option<f64> {
-        self.0.as_ref().map(|it| it.proven)
+        self.estimate.as_ref().map(|it| it.proven)
     }
 
     /// Whether the backlog would soon be too long at this rate.
     pub fn is_overloaded(&self, rate: f64) -> bool {
-        self.0.as_ref().is_some_and(|it| {
+        self.estimate.as_ref().is_some_and(|it| {
             it.backlog_bytes + (rate - it.capacity).max(0.0) * HORIZON.as_secs_f64()
                 > it.capacity * BACKLOG.as_secs_f64()
         })
@@ -96,50 +101,58 @@ impl Uplink {
 
     /// Whether the backlog is longer than this.
     pub fn is_behind(&self, by: Duration) -> bool {
-        self.0
+        self.estimate
             .as_ref()
             .is_some_and(|it| it.backlog_bytes > it.capacity * by.as_secs_f64())
     }
 
     pub fn is_congested(&self, now: Time) -> bool {
-        self.0
+        self.estimate
             .as_ref()
             .is_some_and(|it| now < it.congested_at + FEEDBACK)
     }
 
     pub fn count_sent(&mut self, bytes: usize) {
-        if let Some(estimate) = &mut self.0 {
+        if let Some(estimate) = &mut self.estimate {
             estimate.backlog_bytes += bytes as f64;
         }
     }
 
     /// Takes a measurement, and whether anything waits.
     pub fn update(&mut self, now: Time, load: &Load, is_needed: bool) {
-        if load.shows_congestion() && !self.is_congested(now) {
+        let suspected = load.shows_congestion().then_some(load.carried);
+        let before = std::mem::replace(&mut self.suspected, suspected);
+        if let Some((before, carried)) = before.zip(suspected)
+            && !self.is_congested(now)
+        {
             let mut queues: Vec<Duration> = load.paths.iter().map(|it| it.queue).collect();
             queues.sort_unstable();
-            self.on_congestion(now, load.carried, queues[(queues.len() - 1) / 2]);
+            self.on_congestion(now, carried.max(before), queues[(queues.len() - 1) / 2]);
         }
-        if let Some(estimate) = &mut self.0 {
+        if let Some(estimate) = &mut self.estimate {
             estimate.advance(now, load.carried, is_needed);
         }
-        self.0.take_if(|it| it.needed_at + EXPIRY <= now);
+        self.estimate.take_if(|it| it.needed_at + EXPIRY <= now);
     }
 
     /// Keeps what probing adds within this rate. More would be no test of the uplink, but of all tabs.
     pub fn limit_probing(&mut self, step: f64) {
-        if let Some(estimate) = &mut self.0 {
+        if let Some(estimate) = &mut self.estimate {
             estimate.capacity = estimate.capacity.min((estimate.proven + step) / PLANNED);
         }
     }
 
     fn on_congestion(&mut self, now: Time, carried: f64, queue: Duration) {
-        let rest = match self.0.as_ref().filter(|it| carried < 1.25 * it.carried) {
+        let rest = match self
+            .estimate
+            .as_ref()
+            .filter(|it| carried < 1.25 * it.carried)
+        {
             Some(last) if last.probed_s > 0.0 => LONGEST_REST.min(last.rest * 2),
             Some(last) => last.rest,
             None => REST,
         };
-        self.0 = Some(Estimate {
+        self.estimate = Some(Estimate {
             capacity: carried,
             // The queue has grown since the tabs measured it.
             backlog_bytes: carried * 2.0 * queue.as_secs_f64(),

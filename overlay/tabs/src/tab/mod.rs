@@ -25,8 +25,8 @@ pub(crate) use window::SKIP_AFTER;
 
 use crate::{
     message::{
-        DISPLACING, MAX_RECEIVERS, MAX_TO_NODE_BYTES, PairId, Reason, RepairSource, Role, ToNode,
-        ToTab,
+        COMPACT, DISPLACING, MAX_RECEIVERS, MAX_TO_NODE_BYTES, PHONE_STREAMS, PairId, Reason,
+        RepairSource, Role, ToNode, ToTab,
     },
     stream::{Fingerprint, MAX_STRIPES, MAX_TREES, Stream},
 };
@@ -67,6 +67,8 @@ pub enum Mode {
     Receive,
     /// It also relays to them.
     Relay,
+    /// It relays two streams at most.
+    Phone,
 }
 
 /// What happens to a tab.
@@ -147,6 +149,8 @@ pub struct Tab {
     window: Window,
     /// `None` if the node does not know version [`TREES`](crate::message::TREES).
     repair_source: Option<RepairSource>,
+    /// Whether the node knows [`Reason::Silent`].
+    reports_silence: bool,
     /// The first segment that the node has named, and the last one that it has named without a header.
     first: Option<SegmentNumber>,
     announced: Option<SegmentNumber>,
@@ -176,6 +180,7 @@ impl Tab {
             stream: None,
             window: Window::default(),
             repair_source: None,
+            reports_silence: false,
             first: None,
             announced: None,
             relays: BTreeMap::new(),
@@ -299,7 +304,7 @@ impl Tab {
         self.outputs.extend(pairs.map(Output::Close));
         (self.hears_node, self.stream, self.told) = (false, None, None);
         (self.repair_source, self.first, self.announced) = (None, None, None);
-        self.window = Window::default();
+        (self.window, self.reports_silence) = (Window::default(), false);
         self.speed.forget_stream();
         self.uplink.forget_delays();
     }
@@ -357,6 +362,7 @@ impl Tab {
             ToTab::Signal(..) => {}
             ToTab::Resume => self.window.give_up(),
             ToTab::Repairs(source) => self.repair_source = Some(source),
+            ToTab::Version(version) => self.reports_silence = version >= COMPACT,
             ToTab::Newest(number) => {
                 self.first.get_or_insert(number);
                 if self.window.newest() < self.announced.replace(number) {
@@ -399,11 +405,16 @@ impl Tab {
 
     /// How many stripes it may send of each segment, repairs included.
     fn limit(&self, stream: &Stream) -> u8 {
-        match (self.mode, self.has_trees()) {
-            (Mode::ServerOnly | Mode::Receive, _) => 0,
-            (Mode::Relay, true) => self.uplink.capacity().min(self.speed.limit(stream)),
-            (Mode::Relay, false) => self.uplink.capacity().min(MAX_RECEIVERS),
-        }
+        let carried = match self.has_trees() {
+            true => self.speed.limit(stream),
+            false => MAX_RECEIVERS,
+        };
+        let allowed = match self.mode {
+            Mode::ServerOnly | Mode::Receive => 0,
+            Mode::Phone => PHONE_STREAMS * stream.stripes(),
+            Mode::Relay => u8::MAX,
+        };
+        self.uplink.capacity().min(carried).min(allowed)
     }
 
     /// How many receivers it takes; `None` if it connects with nobody. In trees a sixteenth is left for repairs.
