@@ -43,6 +43,9 @@ pub struct Arguments {
     /// The stream's rate
     #[arg(long, default_value = "2.5Mbit")]
     rate: units::Rate,
+    /// The node encodes it anew at a rate that fits, as `hamlet live` does without --fixed-rate
+    #[arg(long, conflicts_with = "nodes")]
+    adaptive_rate: bool,
     /// The time between its keyframes; OBS has 8 by default
     #[arg(long, value_name = "SECONDS", default_value = "2", value_parser = units::seconds)]
     keyframes: Duration,
@@ -135,6 +138,7 @@ impl Arguments {
         (audience.office, audience.subnets) = (self.office.into(), self.subnets.into());
         audience.nodes = self.nodes.into();
         audience.bits_per_s = self.rate.bits_per_s;
+        audience.adapts = self.adaptive_rate;
         audience.node_bits_per_s = self.uplink.bits_per_s;
         audience.has_upload_limit = !self.no_upload_limit;
         audience.crowd = self.crowd;

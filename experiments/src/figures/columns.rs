@@ -8,10 +8,11 @@ enum Unit {
     /// With this many decimals.
     Streams(usize),
     Milliseconds,
+    BitsPerS,
 }
 
 /// Each head, with the JSON pointer of its figure.
-const COLUMNS: [(&str, &str, Unit); 10] = [
+const COLUMNS: [(&str, &str, Unit); 11] = [
     ("on time", "/on_time_ratio", Unit::Share),
     (
         "in the worst 10 s",
@@ -19,6 +20,7 @@ const COLUMNS: [(&str, &str, Unit); 10] = [
         Unit::Share,
     ),
     ("within 3 s", "/within_3_s_ratio", Unit::Share),
+    ("bit rate", "/played_bits_per_s_mean", Unit::BitsPerS),
     ("first frame", "/first_frame_p95_ms", Unit::Milliseconds),
     ("from peers", "/from_peers_ratio", Unit::Share),
     ("mean upload", "/upload_ratio_mean", Unit::Streams(2)),
@@ -53,6 +55,7 @@ pub(super) fn cell(head: &str, result: &Value) -> Option<String> {
         Unit::Share => percent(values.reduce(f64::min)?),
         Unit::Streams(decimals) => format!("{:.decimals$}", values.reduce(f64::max)?),
         Unit::Milliseconds => format!("{:.0} ms", values.reduce(f64::max)?),
+        Unit::BitsPerS => format!("{:.1} Mbit/s", values.reduce(f64::min)? / 1e6),
     })
 }
 

@@ -5,13 +5,16 @@ use crate::{
     chat::Chats,
     config::uri::{self, StreamUri, WrongStream},
     diagnosis::Diagnoses,
-    driver::{PeerHandle, tally::Tally},
+    driver::{PeerHandle, Stopped, tally::Tally},
     error::{Failure, Kind},
     learning::Learning,
     media::{
         archive::{Archive, Retention},
         ingest::Publisher,
-        playback::{Playback, UNWATCHED},
+        playback::{
+            Playback, UNWATCHED,
+            adaptive::{self, Adaptive},
+        },
     },
     storage::data::Folder,
     tasks::blocking,
@@ -52,6 +55,7 @@ pub struct Service {
     tabs: Arc<Tabs>,
     chats: Chats,
     channel: OnceLock<Arc<Channel>>,
+    adaptive: OnceLock<Arc<Adaptive>>,
     recordings: OnceLock<Recordings>,
     diagnoses: Diagnoses,
     topics: Topics,
@@ -84,6 +88,7 @@ impl Service {
             tabs: Arc::new(Tabs::new(None)),
             chats: Chats::default(),
             channel: OnceLock::new(),
+            adaptive: OnceLock::new(),
             recordings: OnceLock::new(),
             topics: Topics::without("a demonstration has no topics"),
             store: None,
@@ -145,6 +150,22 @@ impl Service {
         let text = "this node has no channel; run it with `hamlet live`";
         self.channel()
             .ok_or_else(|| Failure::new(Kind::Refused, text))
+    }
+
+    /// Lets the rate of the channel's stream follow what its viewers can get.
+    pub(crate) async fn adapt(
+        &self,
+        stream: StreamNumber,
+        settings: adaptive::Settings,
+    ) -> Result<(), Stopped> {
+        let adaptive = self.playback.adapt(stream, settings).await?;
+        self.adaptive.get_or_init(|| adaptive);
+        Ok(())
+    }
+
+    /// The channel's stream for its viewers.
+    pub(crate) fn adaptive(&self) -> Option<&Adaptive> {
+        self.adaptive.get().map(|it| &**it)
     }
 
     /// Lets the node store shows, unless it does.

@@ -12,8 +12,17 @@ use super::ts::{
 use bytes::Bytes;
 use hamlet_consensus::wire;
 use hamlet_media::sps::Sps;
-use hamlet_overlay::base::digest::Claim;
+use hamlet_overlay::{
+    base::{
+        coding::Coder,
+        digest::{Claim, Digest, Header, leaf},
+        hash::Domain,
+        identity::Signer,
+    },
+    io::Segment,
+};
 pub(crate) use hamlet_tabs::stream::Quality;
+use hamlet_tabs::stream::Stream;
 use mpeg2ts_reader::mpegts_crc::sum32;
 use serde::{Deserialize, Serialize};
 
@@ -113,6 +122,24 @@ impl Rendition {
     pub fn packet(&self, continuity: u8) -> Vec<u8> {
         trailer::packet(QUALITY_PID, continuity, &wire::encode(self))
     }
+}
+
+/// The header of a segment in the quality of this stream.
+pub(crate) fn sign(segment: &Segment, stream: Stream, coder: &Coder, signer: &dyn Signer) -> Claim {
+    let bytes = segment.payload.concat();
+    let header = Header {
+        stream: segment.stream,
+        segment: segment.number,
+        length: bytes.len() as u32,
+        parity: 0,
+        random_access: segment.random_access,
+        cut_unix_ms: segment.cut_unix_ms,
+        payload: Domain::Payload.hash_one(&bytes),
+        previous: None,
+    };
+    let shards = coder.encode(&bytes);
+    let leaves = shards.iter().map(|shard| leaf(shard)).collect();
+    Digest::sign(header, leaves, stream.domain(), signer).claim()
 }
 
 /// The `wanted` one of these ascending qualities, or else the lowest with video; `None` if there are none.

@@ -149,6 +149,21 @@ impl Tickets {
         state.seats.upload()
     }
 
+    /// How many these are.
+    pub(crate) fn players(&self) -> usize {
+        self.state().seats.players()
+    }
+
+    /// The recent peak of a stream's own rate.
+    pub(crate) fn own_rate(&self, stream: StreamNumber) -> u64 {
+        self.state().rates.own(stream)
+    }
+
+    /// Viewers get a stream at this rate from now on, or at its own.
+    pub(crate) fn note_lowered(&self, stream: StreamNumber, bits_per_s: Option<u64>) {
+        self.state().rates.lower(stream, bits_per_s);
+    }
+
     pub(crate) fn owed_to_peers(&self) -> u64 {
         self.state().rates.owed()
     }

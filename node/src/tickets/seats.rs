@@ -181,6 +181,11 @@ impl Seats {
         }
     }
 
+    /// How many have upload planned for them, as tabs have not.
+    pub fn players(&self) -> usize {
+        self.0.values().filter(|it| it.share.planned > 0).count()
+    }
+
     pub fn has_visitors(&self) -> bool {
         self.0.values().any(|it| it.from.is_some())
     }

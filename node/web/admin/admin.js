@@ -22,6 +22,7 @@ const ASK_EVERY_MS = 1500;
  * @property {Record<string, string | null>} advice
  * @property {{ reason: string, says: string, remedy: string }[]} diagnoses
  * @property {boolean} recording
+ * @property {boolean | null} adaptive_rate
  * @property {number | null} free_bytes
  * @property {boolean} reached_from_outside
  * @property {string} outside
@@ -83,6 +84,7 @@ for (const mount of [mountSetup, mountSharing, mountQrCode, mountProfile, mountC
 for (const [id, name, says] of [
   ["chat-on", "chat", "chat-says"],
   ["recording", "recording", "stored-says"],
+  ["adaptive-rate", "adaptive_rate", "rate-says"],
 ]) {
   const switched = async () => void (await change({ switch: { name, on: field(id).checked } }));
   byId(id).onchange = () => report(byId(says), switched);

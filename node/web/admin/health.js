@@ -4,7 +4,7 @@ import { byId, fill, make, write } from "../channel/dom.js";
 
 /**
  * @typedef {import("./admin.js").Overview} Overview
- * @typedef {"bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s" | "fitting_bits_per_s"} Measured
+ * @typedef {"bits_per_s" | "lowered_bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s" | "fitting_bits_per_s"} Measured
  * @typedef {Record<Measured, number | null> & Record<"tabs" | "rebuffering" | "sent_bytes" | "saved_bytes", number>} Health
  */
 
@@ -15,6 +15,12 @@ const rate = (bits) => (bits === null ? UNKNOWN : `${(bits / 1e6).toFixed(1)} Mb
 const percent = (share) => (Number.isFinite(share) ? `${Math.round(100 * Math.max(share, 0))} %` : UNKNOWN);
 /** @param {number} bytes */
 export const size = (bytes) => (bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`);
+
+/** @param {Health} health */
+function bitrate({ bits_per_s: own, lowered_bits_per_s: lowered }) {
+  if (lowered === null) return [rate(own), "as published"];
+  return [rate(lowered), `lowered from ${rate(own)}, which your uplink and the viewers' do not carry to all`];
+}
 
 /** @param {Health} health */
 function headroom({ upload_bits_per_s: used, uplink_bits_per_s: all, fitting_bits_per_s: fitting }) {
@@ -37,10 +43,11 @@ export function showDiagnoses({ diagnoses }) {
 }
 
 /** @param {Overview} overview */
-export function showHealth({ health, advice, audience, live }) {
+export function showHealth({ health, advice, audience, live, adaptive_rate: adapts }) {
+  Object.assign(byId("adaptive-rate"), { checked: adapts === true, disabled: adapts === null });
   const { keyframe_interval_ms: interval, tabs, rebuffering, sent_bytes: sent, saved_bytes: saved } = health;
   const figures = [
-    ["rate", "Bitrate", rate(health.bits_per_s), "as published"],
+    ["rate", "Bitrate", ...bitrate(health)],
     ["keyframes", "Keyframe interval", interval ? `${(interval / 1000).toFixed(1)} s` : UNKNOWN, ""],
     ["uplink", "Uplink headroom", ...headroom(health)],
     ["audience", "Audience", audience.toLocaleString("en"), live ? "watching" : "waiting"],

@@ -123,12 +123,12 @@ export class Feed {
     this.#tell(Input[mode]);
   }
 
-  /** The playout delay that is enough if nothing has to be waited for: no other node, no other tab, no change of quality. */
+  /** The playout delay that is enough if nothing has to be waited for: no other node, no other tab, no change of quality or rate. */
   get enoughDelayMs() {
     const isDirect =
       this.#sockets?.count === 1 && this.#isAtSource && !this.#hasPaired && this.qualities.playing === null;
     const lengths = this.#cuts.slice(1).map((cut, at) => cut - this.#cuts[at]);
-    return isDirect && lengths.length ? Math.max(...lengths) + MARGIN_MS : Number.POSITIVE_INFINITY;
+    return isDirect && !this.isShort && lengths.length ? Math.max(...lengths) + MARGIN_MS : Number.POSITIVE_INFINITY;
   }
 
   get counts() {
@@ -283,12 +283,13 @@ export class Feed {
    * @param {Record<string, unknown>} heartbeat
    * @param {URL} url
    */
-  #onHeartbeat({ stun_host, stun_port, waits, bottleneck, room_bits_per_s, session, extra_sockets }, url) {
+  #onHeartbeat(heartbeat, url) {
+    const { stun_host, stun_port, waits, bottleneck, room_bits_per_s, session, extra_sockets } = heartbeat;
     // More sockets would only add to the load that makes the tab lag.
     if (session && !this.load.isSaturated) this.#sockets?.widen(String(session), Number(extra_sockets));
     this.#channels.iceServers = stun_port ? [{ urls: `stun:${stun_host ?? url.hostname}:${Number(stun_port)}` }] : [];
     this.#isMeasured = waits !== undefined;
-    this.isShort = typeof room_bits_per_s === "number";
+    this.isShort = typeof (room_bits_per_s ?? heartbeat.lowered_bits_per_s) === "number";
     this.bottleneck = bottleneck ? String(bottleneck) : null;
     this.qualities.uplink(waits === true, Number(room_bits_per_s ?? Number.POSITIVE_INFINITY));
     if (waits) this.#adapt();

@@ -31,6 +31,13 @@ impl Rate {
         }
     }
 
+    /// The segments so far count as if they had had this rate.
+    pub fn assume(&mut self, bytes_per_s: f64) {
+        for (bytes, ms) in &mut self.segments {
+            *bytes = (bytes_per_s * *ms as f64 / 1000.0) as usize;
+        }
+    }
+
     /// Whether one keyframe does not dominate it.
     pub fn is_settled(&self) -> bool {
         2 * self.segments.len() >= SEGMENTS

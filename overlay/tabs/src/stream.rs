@@ -19,6 +19,10 @@ pub type Fingerprint = [u8; 16];
 /// The number of one of the encodings in a stream.
 pub type Quality = u16;
 
+/// The quality that a source gives its own tabs: the stream, or that [encoded anew](crate::adaptive) at a lower rate. Since one
+/// domain covers both, pairs outlast a change. No video has this height.
+pub const ADAPTIVE: Quality = 2;
+
 /// A stream, as a node describes it to a tab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -46,6 +50,10 @@ impl Stream {
     /// One quality of it, or the whole stream.
     pub fn in_quality(self, quality: Option<Quality>) -> Stream {
         Stream { quality, ..self }
+    }
+
+    pub(crate) fn is_adaptive(&self) -> bool {
+        self.quality == Some(ADAPTIVE)
     }
 
     /// What stands for the network in its signatures. Each quality has a domain of its own, since two digests for one number

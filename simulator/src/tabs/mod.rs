@@ -62,6 +62,8 @@ pub struct Audience {
     pub subnets: u64,
     /// The stream's rate.
     pub bits_per_s: u64,
+    /// Whether the node encodes it anew at a rate that fits. This takes a single node: others have only the stream itself.
+    pub adapts: bool,
     /// The time between its keyframes.
     pub keyframes: Duration,
     /// How many nodes serve them. Their traffic with each other is left out.
@@ -104,6 +106,7 @@ impl Default for Audience {
             office: 0,
             subnets: 1,
             bits_per_s: 2_500_000,
+            adapts: false,
             keyframes: Duration::from_secs(2),
             nodes: 1,
             node_bits_per_s: 250_000_000,
@@ -136,6 +139,8 @@ pub struct Figures {
     pub on_time_ratio: f64,
     /// The same within 3 s.
     pub within_3_s_ratio: f64,
+    /// The mean rate of the segments that were played.
+    pub played_bits_per_s_mean: u64,
     /// The median time from the cut until a segment is played.
     pub latency_p50_ms: u64,
     /// Its 99th percentile.
@@ -315,6 +320,24 @@ mod tests {
             "{figures:?}"
         );
         assert_eq!(figures.on_time_ratio, 1.0);
+    }
+
+    #[test]
+    fn ten_phones_that_come_together_play_at_a_rate_that_fits_and_two_keep_the_stream() {
+        let show = |tabs, adapts| {
+            honest(|it| {
+                (it.tabs, it.phones, it.crowd, it.adapts) = (tabs, 1.0, 1.0, adapts);
+                (it.bits_per_s, it.node_bits_per_s) = (6_000_000, 20_000_000);
+                (it.has_upload_limit, it.duration) = (false, Duration::from_secs(60));
+            })
+        };
+        let (fixed, ten, two) = (show(10, false), show(10, true), show(2, true));
+        assert!(
+            fixed.within_3_s_ratio < 0.4 && ten.within_3_s_ratio > 0.9,
+            "{ten:?}"
+        );
+        assert!(ten.played_bits_per_s_mean >= 1_000_000, "{ten:?}");
+        assert_eq!(two.played_bits_per_s_mean, 6_000_000);
     }
 
     #[test]

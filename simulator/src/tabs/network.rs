@@ -70,6 +70,15 @@ impl Paths {
         }
     }
 
+    /// The number that stands for a tab's public address.
+    pub fn address(&self, tab: u64) -> u64 {
+        if self.office.contains_key(&tab) {
+            0
+        } else {
+            tab
+        }
+    }
+
     pub fn connects(&self, a: u64, b: u64) -> bool {
         let drawn = Randomness::new(self.seed, Purpose::Routers).at([a.min(b), a.max(b)]);
         let is_behind_symmetric_nat = |host| {

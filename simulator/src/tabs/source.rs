@@ -1,4 +1,6 @@
 //! The stream's segments. Their payloads are tiny, and stand for real ones in proportion.
+//!
+//! Encoding anew is modelled by its delays, and meets its rate exactly.
 
 use super::Audience;
 use hamlet_overlay::{
@@ -11,19 +13,38 @@ use hamlet_overlay::{
     },
     network::genesis::Parameters,
 };
-use hamlet_tabs::{coded::Coded, stream::Stream};
+use hamlet_tabs::{
+    coded::Coded,
+    stream::{ADAPTIVE, Stream},
+};
 
 const NETWORK: Hash = Hash([1; 32]);
 const SOURCE: PeerId = PeerId([2; 32]);
 /// The payloads of a segment with a keyframe, and of another.
 const PAYLOAD_BYTES: [u64; 2] = [256, 80];
+/// They are so many times as long if the rate adapts, so that a low one still fills its shards.
+const FINE: u64 = 24;
+/// The time from the choice of a rate until the first segment has it, and between the keyframes of such a rate.
+const ENCODER_START: Duration = Duration::from_millis(1750);
+const ENCODED_KEYFRAMES: Duration = Duration::from_secs(1);
+/// What encoding anew adds to the latency.
+const ENCODING: Duration = Duration::from_millis(370);
 
 pub(super) struct Published {
     pub coded: Coded,
     pub payload: Vec<u8>,
+    /// The rate at which it was encoded anew.
+    pub lowered: Option<u64>,
     is_keyframe: bool,
     /// When the node got it.
     came: Time,
+}
+
+impl Published {
+    /// How much older its frames are than its cut says.
+    pub fn delay(&self) -> Duration {
+        self.lowered.map_or(Duration::ZERO, |_| ENCODING)
+    }
 }
 
 pub(super) struct Source {
@@ -34,6 +55,11 @@ pub(super) struct Source {
     /// One segment in so many has a keyframe.
     keyframe_every: u64,
     bits_per_s: u64,
+    scale: u64,
+    /// The rate that is wanted, and since when.
+    wanted: (Option<u64>, Time),
+    /// The rate at which it encodes anew, and since which segment.
+    lowered: Option<(u64, SegmentNumber)>,
     pub published: Vec<Published>,
 }
 
@@ -49,10 +75,14 @@ impl Source {
         Source {
             parameters,
             authority: SimulatedAuthority::new([3; 32]),
-            stream: Stream::new(NETWORK, SOURCE, parameters.k, parameters.n),
+            stream: Stream::new(NETWORK, SOURCE, parameters.k, parameters.n)
+                .in_quality(audience.adapts.then_some(ADAPTIVE)),
             coder: Coder::new(parameters.k, parameters.n).expect("the default code exists"),
             keyframe_every: (segments.round() as u64).max(1),
             bits_per_s: audience.bits_per_s,
+            scale: if audience.adapts { FINE } else { 1 },
+            wanted: (None, Time::ZERO),
+            lowered: None,
             published: Vec::new(),
         }
     }
@@ -64,14 +94,53 @@ impl Source {
     /// The real bytes for which so many of a payload stand.
     pub fn real_bytes(&self, bytes: usize) -> u64 {
         let group_ms = u64::from(self.parameters.segment_ms) * self.keyframe_every;
-        bytes as u64 * (self.bits_per_s / 8 * group_ms / 1000) / group_bytes(self.keyframe_every)
+        bytes as u64 * (self.bits_per_s / 8 * group_ms / 1000)
+            / (self.scale * group_bytes(self.keyframe_every))
+    }
+
+    /// Has it encode anew at this rate, or send its own stream. Returns whether that is news.
+    pub fn want(&mut self, now: Time, rate: Option<u64>) -> bool {
+        let is_news = self.wanted.0 != rate;
+        if is_news {
+            self.wanted = (rate, now);
+        }
+        is_news
+    }
+
+    /// The rate at which it encodes anew.
+    pub fn lowered(&self) -> Option<u64> {
+        self.lowered.map(|(rate, _)| rate)
+    }
+
+    /// Whether the next segment has a keyframe, and the length of its payload.
+    fn shape(&mut self, now: Time, number: SegmentNumber) -> (bool, u64) {
+        let has_own_keyframe = number.is_multiple_of(self.keyframe_every);
+        match self.wanted {
+            (None, _) if has_own_keyframe => self.lowered = None,
+            (Some(rate), since) if Some(rate) != self.lowered() && since + ENCODER_START <= now => {
+                self.lowered = Some((rate, number));
+            }
+            _ => {}
+        }
+        let bytes = |is_keyframe: bool| self.scale * PAYLOAD_BYTES[usize::from(!is_keyframe)];
+        let Some((rate, first)) = self.lowered else {
+            return (has_own_keyframe, bytes(has_own_keyframe));
+        };
+        let every = ENCODED_KEYFRAMES.div_duration_f64(self.parameters.segment()) as u64;
+        let is_keyframe = (number - first).is_multiple_of(every);
+        let mean = |segments| group_bytes(segments) as f64 / segments as f64;
+        let share = rate as f64 / self.bits_per_s as f64 * mean(self.keyframe_every) / mean(every);
+        let shard = share * bytes(is_keyframe) as f64 / f64::from(self.parameters.k);
+        (
+            is_keyframe,
+            (shard.round() as u64).max(1) * u64::from(self.parameters.k),
+        )
     }
 
     /// The node gets the next segment. Returns its number.
     pub fn publish(&mut self, now: Time) -> SegmentNumber {
         let number = self.published.len() as u64;
-        let is_keyframe = number.is_multiple_of(self.keyframe_every);
-        let bytes = PAYLOAD_BYTES[usize::from(!is_keyframe)];
+        let (is_keyframe, bytes) = self.shape(now, number);
         let payload = number.to_le_bytes().repeat(bytes as usize / 8);
         let header = Header {
             stream: 0,
@@ -90,6 +159,7 @@ impl Source {
         self.published.push(Published {
             coded: Coded::new(digest.claim(), &payload, &self.coder),
             payload,
+            lowered: self.lowered(),
             is_keyframe,
             came: now,
         });

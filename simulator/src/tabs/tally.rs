@@ -14,6 +14,8 @@ pub(super) struct Tally {
     /// The segments that were cut while tabs watched or waited, and the latencies of those that they could show.
     pub owed: u64,
     pub latencies: Vec<Duration>,
+    /// The sum of the rates of those.
+    pub played_bits_per_s: u64,
     /// The shards of such segments that the node has sent, and those that the tabs have played.
     pub shards_from_node: u64,
     pub shards_played: u64,
@@ -56,6 +58,7 @@ impl Tally {
                 .max(0.0),
             on_time_ratio: within(DEADLINE),
             within_3_s_ratio: within(LATE_DEADLINE),
+            played_bits_per_s_mean: self.played_bits_per_s / self.latencies.len().max(1) as u64,
             latency_p50_ms: percentile_ms(&self.latencies, 50),
             latency_p99_ms: percentile_ms(&self.latencies, 99),
             first_frame_p95_ms: (!self.first_frames.is_empty())

@@ -102,6 +102,8 @@ pub(crate) fn rounded(bits_per_s: u64) -> Rate {
 #[derive(Default, Serialize)]
 pub(crate) struct Health {
     pub bits_per_s: Option<u64>,
+    /// The rate that tabs and players get instead, while the upload does not carry that one to all.
+    pub lowered_bits_per_s: Option<u64>,
     pub keyframe_interval_ms: Option<u64>,
     pub upload_bits_per_s: Option<u64>,
     /// The upload limit, or the capacity that is assumed of the uplink.

@@ -47,6 +47,8 @@ pub(crate) struct Options {
     pub relays: bool,
     pub chat: bool,
     pub recording: bool,
+    /// Whether viewers get the stream's own rate even if some then have to wait.
+    pub fixed_rate: bool,
     /// Whether its keys are to be replaced.
     pub new_keys: bool,
 }
@@ -57,6 +59,7 @@ pub(crate) struct Options {
 pub(crate) enum Switch {
     Chat,
     Recording,
+    AdaptiveRate,
 }
 
 /// What the admin page says of the machine on which the channel runs.
@@ -374,6 +377,7 @@ impl Channel {
         match switch {
             Switch::Chat => stored.chat.unwrap_or(self.options.chat),
             Switch::Recording => stored.recording.unwrap_or(self.options.recording),
+            Switch::AdaptiveRate => stored.adaptive_rate.unwrap_or(!self.options.fixed_rate),
         }
     }
 
@@ -383,6 +387,7 @@ impl Channel {
         self.change(|stored| match switch {
             Switch::Chat => stored.chat = unless(self.options.chat),
             Switch::Recording => stored.recording = unless(self.options.recording),
+            Switch::AdaptiveRate => stored.adaptive_rate = unless(!self.options.fixed_rate),
         });
         lock(&self.chat).set_open(self.is_on(Switch::Chat));
         self.save_change()

@@ -30,6 +30,8 @@ pub(super) struct Stored {
     pub chat: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recording: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adaptive_rate: Option<bool>,
     pub ended_unix_ms: Option<u64>,
 }
 
@@ -67,6 +69,7 @@ impl Stored {
                     moderator_key: None,
                     chat: None,
                     recording: None,
+                    adaptive_rate: None,
                     ended_unix_ms: None,
                 });
             }

@@ -185,6 +185,7 @@ impl Weeks {
             recording: self.shows.restart(),
             chat: self.shows.pick(&[true, true, false]),
             relays: self.shows.pick(&[true, false]),
+            fixed_rate: false,
             new_keys: self.shows.pick(&[true, false, false]),
         };
         self.nodes

@@ -51,6 +51,9 @@ pub(super) async fn pace(
         let (head, bytes) = answer(request, next).await;
         return Response::from_parts(head, bytes.into());
     };
+    if page::is_for_tabs(request.uri().path()) && !is_local(to) {
+        tabs.note_page(to);
+    }
     let Some(places) = tabs.pacer.enter(to, places) else {
         let why = "too many downloads of your address wait for the streamer's uplink; try again in a moment";
         return with_status(StatusCode::TOO_MANY_REQUESTS, Kind::Unreachable, why).into_response();

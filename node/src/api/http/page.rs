@@ -223,6 +223,11 @@ pub fn is_file(path: &str) -> bool {
         || ASSETS.iter().chain(PLAYER).any(|(its, _)| *its == path)
 }
 
+/// Whether only a browser that is about to watch requests it. A link's preview takes the page alone.
+pub(super) fn is_for_tabs(path: &str) -> bool {
+    is_file(path) && (path.starts_with("/tab/") || path.starts_with("/player"))
+}
+
 fn file(headers: &HeaderMap, path: &str, kind: &'static str, bytes: &'static [u8]) -> Response {
     match gzip::is_accepted(headers).then(|| GZIP.get(path)).flatten() {
         Some(gzip) => (

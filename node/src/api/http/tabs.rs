@@ -39,6 +39,7 @@ use hamlet_overlay::{base::time::Time, network::view::SegmentNumber};
 use hamlet_tabs::{
     hub::{Bottleneck, Condition},
     message::{COMPACT, MAX_TO_NODE_BYTES},
+    stream::ADAPTIVE,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -78,6 +79,9 @@ struct Heartbeat {
     bottleneck: Option<Bottleneck>,
     /// The highest rate that the uplink has for it, if that was short lately.
     room_bits_per_s: Option<u64>,
+    /// The rate that it gets, while that is lower than the stream's own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lowered_bits_per_s: Option<u64>,
     /// The secret with which it may open this many extra sockets.
     session: Option<String>,
     extra_sockets: usize,
@@ -317,6 +321,8 @@ impl Session<'_> {
             .publishers()
             .get(usize::from(number))
             .map(|it| it.stream);
+        // To the page that is no quality to choose.
+        let quality = quality.filter(|it| *it != ADAPTIVE);
         let is_source = source == Some(service.handle().id());
         let text = json!({ "quality": quality, "is_source": is_source, "version": COMPACT });
         self.sockets.send_json(text);
@@ -410,6 +416,7 @@ impl Session<'_> {
                 .tabs
                 .spare_bits_per_s()
                 .map(|it| it.saturating_add(condition.bits_per_s)),
+            lowered_bits_per_s: (self.service.upgrade()).and_then(|it| it.adaptive()?.lowered()),
             session: secret.map(|it| it.to_string()),
             extra_sockets: extra_sockets.unwrap_or(0),
         };

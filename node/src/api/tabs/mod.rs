@@ -14,6 +14,7 @@ use crate::{
 };
 use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
 use hamlet_tabs::{
+    adaptive::Supply,
     coded::Coded,
     hub::{Condition, Hub, Outgoing, Summary},
     planner::{TabId, Violation},
@@ -167,6 +168,26 @@ impl Tabs {
         let rate = || self.with(|it, _| it.hub.download_bits_per_s());
         self.pacer.wait(to, bytes, rate).await;
         self.with(|it, _| it.hub.count_download(bytes));
+    }
+
+    /// A file of the page is requested from a public address.
+    pub fn note_page(&self, from: IpAddr) {
+        self.with(|it, now| it.hub.note_page(now, self.addresses.hash_one(from)));
+    }
+
+    /// The tabs of the node's own stream are about to get a lower rate than that has.
+    pub fn expect_lower_rate(&self) {
+        self.with(|it, now| it.hub.expect_lower_rate(now));
+    }
+
+    /// From now on the tabs of the node's own stream get about this rate.
+    pub fn note_rate(&self, bits_per_s: u64, is_lowered: bool) {
+        self.with(|it, _| it.hub.note_rate(bits_per_s, is_lowered));
+    }
+
+    /// What they need, and what there is for them.
+    pub fn supply(&self) -> Supply {
+        self.with(|it, now| it.hub.supply(now))
     }
 
     pub fn count_chat(&self, bytes: usize) {

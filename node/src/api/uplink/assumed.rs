@@ -1,7 +1,8 @@
 //! The capacity that a node assumes by its peer's speed test. That test shows the receivers' downlinks if these are slower, so its
 //! result is no limit. Rates are in bits per second.
 //!
-//! * **probing**: somebody waits → the capacity grows. It does so slowly if that may harm peers, or has failed before.
+//! * **probing**: somebody waits, or gets a lower rate → the capacity grows. It does so slowly if all play, if that may harm peers,
+//!   or if it has failed before.
 //! * **failure**: peers see a queue, or players get less than the stream → the capacity is what was carried, and the next probe
 //!   waits twice as long as this one did.
 //! * **expiry**: neither the peer nor a probe has confirmed it for a quarter of an hour → it is unknown, and limits nothing.
@@ -34,8 +35,9 @@ pub(super) struct Signs {
     pub has_peers: bool,
     pub to_peers: u64,
     pub to_viewers: u64,
-    /// Whether a viewer waits for upload, and whether players get less than the stream.
+    /// Whether viewers need more upload, whether all play without it, and whether players get less than the stream.
     pub is_needed: bool,
+    pub may_wait: bool,
     pub players_lag: bool,
 }
 
@@ -121,7 +123,7 @@ impl Estimate {
             return self.probe.take().map(|it| it.begun);
         }
         if signs.is_needed && !signs.players_lag {
-            let doubling = match signs.has_peers || !self.rest.is_zero() {
+            let doubling = match signs.may_wait || signs.has_peers || !self.rest.is_zero() {
                 true => SLOW_DOUBLING,
                 false => FAST_DOUBLING,
             };

@@ -3,10 +3,12 @@
 //! The capacity is what the paths to tabs have shown or, until they show one, what is [`assumed`]. Peers come first, since
 //! they cannot wait. Players get seats from what peers and tabs leave, and keep them unless they got them in a probe that fails.
 
+mod adapting;
 mod assumed;
 
 use super::service::Service;
 use crate::driver::PeerStatus;
+use adapting::Adapting;
 use assumed::{Assumed, Signs};
 use std::time::{Duration, Instant};
 
@@ -39,6 +41,7 @@ pub(super) struct Uplink {
     to_peers: Meter,
     to_viewers: Meter,
     assumed: Assumed,
+    adapting: Adapting,
 }
 
 impl Uplink {
@@ -48,13 +51,15 @@ impl Uplink {
         let to_viewers = self.to_viewers.take(now, tickets.sent_bytes());
         let to_players = to_viewers.saturating_sub(summary.load_bits_per_s);
         let is_measured = summary.capacity_bits_per_s.is_some();
+        let waits = summary.waiting > 0 || tickets.players_wait();
         let mut signs = Signs {
             estimate: peer.uplink.estimated_bits_per_s,
             congested: peer.uplink.measured_bits_per_s,
             has_peers: peer.links.iter().any(|it| it.connected),
             to_peers: self.to_peers.take(now, peer.transport.sent_bytes_total()),
             to_viewers,
-            is_needed: !is_measured && (summary.waiting > 0 || tickets.players_wait()),
+            is_needed: !is_measured && (waits || self.adapting.is_lowered()),
+            may_wait: !waits,
             players_lag: to_players < for_players / 100 * LAG_PERCENT,
         };
         // A probe beyond the upload limit would admit nobody, and so prove nothing.
@@ -79,7 +84,7 @@ impl Uplink {
         if let Some(begun) = failed_probe {
             tickets.end_probe(begun);
         }
-        Some(())
+        self.adapting.update(service, for_players)
     }
 
     fn planned(&self, signs: &Signs) -> Option<u64> {

@@ -59,6 +59,10 @@ impl SourceArguments {
         })
     }
 
+    pub(super) fn has_qualities(&self) -> bool {
+        self.qualities.is_some()
+    }
+
     pub(super) fn is_looped(&self) -> bool {
         self.clip || self.repeat
     }

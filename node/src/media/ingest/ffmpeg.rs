@@ -149,6 +149,13 @@ impl Feed {
         Feed::run(program, words.0, Origin::Bytes(input))
     }
 
+    /// Starts one with these arguments, which have blanks between them, that reads an input.
+    pub(crate) fn pipe(program: &Path, arguments: &str, input: Input) -> io::Result<Feed> {
+        let mut words = Words::default();
+        words.add(arguments);
+        Feed::run(program, words.0, Origin::Bytes(input))
+    }
+
     fn run(program: &Path, arguments: Vec<OsString>, origin: Origin) -> io::Result<Feed> {
         let mut group = match origin {
             // It neither reads nor writes while it waits for a publisher.
@@ -293,7 +300,7 @@ const MUXER: &str =
 /// Otherwise video waits ten seconds for audio that pauses.
 pub(super) const INTERLEAVE: &str = "-max_interleave_delta 300000";
 /// H.264 with a keyframe every second and no other, so that those of several encodings are aligned.
-pub(super) const H264: &str = "-c:v libx264 -preset veryfast -tune zerolatency -pix_fmt yuv420p -crf 21 \
+pub(crate) const H264: &str = "-c:v libx264 -preset veryfast -tune zerolatency -pix_fmt yuv420p -crf 21 \
     -sc_threshold 0 -g 9999 -force_key_frames expr:gte(t,n_forced)";
 /// It is followed by its rate.
 pub(super) const AAC: &str = "-c:a aac -ac 2 -ar 48000 -b:a";

@@ -1,7 +1,7 @@
 //! Adds to each segment of a transport stream what its source has to say: its title, its origin, and the signed headers of its qualities.
 
 use crate::media::{
-    quality::{MAX_QUALITIES, Program, Rendition},
+    quality::{MAX_QUALITIES, Program, Rendition, sign},
     show::Origin,
     ts::{
         packet::{PACKET_BYTES, Packet},
@@ -10,13 +10,8 @@ use crate::media::{
     },
 };
 use hamlet_overlay::{
-    base::{
-        coding::Coder,
-        digest::{Digest, Header, SegmentNumber, leaf},
-        hash::Domain,
-        identity::Signer,
-    },
-    io::Cut,
+    base::{coding::Coder, digest::SegmentNumber, identity::Signer},
+    io::{Cut, Segment},
     network::{genesis::Network, view::StreamNumber},
 };
 use hamlet_tabs::stream::Stream;
@@ -83,21 +78,16 @@ impl<'a> Trailers<'a> {
     }
 
     fn sign(&self, program: Program, payload: &[u8], cut: &Cut, number: u64) -> Rendition {
-        let bytes = program.rendition(payload);
-        let header = Header {
+        let segment = Segment {
             stream: self.number,
-            segment: number,
-            length: bytes.len() as u32,
-            parity: 0,
+            number,
+            payload: vec![program.rendition(payload)],
             random_access: cut.random_access,
+            discontinuity: false,
             cut_unix_ms: cut.cut_unix_ms,
-            payload: Domain::Payload.hash_one(&bytes),
-            previous: None,
         };
-        let shards = self.coder.encode(&bytes);
-        let leaves = shards.iter().map(|shard| leaf(shard)).collect();
-        let domain = self.stream.in_quality(Some(program.quality)).domain();
-        let claim = Digest::sign(header, leaves, domain, self.signer).claim();
+        let stream = self.stream.in_quality(Some(program.quality));
+        let claim = sign(&segment, stream, &self.coder, self.signer);
         Rendition { program, claim }
     }
 }

@@ -4,11 +4,13 @@
 //! | --- | --- |
 //! | `player` | the newest segments, and ordinary players: the transport stream as it was published |
 //! | `arrivals` | all of them: which segments are withdrawn |
+//! | `adaptive` | a source's own tabs, browsers and playlists: the video at a lower rate, while that is needed |
 //! | [`browser`], [`mp4`] | browsers: the same pictures and sound as fragmented MP4 |
 //! | `proven` | tabs that verify and relay: signed headers, and shards with their Merkle paths |
 //! | `qualities` | these and playlists: the qualities of a stream |
 //! | [`hls`], `master_playlist` | phones and television sets: a playlist of transport streams |
 
+pub(crate) mod adaptive;
 mod arrivals;
 pub mod browser;
 pub mod hls;
@@ -33,9 +35,11 @@ use crate::{
     driver::{PeerHandle, Stopped},
     media::{quality::Quality, show::Phase, ts::trailer::About},
 };
+use adaptive::Adaptive;
 use arrivals::Arrivals;
 use browser::Browser;
 use hamlet_overlay::{base::digest::SegmentNumber, io::Segment, network::view::StreamNumber};
+use hamlet_tabs::stream::ADAPTIVE;
 use hls::Hls;
 use meter::{Meter, Reading};
 use player::{Channel, Window};
@@ -78,6 +82,7 @@ struct Stream {
     arrivals: Arrivals,
     wanted: Wanted,
     meter: std::sync::Mutex<Meter>,
+    adaptive: OnceLock<Arc<Adaptive>>,
     browser: OnceLock<Arc<Browser>>,
     hls: OnceLock<Arc<Hls>>,
     show: std::sync::Mutex<Show>,
@@ -99,6 +104,7 @@ impl Live {
         let Live(stream) = self;
         stream.arrivals.withdraw(until);
         stream.segments.send_modify(|it| it.withdraw(until));
+        stream.for_viewers().send_modify(|it| it.withdraw(until));
         stream.browser.get().inspect(|it| it.withdraw(until));
         stream.hls.get().inspect(|it| it.withdraw(until));
         for proven in stream.show().proven.values() {
@@ -129,11 +135,21 @@ impl Show {
         self.about = About::of(&payload);
         let qualities = &mut self.qualities;
         qualities.note(segment.cut_unix_ms, &payload);
-        self.proven.retain(|it, _| qualities.choose(*it) == *it);
+        self.proven.retain(|it, _| {
+            let quality = it.filter(|it| *it != ADAPTIVE);
+            qualities.choose(quality) == quality
+        });
     }
 }
 
 impl Stream {
+    /// The segments for browsers and playlists.
+    fn for_viewers(&self) -> &Channel<Segment> {
+        self.adaptive
+            .get()
+            .map_or(&self.segments, |it| &it.segments)
+    }
+
     fn show(&self) -> std::sync::MutexGuard<'_, Show> {
         self.show.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -170,7 +186,7 @@ impl Playback {
     /// This stream for browsers.
     pub async fn browser(&self, stream: StreamNumber) -> Result<Arc<Browser>, Stopped> {
         let stream = self.stream(stream).await?;
-        let begin = || Browser::begin(&stream.segments, &stream.wanted.viewers);
+        let begin = || Browser::begin(stream.for_viewers(), &stream.wanted.viewers);
         Ok(stream.browser.get_or_init(begin).clone())
     }
 
@@ -184,10 +200,27 @@ impl Playback {
         let stream = self.stream(stream).await?;
         let mut show = stream.show();
         let quality = show.qualities.choose(wanted);
-        let begin = || proven::begin(&stream.segments, self.handle.clone(), quality);
+        let adaptive = stream.adaptive.get().filter(|_| quality.is_none());
+        let begin = || match adaptive {
+            Some(adaptive) => proven::begin_adaptive(adaptive.clone(), &self.handle),
+            None => proven::begin(&stream.segments, self.handle.clone(), quality),
+        };
+        let quality = quality.or(adaptive.map(|_| ADAPTIVE));
         let proven = show.proven.entry(quality).or_insert_with(begin);
         let viewer = Some(stream.wanted.viewers.enter());
         Ok((Player::new(proven, behind, viewer), quality))
+    }
+
+    /// Receives the peer's own stream for good, and lets its rate for viewers be lowered.
+    pub(crate) async fn adapt(
+        &self,
+        stream: StreamNumber,
+        settings: adaptive::Settings,
+    ) -> Result<Arc<Adaptive>, Stopped> {
+        let stream = self.stream(stream).await?;
+        stream.wanted.always();
+        let begin = || Adaptive::begin(&stream.segments, stream.arrivals.clone(), settings);
+        Ok(stream.adaptive.get_or_init(begin).clone())
     }
 
     /// A stream for its recorder. It is received for good.
@@ -261,7 +294,7 @@ impl Playback {
     /// This stream as a playlist.
     pub async fn hls(&self, stream: StreamNumber) -> Result<Arc<Hls>, Stopped> {
         let stream = self.stream(stream).await?;
-        let begin = || Hls::begin(&stream.segments);
+        let begin = || Hls::begin(stream.for_viewers());
         Ok(stream.hls.get_or_init(begin).clone())
     }
 
@@ -300,6 +333,7 @@ impl Playback {
             arrivals: self.arrivals(number),
             wanted: Wanted::new(Instant::now()),
             meter: Meter::start().into(),
+            adaptive: OnceLock::new(),
             browser: OnceLock::new(),
             hls: OnceLock::new(),
             show: Default::default(),

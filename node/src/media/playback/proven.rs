@@ -1,16 +1,20 @@
 //! A stream for tabs that verify it: each segment as its signed header and its shards with their Merkle paths.
 
 use super::{
+    adaptive::Adaptive,
     player::{Channel, Piece},
     qualities::derive,
 };
 use crate::{
     driver::PeerHandle,
-    media::quality::{Quality, Rendition},
+    media::quality::{Quality, Rendition, sign},
 };
 use hamlet_overlay::{base::coding::Coder, io::Segment};
-use hamlet_tabs::coded::Coded;
-use std::sync::Arc;
+use hamlet_tabs::{
+    coded::Coded,
+    stream::{ADAPTIVE, Stream},
+};
+use std::{future::ready, sync::Arc};
 
 /// A segment as tabs get it.
 #[derive(Debug)]
@@ -69,5 +73,25 @@ pub(super) fn begin(
                 random_access: segment.random_access,
             })
         })
+    })
+}
+
+/// Signs and proves the segments that a source gives its own tabs.
+pub(super) fn begin_adaptive(adaptive: Arc<Adaptive>, handle: &PeerHandle) -> Channel<Proven> {
+    let network = handle.network();
+    let (k, n) = (network.parameters().k, network.parameters().n);
+    let stream = Stream::new(network.id(), handle.id(), k, n).in_quality(Some(ADAPTIVE));
+    let (coder, source) = (Coder::new(k, n).ok(), adaptive.clone());
+    derive(&adaptive.segments, move |segment| {
+        let payload = segment.payload.concat();
+        let coder = coder
+            .as_ref()
+            .filter(|_| Rendition::all(&payload).is_empty())?;
+        let claim = sign(&segment, stream, coder, &source.settings.signer);
+        Some(ready(Some(Proven {
+            coded: Coded::new(claim, &payload, coder),
+            bytes: payload.len(),
+            random_access: segment.random_access,
+        })))
     })
 }

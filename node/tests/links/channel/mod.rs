@@ -1,5 +1,6 @@
 //! A channel, from `hamlet live` to browsers.
 
+mod adaptive;
 mod admin;
 mod chat;
 mod claims;

@@ -121,7 +121,7 @@ async fn video_moves_on_a_slow_line_and_returns_to_the_best_quality_with_it() {
     );
     assert_eq!(live.ask(&["channel"])["reached_from_outside"], true);
 
-    live.start(&[&film, "--loop"]);
+    live.start(&[&film, "--loop", "--fixed-rate"]);
     viewer
         .until(&format!(
             "player.state().about.qualities.length === 0 && {PLAYS}"

@@ -32,7 +32,13 @@ const NEIGHBOURS_ONLY: &str = "{
 async fn four_tabs_in_a_chain_play_on_when_one_in_the_middle_closes() {
     let mut live = Live::on(Host::this());
     let film = film(&live.town);
-    live.start(&[film.to_str().unwrap(), "--loop", "--upload-limit", "4Mbit"]);
+    live.start(&[
+        film.to_str().unwrap(),
+        "--loop",
+        "--upload-limit",
+        "4Mbit",
+        "--fixed-rate",
+    ]);
     let mut viewers = Vec::new();
     for place in 0..4 {
         let early = format!("window.place = {place}; {NEIGHBOURS_ONLY}{SMALL}");

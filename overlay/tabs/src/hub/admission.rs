@@ -5,6 +5,7 @@
 //! * **admission**: the cheapest first, and of those the one that came first. One tab is always served.
 //! * **eviction**: only while the uplink is overloaded, and in the opposite order, so that the fewest have to wait.
 //! * **pages**: while newcomers wait for their pages, nobody is admitted, and in a large audience tabs that others carry yield.
+//! * **adaptive rate**: while it is about to fall, nobody is admitted; while it is lowered, pages hold nobody up.
 //! * **backlog**: a newcomer gets earlier segments only from upload that is spare, and so none in a crowd.
 //! * **offices**: tabs at an address that many share come last, since what they get from the node crosses their common line.
 
@@ -29,6 +30,9 @@ impl<K: Copy + Ord> Hub<K> {
     /// How much of the stream's past a tab may get that has just joined. Its first segment has to be a keyframe that is no older,
     /// or else the next one that comes.
     pub fn backlog(&self, now: Time) -> Duration {
+        if self.budget.is_lowered || self.adapting.is_falling(now) {
+            return Duration::ZERO;
+        }
         let Some(spare) = self.budget.spare() else {
             return Duration::MAX;
         };
@@ -84,7 +88,9 @@ impl<K: Copy + Ord> Hub<K> {
         }
         let (is_short, downloads_wait) =
             (self.budget.is_short(now), self.budget.downloads_wait(now));
-        let is_closed = is_overloaded || downloads_wait;
+        let is_closed = is_overloaded
+            || downloads_wait && !self.budget.is_lowered
+            || self.adapting.is_falling(now);
         for (id, (_, cost), mut waits) in tabs {
             let Some((session, audience)) = self.find(id) else {
                 continue;

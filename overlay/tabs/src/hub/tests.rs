@@ -8,6 +8,7 @@ use super::{
 use crate::{
     coded::Coded,
     message::{COMPACT, Role, TREES, ToNode, ToTab, VERSION},
+    stream::ADAPTIVE,
     tests::{K, PAYLOAD, at, coded, stream},
 };
 use hamlet_consensus::test_kit::Dice;
@@ -494,4 +495,35 @@ fn only_tabs_that_know_compact_signalling_are_told_of_it_and_they_pair_with_no_o
     }
     let sizes = hub.audiences.values().map(|it| it.planner.len());
     assert!(sizes.eq([1, 2]));
+}
+
+#[test]
+fn a_capacity_that_keeps_the_rate_low_ages() {
+    for (is_lowered, seconds, grows) in [(false, 90, false), (true, 25, false), (true, 90, true)] {
+        let mut uplink = Uplink::default();
+        let lagging = Reading {
+            lags: true,
+            ..Reading::default()
+        };
+        let load = Load {
+            paths: vec![lagging; 2],
+            fluent: Vec::new(),
+            carried: 100.0,
+        };
+        (0..2).for_each(|_| uplink.update(at(0), &load, false));
+        (0..seconds).for_each(|second| uplink.age(at(1000 * second), is_lowered));
+        assert_eq!(uplink.measured() > Some(150.0), grows);
+    }
+}
+
+#[test]
+fn one_address_counts_for_no_more_than_all_others_and_its_page_only_until_it_connects() {
+    let (mut hub, adaptive) = (Hub::default(), stream(1).in_quality(Some(ADAPTIVE)));
+    (0..6).for_each(|address| hub.note_page(at(0), address));
+    for id in 0..54 {
+        hub.join(at(0), id, (), adaptive, COMPACT);
+        hub.set_address(id, id.min(4));
+    }
+    let audience = [0, 10_000].map(|ms| hub.supply(at(ms)).audience());
+    assert_eq!(audience, [4 + 4 + 1, 4 + 4]);
 }

@@ -6,13 +6,15 @@
 //! * **no shared bottleneck**: a third of the paths carry more than those that lag, without a queue → this is no congestion.
 //! * **backlog**: what is sent above the capacity adds up in a virtual queue, which shows overload before any tab can.
 //! * **probing**: tabs or downloads wait → the capacity grows, ever faster. It rests twice as long each time that this finds nothing.
+//! * **ageing**: the stream's rate is lowered, so that nothing waits → after a rest the measured capacity grows slowly, until the
+//!   rate follows. Congestion doubles that rest.
 //! * **expiry**: nothing has waited for a quarter of an hour → the capacity is unknown again, and limits nothing.
 
 use super::path::Reading;
 use hamlet_overlay::base::time::{Duration, Time};
 
 /// The share of the capacity that is planned. The rest is for keyframes, and for relays that leave.
-const PLANNED: f64 = 0.85;
+pub(super) const PLANNED: f64 = 0.85;
 /// With a longer backlog the uplink is overloaded, and then full.
 const BACKLOG: Duration = Duration::from_millis(350);
 pub(super) const FULL: Duration = Duration::from_millis(600);
@@ -25,6 +27,10 @@ const REST: Duration = Duration::from_secs(2);
 const LONGEST_REST: Duration = Duration::from_secs(16);
 /// After each second of probing, the capacity grows faster by this share a second.
 const ACCELERATION: f64 = 0.02;
+/// How long a capacity is trusted that keeps the stream's rate low, at first and at most; and its growth in a second after that.
+const TRUST: Duration = Duration::from_secs(30);
+const LONGEST_TRUST: Duration = Duration::from_secs(480);
+const AGEING: f64 = 0.01;
 const EXPIRY: Duration = Duration::from_secs(900);
 
 /// What the paths show at one time.
@@ -64,6 +70,9 @@ struct Estimate {
     rest: Duration,
     resting_since: Time,
     probed_s: f64,
+    /// How long it is trusted, and when it last aged.
+    trust: Duration,
+    aged_at: Option<Time>,
     needed_at: Time,
     updated_at: Time,
 }
@@ -135,6 +144,17 @@ impl Uplink {
         self.estimate.take_if(|it| it.needed_at + EXPIRY <= now);
     }
 
+    /// Doubts a capacity that keeps the stream's rate low.
+    pub fn age(&mut self, now: Time, is_lowered: bool) {
+        let Some(estimate) = self.estimate.as_mut().filter(|_| is_lowered) else {
+            return;
+        };
+        if estimate.congested_at + estimate.trust <= now {
+            let passed = now.since(estimate.aged_at.replace(now).unwrap_or(now));
+            estimate.proven *= 1.0 + AGEING * passed.min(FEEDBACK).as_secs_f64();
+        }
+    }
+
     /// Keeps what probing adds within this rate. More would be no test of the uplink, but of all tabs.
     pub fn limit_probing(&mut self, step: f64) {
         if let Some(estimate) = &mut self.estimate {
@@ -152,6 +172,11 @@ impl Uplink {
             Some(last) => last.rest,
             None => REST,
         };
+        let trust = match &self.estimate {
+            Some(last) if last.aged_at.is_some() => LONGEST_TRUST.min(last.trust * 2),
+            Some(last) => last.trust,
+            None => TRUST,
+        };
         self.estimate = Some(Estimate {
             capacity: carried,
             // The queue has grown since the tabs measured it.
@@ -163,6 +188,8 @@ impl Uplink {
             rest,
             resting_since: now,
             probed_s: 0.0,
+            trust,
+            aged_at: None,
             needed_at: now,
             updated_at: now,
         });

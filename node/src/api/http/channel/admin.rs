@@ -150,6 +150,11 @@ async fn overview(service: &Service, channel: &Channel) -> Result<Value, Failure
     all["advice"] = json!(health.advice());
     all["diagnoses"] = json!(diagnoses::all(service).await?);
     all["recording"] = archive.as_ref().is_some_and(|it| it.is_recording()).into();
+    all["adaptive_rate"] = json!(
+        service
+            .adaptive()
+            .map(|_| channel.is_on(Switch::AdaptiveRate))
+    );
     all["health"] = json!(health);
     all["audience"] = status.audience.into();
     all["audiences"] = json!(channel.samples().audience);

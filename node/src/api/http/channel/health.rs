@@ -31,6 +31,7 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
         .note_shortage(channel.now_unix_ms(), fitting_bits_per_s.is_some());
     Ok(Health {
         bits_per_s: encoder.map(|it| it.bits_per_s).filter(|it| *it > 0),
+        lowered_bits_per_s: service.adaptive().and_then(|it| it.lowered()),
         keyframe_interval_ms: encoder.and_then(|it| it.keyframe_interval_ms),
         upload_bits_per_s: to_viewers.zip(to_peers).map(|(one, other)| one + other),
         uplink_bits_per_s: (tickets.assumed_uplink().into_iter())

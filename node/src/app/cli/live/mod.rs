@@ -26,8 +26,9 @@ use crate::{
         service::Service,
     },
     chat::Room,
-    config::{ConfigFile, LogSettings, Overrides, Settings},
+    config::{ConfigFile, LogSettings, Overrides, Rate, Settings},
     error::{Failure, Kind},
+    media::playback::adaptive,
     node::{founding::NewNetwork, running::Node, start::Http},
     os::signals,
     storage::data::{Folder, FolderError, SecretKey, genesis},
@@ -41,6 +42,7 @@ use addresses::Addresses;
 use axum::http::Uri;
 use clap::{Arg, Args};
 use hamlet_overlay::base::identity::{Ed25519Signer, PeerId};
+use hamlet_tabs::adaptive::FLOOR_BITS_PER_S;
 use host::Host;
 use ipnet::IpNet;
 use listen::WebAddress;
@@ -57,7 +59,7 @@ use std::{
 use tokio::net::TcpListener;
 use tracing::{info, warn};
 
-/// A lower upload limit, in bits per second, has most likely lost its unit.
+/// A lower upload limit or rate, in bits per second, has most likely lost its unit.
 const LEAST_UPLOAD: u64 = 100_000;
 
 const EXAMPLES: &str = "\
@@ -120,6 +122,12 @@ pub(super) struct Arguments {
     chat: bool,
     #[command(flatten)]
     serving: ServingArguments,
+    /// Never lower the bit rate. Otherwise ffmpeg encodes the video anew for tabs and players while the upload does not carry it to all
+    #[arg(long)]
+    fixed_rate: bool,
+    /// Lower the bit rate no further than this; then newcomers wait [default: 400kbit]
+    #[arg(long, value_name = "RATE", value_parser = parse_min_rate)]
+    min_rate: Option<Rate>,
     /// Keep the page's tabs from relaying to each other, so that viewers do not learn each other's IP addresses
     #[arg(long)]
     server_only: bool,
@@ -363,12 +371,16 @@ impl Arguments {
         Ok((node, settings))
     }
 
+    fn signer(&self) -> Result<Ed25519Signer, Failure> {
+        let key = SecretKey::read(&self.folder.folder().key())?;
+        Ok(Ed25519Signer::from_secret(&key.secret()))
+    }
+
     fn chat(&self, service: &Service, settings: &Settings) -> Result<Room, Failure> {
         let (folder, number) = (self.folder.folder(), addresses::own_stream(service)?);
         let stream = service.stream_for_tabs(number);
         let stream =
             stream.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;
-        let signer = Ed25519Signer::from_secret(&SecretKey::read(&folder.key())?.secret());
         Ok(Room::open(
             folder.chat(),
             settings
@@ -376,7 +388,7 @@ impl Arguments {
                 .as_ref()
                 .map(ToString::to_string)
                 .unwrap_or_default(),
-            (stream, signer),
+            (stream, self.signer()?),
             service.chats().of(number),
             service.diagnoses(),
         ))
@@ -396,11 +408,21 @@ impl Arguments {
     ) -> Result<(), Failure> {
         let (folder, service) = (self.folder.folder(), node.service());
         let stream = addresses::own_stream(service)?;
+        if !self.source.has_qualities() {
+            let settings = adaptive::Settings {
+                ffmpeg: self.source.ffmpeg.clone(),
+                floor_bits_per_s: self.min_rate.map_or(FLOOR_BITS_PER_S, |it| it.bits_per_s),
+                signer: self.signer()?,
+                diagnoses: service.diagnoses().clone(),
+            };
+            service.adapt(stream, settings).await?;
+        }
         let options = Options {
             is_private: self.is_private()?,
             relays: !self.server_only,
             chat: self.chat,
             recording: self.serving.retention().is_set(),
+            fixed_rate: self.fixed_rate,
             new_keys: self.new_keys,
         };
         let (channel, recordings) = Channel::open(
@@ -487,6 +509,15 @@ fn refuse_running(folder: &Folder) -> Result<(), Failure> {
         path.display()
     );
     Err(Failure::new(Kind::InUse, text))
+}
+
+fn parse_min_rate(text: &str) -> Result<Rate, String> {
+    match text.parse::<Rate>().map_err(|it| it.to_string())? {
+        rate if rate.bits_per_s < LEAST_UPLOAD => {
+            Err("that is too low for video; write its unit, as in 600kbit".to_owned())
+        }
+        rate => Ok(rate),
+    }
 }
 
 fn parse_rtmp(text: &str) -> Result<SocketAddr, &'static str> {

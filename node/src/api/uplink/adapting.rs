@@ -1,0 +1,49 @@
+//! Drives the [rate control](hamlet_tabs::adaptive) of a channel.
+
+use crate::api::{channel::Switch, service::Service};
+use hamlet_tabs::adaptive::RateControl;
+
+#[derive(Default)]
+pub(super) struct Adapting {
+    control: Option<RateControl>,
+    /// The lower rate that tabs and players were last planned with.
+    lowered: Option<u64>,
+}
+
+impl Adapting {
+    pub fn is_lowered(&self) -> bool {
+        self.lowered.is_some()
+    }
+
+    /// Chooses the rate. The hub has just been told of this upload for players.
+    pub fn update(&mut self, service: &Service, for_players: u64) -> Option<()> {
+        let (channel, adaptive) = (service.channel()?, service.adaptive()?);
+        let (tickets, tabs) = (service.tickets()?, service.tabs());
+        let own = tickets.own_rate(channel.stream());
+        let (floor, of_tabs) = (adaptive.settings.floor_bits_per_s, tabs.supply());
+        // Players never get the peers' part of an upload limit. Nobody's rate falls for one that would not fit even so.
+        let (room, seated) = (tickets.room().bits_per_s, tickets.players());
+        let would_fit =
+            room.is_none_or(|it| it / (of_tabs.audience() + seated + 1) as u64 >= floor);
+        let waiting = usize::from(tickets.players_wait() && would_fit);
+        let supply = of_tabs.and_players(seated, for_players, waiting);
+        let supply = match room.filter(|_| seated + waiting > 0) {
+            Some(room) => supply.within(room),
+            None => supply,
+        };
+        let new = || RateControl::new(floor);
+        self.control = channel
+            .is_on(Switch::AdaptiveRate)
+            .then(|| self.control.take().unwrap_or_else(new));
+        let wanted = (self.control.as_mut()).and_then(|it| it.update(tabs.now(), &supply, own));
+        let lowered = adaptive.lowered();
+        if adaptive.want(wanted) && wanted.is_some() && lowered.is_none() {
+            tabs.expect_lower_rate();
+        }
+        if std::mem::replace(&mut self.lowered, lowered) != lowered {
+            tabs.note_rate(lowered.unwrap_or(own), lowered.is_some());
+            tickets.note_lowered(channel.stream(), lowered);
+        }
+        Some(())
+    }
+}

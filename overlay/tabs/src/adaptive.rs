@@ -1,0 +1,327 @@
+//! The rate of the one stream that all viewers of a source get: the encoder's own while that fits, or else the highest of a few
+//! fixed rates that does. Rates are in bits per second.
+//!
+//! * **fit**: the node's budget covers the streams that no relay supplies, and budget and relays together cover all viewers.
+//! * **down**: viewers wait, or a crowd would have to → at once to the rate that fits.
+//! * **up**: a higher rate has fitted for a while, and nobody has waited → up by one step, or by two if the second fits too.
+//! * **back-off**: a step up is followed by one down → the next waits twice as long.
+//!
+//! No viewer counts for more than one stream, whatever it reports, and a slow downlink does not count at all.
+
+use hamlet_overlay::base::time::{Duration, Time};
+
+/// The lowest rate, unless another is set.
+pub const FLOOR_BITS_PER_S: u64 = 400_000;
+/// Each is about a third above the last.
+const STEPS_KBITS_PER_S: [u64; 11] = [
+    400, 550, 750, 1000, 1300, 1700, 2200, 2900, 3800, 5000, 6500,
+];
+/// Encoding anew for a smaller gain than to this share of the stream's rate is not worth its loss.
+const WORTHWHILE: f64 = 0.85;
+/// The share of what relays offer that is counted on.
+const USABLE: f64 = 0.7;
+/// The node keeps so many streams for roots, and so many for the next newcomer.
+const FOR_ROOTS: f64 = 1.0;
+const ROOM: f64 = 1.0;
+/// A page has about so many bits. Those of a crowd are to leave within this time, and may take this share of the budget.
+const PAGE_BITS: f64 = 2.4e6;
+const PAGES_WITHIN_S: f64 = 3.0;
+const MOST_FOR_PAGES: f64 = 0.6;
+/// Newcomers, or those that wait, count once they are this share of the audience. Fewer soon have relays.
+const CROWD: f64 = 0.1;
+/// The first step down expects so many times as many newcomers: more come while it takes effect.
+const CROWD_GROWS: f64 = 2.0;
+/// A change takes about this long to reach the viewers. Until then, those that wait say nothing of the new rate.
+const TAKES_EFFECT: Duration = Duration::from_secs(4);
+/// An encoder needs about this long to start, and would begin anew for another rate.
+const STARTS: Duration = Duration::from_secs(2);
+/// How long a higher rate has to fit, at first and at most.
+const HOLD: Duration = Duration::from_secs(6);
+const LONGEST_HOLD: Duration = Duration::from_secs(240);
+/// A step up has failed if one down follows within this time.
+const TRIAL: Duration = Duration::from_secs(30);
+
+/// What a node and its viewers can give, and what these need. The [hub](crate::hub::Hub::supply) knows that of tabs.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Supply {
+    /// What the node has for video and pages; `None` without a known limit.
+    pub(crate) budget: Option<f64>,
+    /// What relays offer.
+    pub(crate) relayed: f64,
+    /// Those that have connected, and those of them that wait.
+    pub(crate) viewers: f64,
+    pub(crate) waiting: f64,
+    /// The streams that no relay supplies: to viewers that have had the time to find relays, and to the others.
+    pub(crate) unsupplied: f64,
+    pub(crate) unpaired: f64,
+    /// Those that load the page.
+    pub(crate) loading: f64,
+}
+
+impl Supply {
+    /// With players, which each take a whole stream from the node: those that have this upload together, and those that wait.
+    pub fn and_players(self, seated: usize, bits_per_s: u64, waiting: usize) -> Supply {
+        let players = (seated + waiting) as f64;
+        Supply {
+            budget: self.budget.map(|it| it + bits_per_s as f64),
+            viewers: self.viewers + players,
+            waiting: self.waiting + waiting as f64,
+            unsupplied: self.unsupplied + players,
+            ..self
+        }
+    }
+
+    /// If the node may send its viewers no more than this.
+    pub fn within(self, bits_per_s: u64) -> Supply {
+        let most = bits_per_s as f64;
+        Supply {
+            budget: Some(self.budget.map_or(most, |it| it.min(most))),
+            ..self
+        }
+    }
+
+    /// How many watch, or are about to.
+    pub fn audience(&self) -> usize {
+        (self.viewers + self.loading).round() as usize
+    }
+
+    fn is_crowd(&self, count: f64) -> bool {
+        count > 0.0 && count >= CROWD * (self.viewers + self.loading)
+    }
+
+    /// The highest rate that all get, if so many more streams are kept free.
+    fn fitting(&self, room: f64) -> f64 {
+        let all = self.viewers + self.loading;
+        let Some(budget) = self.budget.filter(|_| all > 0.0) else {
+            return f64::INFINITY;
+        };
+        let (loading, unpaired) = match self.is_crowd(self.loading + self.unpaired) {
+            true => (self.loading, self.unpaired),
+            false => (0.0, 0.0),
+        };
+        let pages = (room * loading * PAGE_BITS / PAGES_WITHIN_S).min(MOST_FOR_PAGES * budget);
+        let from_node = (self.unsupplied + unpaired + loading + FOR_ROOTS).min(all);
+        let by_node = (budget - pages) / (from_node + room);
+        by_node.min((budget + USABLE * self.relayed) / (all + room))
+    }
+}
+
+/// Chooses the rate.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RateControl {
+    floor: u64,
+    rate: Option<u64>,
+    changed_at: Time,
+    /// When the last change went up, until that has proved right.
+    raised_at: Option<Time>,
+    hold: Duration,
+    has_room_since: Option<Time>,
+}
+
+impl RateControl {
+    /// One that goes no lower than this.
+    pub fn new(floor_bits_per_s: u64) -> RateControl {
+        RateControl {
+            floor: floor_bits_per_s,
+            rate: None,
+            changed_at: Time::ZERO,
+            raised_at: None,
+            hold: HOLD,
+            has_room_since: None,
+        }
+    }
+
+    /// Takes the supply, and the rate of the encoder's own stream. Returns the rate to encode at; `None` for that stream. It is to
+    /// be called several times a second.
+    pub fn update(&mut self, now: Time, supply: &Supply, own_bits_per_s: u64) -> Option<u64> {
+        let own = own_bits_per_s as f64;
+        self.rate
+            .take_if(|it| *it as f64 >= own || supply.audience() == 0);
+        let present = self.rate.map_or(own, |it| it as f64);
+        let (fits, waits) = (supply.fitting(ROOM), supply.is_crowd(supply.waiting));
+        let is_settled = self.changed_at + TAKES_EFFECT <= now;
+        if self.raised_at.take_if(|at| *at + TRIAL <= now).is_some() {
+            self.hold = HOLD;
+        }
+        // The stream itself is given up only for those who wait, or are about to.
+        let is_pressing = self.rate.is_some() || supply.is_crowd(supply.loading + supply.unpaired);
+        let is_short = is_pressing && supply.fitting(0.0) < present;
+        let expected = match self.rate {
+            None => Supply {
+                loading: supply.loading * CROWD_GROWS,
+                ..*supply
+            },
+            Some(_) => *supply,
+        };
+        let lower = self
+            .within(expected.fitting(ROOM), own)
+            .filter(|it| (*it as f64) < present);
+        if lower.is_some() && (is_short && self.changed_at + STARTS <= now || waits && is_settled) {
+            if self.raised_at.take().is_some() {
+                self.hold = LONGEST_HOLD.min(2 * self.hold);
+            }
+            self.change(now, lower);
+        } else if self.rate.is_some() {
+            let two_up = self.steps(own).filter(|it| *it as f64 > present).nth(1);
+            let higher = self.within(two_up.map_or(fits, |it| fits.min(it as f64)), own);
+            let has_room = !waits && higher.is_none_or(|it| it as f64 > present);
+            self.has_room_since = self.has_room_since.or(Some(now)).filter(|_| has_room);
+            if self.has_room_since.is_some_and(|at| at + self.hold <= now) {
+                self.change(now, higher);
+                self.raised_at = Some(now);
+            }
+        }
+        self.rate
+    }
+
+    fn change(&mut self, now: Time, rate: Option<u64>) {
+        (self.rate, self.changed_at, self.has_room_since) = (rate, now, None);
+    }
+
+    /// The rates for a stream that has this one of its own, the lowest first.
+    fn steps(&self, own: f64) -> impl Iterator<Item = u64> {
+        let steps = STEPS_KBITS_PER_S.into_iter().map(|it| 1000 * it);
+        let steps = [self.floor]
+            .into_iter()
+            .chain(steps.filter(|it| *it > self.floor));
+        steps.filter(move |it| *it as f64 <= WORTHWHILE * own)
+    }
+
+    /// The highest of them within this rate, or else the lowest; `None` if the stream itself is the choice.
+    fn within(&self, rate: f64, own: f64) -> Option<u64> {
+        let highest = self.steps(own).filter(|it| *it as f64 <= rate).last();
+        highest.or(self.steps(own).next()).filter(|_| rate < own)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::at;
+
+    const OWN: u64 = 6_000_000;
+
+    /// Phones behind an uplink. Those that do not fit wait.
+    struct Show {
+        control: RateControl,
+        now_ms: u64,
+        rate: Option<u64>,
+    }
+
+    impl Show {
+        fn new(floor: u64) -> Show {
+            Show {
+                control: RateControl::new(floor),
+                now_ms: 10_000,
+                rate: None,
+            }
+        }
+
+        /// Returns the changes, each with its second and its rate in kbit/s.
+        fn run(&mut self, seconds: u64, supply: impl Fn(u64) -> Supply) -> Vec<(u64, u64)> {
+            let changes = (0..4 * seconds).filter_map(|tick| {
+                self.now_ms += 250;
+                let supply = supply(self.rate.unwrap_or(OWN));
+                let rate = self.control.update(at(self.now_ms), &supply, OWN);
+                (std::mem::replace(&mut self.rate, rate) != rate)
+                    .then(|| (tick / 4, rate.unwrap_or(OWN) / 1000))
+            });
+            changes.collect()
+        }
+    }
+
+    fn phones(count: u64, budget: u64, rate: u64) -> Supply {
+        Supply {
+            budget: Some(budget as f64),
+            viewers: count as f64,
+            waiting: count.saturating_sub(budget / rate) as f64,
+            unsupplied: count as f64,
+            ..Supply::default()
+        }
+    }
+
+    #[test]
+    fn the_stream_stays_while_it_fits_falls_at_once_and_returns_slowly() {
+        let mut show = Show::new(FLOOR_BITS_PER_S);
+        assert_eq!(show.run(60, |rate| phones(2, 13_000_000, rate)), []);
+        assert_eq!(
+            show.run(60, |rate| phones(10, 16_000_000, rate)),
+            [(0, 1300)]
+        );
+        let back = show.run(60, |rate| phones(1, 16_000_000, rate));
+        assert_eq!(back, [(6, 2200), (12, 3800), (18, 6000)]);
+    }
+
+    #[test]
+    fn a_crowd_that_requests_the_page_lowers_the_rate_before_anybody_waits() {
+        let loading = |budget| Supply {
+            budget,
+            loading: 5.0,
+            ..Supply::default()
+        };
+        let mut show = Show::new(FLOOR_BITS_PER_S);
+        assert_eq!(show.run(5, |_| loading(None)), []);
+        assert_eq!(show.run(5, |_| loading(Some(16e6))), [(0, 550)]);
+    }
+
+    #[test]
+    fn the_newcomers_of_a_large_audience_lower_nothing() {
+        let supply = Supply {
+            budget: Some(16e6),
+            relayed: 1e10,
+            viewers: 1000.0,
+            waiting: 20.0,
+            unpaired: 20.0,
+            loading: 10.0,
+            ..Supply::default()
+        };
+        assert_eq!(Show::new(FLOOR_BITS_PER_S).run(60, |_| supply), []);
+    }
+
+    #[test]
+    fn the_floor_holds() {
+        for (floor, changes) in [
+            (400_000, &[(0, 400)][..]),
+            (900_000, &[(0, 900)]),
+            (OWN, &[]),
+        ] {
+            assert_eq!(
+                Show::new(floor).run(60, |rate| phones(100, 8_000_000, rate)),
+                changes
+            );
+        }
+    }
+
+    #[test]
+    fn a_step_that_keeps_failing_is_tried_ever_more_rarely() {
+        // The budget looks larger than it is until it is used.
+        let supply = |rate| {
+            phones(
+                10,
+                if rate > 1_000_000 {
+                    12_000_000
+                } else {
+                    15_000_000
+                },
+                rate,
+            )
+        };
+        let changes = Show::new(FLOOR_BITS_PER_S).run(900, supply);
+        let late = changes.iter().filter(|(second, _)| *second >= 420);
+        assert!(changes.len() > 8 && late.count() <= 4, "{changes:?}");
+    }
+
+    #[test]
+    fn players_count_as_whole_streams() {
+        let left = Supply {
+            budget: Some(4e6),
+            ..Supply::default()
+        };
+        let changes = Show::new(FLOOR_BITS_PER_S).run(1, |_| left.and_players(2, 2 * OWN, 1));
+        assert_eq!(changes, [(0, 3800)]);
+        let limited = left.and_players(2, 2 * OWN, 1).within(8_000_000);
+        assert_eq!(Show::new(FLOOR_BITS_PER_S).run(1, |_| limited), [(0, 1700)]);
+    }
+}

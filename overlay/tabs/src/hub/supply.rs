@@ -1,0 +1,163 @@
+//! What the [rate control](crate::adaptive) of a source has to know of its tabs, and what these have to know of it.
+//!
+//! Congestion takes seconds to show. Until it has, the budget is guessed:
+//!
+//! * **crowd**: several open the link together → that of a home, or more than the node has ever sent if that is higher.
+//! * **lone tab**: the only tab lags → what its path carries, for a few seconds.
+
+use super::{
+    Hub,
+    uplink::{Load, PLANNED},
+};
+use crate::adaptive::Supply;
+use hamlet_overlay::base::time::{Duration, Time};
+use std::collections::BTreeMap;
+
+/// Somebody counts as loading the page for this long after the last request. At most so many are remembered.
+const LOADS_WITHIN: Duration = Duration::from_secs(6);
+const LOADING: usize = 1024;
+/// A tab has found its relays after this time, if there are any.
+const PAIRS_WITHIN: Duration = Duration::from_secs(6);
+/// The tabs at one address count for no more streams than all others, but those of a household always do.
+const HOUSEHOLD: f64 = 3.0;
+/// So many addresses that have lately requested the page are a crowd.
+const CROWD: usize = 3;
+/// The budget of a home's uplink in bytes per second, and by how much any uplink is taken to exceed what it has carried.
+const HOME: f64 = 2e6;
+const UNTRIED: f64 = 1.5;
+/// How long a lone tab's lag counts.
+const LONE_LAG: Duration = Duration::from_secs(10);
+/// Newcomers wait this long at most for a rate that is about to fall.
+const FALLS_WITHIN: Duration = Duration::from_secs(3);
+
+/// What a hub keeps for the rate control.
+#[derive(Default)]
+pub(super) struct Adapting {
+    /// When each address last requested a file of the page.
+    loading: BTreeMap<u64, Time>,
+    /// The most that all paths have carried.
+    carried: f64,
+    /// When the only tab last lagged, and the most that was carried while it did.
+    lone_lag: Option<(Time, f64)>,
+    falls_until: Time,
+}
+
+impl Adapting {
+    /// Takes what the paths show, and whether they lead to a single tab at a public address.
+    pub fn measure(&mut self, now: Time, load: &Load, is_lone: bool) {
+        self.carried = self.carried.max(load.carried);
+        if is_lone && load.paths.iter().any(|it| it.lags) {
+            let before = self.lone(now).unwrap_or(0.0);
+            self.lone_lag = Some((now, load.carried.max(before)));
+        }
+    }
+
+    /// Whether newcomers had better wait for the lower rate.
+    pub fn is_falling(&self, now: Time) -> bool {
+        now < self.falls_until
+    }
+
+    fn loading(&self, now: Time) -> impl Iterator<Item = u64> {
+        let recent = self
+            .loading
+            .iter()
+            .filter(move |(_, at)| now < **at + LOADS_WITHIN);
+        recent.map(|(address, _)| *address)
+    }
+
+    fn lone(&self, now: Time) -> Option<f64> {
+        let (at, carried) = self.lone_lag?;
+        (now < at + LONE_LAG).then_some(carried)
+    }
+
+    fn guess(&self, now: Time) -> Option<f64> {
+        let crowd = (self.loading(now).count() >= CROWD).then(|| HOME.max(UNTRIED * self.carried));
+        self.lone(now).map(|it| PLANNED * it).or(crowd)
+    }
+}
+
+/// The tabs at one address.
+#[derive(Default)]
+struct Group {
+    tabs: f64,
+    waiting: f64,
+    unsupplied: f64,
+    unpaired: f64,
+}
+
+impl<K: Copy + Ord> Hub<K> {
+    /// A file of the page is requested from an [address](Hub::set_address).
+    pub fn note_page(&mut self, now: Time, address: u64) {
+        let loading = &mut self.adapting.loading;
+        loading.retain(|_, at| now < *at + LOADS_WITHIN);
+        if loading.len() < LOADING {
+            loading.insert(address, now);
+        }
+    }
+
+    /// The adaptive quality is about to leave the stream's own rate.
+    pub fn expect_lower_rate(&mut self, now: Time) {
+        self.adapting.falls_until = now + FALLS_WITHIN;
+    }
+
+    /// From now on the adaptive quality has about this rate, which may be lower than the stream's own.
+    pub fn note_rate(&mut self, bits_per_s: u64, is_lowered: bool) {
+        (self.budget.is_lowered, self.adapting.falls_until) = (is_lowered, Time::ZERO);
+        for audience in self
+            .audiences
+            .values_mut()
+            .filter(|it| it.stream.is_adaptive())
+        {
+            audience.rate.assume(bits_per_s as f64 / 8.0);
+        }
+    }
+
+    /// What the tabs of the adaptive quality need, and what there is for them.
+    pub fn supply(&self, now: Time) -> Supply {
+        let mut groups: BTreeMap<Result<u64, u64>, Group> = BTreeMap::new();
+        let mut for_others = 0.0;
+        for (&id, session) in &self.sessions {
+            let audience = self.audiences.get(&session.audience);
+            let Some(audience) = audience.filter(|it| it.stream.is_adaptive()) else {
+                for_others += self.cost(id, session).served;
+                continue;
+            };
+            let group = groups.entry(session.address.ok_or(id)).or_default();
+            group.tabs += 1.0;
+            group.waiting += f64::from(session.starves_since.is_some());
+            let planner = &audience.planner;
+            if !(session.waits && planner.is_carried(id)) {
+                let share =
+                    planner.share_from_node(id) - planner.share_of(planner.first_copies(id));
+                match now < session.joined + PAIRS_WITHIN {
+                    true => group.unpaired += share,
+                    false => group.unsupplied += (share + session.repaired_share).min(1.0),
+                }
+            }
+        }
+        let loading = self.adapting.loading(now);
+        let budget = (self.budget.proven_for_tabs()).or_else(|| self.adapting.guess(now));
+        let adaptive = self.audiences.values().filter(|it| it.stream.is_adaptive());
+        let relayed = adaptive.map(|it| it.planner.supply_streams(now) * it.rate.bytes_per_s());
+        let mut supply = Supply {
+            budget: budget.map(|it| 8.0 * (it - for_others).max(0.0)),
+            relayed: 8.0 * relayed.sum::<f64>(),
+            loading: loading.filter(|it| !groups.contains_key(&Ok(*it))).count() as f64,
+            ..Supply::default()
+        };
+        let all: f64 = groups.values().map(|it| it.tabs).sum();
+        for group in groups.values() {
+            // Behind a proxy that names no viewers all have one address, and nobody else could be harmed.
+            let most = match all - group.tabs {
+                0.0 => all,
+                others => others.max(HOUSEHOLD),
+            };
+            let weight = (most / group.tabs).min(1.0);
+            supply.viewers += weight * group.tabs;
+            supply.waiting += weight * group.waiting;
+            supply.unsupplied += weight * group.unsupplied;
+            supply.unpaired += weight * group.unpaired;
+        }
+        supply
+    }
+}
