@@ -15,8 +15,8 @@ use hamlet_overlay::{
     io::Class,
     message::{FIRST_VERSION, VERSION, Version},
 };
-use std::{collections::BTreeMap, time::Duration};
-use tokio::time::timeout;
+use std::{collections::BTreeMap, net::TcpListener, time::Duration};
+use tokio::{net::TcpStream, time::timeout};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const NETWORK: Hash = Hash([7; 32]);
@@ -122,6 +122,32 @@ async fn frame(swarm: &mut Swarm) -> (PeerId, Bytes) {
             return (from, frame.head);
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_that_connects_while_further_listeners_open_is_served() {
+    let kind = TransportKind::Tcp;
+    let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr();
+    let free = free.unwrap();
+    let address = format!("/ip4/127.0.0.1/tcp/{}", free.port());
+    // The lower key opens the streams, so it has to know of the connection.
+    let (lower, higher) = if id(1) < id(2) { (1, 2) } else { (2, 1) };
+    let known = [(lower, address.clone())];
+    let visitor = Swarm::start(config(higher, any_port(kind), &known, kind));
+    let mut visitor = visitor.await.unwrap();
+    let mut slow = config(lower, address, &[], kind);
+    slow.visitors = Some("".into());
+    // Each of these asks the system for its interfaces.
+    slow.listen.resize(100, "/ip4/0.0.0.0/tcp/0".to_owned());
+    let starting = tokio::spawn(Swarm::start(slow));
+    while !starting.is_finished() && TcpStream::connect(free).await.is_err() {}
+    visitor.connect(id(lower));
+    let mut slow = starting.await.unwrap().unwrap();
+    slow.connect(id(higher));
+    tokio::join!(
+        connected(&mut visitor, id(lower)),
+        connected(&mut slow, id(higher))
+    );
 }
 
 #[tokio::test]

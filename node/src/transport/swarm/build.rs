@@ -170,9 +170,11 @@ pub fn parse(address: &str) -> Result<Multiaddr, TransportError> {
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Listens on all addresses; on all of IPv6 beside others only if the host has IPv6. Returns them with what was left open to the system, such as a port.
+/// Peers can connect to the first listeners while the others open, so all other events are kept in `meanwhile`.
 pub async fn listen(
     swarm: &mut Swarm<Behaviour>,
     addresses: &[String],
+    meanwhile: &mut Vec<SwarmEvent<BehaviourEvent>>,
 ) -> Result<Vec<String>, TransportError> {
     let mut listening = Vec::new();
     let is_optional = |address: &String| address.starts_with("/ip6/::/");
@@ -205,7 +207,7 @@ pub async fn listen(
                     } if listener_id == id => {
                         return Err(reason.map_or_else(|e| e.to_string(), |()| "closed".to_owned()));
                     }
-                    _ => {}
+                    event => meanwhile.push(event),
                 }
             }
         };

@@ -10,7 +10,7 @@ mod visitors;
 use super::{
     Protocols, SwarmConfig,
     address_book::AddressBook,
-    build::{self, Behaviour, kind, listen},
+    build::{self, Behaviour, BehaviourEvent, kind, listen},
     identity, introduction,
     nat::{
         circuit::{self, Circuits, Places},
@@ -35,7 +35,7 @@ use crate::transport::{
 use futures::StreamExt;
 
 use hamlet_overlay::{base::identity::PeerId, message::Version};
-use libp2p::{Multiaddr, Stream, Swarm, metrics::Metrics};
+use libp2p::{Multiaddr, Stream, Swarm, metrics::Metrics, swarm::SwarmEvent};
 use libp2p_stream::{Control, IncomingStreams};
 use rand_chacha::ChaCha12Rng;
 use rand_core::SeedableRng;
@@ -105,6 +105,8 @@ pub enum Command {
 pub struct Task {
     me: PeerId,
     swarm: Swarm<Behaviour>,
+    /// What happened while the listeners opened.
+    early: Vec<SwarmEvent<BehaviourEvent>>,
     endpoints: Endpoints,
     control: Control,
     protocols: Protocols,
@@ -176,7 +178,6 @@ impl Task {
         }
         let mut lan = Lan::default();
         lan.trust(addresses.values().flatten());
-        let listening = listen(&mut swarm, &config.listen).await?;
         let control = swarm.behaviour().streams.new_control();
         let mut incoming = Vec::new();
         for (version, names) in &config.protocols {
@@ -208,6 +209,8 @@ impl Task {
         taker.spawn(serve_all(incoming, move |from, stream| {
             circuit::serve(opener.clone(), from, stream, sender.clone())
         }));
+        let mut early = Vec::new();
+        let listening = listen(&mut swarm, &config.listen, &mut early).await?;
         let relays = (config.relay_bits_per_s)
             .map(|rate| Relays::new(rate, cap.clone(), inbox.counters.clone()));
         let sockets = listening.iter().filter_map(|address| {
@@ -228,6 +231,7 @@ impl Task {
         let task = Task {
             me: config.me,
             swarm,
+            early,
             endpoints,
             control,
             protocols: config.protocols,
@@ -270,6 +274,9 @@ impl Task {
 
     /// Runs until it is told to close, or the driver is gone.
     pub async fn run(mut self) {
+        for event in std::mem::take(&mut self.early) {
+            self.swarm_event(event).await;
+        }
         let mut look = interval(LOOK_EVERY);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
