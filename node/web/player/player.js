@@ -256,8 +256,10 @@ class Player {
           place = "";
           continue;
         }
+        // A lower bit rate has another profile or level, and a new connection would end the tab's pairs.
+        const fits = session.codecs === part.codecs || (part.isVerified && session.changeCodecs(part.codecs));
         // Verified video gets a buffer of its own, since unverified media would stay in this one.
-        if (session.codecs !== part.codecs || (part.isVerified && this.unverified)) throw Object.assign(lost(), { ends: true });
+        if (!fits || (part.isVerified && this.unverified)) throw Object.assign(lost(), { ends: true });
         if (!part.isVerified) this.unverified = this.feed?.unverified ?? "link";
         for (const chunk of part.chunks) boxes.push(chunk);
         await session.take(boxes);

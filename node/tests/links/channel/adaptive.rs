@@ -11,8 +11,9 @@ use crate::support::{
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// In a page: `seen.longest` is the longest time between two frames, in milliseconds.
-const PAUSES: &str = "window.seen = { longest: 0, last: 0 };
+/// In a page: `seen.longest` is the longest time between two frames, in milliseconds, and `seen.buffers` counts the player's buffers.
+const PAUSES: &str = "window.seen = { longest: 0, last: 0, buffers: 0 };
+    document.addEventListener('loadstart', () => seen.buffers++, true);
     addEventListener('load', () => {
         Object.assign(video.style, { width: '160px', height: '90px' });
         const frame = now => {
@@ -50,7 +51,7 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
     let mut viewer = Viewer::on(&Host::this(), live.address("watch"), PAUSES).await;
     viewer
         .until(&format!(
-            "{PLAYS} && video.videoHeight === 384 && (seen.longest = 0, true)"
+            "{PLAYS} && video.videoHeight === 384 && (seen.longest = seen.buffers = 0, true)"
         ))
         .await;
 
@@ -98,6 +99,7 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
         .await;
     let state = viewer.state().await;
     assert!(state["verified"] == true && state["errors"] == 0, "{state}");
+    assert_eq!(viewer.until("[seen.buffers]").await[0], 0, "{state}");
     let longest = viewer.until("[seen.longest]").await[0].as_f64().unwrap();
     within(
         Duration::from_millis(300),
