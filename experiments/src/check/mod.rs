@@ -11,9 +11,9 @@ use hamlet_simulator::torture::{self, cycles, members, reconfiguration, topics, 
 use serde::Serialize;
 use std::process::ExitCode;
 
-/// Look for a schedule that breaks a promise.
+/// Search fault schedules for violated invariants.
 ///
-/// Every seed is one schedule, the same on every machine. The exit status is 1 if a promise is broken; the command that
+/// Every seed is one schedule, the same on every machine. The exit status is 1 if an invariant is violated; the command that
 /// replays the schedule is printed then. A single seed also prints what its schedule is.
 #[derive(Args)]
 pub struct Arguments {

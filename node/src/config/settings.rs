@@ -93,7 +93,7 @@ pub struct Overrides {
     #[arg(long, env = "HAMLET_WATCH_ONLY", value_parser = FalseyValueParser::new())]
     pub watch_only: bool,
     /// Highest upload to all peers and viewers together, for example 20Mbit [default: unlimited]. If that is below the streams' measured rates, the cluster
-    /// expects less of this peer, as long as few members are like it
+    /// expects less of this peer. At most an eighth of the members get this relief
     #[arg(long, env = "HAMLET_UPLOAD_LIMIT", value_name = "RATE")]
     pub upload_limit: Option<Rate>,
     /// Highest rate that is relayed between peers that NAT keeps apart, for example 5Mbit, or off [default: 2Mbit]
