@@ -1,5 +1,5 @@
 //! An adversary of one's own, against the forest: it baits children with spare upload, serves each well for some seconds, and
-//! then drops its shards while it goes on making offers. docs/scenarios.md tells how to run it from a crate of your own.
+//! then drops its shards while it goes on making offers. docs/research/simulate.md tells how to run it from a crate of your own.
 //!
 //!     cargo run --release --example bait -- simulate --network init --peers 64 --byzantine 0.3 --report bait.html
 

@@ -21,7 +21,7 @@ use std::{path::PathBuf, process::ExitCode};
     hamlet-lab figures --keep figures.json")]
 pub struct Arguments {
     /// The pages
-    #[arg(default_values = ["docs/results.md", "docs/streaming.md", "docs/comparison.md"])]
+    #[arg(default_values = ["docs/results.md", "docs/stream/bit-rate.md", "docs/comparison.md"])]
     pages: Vec<PathBuf>,
     /// Write nothing, and exit with 1 if a figure differs. Without --only, it runs the rows marked `<!-- quick -->`
     #[arg(long)]

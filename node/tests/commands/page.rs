@@ -18,8 +18,13 @@ use std::{
     time::Duration,
 };
 
-/// The page that lists settings, routes and alarms.
-const REFERENCE: &str = include_str!("../../../docs/reference.md");
+/// The pages that list settings, routes, metrics and alarms.
+const REFERENCE: &str = concat!(
+    include_str!("../../../docs/reference/settings.md"),
+    include_str!("../../../docs/reference/http.md"),
+    include_str!("../../../docs/reference/status.md"),
+    include_str!("../../../docs/run/monitoring.md"),
+);
 /// How long an answer may take.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -208,7 +213,7 @@ fn the_reference_lists_every_setting_and_route() {
         .chain(routes)
         .filter(|name| !REFERENCE.contains(name))
         .collect();
-    assert!(missing.is_empty(), "docs/reference.md lacks {missing:?}");
+    assert!(missing.is_empty(), "the reference lacks {missing:?}");
 }
 
 #[test]

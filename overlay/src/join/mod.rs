@@ -3,7 +3,7 @@
 //!
 //! Nobody chooses its cluster. A newcomer asks any member for the way ([`newcomer`]), waits beside that cluster as a guest
 //! ([`hosting`]), and asks for a walk. The cluster where the walk ends calls it, and it goes there ([`moving`]). [`Phase`] says how
-//! far it is. `docs/hacking.md` follows one newcomer from file to file.
+//! far it is. `docs/hacking/tour.md` follows one newcomer from file to file.
 
 mod delivery_monitor;
 mod hosting;

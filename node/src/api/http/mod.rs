@@ -1,4 +1,4 @@
-//! The HTTP API of a node: the page, players, figures and commands. `docs/reference.md` lists the routes.
+//! The HTTP API of a node: the page, players, figures and commands. `docs/reference/http.md` lists the routes.
 //!
 //! [`guard`] refuses requests from other web pages. Changes need the token, which is in a
 //! file that only the node's owner can read; on an address other than loopback, everything needs it.

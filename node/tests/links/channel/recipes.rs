@@ -1,4 +1,4 @@
-//! Runs the recipes of `docs/streaming.md`.
+//! Runs the recipes of the manual.
 
 use super::private::{request, ticket_of};
 use crate::support::{
@@ -8,15 +8,12 @@ use crate::support::{
 use serde_json::Value;
 use std::fs;
 
-/// The commands in a section, without their comments.
-fn commands(heading: &str) -> Vec<String> {
-    let manual =
-        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/streaming.md")).unwrap();
-    let section = manual
-        .split("\n## ")
-        .find(|it| it.starts_with(heading))
-        .unwrap();
-    let lines = section
+const PRIVATE: &str = include_str!("../../../../docs/stream/private.md");
+const RESTREAM: &str = include_str!("../../../../docs/stream/restream.md");
+
+/// The commands on a page, without their comments.
+fn commands(page: &str) -> Vec<String> {
+    let lines = page
         .lines()
         .filter_map(|it| it.strip_prefix("    ")?.split(" # ").next());
     lines
@@ -26,7 +23,7 @@ fn commands(heading: &str) -> Vec<String> {
 
 #[test]
 fn a_talk_for_one_organisation() {
-    let commands = commands("A private channel");
+    let commands = commands(PRIVATE);
     let words = |at: usize| commands[at].split(' ').skip(1).collect::<Vec<_>>();
     let live = Live::new(&[&words(0)[1..], &["--clip"]].concat());
     let printed = (1..commands.len()).map(|at| {
@@ -60,7 +57,7 @@ fn ffmpeg_passes_a_show_on_to_another_rtmp_service() {
     let (live, service) = (Live::new(&["--clip"]), Live::new(&[]));
     let control: Value =
         serde_json::from_slice(&fs::read(live.town.peer(0).join("control.json")).unwrap()).unwrap();
-    let command = commands("Passing a show on")[0]
+    let command = commands(RESTREAM)[0]
         .replace("127.0.0.1:8420", control["address"].as_str().unwrap())
         .replace("rtmp://live.example.org/app/STREAM_KEY", &service.rtmp());
     let _ffmpeg = live.town.start(
