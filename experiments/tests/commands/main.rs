@@ -8,6 +8,7 @@ mod grid;
 mod lab;
 mod learn;
 mod limits;
+mod manual;
 mod packets;
 mod readme;
 mod records;
