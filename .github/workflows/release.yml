@@ -16,6 +16,7 @@ jobs:
       matrix:
         include:
           - { runner: ubuntu-24.04, parts: linux python }
+          - { runner: ubuntu-24.04, parts: arm }
           - { runner: ubuntu-24.04, parts: windows }
           - { runner: macos-15, parts: macos python }
     runs-on: ${{ matrix.runner }}
@@ -26,6 +27,8 @@ jobs:
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - if: runner.os == 'Linux'
         uses: mamba-org/setup-micromamba@v2
+      - if: matrix.parts == 'arm'
+        run: sudo apt-get update && sudo apt-get install -y qemu-user
       - if: matrix.parts == 'windows'
         run: sudo apt-get update && sudo apt-get install -y gcc-mingw-w64-x86-64-win32
       - if: runner.os == 'macOS'
@@ -56,6 +59,19 @@ jobs:
       - run: tar -xf hamlet-[0-9]*-linux-*.tar.gz --strip-components 1 -C "$RUNNER_TEMP"
       - run: .ci/demo "$RUNNER_TEMP/hamlet"
 
+  arm:
+    needs: build
+    runs-on: ubuntu-24.04-arm
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v5
+        with:
+          name: arm
+      - run: tar -xf hamlet-[0-9]*-linux-*.tar.gz --strip-components 1 -C "$RUNNER_TEMP"
+      - run: .ci/demo "$RUNNER_TEMP/hamlet"
+      - run: sudo apt-get install -y --no-install-recommends ./hamlet_*_arm64.deb
+      - run: .ci/demo hamlet
+
   windows:
     needs: build
     runs-on: windows-2025
@@ -68,7 +84,7 @@ jobs:
 
   draft:
     if: github.ref_type == 'tag'
-    needs: [advisories, linux, windows]
+    needs: [advisories, linux, arm, windows]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
