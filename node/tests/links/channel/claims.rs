@@ -101,6 +101,8 @@ async fn a_page_that_was_left_is_not_counted_and_plays_on_when_it_returns() {
     viewer.until(PLAYS).await;
     submit(&mut viewer, &[("chat-name", "Ann"), ("chat-text", "Bye")]).await;
     viewer.says("messages", "Ann: Bye").await;
+    // A viewer may write once a second.
+    let may_write = tokio::time::sleep(std::time::Duration::from_secs(1));
     audience(1);
 
     let leave = "!location.assign('/about.json')";
@@ -114,6 +116,7 @@ async fn a_page_that_was_left_is_not_counted_and_plays_on_when_it_returns() {
     assert_eq!(viewer.until("window.left").await, serde_json::json!([]));
     viewer.until(PLAYS).await;
     audience(1);
+    may_write.await;
     submit(&mut viewer, &[("chat-text", "Back")]).await;
     viewer.says("messages", "Ann: Back").await;
 
