@@ -9,6 +9,8 @@ use crate::base::{
 const SEGMENTS: u64 = 32;
 /// A show begins with a keyframe, which dominates the mean of fewer segments.
 const FIRST_SEGMENTS: u64 = 4;
+/// A whole group of pictures below this percentage of the mean shows a lower bit rate, which the mean would take long to follow.
+const FALLEN_PERCENT: u64 = 60;
 /// A stream without a segment for this long has no rate.
 const PAUSE: Duration = Duration::from_secs(10);
 /// A segment lasts at most this many times longer or shorter than the network's parameters say; else the source has
@@ -24,6 +26,8 @@ pub(super) struct Rate {
     last: Option<(Time, Header)>,
     bytes: u64,
     interval: Duration,
+    /// The segments since the last keyframe, and their bytes.
+    group: Option<(u64, u64)>,
 }
 
 impl Rate {
@@ -35,6 +39,7 @@ impl Rate {
             last: None,
             bytes: 0,
             interval: nominal,
+            group: None,
         }
     }
 
@@ -49,10 +54,23 @@ impl Rate {
         let lasted = Duration::from_millis(lasted.unwrap_or(0));
         let is_sane = (self.nominal / SPREAD..=self.nominal * SPREAD).contains(&lasted);
         let lasted = if is_sane { lasted } else { self.interval };
+        self.note_in_group(header);
         self.segments = SEGMENTS.min(self.segments + 1);
         let count = self.segments;
         self.bytes = (self.bytes * (count - 1) + u64::from(header.length)) / count;
         self.interval = (self.interval * (count as u32 - 1) + lasted) / count as u32;
+    }
+
+    fn note_in_group(&mut self, header: &Header) {
+        if header.random_access
+            && let Some((segments @ FIRST_SEGMENTS.., bytes)) = self.group.replace((0, 0))
+            && 100 * bytes < FALLEN_PERCENT * self.bytes * segments
+        {
+            self.bytes = bytes / segments;
+        }
+        if let Some((segments, bytes)) = &mut self.group {
+            (*segments, *bytes) = (*segments + 1, *bytes + u64::from(header.length));
+        }
     }
 
     /// When the newest segment began.
@@ -98,6 +116,26 @@ impl Rate {
 mod tests {
     use super::*;
     use crate::base::digest::tests::signed;
+
+    #[test]
+    fn a_lower_rate_counts_after_one_group_of_pictures_and_small_segments_within_one_do_not() {
+        let (mut rate, mut header) = (Rate::new(Duration::from_millis(250)), signed(0).header);
+        let mut groups = |count, segments, keyframe, other| {
+            for place in (0..count).flat_map(|_| 0..segments) {
+                (header.segment, header.cut_unix_ms) =
+                    (header.segment + 1, header.cut_unix_ms + 250);
+                (header.random_access, header.length) = if place == 0 {
+                    (true, keyframe)
+                } else {
+                    (false, other)
+                };
+                rate.note_segment(&header, Time::ZERO);
+            }
+            rate.bits_per_s(Time::ZERO) / 100_000
+        };
+        assert_eq!(groups(20, 8, 850_000, 100_000), 58);
+        assert_eq!(groups(2, 4, 31_250, 31_250), 10);
+    }
 
     #[test]
     fn the_rate_follows_the_length_of_segments_and_ignores_pauses_and_missed_segments() {
