@@ -79,6 +79,7 @@ pub(crate) struct PeerContext {
     pub speed_test: speed_test::SpeedTest,
     /// Whether the driver sees a queue in this peer's own line.
     pub is_line_congested: bool,
+    pub wants_receiver_reports: bool,
     /// Peers without a place that this peer's cluster serves.
     guests: Vec<PeerId>,
     guests_changed: bool,
@@ -123,6 +124,7 @@ impl PeerContext {
             upload: Upload::default(),
             speed_test: Default::default(),
             is_line_congested: false,
+            wants_receiver_reports: false,
             guests: Vec::new(),
             guests_changed: false,
             free_riders: FreeRiders::default(),

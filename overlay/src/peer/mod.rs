@@ -145,6 +145,11 @@ impl Peer {
         self.context.is_line_congested = is_congested;
     }
 
+    /// Has it request reports from receivers while it publishes, for [`Reception::carried_percent`].
+    pub fn want_receiver_reports(&mut self) {
+        self.context.wants_receiver_reports = true;
+    }
+
     /// How it receives a stream and passes it on; `None` if there is no such stream.
     pub fn reception(&self, stream: StreamNumber) -> Option<Reception> {
         self.streams.reception(&self.context, stream)

@@ -3,6 +3,9 @@
 use super::Stream;
 use crate::{base::time::Duration, context::PeerContext};
 
+/// A source is never advised less than this percentage of the present bit rate.
+const LEAST_PERCENT: u8 = 10;
+
 /// How a peer receives a stream and passes it on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -29,6 +32,8 @@ pub struct Reception {
     pub last_denied: Option<Duration>,
     /// At the source: the rate that its audience could carry, while some of it has to wait.
     pub fitting_bits_per_s: Option<u64>,
+    /// At a source that [wants reports](crate::Peer::want_receiver_reports) and has some: the share of the stream that its audience carries.
+    pub carried_percent: Option<u8>,
     /// Whether a forest carries it, and not the coded push.
     pub has_forest: bool,
     /// Whether it leaves out parts of the stream because shards queue up on their way here.
@@ -55,6 +60,15 @@ impl Stream {
             Some(forest) => forest.describe(now, &mut reception),
             None => self.push.describe(&self.state, context, &mut reception),
         }
+        let playing = self
+            .forest
+            .as_ref()
+            .and_then(|it| it.roots.playing_percent(now));
+        let reported = self.survey.carried_percent(now);
+        reception.carried_percent = playing.into_iter().chain(reported).min();
+        let short = reception.carried_percent.filter(|it| *it < 100);
+        reception.fitting_bits_per_s =
+            short.map(|it| reception.bits_per_s / 100 * u64::from(it.max(LEAST_PERCENT)) / 10 * 9);
         reception
     }
 }

@@ -145,6 +145,7 @@ impl Stream {
                 .provide(&mut self.state, context, number);
         }
         self.push.offer(&self.state, context, number);
+        self.request_reports(context);
         self.play(context);
         Ok(())
     }

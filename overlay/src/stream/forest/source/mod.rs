@@ -36,8 +36,6 @@ const REPEAT: Duration = Duration::from_secs(1);
 const BYZANTINE_PART: usize = 3;
 /// The most accused roots that it replaces with one segment: no more than a receiver's reserve.
 const AT_ONCE: usize = 2;
-/// It never advises less than this percentage of the present bit rate.
-const LEAST_PERCENT: usize = 10;
 
 #[derive(Default)]
 pub(in crate::stream) struct Roots {
@@ -90,15 +88,14 @@ impl Roots {
     }
 
     /// How many of the roots play, if most report a shortage and some wait. They are a sample of the audience.
-    pub fn playing_percent(&self, now: Time) -> Option<u64> {
+    pub fn playing_percent(&self, now: Time) -> Option<u8> {
         let reports = self
             .all
             .iter()
             .filter_map(|it| it.shortage)
             .filter(|it| now < it.0 + TRIAL);
         let (short, waiting) = (reports.clone().count(), reports.filter(|it| it.1).count());
-        (2 * short > self.len() && waiting > 0)
-            .then(|| (100 - 100 * waiting / self.len()).max(LEAST_PERCENT) as u64)
+        (2 * short > self.len() && waiting > 0).then(|| (100 - 100 * waiting / self.len()) as u8)
     }
 
     /// Names the roots of the next show.
