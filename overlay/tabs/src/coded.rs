@@ -7,7 +7,7 @@ use crate::{
 use bytes::Bytes;
 use hamlet_overlay::base::{
     coding::Coder,
-    digest::{Claim, Leaf, SegmentNumber, Tree, leaf},
+    digest::{Claim, Hashes, Leaf, SegmentNumber, Tree, leaf},
     set::ShardSet,
 };
 use std::sync::Arc;
@@ -28,11 +28,25 @@ pub struct Coded {
 impl Coded {
     /// Codes a payload again, to prove the shards of its stripes.
     pub fn new(claim: Claim, payload: &[u8], coder: &Coder) -> Coded {
-        let segment = claim.signed.header.segment;
-        let (_, shards) = prove(segment, payload, coder);
+        let (_, shards) = prove(claim.signed.header.segment, payload, coder);
+        Coded::of(claim, shards)
+    }
+
+    /// Codes a payload that has no signed header yet. `sign` makes that from the leaves of the shards.
+    pub fn signed(payload: &[u8], coder: &Coder, sign: impl FnOnce(Hashes) -> Claim) -> Coded {
+        let all = coder.encode(payload);
+        let leaves: Hashes = all.iter().map(|bytes| leaf(bytes)).collect();
+        let (tree, claim) = (Tree::new(&leaves), sign(leaves));
+        Coded::of(
+            claim,
+            with_paths(claim.signed.header.segment, all, &tree, coder),
+        )
+    }
+
+    fn of(claim: Claim, shards: Vec<Shard>) -> Coded {
         let shards = shards.into_iter().map(|it| ToTab::Shard(it).encode());
         Coded {
-            number: segment,
+            number: claim.signed.header.segment,
             random_access: claim.signed.header.random_access,
             cut_unix_ms: claim.signed.header.cut_unix_ms,
             header: ToTab::Header(claim).encode(),
@@ -51,6 +65,10 @@ impl Coded {
 pub(crate) fn prove(segment: SegmentNumber, payload: &[u8], coder: &Coder) -> (Leaf, Vec<Shard>) {
     let all = coder.encode(payload);
     let tree = Tree::new(&all.iter().map(|bytes| leaf(bytes)).collect());
+    (tree.root(), with_paths(segment, all, &tree, coder))
+}
+
+fn with_paths(segment: SegmentNumber, all: Vec<Bytes>, tree: &Tree, coder: &Coder) -> Vec<Shard> {
     let numbers = 0..used_shards(coder.k() as u8, coder.n() as u8);
     let shards = numbers.zip(all).map(|(number, bytes)| Shard {
         segment,
@@ -58,5 +76,5 @@ pub(crate) fn prove(segment: SegmentNumber, payload: &[u8], coder: &Coder) -> (L
         path: tree.path(number),
         bytes,
     });
-    (tree.root(), shards.collect())
+    shards.collect()
 }

@@ -8,7 +8,7 @@
 
 mod network;
 mod node;
-mod source;
+pub(crate) mod source;
 mod tally;
 mod window;
 mod world;
@@ -333,11 +333,32 @@ mod tests {
         };
         let (fixed, ten, two) = (show(10, false), show(10, true), show(2, true));
         assert!(
-            fixed.within_3_s_ratio < 0.4 && ten.within_3_s_ratio > 0.9,
+            fixed.within_3_s_ratio < 0.4 && ten.within_3_s_ratio > 0.95,
             "{ten:?}"
         );
         assert!(ten.played_bits_per_s_mean >= 1_000_000, "{ten:?}");
         assert_eq!(two.played_bits_per_s_mean, 6_000_000);
+    }
+
+    #[test]
+    fn tabs_that_report_falsely_cost_no_more_bit_rate_than_tabs_that_only_watch() {
+        let rate = |phones, byzantine| -> u64 {
+            let show = |seed| {
+                honest(|it| {
+                    (it.seed, it.tabs, it.adapts, it.uplinks) = (seed, 30, true, Uplinks::Home);
+                    (it.phones, it.byzantine, it.faults) =
+                        (phones, byzantine, vec![Fault::Complain]);
+                    (it.bits_per_s, it.node_bits_per_s) = (6_000_000, 10_000_000);
+                    (it.has_upload_limit, it.duration) = (false, Duration::from_secs(60));
+                })
+            };
+            (1..=3).map(|seed| show(seed).played_bits_per_s_mean).sum()
+        };
+        let (with_false_reports, with_watchers) = (rate(0.4, 0.3), rate(0.58, 0.0));
+        assert!(
+            10 * with_false_reports >= 9 * with_watchers,
+            "{with_false_reports} for {with_watchers}"
+        );
     }
 
     #[test]

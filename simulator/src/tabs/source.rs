@@ -6,7 +6,7 @@ use super::Audience;
 use hamlet_overlay::{
     base::{
         coding::Coder,
-        digest::{Digest, Header, SegmentNumber, leaf},
+        digest::{Digest, Header, SegmentNumber},
         hash::{Domain, Hash},
         identity::{PeerId, SimulatedAuthority},
         time::{Duration, Time},
@@ -25,7 +25,7 @@ const PAYLOAD_BYTES: [u64; 2] = [256, 80];
 /// They are so many times as long if the rate adapts, so that a low one still fills its shards.
 const FINE: u64 = 24;
 /// The time from the choice of a rate until the first segment has it, and between the keyframes of such a rate.
-const ENCODER_START: Duration = Duration::from_millis(1750);
+pub(crate) const ENCODER_START: Duration = Duration::from_millis(1750);
 const ENCODED_KEYFRAMES: Duration = Duration::from_secs(1);
 /// What encoding anew adds to the latency.
 const ENCODING: Duration = Duration::from_millis(370);
@@ -152,12 +152,10 @@ impl Source {
             payload: Domain::Payload.hash_one(&payload),
             previous: None,
         };
-        let shards = self.coder.encode(&payload);
-        let leaves = shards.iter().map(|it| leaf(it)).collect();
         let signer = self.authority.signer(SOURCE);
-        let digest = Digest::sign(header, leaves, self.stream.domain(), &signer);
+        let sign = |leaves| Digest::sign(header, leaves, self.stream.domain(), &signer).claim();
         self.published.push(Published {
-            coded: Coded::new(digest.claim(), &payload, &self.coder),
+            coded: Coded::signed(&payload, &self.coder, sign),
             payload,
             lowered: self.lowered(),
             is_keyframe,

@@ -5,11 +5,12 @@
 //! * **admission**: the cheapest first, and of those the one that came first. One tab is always served.
 //! * **eviction**: only while the uplink is overloaded, and in the opposite order, so that the fewest have to wait.
 //! * **pages**: while newcomers wait for their pages, nobody is admitted, and in a large audience tabs that others carry yield.
-//! * **adaptive rate**: while it is about to fall, nobody is admitted; while it is lowered, pages hold nobody up.
+//! * **adaptive rate**: while it is about to fall, nobody is admitted, and newcomers wait unless their paths are free of queues.
+//!   While it is lowered, pages hold nobody up.
 //! * **backlog**: a newcomer gets earlier segments only from upload that is spare, and so none in a crowd.
 //! * **offices**: tabs at an address that many share come last, since what they get from the node crosses their common line.
 
-use super::{Hub, Session};
+use super::{FLUENT, Hub, Session};
 use crate::planner::TabId;
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::BTreeMap;
@@ -18,6 +19,9 @@ use std::collections::BTreeMap;
 const OFFICE: usize = 16;
 /// A newcomer's backlog may take the spare upload of this time.
 const BACKLOG_WITHIN: Duration = Duration::from_secs(2);
+
+/// A tab is a newcomer for this long.
+const NEWCOMER: Duration = Duration::from_secs(4);
 
 /// What a tab costs, in bytes per second.
 #[derive(Clone, Copy, Default)]
@@ -88,9 +92,8 @@ impl<K: Copy + Ord> Hub<K> {
         }
         let (is_short, downloads_wait) =
             (self.budget.is_short(now), self.budget.downloads_wait(now));
-        let is_closed = is_overloaded
-            || downloads_wait && !self.budget.is_lowered
-            || self.adapting.is_falling(now);
+        let is_falling = self.adapting.is_falling(now);
+        let is_closed = is_overloaded || downloads_wait && !self.budget.is_lowered || is_falling;
         for (id, (_, cost), mut waits) in tabs {
             let Some((session, audience)) = self.find(id) else {
                 continue;
@@ -99,12 +102,18 @@ impl<K: Copy + Ord> Hub<K> {
             let stays_aside = is_short
                 && audience.planner.is_carried(id)
                 && audience.planner.len() > super::SMALL_AUDIENCE;
-            if stays_aside && !waits && (cost == 0.0 || downloads_wait) {
+            let yields = is_falling
+                && now < session.joined + NEWCOMER
+                && session.path.read(now).is_none_or(|it| it.queue >= FLUENT);
+            if yields {
+                session.outbox.give_up();
+            }
+            if !waits && (yields || stays_aside && (cost == 0.0 || downloads_wait)) {
                 (waits, spare, load) = (true, spare + cost, load - cost);
             } else if waits
                 && ((cost == 0.0 && !stays_aside)
                     || (cost > 0.0 && cost <= spare && !is_closed)
-                    || served == 0)
+                    || served == 0 && !is_falling)
             {
                 (waits, spare, load, served) = (false, spare - cost, load + cost, served + 1);
             }

@@ -53,7 +53,7 @@ pub(super) struct Offer {
 
 struct Begun {
     offer: Offer,
-    at: Time,
+    repairable_until: Time,
     has_sent_header: bool,
     unsent: ShardSet,
     repairs: ShardSet,
@@ -122,16 +122,26 @@ impl Outbox {
         self.unfinished = REPAIRABLE.min(self.unfinished + 1);
         self.begun.push_back(Begun {
             offer,
-            at: now,
+            repairable_until: now + SKIP_AFTER,
             has_sent_header: !has_header,
             unsent,
             repairs: ShardSet::EMPTY,
         });
     }
 
+    /// Drops the segments before the newest keyframe that waits, or else all, and repairs none of those that have begun.
+    pub fn give_up(&mut self) {
+        let keyframe = self.offers.iter().rposition(|it| it.coded.random_access);
+        self.needs_keyframe |= keyframe.is_none() && !self.offers.is_empty();
+        self.offers.drain(..keyframe.unwrap_or(self.offers.len()));
+        for begun in &mut self.begun {
+            begun.repairable_until = Time::ZERO;
+        }
+    }
+
     /// Adds shards to a segment, unless the tab has given that up.
     pub fn repair(&mut self, now: Time, number: SegmentNumber, shards: ShardSet) {
-        let mut awaited = self.begun.iter_mut().filter(|it| now < it.at + SKIP_AFTER);
+        let mut awaited = self.begun.iter_mut().filter(|it| now < it.repairable_until);
         if let Some(begun) = awaited.find(|it| it.offer.coded.number == number) {
             begun.unsent = begun.unsent.union(shards);
             begun.repairs = begun.repairs.union(shards);

@@ -1,15 +1,17 @@
 //! What the [rate control](crate::adaptive) of a source has to know of its tabs, and what these have to know of it.
 //!
+//! A minority of tabs that reject their relays counts as supplied. They get what the node has to spare, and lower nobody's rate.
+//!
 //! Congestion takes seconds to show. Until it has, the budget is guessed:
 //!
 //! * **crowd**: several open the link together → that of a home, or more than the node has ever sent if that is higher.
 //! * **lone tab**: the only tab lags → what its path carries, for a few seconds.
 
 use super::{
-    Hub,
+    Hub, Session,
     uplink::{Load, PLANNED},
 };
-use crate::adaptive::Supply;
+use crate::{adaptive::Supply, planner::TabId};
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::BTreeMap;
 
@@ -103,6 +105,11 @@ impl<K: Copy + Ord> Hub<K> {
     /// From now on the adaptive quality has about this rate, which may be lower than the stream's own.
     pub fn note_rate(&mut self, bits_per_s: u64, is_lowered: bool) {
         (self.budget.is_lowered, self.adapting.falls_until) = (is_lowered, Time::ZERO);
+        // A few segments of the former rate would fill the uplink for seconds.
+        let sessions = self.sessions.values_mut().filter(|_| is_lowered);
+        for session in sessions.filter(|it| it.is_interrupted || it.path.is_full()) {
+            session.outbox.give_up();
+        }
         for audience in self
             .audiences
             .values_mut()
@@ -116,6 +123,12 @@ impl<K: Copy + Ord> Hub<K> {
     pub fn supply(&self, now: Time) -> Supply {
         let mut groups: BTreeMap<Result<u64, u64>, Group> = BTreeMap::new();
         let mut for_others = 0.0;
+        let rejects = |id: TabId, session: &Session<K>| {
+            let audience = self.audiences.get(&session.audience);
+            audience.is_some_and(|it| it.planner.rejects_relays(now, id))
+        };
+        let rejecting = self.sessions.iter().filter(|(id, it)| rejects(**id, it));
+        let are_few = 2 * rejecting.count() < self.sessions.len();
         for (&id, session) in &self.sessions {
             let audience = self.audiences.get(&session.audience);
             let Some(audience) = audience.filter(|it| it.stream.is_adaptive()) else {
@@ -124,6 +137,9 @@ impl<K: Copy + Ord> Hub<K> {
             };
             let group = groups.entry(session.address.ok_or(id)).or_default();
             group.tabs += 1.0;
+            if are_few && rejects(id, session) {
+                continue;
+            }
             group.waiting += f64::from(session.starves_since.is_some());
             let planner = &audience.planner;
             if !(session.waits && planner.is_carried(id)) {
@@ -141,6 +157,8 @@ impl<K: Copy + Ord> Hub<K> {
         let relayed = adaptive.map(|it| it.planner.supply_streams(now) * it.rate.bytes_per_s());
         let mut supply = Supply {
             budget: budget.map(|it| 8.0 * (it - for_others).max(0.0)),
+            carried: (8.0 * (PLANNED * self.adapting.carried - for_others)) as u64,
+            exceeds_limit: self.budget.exceeds_limit(),
             relayed: 8.0 * relayed.sum::<f64>(),
             loading: loading.filter(|it| !groups.contains_key(&Ok(*it))).count() as f64,
             ..Supply::default()

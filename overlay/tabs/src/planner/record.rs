@@ -35,6 +35,8 @@ pub(super) struct Record {
     accusers: BTreeMap<TabId, (usize, Time)>,
     suspended_until: Time,
     suspensions: u32,
+    /// Until when it counts as one that rejects relays with which others are content.
+    rejects_until: Time,
     complaints: Bucket,
     pairings: Bucket,
 }
@@ -46,6 +48,7 @@ impl Record {
             accusers: BTreeMap::new(),
             suspended_until: Time::ZERO,
             suspensions: 0,
+            rejects_until: Time::ZERO,
             complaints: Bucket::new(1, COMPLAINTS * COMPLAINT_S),
             pairings: Bucket::new(1, PAIRINGS * PAIRING_S),
         }
@@ -88,6 +91,14 @@ impl Record {
             _ => APART,
         };
         *until = (now + *time).max(*until);
+    }
+
+    pub fn note_rejection(&mut self, now: Time) {
+        self.rejects_until = now + APART_IF_LATE;
+    }
+
+    pub fn rejects(&self, now: Time) -> bool {
+        now < self.rejects_until
     }
 
     /// It complains of a relay. Returns whether that counts.

@@ -4,20 +4,23 @@
 //! * **fit**: the node's budget covers the streams that no relay supplies, and budget and relays together cover all viewers.
 //! * **down**: viewers wait, or a crowd would have to → at once to the rate that fits.
 //! * **up**: a higher rate has fitted for a while, and nobody has waited → up by one step, or by two if the second fits too.
+//!   Without a known limit it goes up by one, or as far as the uplink has carried before.
 //! * **back-off**: a step up is followed by one down → the next waits twice as long.
 //!
 //! No viewer counts for more than one stream, whatever it reports, and a slow downlink does not count at all.
+//!
+//! That is the rule for tabs and players. [`StreamRateControl`] has the one for nodes.
+
+mod nodes;
+mod steps;
+
+pub use nodes::StreamRateControl;
 
 use hamlet_overlay::base::time::{Duration, Time};
+use steps::Steps;
 
 /// The lowest rate, unless another is set.
 pub const FLOOR_BITS_PER_S: u64 = 400_000;
-/// Each is about a third above the last.
-const STEPS_KBITS_PER_S: [u64; 11] = [
-    400, 550, 750, 1000, 1300, 1700, 2200, 2900, 3800, 5000, 6500,
-];
-/// Encoding anew for a smaller gain than to this share of the stream's rate is not worth its loss.
-const WORTHWHILE: f64 = 0.85;
 /// The share of what relays offer that is counted on.
 const USABLE: f64 = 0.7;
 /// The node keeps so many streams for roots, and so many for the next newcomer.
@@ -30,7 +33,7 @@ const MOST_FOR_PAGES: f64 = 0.6;
 /// Newcomers, or those that wait, count once they are this share of the audience. Fewer soon have relays.
 const CROWD: f64 = 0.1;
 /// The first step down expects so many times as many newcomers: more come while it takes effect.
-const CROWD_GROWS: f64 = 2.0;
+const CROWD_GROWS: f64 = 4.0;
 /// A change takes about this long to reach the viewers. Until then, those that wait say nothing of the new rate.
 const TAKES_EFFECT: Duration = Duration::from_secs(4);
 /// An encoder needs about this long to start, and would begin anew for another rate.
@@ -47,6 +50,10 @@ const TRIAL: Duration = Duration::from_secs(30);
 pub struct Supply {
     /// What the node has for video and pages; `None` without a known limit.
     pub(crate) budget: Option<f64>,
+    /// What it has had for these at the least.
+    pub(crate) carried: u64,
+    /// Whether tabs take more than the upload limit, as the one that is always served can.
+    pub(crate) exceeds_limit: bool,
     /// What relays offer.
     pub(crate) relayed: f64,
     /// Those that have connected, and those of them that wait.
@@ -137,6 +144,10 @@ impl RateControl {
     /// be called several times a second.
     pub fn update(&mut self, now: Time, supply: &Supply, own_bits_per_s: u64) -> Option<u64> {
         let own = own_bits_per_s as f64;
+        let steps = Steps {
+            floor: self.floor,
+            own,
+        };
         self.rate
             .take_if(|it| *it as f64 >= own || supply.audience() == 0);
         let present = self.rate.map_or(own, |it| it as f64);
@@ -145,8 +156,10 @@ impl RateControl {
         if self.raised_at.take_if(|at| *at + TRIAL <= now).is_some() {
             self.hold = HOLD;
         }
-        // The stream itself is given up only for those who wait, or are about to.
-        let is_pressing = self.rate.is_some() || supply.is_crowd(supply.loading + supply.unpaired);
+        // The stream itself is given up only for those who wait, or are about to, and for the upload limit.
+        let is_pressing = self.rate.is_some()
+            || supply.exceeds_limit
+            || supply.is_crowd(supply.loading + supply.unpaired);
         let is_short = is_pressing && supply.fitting(0.0) < present;
         let expected = match self.rate {
             None => Supply {
@@ -155,8 +168,8 @@ impl RateControl {
             },
             Some(_) => *supply,
         };
-        let lower = self
-            .within(expected.fitting(ROOM), own)
+        let lower = steps
+            .within(expected.fitting(ROOM))
             .filter(|it| (*it as f64) < present);
         if lower.is_some() && (is_short && self.changed_at + STARTS <= now || waits && is_settled) {
             if self.raised_at.take().is_some() {
@@ -164,8 +177,14 @@ impl RateControl {
             }
             self.change(now, lower);
         } else if self.rate.is_some() {
-            let two_up = self.steps(own).filter(|it| *it as f64 > present).nth(1);
-            let higher = self.within(two_up.map_or(fits, |it| fits.min(it as f64)), own);
+            let mut above = steps.all().map(|it| it as f64).filter(|it| *it > present);
+            let most = match supply.budget {
+                Some(_) => above.nth(1),
+                None => above
+                    .next()
+                    .map(|it| it.max(supply.within(supply.carried).fitting(ROOM))),
+            };
+            let higher = steps.within(most.map_or(fits, |it| fits.min(it)));
             let has_room = !waits && higher.is_none_or(|it| it as f64 > present);
             self.has_room_since = self.has_room_since.or(Some(now)).filter(|_| has_room);
             if self.has_room_since.is_some_and(|at| at + self.hold <= now) {
@@ -178,21 +197,6 @@ impl RateControl {
 
     fn change(&mut self, now: Time, rate: Option<u64>) {
         (self.rate, self.changed_at, self.has_room_since) = (rate, now, None);
-    }
-
-    /// The rates for a stream that has this one of its own, the lowest first.
-    fn steps(&self, own: f64) -> impl Iterator<Item = u64> {
-        let steps = STEPS_KBITS_PER_S.into_iter().map(|it| 1000 * it);
-        let steps = [self.floor]
-            .into_iter()
-            .chain(steps.filter(|it| *it > self.floor));
-        steps.filter(move |it| *it as f64 <= WORTHWHILE * own)
-    }
-
-    /// The highest of them within this rate, or else the lowest; `None` if the stream itself is the choice.
-    fn within(&self, rate: f64, own: f64) -> Option<u64> {
-        let highest = self.steps(own).filter(|it| *it as f64 <= rate).last();
-        highest.or(self.steps(own).next()).filter(|_| rate < own)
     }
 }
 
@@ -263,7 +267,7 @@ mod tests {
         };
         let mut show = Show::new(FLOOR_BITS_PER_S);
         assert_eq!(show.run(5, |_| loading(None)), []);
-        assert_eq!(show.run(5, |_| loading(Some(16e6))), [(0, 550)]);
+        assert_eq!(show.run(5, |_| loading(Some(16e6))), [(0, 400)]);
     }
 
     #[test]
@@ -278,6 +282,32 @@ mod tests {
             ..Supply::default()
         };
         assert_eq!(Show::new(FLOOR_BITS_PER_S).run(60, |_| supply), []);
+    }
+
+    #[test]
+    fn without_a_known_limit_it_returns_to_what_was_carried_and_then_step_by_step() {
+        let mut show = Show::new(FLOOR_BITS_PER_S);
+        assert_eq!(show.run(5, |rate| phones(3, 2_000_000, rate)), [(0, 400)]);
+        let unlimited = Supply {
+            budget: None,
+            carried: 12_000_000,
+            ..phones(3, 2_000_000, 400_000)
+        };
+        assert_eq!(
+            show.run(30, |_| unlimited),
+            [(6, 2900), (12, 3800), (18, 5000), (24, 6000)]
+        );
+    }
+
+    #[test]
+    fn a_lone_tab_that_plays_gives_the_stream_up_only_for_the_upload_limit() {
+        for (exceeds_limit, changes) in [(false, &[][..]), (true, &[(0, 1000)])] {
+            let supply = Supply {
+                exceeds_limit,
+                ..phones(1, 2_000_000, 1)
+            };
+            assert_eq!(Show::new(FLOOR_BITS_PER_S).run(9, |_| supply), changes);
+        }
     }
 
     #[test]
