@@ -16,6 +16,8 @@ pub struct Options {
     pub attack: Option<Attack>,
     /// For how much of their time the sources are there without publishing, while the audience waits for the show.
     pub wait: Duration,
+    /// Whether the sources lower their bit rate while their audience cannot carry it.
+    pub adaptive_rate: bool,
     /// An adversary of the caller's own.
     pub custom: Option<Custom>,
 }

@@ -77,6 +77,9 @@ pub struct Scenario {
     /// For how many of the `seconds` the audience waits for the show.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wait_s: Option<u32>,
+    /// Whether the sources lower their bit rate while their audience cannot carry it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub adaptive_rate: bool,
     /// The settings for packets.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub packets: Option<Packets>,
@@ -186,6 +189,7 @@ impl Default for Scenario {
             link_model: None,
             attack: None,
             wait_s: None,
+            adaptive_rate: false,
             packets: None,
             parameters: WantedParameters::default(),
             source: SourceSettings::default(),
@@ -440,6 +444,7 @@ impl Scenario {
             .then(|| self.packets.clone().unwrap_or_default());
         options.attack = self.attack;
         options.wait = Duration::from_secs(self.wait_s.unwrap_or(0).into());
+        options.adaptive_rate = self.adaptive_rate;
         options.custom = custom::get().cloned();
         options
     }

@@ -48,6 +48,9 @@ pub struct Overrides {
     /// The bit rate of each stream, as 500kbit or 1.5Mbit [default: 1Mbit]
     #[arg(long)]
     rate: Option<Rate>,
+    /// Lower that rate while the audience cannot carry it, as `hamlet live` does
+    #[arg(long)]
+    adaptive_rate: bool,
     /// The share of Byzantine peers; the source is not one of them [default: 0]
     #[arg(long, value_parser = units::share, value_name = "SHARE")]
     byzantine: Option<f64>,
@@ -212,6 +215,7 @@ impl Overrides {
         );
         scenario.network = self.network.or(scenario.network);
         scenario.membership = self.membership.or(scenario.membership);
+        scenario.adaptive_rate |= self.adaptive_rate;
         set(&self.attack, &mut scenario.attack);
         scenario.link_model = self.link_model.or(scenario.link_model);
         scenario.rules = self.rules.or(scenario.rules);

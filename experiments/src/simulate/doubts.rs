@@ -20,6 +20,7 @@ pub fn doubts(summary: &Value) -> Vec<String> {
     if let [Some(supply), Some(demand)] =
         ["honest_supply_bits_per_s", "honest_demand_bits_per_s"].map(|it| summary[it].as_f64())
         && supply < demand
+        && summary["played_bits_per_s_mean"].is_null()
     {
         doubts.push("the honest peers' uplinks cannot carry one copy of the stream to each of them: lower --rate, or raise --uplink".to_owned());
     }

@@ -21,6 +21,9 @@ pub struct Run {
     pub churn_per_minute: f64,
     /// The same as measured, crashes included.
     pub measured_churn_per_minute: f64,
+    /// The mean bit rate of the published segments, if it adapts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub played_bits_per_s_mean: Option<f64>,
     /// The uplinks of the honest peers together, if all are limited.
     pub honest_supply_bits_per_s: Option<f64>,
     /// One copy of each stream for each honest viewer.
@@ -56,7 +59,7 @@ pub struct Run {
 
 /// Figures of which more is better.
 const BETTER: &str = "delivered_ratio on_time_ratio on_time_ratio_worst_peer placed_ratio epochs_per_min_min \
-    on_time_ratio_from_3s on_time_ratio_worst_period deciding_place_ratio drawn_shards_ratio \
+    on_time_ratio_from_3s on_time_ratio_worst_period deciding_place_ratio drawn_shards_ratio played_bits_per_s_mean \
     sim_seconds_per_wall_second";
 
 /// Figures of which more is worse.

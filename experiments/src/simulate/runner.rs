@@ -104,7 +104,10 @@ pub fn run_one(
         .per_minute()
         .unwrap_or(measured_churn_per_minute);
     let (honest_supply_bits_per_s, honest_demand_bits_per_s) = world.supply_and_demand();
+    let published = world.settings().parameters.segment() * figures.segments_published as u32;
+    let played = 8.0 * figures.stream_bytes as f64 / published.as_secs_f64();
     Ok(Run {
+        played_bits_per_s_mean: scenario.adaptive_rate.then_some(played),
         honest_supply_bits_per_s,
         honest_demand_bits_per_s,
         drawn_shards_ratio: world.drawn_shards_ratio(),

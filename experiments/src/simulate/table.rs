@@ -15,7 +15,7 @@ macro_rules! table {
 /// A line: its name, the digits behind the point, whether a higher value is the worse one, and the value, if the run has one.
 type Line = (&'static str, usize, bool, fn(&Run) -> Option<f64>);
 
-const LINES: [Line; 28] = table! {
+const LINES: [Line; 29] = table! {
     ("delivered", 5, false, |run| Some(run.figures.delivered_ratio)),
     ("on time", 5, false, |run| Some(run.figures.on_time_ratio)),
     ("  from 3 s after arrival", 5, false, |run| Some(run.figures.on_time_ratio_from_3s)),
@@ -38,6 +38,7 @@ const LINES: [Line; 28] = table! {
     ("stalled clusters", 3, true, |run| run.figures.stalled_cluster_share),
     ("in a deciding cluster", 3, false, |run| run.figures.deciding_place_ratio),
     ("upload of the source", 3, true, |run| Some(run.figures.source_upload_ratio)),
+    ("bit rate, Mbit/s", 2, false, |run| Some(run.played_bits_per_s_mean? / 1e6)),
     ("honest supply, Mbit/s", 1, false, |run| Some(run.honest_supply_bits_per_s? / 1e6)),
     ("  demand, Mbit/s", 1, true, |run| run.honest_supply_bits_per_s.map(|_| run.honest_demand_bits_per_s / 1e6)),
     ("churn per minute", 3, true, |run| Some(run.churn_per_minute).filter(|it| *it > 0.0)),

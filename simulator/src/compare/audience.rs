@@ -65,6 +65,9 @@ impl Audience {
         if !options.wait.is_zero() {
             return Err(Wrong::new("wait_s", NOT_MODELLED).into());
         }
+        if options.adaptive_rate {
+            return Err(Wrong::new("adaptive_rate", NOT_MODELLED).into());
+        }
         options
             .packets
             .iter()

@@ -23,7 +23,7 @@ use hamlet_overlay::{
     io::{Input, Output, Refusal},
     network::{
         cycle,
-        view::{Change, Epoch, View},
+        view::{Change, Epoch, StreamNumber, View},
     },
     peer::{Peer, Sizes},
     test_kit::PeerDisk,
@@ -124,6 +124,12 @@ impl Actor {
         streams
             .filter_map(|it| Some(self.peer.reception(it)?.bits_per_s))
             .sum()
+    }
+
+    /// The share of its stream that a source's audience carries. It requests reports for that from now on.
+    pub fn carried_percent(&mut self, stream: StreamNumber) -> Option<u8> {
+        self.peer.want_receiver_reports();
+        self.peer.reception(stream)?.carried_percent
     }
 
     /// A peer that has just started.

@@ -259,6 +259,7 @@ fn region(
         settings: settings.clone(),
         packets: options.packets.clone(),
         wait: options.wait,
+        adaptive_rate: options.adaptive_rate,
         seats: seats.clone(),
         first,
         actors: Vec::new(),

@@ -6,6 +6,7 @@ mod agreeing;
 mod census;
 mod connections;
 mod draw;
+mod encoder;
 mod founding;
 mod giving;
 mod learning;

@@ -35,10 +35,11 @@ impl Region {
             0 => self.settings.source.at_once(since_first),
             _ => 1,
         };
-        let (length, mean_bytes) = (
-            self.settings.parameters.segment(),
-            self.settings.segment_bytes(),
-        );
+        let length = self.settings.parameters.segment();
+        let mean_bytes = match self.lowered(source, stream) {
+            Some(bits_per_s) => (bits_per_s as f64 / 8.0 * length.as_secs_f64()) as usize,
+            None => self.settings.segment_bytes(),
+        };
         let (bytes, random_access) = match &self.packets {
             Some(packets) => packets.segment(number, length, mean_bytes),
             None => (
@@ -59,6 +60,16 @@ impl Region {
             publishing.waiting.push_back((self.now, cut));
         }
         self.publish(truth, source);
+    }
+
+    /// The rate that a source encodes at, if that is lower than its own.
+    fn lowered(&mut self, source: usize, stream: StreamNumber) -> Option<u64> {
+        if !self.adaptive_rate {
+            return None;
+        }
+        let carried = self.actor(source).carried_percent(stream);
+        let encoder = &mut self.publishing[usize::from(stream)].encoder;
+        encoder.update(self.now, carried, self.settings.bits_per_s)
     }
 
     /// Lets a source publish what waits, as far as its numbers are on disk.

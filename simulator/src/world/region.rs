@@ -61,6 +61,7 @@ pub(super) struct Publishing {
     pub waiting: VecDeque<(Time, Cut)>,
     /// The one that the source is asked to publish.
     pub cutting: Option<(Time, Cut)>,
+    pub encoder: super::encoder::Encoder,
 }
 
 impl Publishing {
@@ -85,6 +86,7 @@ pub(super) struct Region {
     pub packets: Option<Packets>,
     /// How long the sources cut nothing.
     pub wait: Duration,
+    pub adaptive_rate: bool,
     /// Each peer's position in memory. Members of a cluster are adjacent, since they touch the same data, and most messages
     /// then stay within a region.
     pub seats: Arc<Vec<u32>>,
