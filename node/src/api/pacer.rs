@@ -22,7 +22,7 @@ const TURN: Duration = Duration::from_secs(60);
 const BURST: Duration = Duration::from_millis(250);
 /// Addresses are hashed to this many queues, as in stochastic fair queuing.
 const QUEUES: usize = 256;
-/// A queue holds the files of about ten pages.
+/// The most downloads that wait in one queue.
 const PLACES: usize = 256;
 
 pub(crate) struct Pacer {

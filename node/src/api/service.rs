@@ -5,7 +5,7 @@ use crate::{
     chat::Chats,
     config::uri::{self, StreamUri, WrongStream},
     diagnosis::Diagnoses,
-    driver::{PeerHandle, Stopped, tally::Tally},
+    driver::{PeerHandle, PeerStatus, Stopped, tally::Tally},
     error::{Failure, Kind},
     learning::Learning,
     media::{
@@ -161,6 +161,15 @@ impl Service {
         let adaptive = self.playback.adapt(stream, settings).await?;
         self.adaptive.get_or_init(|| adaptive);
         Ok(())
+    }
+
+    /// The rate of a stream that would fit the peer's uplink. It concerns nobody if all viewers get a lowered one.
+    pub(crate) fn fitting_for_peers(&self, peer: &PeerStatus) -> Option<u64> {
+        let is_lowered = self.adaptive().is_some_and(|it| it.lowered().is_some());
+        let has_peers = peer.links.iter().any(|it| it.connected);
+        peer.uplink
+            .fitting_bits_per_s
+            .filter(|_| has_peers || !is_lowered)
     }
 
     /// The channel's stream for its viewers.

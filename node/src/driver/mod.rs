@@ -362,6 +362,7 @@ impl Origin {
             },
         );
         peer.limit_upload(config.upload_bits_per_s);
+        peer.want_receiver_reports();
         let agree =
             |(journal, content)| agree(&mut peer, journal, content, config, self.local_addresses());
         let worker = opened.map(agree).transpose()?;

@@ -15,7 +15,7 @@ use hamlet_media::sps::Sps;
 use hamlet_overlay::{
     base::{
         coding::Coder,
-        digest::{Claim, Digest, Header, leaf},
+        digest::{Claim, Digest, Hashes, Header, leaf},
         hash::Domain,
         identity::Signer,
     },
@@ -127,6 +127,19 @@ impl Rendition {
 /// The header of a segment in the quality of this stream.
 pub(crate) fn sign(segment: &Segment, stream: Stream, coder: &Coder, signer: &dyn Signer) -> Claim {
     let bytes = segment.payload.concat();
+    let shards = coder.encode(&bytes);
+    let leaves = shards.iter().map(|shard| leaf(shard)).collect();
+    sign_leaves(segment, &bytes, leaves, stream, signer)
+}
+
+/// The same for a segment whose payload is joined and coded already.
+pub(crate) fn sign_leaves(
+    segment: &Segment,
+    bytes: &[u8],
+    leaves: Hashes,
+    stream: Stream,
+    signer: &dyn Signer,
+) -> Claim {
     let header = Header {
         stream: segment.stream,
         segment: segment.number,
@@ -134,11 +147,9 @@ pub(crate) fn sign(segment: &Segment, stream: Stream, coder: &Coder, signer: &dy
         parity: 0,
         random_access: segment.random_access,
         cut_unix_ms: segment.cut_unix_ms,
-        payload: Domain::Payload.hash_one(&bytes),
+        payload: Domain::Payload.hash_one(bytes),
         previous: None,
     };
-    let shards = coder.encode(&bytes);
-    let leaves = shards.iter().map(|shard| leaf(shard)).collect();
     Digest::sign(header, leaves, stream.domain(), signer).claim()
 }
 

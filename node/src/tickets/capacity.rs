@@ -53,6 +53,9 @@ pub(super) struct Load {
     pub refused_at: Option<Instant>,
     /// The same for lack of upload alone.
     pub lacked_upload_at: Option<Instant>,
+    /// See [`Tickets::note_adapting`].
+    pub adapts: bool,
+    makes_room: bool,
 }
 
 impl Load {
@@ -95,6 +98,17 @@ impl Tickets {
     /// The budget of the uplink counts on this capacity.
     pub(crate) fn note_assumed_uplink(&self, bits_per_s: Option<u64>) {
         self.state().load.assumed_bits_per_s = bits_per_s;
+    }
+
+    /// Whether the bit rate follows the supply, and whether a lower one would make room for another player.
+    pub(crate) fn note_adapting(&self, adapts: bool, makes_room: bool) {
+        let load = &mut self.state().load;
+        (load.adapts, load.makes_room) = (adapts, makes_room);
+    }
+
+    /// Whether a player that has been refused is about to get room.
+    pub(crate) fn makes_room(&self) -> bool {
+        self.players_wait() && self.state().load.makes_room
     }
 
     /// That capacity; `None` while the uplink has shown no limit.

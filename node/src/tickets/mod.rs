@@ -388,9 +388,11 @@ impl Tickets {
             .state()
             .rates
             .share(wanted.stream, source.max_bits_per_s);
+        // What a viewer costs is not known yet if others may feed it, or if the rate may fall.
+        let is_open = relays || self.state().load.adapts;
         let own = Host::new(
             self.me(),
-            room.seats(if relays { share.of_tab() } else { share }.planned),
+            room.seats(if is_open { share.of_tab() } else { share }.planned),
             site.to_string(),
         );
         let mut offers = self.state().offers.clone();

@@ -23,7 +23,8 @@ const UNBROKEN_S: f64 = 10.0;
 pub fn go_live(host: &Host, input: &[&str]) -> Live {
     let mut live = Live::on(host.clone());
 
-    live.start(&[input, &["--host", &host.outside]].concat());
+    // A lower rate would hide a fault of delivery.
+    live.start(&[input, &["--host", &host.outside, "--fixed-rate"]].concat());
     live
 }
 

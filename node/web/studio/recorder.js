@@ -1,4 +1,4 @@
-// Sends a camera or a screen to the node, at a rate that the uplink carries.
+// Sends a camera or a screen to the node, at a rate that the uplink carries, or at a lower one that the node asks for.
 //
 // A `MediaRecorder` keeps its rate, so each rate has a recording and a WebSocket of its own. The backlog of the last is dropped.
 
@@ -7,6 +7,8 @@ const TYPES = ["video/x-matroska;codecs=avc1,opus", "video/webm;codecs=vp8,opus"
 const SLICE_MS = 100;
 const BITS_PER_S = { most: 2_500_000, least: 100_000 };
 const AUDIO_BITS_PER_S = 64_000;
+/** What the node's packets and its audio leave of a rate. */
+const VIDEO_SHARE = 0.85;
 /** With a longer queue the uplink is too slow. The node takes a moment to start its converter, which does not count. */
 const QUEUE_MS = 1500;
 const STARTING_MS = 3000;
@@ -95,10 +97,12 @@ export class Recorder {
       }
     };
     socket.onmessage = ({ data }) => {
-      const { error } = JSON.parse(data);
+      const { error, most_bits_per_s: most } = JSON.parse(data);
       taken.push({ at: performance.now(), bytes: waiting.shift()?.bytes ?? 0 });
       if (error) this.#stop();
       this.#say(error ? "failed" : "live", error);
+      const wanted = Math.max(VIDEO_SHARE * most - AUDIO_BITS_PER_S, BITS_PER_S.least);
+      if (most && wanted < this.#bitsPerS) this.#changeRate(wanted);
     };
     socket.onclose = () => {
       this.#stop();

@@ -28,7 +28,7 @@ let recorder = null;
 /** @param {import("./recorder.js").State} state */
 function show({ state, message, bitsPerS, isReduced }) {
   if (state === "failed") return stop(message);
-  const rate = `up to ${(bitsPerS / 1e6).toFixed(1)} Mbit/s${isReduced ? ", since your uplink is slow" : ""}`;
+  const rate = `up to ${(bitsPerS / 1e6).toFixed(1)} Mbit/s${isReduced ? ", since the upload is short" : ""}`;
   badge.textContent = state === "live" ? `Live, ${rate}` : "";
   says.textContent = state === "live" ? "" : "Connecting to the node.";
 }

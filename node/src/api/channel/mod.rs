@@ -186,6 +186,7 @@ impl Channel {
         for (switch, option) in [
             (&mut stored.chat, options.chat),
             (&mut stored.recording, options.recording),
+            (&mut stored.adaptive_rate, !options.fixed_rate),
         ] {
             is_saved &= switch.take_if(|it| *it == option).is_none();
         }

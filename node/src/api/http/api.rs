@@ -64,6 +64,11 @@ impl Refused {
     pub fn with(response: Response) -> Refused {
         Refused(Box::new(response))
     }
+
+    /// Whether it asks the client to try again.
+    pub fn is_temporary(&self) -> bool {
+        self.0.headers().contains_key(RETRY_AFTER.0)
+    }
 }
 
 impl<E: Into<Failure>> From<E> for Refused {

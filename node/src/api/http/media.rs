@@ -68,6 +68,10 @@ pub fn router(service: Arc<Service>) -> Router {
         .with_state(service)
 }
 
+/// How long a lower rate takes to make room for a player, and how often that looks whether it has.
+const LOWERED_WITHIN: Duration = Duration::from_secs(6);
+const ADMIT_EVERY: Duration = Duration::from_millis(250);
+
 /// The choices in a request.
 struct Chosen {
     stream: StreamNumber,
@@ -151,6 +155,26 @@ impl Choice {
         }
         Ok(Some(Admitted { ticket, seat }))
     }
+
+    /// The same, but a player of HLS waits for a lower rate that is on its way. VLC and ffmpeg never ask again after a refusal.
+    async fn admit_once_lowered(
+        &self,
+        service: &Service,
+        parts: &Parts,
+    ) -> Result<Option<Admitted>, Refused> {
+        let is_hls = parts.uri.path().starts_with("/hls/");
+        for _ in 0..LOWERED_WITHIN.as_millis() / ADMIT_EVERY.as_millis() {
+            match self.admit(service, parts) {
+                Err(refused)
+                    if is_hls
+                        && refused.is_temporary()
+                        && service.tickets().is_some_and(|it| it.makes_room()) => {}
+                admitted => return admitted,
+            }
+            tokio::time::sleep(ADMIT_EVERY).await;
+        }
+        self.admit(service, parts)
+    }
 }
 
 impl FromRequestParts<Arc<Service>> for Chosen {
@@ -182,7 +206,7 @@ impl FromRequestParts<Arc<Service>> for Chosen {
             .map(place)
             .transpose()
             .map_err(bad_request)?;
-        let admitted = choice.admit(service, parts)?;
+        let admitted = choice.admit_once_lowered(service, parts).await?;
         let stream = match &admitted {
             Some(admitted) => admitted.ticket.terms.stream,
             None => service.choose(uri).await?,

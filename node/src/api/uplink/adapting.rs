@@ -1,11 +1,15 @@
 //! Drives the [rate control](hamlet_tabs::adaptive) of a channel.
 
-use crate::api::{channel::Switch, service::Service};
-use hamlet_tabs::adaptive::RateControl;
+use crate::{
+    api::{channel::Switch, service::Service},
+    driver::PeerStatus,
+};
+use hamlet_tabs::adaptive::{RateControl, StreamRateControl};
 
 #[derive(Default)]
 pub(super) struct Adapting {
     control: Option<RateControl>,
+    for_nodes: Option<StreamRateControl>,
     /// The lower rate that tabs and players were last planned with.
     lowered: Option<u64>,
 }
@@ -15,7 +19,25 @@ impl Adapting {
         self.lowered.is_some()
     }
 
-    /// Chooses the rate. The hub has just been told of this upload for players.
+    /// Chooses the rate of the stream itself. A recording would get that too, so none is lowered while one runs.
+    pub fn update_for_nodes(&mut self, service: &Service, peer: &PeerStatus) -> Option<()> {
+        let (channel, lowering) = (service.channel()?, service.publisher()?.lowering()?);
+        let floor = service.adaptive()?.settings.floor_bits_per_s;
+        let may_lower = channel.is_on(Switch::AdaptiveRate) && !channel.is_on(Switch::Recording);
+        let new = || StreamRateControl::new(floor);
+        self.for_nodes = may_lower.then(|| self.for_nodes.take().unwrap_or_else(new));
+        let carried = (peer.receptions.get(&channel.stream())).and_then(|it| it.carried_percent);
+        // Tabs and players get the lowered stream too, so nodes decide only if they are over a third of the audience.
+        let nodes = peer.links.iter().filter(|it| it.connected).count();
+        let others = service.tabs().supply().audience() + service.tickets()?.players();
+        let carried = carried.filter(|_| 2 * nodes > others);
+        let control = self.for_nodes.as_mut().zip(lowering.own_bits_per_s());
+        let (now, sent) = (service.tabs().now(), lowering.lowered());
+        lowering.want(control.and_then(|(it, own)| it.update(now, carried, own, sent)));
+        Some(())
+    }
+
+    /// Chooses the rate for tabs and players. The hub has just been told of this upload for players.
     pub fn update(&mut self, service: &Service, for_players: u64) -> Option<()> {
         let (channel, adaptive) = (service.channel()?, service.adaptive()?);
         let (tickets, tabs) = (service.tickets()?, service.tabs());
@@ -36,8 +58,11 @@ impl Adapting {
             .is_on(Switch::AdaptiveRate)
             .then(|| self.control.take().unwrap_or_else(new));
         let wanted = (self.control.as_mut()).and_then(|it| it.update(tabs.now(), &supply, own));
-        let lowered = adaptive.lowered();
-        if adaptive.want(wanted) && wanted.is_some() && lowered.is_none() {
+        let (lowered, adapts) = (adaptive.lowered(), self.control.is_some());
+        let can_lower =
+            adapts && lowered != Some(floor) && adaptive.settings.lowering.unmet().is_none();
+        tickets.note_adapting(adapts, can_lower && would_fit);
+        if adaptive.settings.lowering.want(wanted) && wanted.is_some() && lowered.is_none() {
             tabs.expect_lower_rate();
         }
         if std::mem::replace(&mut self.lowered, lowered) != lowered {

@@ -84,6 +84,7 @@ impl Uplink {
         if let Some(begun) = failed_probe {
             tickets.end_probe(begun);
         }
+        self.adapting.update_for_nodes(service, peer);
         self.adapting.update(service, for_players)
     }
 

@@ -278,7 +278,7 @@ fn clock() -> Option<Finding> {
 
 async fn ffmpeg() -> Finding {
     let state = match ffmpeg::check(Path::new("ffmpeg"), "").await {
-        Ok(_) => "is there, for",
+        Ok(_) => "is in PATH, for",
         Err(_) => "is missing; install it if you need",
     };
     Finding::fine(

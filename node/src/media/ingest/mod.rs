@@ -14,6 +14,7 @@
 //! | [`looping`] | how a stream's end is joined to its beginning |
 //! | `transcoder` | an ffmpeg that encodes MPEG-TS anew, and is restarted when it has to be |
 //! | `ladder` | a stream encoded in several qualities |
+//! | `lowered` | the stream at a lower rate, while nodes cannot carry it |
 //! | `numbers` | segment numbers, reserved ahead |
 //! | `trailers` | the title, the source, and the signed headers of the qualities |
 //! | [`padding`] | how a stream is filled up to a rate |
@@ -26,6 +27,7 @@ pub mod ffmpeg;
 pub(crate) mod ladder;
 pub mod live;
 pub mod looping;
+mod lowered;
 mod numbers;
 pub mod padding;
 mod preview;
@@ -47,6 +49,7 @@ use crate::{
     diagnosis::Diagnoses,
     driver::{PeerHandle, PublishError, Stopped},
     media::{
+        lowering::Lowering,
         show::{Origin, Source},
         ts::{packet::FramingError, trailer::About},
     },
@@ -68,7 +71,7 @@ use serde::{Deserialize, Serialize};
 use std::{
     fmt, io,
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     task::{Context, Poll},
     time::{Duration, Instant, SystemTime},
 };
@@ -142,6 +145,7 @@ pub struct Publisher {
     about: watch::Sender<Option<About>>,
     /// Of the next source.
     origin: watch::Sender<Option<Origin>>,
+    lowering: OnceLock<Arc<Lowering>>,
     diagnoses: Diagnoses,
 }
 
@@ -209,6 +213,7 @@ impl Publisher {
             signer: None,
             about: watch::Sender::new(None),
             origin: watch::Sender::new(None),
+            lowering: OnceLock::new(),
             diagnoses: Diagnoses::default(),
         }
     }
@@ -217,6 +222,15 @@ impl Publisher {
     pub(crate) fn signing(self, signer: Ed25519Signer) -> Publisher {
         let signer = Some(signer);
         Publisher { signer, ..self }
+    }
+
+    /// Lets the rate of the sources from now on be lowered.
+    pub(crate) fn lower_by(&self, lowering: Arc<Lowering>) {
+        self.lowering.get_or_init(|| lowering);
+    }
+
+    pub(crate) fn lowering(&self) -> Option<&Arc<Lowering>> {
+        self.lowering.get()
     }
 
     /// Has the segments from now on say this of their show.
@@ -293,7 +307,9 @@ impl Publisher {
             ..Published::default()
         };
         info!(?format, "publishing begins");
-        let (sender, mut cuts) = mpsc::channel(WAITING);
+        let ((sender, originals), (passed, mut cuts)) = (mpsc::channel(WAITING), mpsc::channel(1));
+        let lowering = self.lowering().filter(|_| format != Format::Bytes);
+        let lowering = lowered::pass(lowering, options.limits.bytes_max, originals, passed);
         let (mut full, origin) = (false, self.origin.send_replace(None));
         let passing_on = async {
             while let Some(mut cut) = cuts.recv().await {
@@ -341,8 +357,8 @@ impl Publisher {
             Ok::<(), PublishFailure>(())
         };
         let mut closed = self.closed.subscribe();
-        let (read, passed_on) = tokio::select! {
-            both = async { tokio::join!(cut(input, options, sender, self.diagnoses.clone()), passing_on) } => both,
+        let (read, _, passed_on) = tokio::select! {
+            both = async { tokio::join!(cut(input, options, sender, self.diagnoses.clone()), lowering, passing_on) } => both,
             // A source that is silent must not hold up the node's end.
             _ = closed.wait_for(|closed| *closed) => {
                 return Err(PublishError::Stopped(Stopped).into());

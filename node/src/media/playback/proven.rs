@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     driver::PeerHandle,
-    media::quality::{Quality, Rendition, sign},
+    media::quality::{Quality, Rendition, sign_leaves},
 };
 use hamlet_overlay::{base::coding::Coder, io::Segment};
 use hamlet_tabs::{
@@ -87,9 +87,10 @@ pub(super) fn begin_adaptive(adaptive: Arc<Adaptive>, handle: &PeerHandle) -> Ch
         let coder = coder
             .as_ref()
             .filter(|_| Rendition::all(&payload).is_empty())?;
-        let claim = sign(&segment, stream, coder, &source.settings.signer);
+        let sign =
+            |leaves| sign_leaves(&segment, &payload, leaves, stream, &source.settings.signer);
         Some(ready(Some(Proven {
-            coded: Coded::new(claim, &payload, coder),
+            coded: Coded::signed(&payload, coder, sign),
             bytes: payload.len(),
             random_access: segment.random_access,
         })))

@@ -2,14 +2,19 @@
 
 use crate::links::ask;
 use crate::support::{
-    benchmark::within,
+    benchmark::{target, within},
     hosts::Host,
     live::Live,
-    town::run,
+    town::{Process, ask as ask_node, run, wait},
     viewer::{PLAYS, Viewer},
+    wall_clock::{now, since},
 };
-use std::time::{Duration, Instant};
-use tokio::time::sleep;
+use std::{
+    fs,
+    thread::JoinHandle,
+    time::{Duration, Instant},
+};
+use tokio::{sync::watch, time::sleep};
 
 /// In a page: `seen.longest` is the longest time between two frames, in milliseconds, and `seen.buffers` counts the player's buffers.
 const PAUSES: &str = "window.seen = { longest: 0, last: 0, buffers: 0 };
@@ -43,6 +48,25 @@ async fn received_bytes(viewer: &mut Viewer) -> f64 {
     bytes.as_f64().unwrap()
 }
 
+/// Three HLS players, which request their playlists until the receiver is dropped. That says whether all are served. The text is
+/// the path of the first.
+pub fn three_players(live: &Live) -> (String, watch::Receiver<bool>, JoinHandle<()>) {
+    let link = live.ask(&["link"])["link"].take();
+    let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
+    let paths = [1, 2, 3].map(|it| format!("/hls/live.m3u8?player={it}&ticket={ticket}"));
+    let (at, first) = (live.at().to_owned(), paths[0][1..].to_owned());
+    let (all_play, play) = watch::channel(false);
+    let players = std::thread::spawn(move || {
+        while all_play
+            .send(paths.each_ref().map(|it| ask(&at, "GET", it).0) == [200; 3])
+            .is_ok()
+        {
+            std::thread::sleep(Duration::from_secs(1));
+        }
+    });
+    (first, play, players)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs ffmpeg and Chromium"]
 async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_original() {
@@ -55,22 +79,7 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
         ))
         .await;
 
-    let link = live.ask(&["link"])["link"].take();
-    let ticket = link.as_str().unwrap().split_once('#').unwrap().1.to_owned();
-    let playlist = move |player: u8| format!("hls/live.m3u8?player={player}&ticket={ticket}");
-    let (at, paths) = (
-        live.at().to_owned(),
-        [1, 2, 3].map(|it| format!("/{}", playlist(it))),
-    );
-    let (all_play, mut play) = tokio::sync::watch::channel(false);
-    let players = std::thread::spawn(move || {
-        while all_play
-            .send(paths.each_ref().map(|it| ask(&at, "GET", it).0) == [200; 3])
-            .is_ok()
-        {
-            std::thread::sleep(Duration::from_secs(1));
-        }
-    });
+    let (playlist, mut play, players) = three_players(&live);
     let seated = tokio::time::timeout(Duration::from_secs(60), play.wait_for(|it| *it));
     assert!(
         seated.await.is_ok_and(|it| it.is_ok()),
@@ -87,7 +96,7 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
     let hls = format!(
         "-i {}{} -t 1 -f framecrc -",
         live.address("watch"),
-        playlist(1)
+        playlist
     );
     let (code, frames, error) = run(live.encoder(&hls));
     assert!(code == 0 && frames.contains("480x360"), "{frames}{error}");
@@ -106,4 +115,129 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
         Duration::from_secs_f64(longest / 1000.0),
         "the video stands",
     );
+}
+
+/// A film for three nodes. With the source they have 5.4 Mbit/s for it.
+fn with_thin_nodes(film: fn(&Live) -> String, words: &[&str]) -> (Live, Vec<Process>) {
+    let mut live = Live::on(Host::this());
+    let film = film(&live);
+    live.start(&[&[&film, "--loop", "--upload-limit", "3.6Mbit"], words].concat());
+    let stream = live.ask(&["status"])["streams"][0]["address"].take();
+    let stream = stream.as_str().unwrap();
+    let node = |name: &str| {
+        let mut node = live.at_viewer(name, &["node", "--join", live.address("join")]);
+        node.args([
+            "--http",
+            "127.0.0.1:0",
+            "--upload-limit",
+            "600kbit",
+            "--play",
+            stream,
+        ]);
+        live.town.start(name, node)
+    };
+    let nodes = ["a", "b", "c"].map(node).into();
+    (live, nodes)
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn nodes_that_cannot_carry_the_stream_play_a_lower_rate_and_it_returns_when_they_leave() {
+    let (live, nodes) = with_thin_nodes(film, &[]);
+    let source = live.process.as_ref().unwrap();
+    let begun = now();
+    source.logs("nodes get ");
+    let status = ask_node(live.at_viewer("a", &["status"])).unwrap();
+    let url = status["streams"][0]["player"].as_str().unwrap();
+    // Frames of 6 s without a gap, once the rate has settled.
+    let bits_per_s = wait("unbroken video", || {
+        let frames = run(live.encoder(&format!("-i {url} -t 6 -an -c copy -f framecrc -"))).1;
+        let frames = frames.lines().filter(|it| !it.starts_with('#'));
+        let sizes = frames.map(|it| it.split(',').nth(4).unwrap().trim().parse::<f64>().unwrap());
+        let sizes: Vec<f64> = sizes.collect();
+        (sizes.len() >= 115).then(|| 8.0 * sizes.iter().sum::<f64>() / 6.0)
+    });
+    assert!(bits_per_s < 1.8e6, "{bits_per_s}");
+    // Each viewer costs 1.4 streams, and a tenth of the stream is no video.
+    let least = 0.9 * 5.4e6 / 3.0 / 1.4 / 2.0;
+    let figure = format!(
+        "nodes get {bits_per_s:.0} bit/s of video (at least {least:.0}, half of what fits)"
+    );
+    target(&since(begun), bits_per_s >= least, figure);
+    drop(nodes);
+    source.logs("nodes get the encoder's own stream again");
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn while_a_recording_runs_a_lower_rate_is_only_advised() {
+    let (live, _nodes) = with_thin_nodes(film, &["--keep-shows", "1"]);
+    let source = live.process.as_ref().unwrap();
+    source.logs("/s or less");
+    // The other test's rate has fallen by then.
+    std::thread::sleep(Duration::from_secs(10));
+    assert!(!source.log().contains("nodes get "));
+}
+
+/// The processor time of the ffmpeg that a node runs.
+fn encoder_cpu_s(node: &Process) -> f64 {
+    let threads = fs::read_dir(format!("/proc/{}/task", node.id())).unwrap();
+    let children =
+        threads.filter_map(|it| fs::read_to_string(it.ok()?.path().join("children")).ok());
+    let stat = fs::read_to_string(format!(
+        "/proc/{}/stat",
+        children.collect::<String>().trim()
+    ))
+    .unwrap();
+    let ticks = stat
+        .rsplit_once(')')
+        .unwrap()
+        .1
+        .split_whitespace()
+        .skip(11)
+        .take(2);
+    ticks.map(|it| it.parse::<f64>().unwrap()).sum::<f64>() / 100.0
+}
+
+fn film_in_1080p(live: &Live) -> String {
+    let film = live.town.path("film.ts").display().to_string();
+    let words = format!(
+        "-f lavfi -i testsrc2=s=1920x1080:r=30,noise=alls=20:allf=t -f lavfi -i sine -t 8 -c:v libx264 -preset veryfast \
+         -g 240 -b:v 6M -maxrate 6M -bufsize 6M -c:a aac -pes_payload_size 0 {film}"
+    );
+    assert_eq!(run(live.encoder(&words)).0, 0);
+    film
+}
+
+#[test]
+#[ignore = "a benchmark of .ci/long"]
+fn noisy_1080p_is_encoded_anew_on_one_core() {
+    let (live, _nodes) = with_thin_nodes(film_in_1080p, &["--min-rate", "1200kbit"]);
+    let node = live.process.as_ref().unwrap();
+    node.logs("nodes get 1200 kbit/s");
+    std::thread::sleep(Duration::from_secs(1));
+    let (begun, before) = (now(), encoder_cpu_s(node));
+    std::thread::sleep(Duration::from_secs(16));
+    let cores = (encoder_cpu_s(node) - before) / (now() - begun);
+    let figure = format!("1080p30 to 1.2 Mbit/s takes {cores:.2} cores (at most 1)");
+    target(&since(begun), cores <= 1.0, figure);
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn a_player_that_never_asks_twice_starts_at_a_lower_rate_even_without_relaying() {
+    let mut live = Live::on(Host::this());
+    live.start(&[
+        &film(&live),
+        "--loop",
+        "--upload-limit",
+        "5.5Mbit",
+        "--server-only",
+    ]);
+    // By then the node knows the film's rate, for which the limit leaves no room beside the peers' part.
+    live.process.as_ref().unwrap().logs("key frames are");
+    let hls = format!("-i {} -t 1 -f framecrc -", live.address("playlist"));
+    let (code, frames, error) = run(live.encoder(&hls));
+    assert!(code == 0 && !frames.is_empty(), "{error}");
+    live.process.as_ref().unwrap().logs("viewers get ");
 }

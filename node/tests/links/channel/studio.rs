@@ -1,14 +1,16 @@
 //! Going live from a browser.
 
+use super::adaptive::three_players;
 use crate::links::ask;
 use crate::support::{
     benchmark::target,
-    hosts::Internet,
+    hosts::{Host, Internet},
     live::{DELAY_MS, Live},
+    tools::tool,
     viewer::{PLAYS, SMALL, Viewer},
     wall_clock::{now, since},
 };
-use std::{fs, time::Duration};
+use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
 
 /// A camera that shows the time as [`DELAY_MS`] reads it, with noise below if `noisy` is set; and a microphone.
 const CAMERA: &str = "navigator.mediaDevices.getUserMedia = async ({ video }) => {
@@ -179,7 +181,7 @@ async fn another_host_needs_https_and_lowers_its_rate_on_a_slow_uplink() {
     let early = format!("window.noisy = true; {SMALL}; {CAMERA}");
     let mut publisher = Viewer::trusting(&home, live.address("studio"), &early).await;
     go_live(&mut publisher).await;
-    publisher.says("time", "your uplink is slow").await;
+    publisher.says("time", "the upload is short").await;
     tokio::time::sleep(Duration::from_secs(20)).await;
     let mut viewer = Viewer::trusting(&source, live.address("watch"), SMALL).await;
     viewer.until(PLAYS).await;
@@ -192,4 +194,30 @@ async fn another_host_needs_https_and_lowers_its_rate_on_a_slow_uplink() {
         delay_ms <= 3500,
         format!("{delay_ms} ms (at most 3500) at {rate}"),
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg and Chromium"]
+async fn a_camera_lowers_its_own_rate_if_ffmpeg_cannot() {
+    let mut live = Live::on(Host::this());
+    let ffmpeg = live.town.path("ffmpeg");
+    let fails_to_lower = format!(
+        "#!/bin/sh\ncase $* in *trim=*) exit 1;; esac\nexec {:?} \"$@\"\n",
+        tool("ffmpeg")
+    );
+    fs::write(&ffmpeg, fails_to_lower).unwrap();
+    fs::set_permissions(&ffmpeg, fs::Permissions::from_mode(0o755)).unwrap();
+    live.start(&[
+        "--upload-limit",
+        "6Mbit",
+        "--ffmpeg",
+        ffmpeg.to_str().unwrap(),
+    ]);
+    let early = format!("{SMALL}; window.noisy = true; {CAMERA}");
+    let mut publisher = Viewer::open(live.address("studio"), &early).await;
+    go_live(&mut publisher).await;
+    publisher.says("time", "Live").await;
+    let _players = three_players(&live);
+    publisher.says("time", "since the upload is short").await;
+    live.process.as_ref().unwrap().logs("ffmpeg has ended");
 }

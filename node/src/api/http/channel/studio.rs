@@ -1,7 +1,8 @@
 //! The WebSocket over which a browser publishes.
 //!
 //! Its binary messages are one recording of a `MediaRecorder`. The node answers each with the text `{}` once it has taken it,
-//! from which the page learns how long its uplink's queue is; and with `{"error": …}` if it ends the session. Scripts
+//! from which the page learns how long its uplink's queue is. That has `most_bits_per_s` while viewers need a lower rate
+//! that ffmpeg fails to give them. It answers with `{"error": …}` if it ends the session. Scripts
 //! cannot read why a WebSocket is refused, so a plain request says whether its ticket holds. At a private channel the answer has
 //! the fragment of the streamer's own link, in the header `X-Hamlet-Fragment`.
 //!
@@ -9,7 +10,7 @@
 
 use crate::{
     api::{
-        channel::Recording,
+        channel::{Recording, Switch},
         http::{
             api::{NO_STORE, Refused, bad_request, with_status},
             links::private::own_fragment,
@@ -74,7 +75,7 @@ pub(super) async fn connect(
         .max_message_size(MAX_MESSAGE_BYTES)
         .max_frame_size(MAX_MESSAGE_BYTES);
     Ok(upgrade.on_upgrade(async move |mut socket| {
-        if let Some(error) = receive(&mut socket, studio, request.h264).await {
+        if let Some(error) = receive(&service, &mut socket, studio, request.h264).await {
             let text = Message::text(json!({ "error": error }).to_string());
             // It is closed in any case.
             let _ = timeout(LINGER, async {
@@ -88,8 +89,21 @@ pub(super) async fn connect(
     }))
 }
 
+/// The rate to which the browser itself has to fall. A recording of the show is never made worse.
+fn most_bits_per_s(service: &Service) -> Option<u64> {
+    service
+        .channel()
+        .filter(|it| !it.is_on(Switch::Recording))?;
+    let both = [
+        &service.adaptive()?.settings.lowering,
+        service.publisher()?.lowering()?,
+    ];
+    both.into_iter().filter_map(|it| it.unmet()).min()
+}
+
 /// Passes a recording on. Returns why it ends, unless the browser has ended it.
 async fn receive(
+    service: &Service,
     socket: &mut WebSocket,
     studio: mpsc::Sender<Recording>,
     is_h264: bool,
@@ -107,7 +121,9 @@ async fn receive(
                 "Another source has taken over, or the node cannot read this video. Its log says which.",
             );
         }
-        timeout(TIMEOUT, socket.send(Message::text("{}")))
+        let answer =
+            most_bits_per_s(service).map_or(json!({}), |it| json!({ "most_bits_per_s": it }));
+        timeout(TIMEOUT, socket.send(Message::text(answer.to_string())))
             .await
             .ok()?
             .ok()?;

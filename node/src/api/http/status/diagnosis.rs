@@ -173,7 +173,7 @@ pub(in crate::api::http) async fn diagnose(
         publishes: (tally.published(stream)).is_some_and(|at| at.elapsed() < STALLED),
         drops: tally.dropped().is_some_and(|at| at.elapsed() < LATELY),
         fitting: [
-            status.uplink.fitting_bits_per_s,
+            service.fitting_for_peers(status),
             service.tabs().status().fitting_bits_per_s,
         ]
         .into_iter()
@@ -208,7 +208,7 @@ impl Symptoms {
         } else if let Some(fitting) = self.audience_carries {
             Reason::NoUpload.because(
                 "the viewers' uplinks do not carry the stream, so some viewers wait",
-                &format!("encode at {}/s or less", rounded(fitting)),
+                &format!("encode at {}/s or less; a channel lowers its rate for nodes only while it does not record", rounded(fitting)),
             )
         } else if self.denies {
             Reason::NoUpload.because(

@@ -28,7 +28,7 @@ use crate::{
     chat::Room,
     config::{ConfigFile, LogSettings, Overrides, Rate, Settings},
     error::{Failure, Kind},
-    media::playback::adaptive,
+    media::{lowering::Lowering, playback::adaptive},
     node::{founding::NewNetwork, running::Node, start::Http},
     os::signals,
     storage::data::{Folder, FolderError, SecretKey, genesis},
@@ -122,7 +122,7 @@ pub(super) struct Arguments {
     chat: bool,
     #[command(flatten)]
     serving: ServingArguments,
-    /// Never lower the bit rate. Otherwise ffmpeg encodes the video anew for tabs and players while the upload does not carry it to all
+    /// Never lower the bit rate. Otherwise ffmpeg encodes the video anew while the upload does not carry it to all
     #[arg(long)]
     fixed_rate: bool,
     /// Lower the bit rate no further than this; then newcomers wait [default: 400kbit]
@@ -409,11 +409,15 @@ impl Arguments {
         let (folder, service) = (self.folder.folder(), node.service());
         let stream = addresses::own_stream(service)?;
         if !self.source.has_qualities() {
+            let (ffmpeg, diagnoses) = (&self.source.ffmpeg, service.diagnoses());
+            let lowering = |viewers| Lowering::new(viewers, ffmpeg.clone(), diagnoses.clone());
+            if let Some(publisher) = service.publisher() {
+                publisher.lower_by(lowering("nodes"));
+            }
             let settings = adaptive::Settings {
-                ffmpeg: self.source.ffmpeg.clone(),
+                lowering: lowering("viewers"),
                 floor_bits_per_s: self.min_rate.map_or(FLOOR_BITS_PER_S, |it| it.bits_per_s),
                 signer: self.signer()?,
-                diagnoses: service.diagnoses().clone(),
             };
             service.adapt(stream, settings).await?;
         }

@@ -60,15 +60,9 @@ async fn play(
     film: Vec<u8>,
     wanted: impl Fn(&[Pair]) -> Option<u64>,
 ) -> (Vec<Pair>, Vec<Diagnosis>) {
-    let (stream, diagnoses) = (Channel::default(), Diagnoses::default());
-    let settings = Settings {
-        ffmpeg: program.into(),
-        floor_bits_per_s: 0,
-        signer: Ed25519Signer::from_secret(&[1; 32]),
-        diagnoses: diagnoses.clone(),
-    };
-    let adaptive = Adaptive::begin(&stream, Arrivals::default(), settings);
-    let mut player = Player::new(&adaptive.segments, Duration::MAX, None);
+    let diagnoses = Diagnoses::default();
+    let lowering = Lowering::new("viewers", program.into(), diagnoses.clone());
+    let mut run = lowering.begin();
     let options = Options::new(
         Format::Ts,
         None,
@@ -92,11 +86,10 @@ async fn play(
             discontinuity: false,
             cut_unix_ms: cut.cut_unix_ms,
         });
-        adaptive.want(wanted(&pairs));
-        stream.send_modify(|it| it.push(segment.clone(), Instant::now().into_std()));
-        let played = player.next().await.unwrap().piece;
+        lowering.want(wanted(&pairs));
+        let played = run.next(segment.clone(), Instant::now()).await;
         assert_eq!(played.number, segment.number);
-        pairs.push((segment, played, adaptive.lowered()));
+        pairs.push((segment, played, lowering.lowered()));
     }
     (pairs, diagnoses.list())
 }

@@ -40,7 +40,7 @@ pub(super) struct Splicer {
 
 /// How much further an encoder is behind the stream than one that has caught up.
 fn lateness(encoder: &Encoder, original: &Original) -> Option<i64> {
-    let held = HELD_FRAMES * SECOND as f64 / original.rates()?.0;
+    let held = HELD_FRAMES * SECOND as f64 / original.rates()?.frames_per_s;
     Some(later(original.newest()?, encoder.newest?) - CAUGHT_UP - held as i64)
 }
 
@@ -88,15 +88,24 @@ impl Splicer {
         }
     }
 
-    /// The segment that stands for the stream's next one.
-    pub fn cut(&mut self, segment: Arc<Segment>, original: &Original) -> Arc<Segment> {
-        let whole = segment.payload.concat();
+    /// The segment that stands for the stream's next one, whose payload is `whole`.
+    pub fn cut(
+        &mut self,
+        segment: Arc<Segment>,
+        whole: &[u8],
+        original: &Original,
+    ) -> Arc<Segment> {
+        let is_untouched = !self.is_encoding() && !self.is_replaced && self.queue.is_empty();
+        if is_untouched && self.counters.are_the_streams() {
+            packets(whole).for_each(|it| self.counters.note(&it));
+            self.shown = None;
+            return segment;
+        }
         let (trailer, body): (Vec<_>, Vec<_>) =
-            packets(&whole).partition(|it| trailer::entry(it.bytes()).is_some());
+            packets(whole).partition(|it| trailer::entry(it.bytes()).is_some());
         if (trailer.len() + body.len()) * PACKET_BYTES != whole.len() {
             return segment;
         }
-        let is_untouched = !self.is_encoding() && !self.is_replaced && self.queue.is_empty();
         self.queue.extend(body);
         let mut output = Output::default();
         match original.video.filter(|_| !is_untouched) {
@@ -113,14 +122,11 @@ impl Splicer {
             payload.extend_from_slice(Packet::null().bytes());
         }
         payload.extend(trailer.iter().flat_map(Packet::bytes));
-        match payload == whole {
-            true => segment,
-            false => Arc::new(Segment {
-                payload: vec![payload.into()],
-                random_access,
-                ..*segment
-            }),
-        }
+        Arc::new(Segment {
+            payload: vec![payload.into()],
+            random_access,
+            ..*segment
+        })
     }
 
     fn splice(&mut self, video: u16, original: &Original, output: &mut Output) {

@@ -99,15 +99,17 @@ impl Encoder {
             return Ok(None);
         }
         original.video.ok_or(Failure::Format)?;
-        let Some((newest, (frames_per_s, other_bits_per_s))) =
-            original.newest().zip(original.rates())
-        else {
+        let Some((newest, rates)) = original.newest().zip(original.rates()) else {
             return Ok(None);
         };
-        let video = (PAYLOAD * (rate as f64 - other_bits_per_s)).max(LEAST_BITS_PER_S);
+        let video = (PAYLOAD * (rate as f64 - rates.other_bits_per_s)).max(LEAST_BITS_PER_S);
         let (input, mut waiting) = mpsc::channel(WAITING_SEGMENTS);
         let bytes = stream::poll_fn(move |cx| waiting.poll_recv(cx)).map(Ok);
-        let feed = Feed::pipe(program, &arguments(video, frames_per_s), Box::pin(bytes));
+        let feed = Feed::pipe(
+            program,
+            &arguments(video, rates.frames_per_s),
+            Box::pin(bytes),
+        );
         let offset = (NEWEST_S * SECOND as u64 + PTS_WRAP - newest) % PTS_WRAP;
         let ((frames, output), mut reading) = (mpsc::channel(WAITING_FRAMES), JoinSet::new());
         reading.spawn(read(

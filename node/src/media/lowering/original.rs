@@ -37,25 +37,40 @@ pub(super) struct Original {
     pub video: Option<u16>,
     /// The segments since the last one with a keyframe.
     pub group: Vec<Arc<Segment>>,
-    /// When the last frames are decoded, and the bytes of audio and tables that have come before each.
-    frames: VecDeque<(u64, usize)>,
-    other_bytes: usize,
+    /// When the last frames are decoded, and what has come before each.
+    frames: VecDeque<(u64, Counts)>,
+    counts: Counts,
+}
+
+/// The packets of all kinds, and those of audio and tables.
+#[derive(Clone, Copy, Default)]
+struct Counts {
+    all: u64,
+    other: u64,
+}
+
+pub(super) struct Rates {
+    pub frames_per_s: f64,
+    pub bits_per_s: f64,
+    /// Those of audio and tables.
+    pub other_bits_per_s: f64,
 }
 
 impl Original {
-    /// Takes the next segment. Returns whether the video goes on in it as before.
-    pub fn follows_with(&mut self, segment: &Arc<Segment>) -> bool {
+    /// Takes the next segment and its payload. Returns whether the video goes on in it as before.
+    pub fn follows_with(&mut self, segment: &Arc<Segment>, payload: &[u8]) -> bool {
         let (mut follows, mut is_one_piece, mut has_frames) = (true, true, false);
-        for packet in packets(&segment.payload.concat()) {
+        for packet in packets(payload) {
+            self.counts.all += 1;
             self.tables.observe(&packet);
             let mut breaks = self.tables.contains(packet.pid()) && self.choose_video();
             if Some(packet.pid()) != self.video {
-                self.other_bytes += usize::from(packet.pid() != NULL_PID) * PACKET_BYTES;
+                self.counts.other += u64::from(packet.pid() != NULL_PID);
             } else if let Some(at) = packet.timestamps() {
                 let step = self.newest().map(|it| later(at.dts, it));
                 breaks |= step.is_some_and(|it| !(0..=LONGEST_STEP).contains(&it));
                 self.frames.truncate(if breaks { 0 } else { FRAMES - 1 });
-                self.frames.push_front((at.dts, self.other_bytes));
+                self.frames.push_front((at.dts, self.counts));
                 is_one_piece &= !(breaks && has_frames);
                 has_frames = true;
             }
@@ -84,18 +99,24 @@ impl Original {
         std::mem::replace(&mut self.video, pid) != pid
     }
 
+    /// Whether its rates are those of enough frames that a keyframe among them changes little.
+    pub fn is_settled(&self) -> bool {
+        2 * self.frames.len() >= FRAMES
+    }
+
     /// When its newest frame is decoded.
     pub fn newest(&self) -> Option<u64> {
         Some(self.frames.front()?.0)
     }
 
-    /// Its frames in a second, and the bits per second of all but its video.
-    pub fn rates(&self) -> Option<(f64, f64)> {
+    pub fn rates(&self) -> Option<Rates> {
         let (new, old) = self.frames.front().zip(self.frames.back())?;
         let seconds = Some(later(new.0, old.0)).filter(|it| *it > 0)? as f64 / SECOND as f64;
-        Some((
-            (self.frames.len() - 1) as f64 / seconds,
-            8.0 * (new.1 - old.1) as f64 / seconds,
-        ))
+        let rate = |packets: u64| (8 * PACKET_BYTES) as f64 * packets as f64 / seconds;
+        Some(Rates {
+            frames_per_s: (self.frames.len() - 1) as f64 / seconds,
+            bits_per_s: rate(new.1.all - old.1.all),
+            other_bits_per_s: rate(new.1.other - old.1.other),
+        })
     }
 }

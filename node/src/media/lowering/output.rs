@@ -90,6 +90,16 @@ impl Output {
 }
 
 impl Counters {
+    /// Whether the stream's packets would leave as they are.
+    pub fn are_the_streams(&self) -> bool {
+        self.0.values().all(|(_, offset)| *offset == 0)
+    }
+
+    /// One of them has left so.
+    pub fn note(&mut self, packet: &Packet) {
+        self.0.insert(packet.pid(), (packet.continuity(), 0));
+    }
+
     fn number(&mut self, item: Item) -> Option<Packet> {
         let (mut packet, is_added) = match item {
             Item::Kept(packet) => (packet, false),
