@@ -9,6 +9,7 @@ mod crowd;
 mod guests;
 mod home;
 mod mishaps;
+mod on_show;
 mod pages;
 mod port;
 pub mod private;

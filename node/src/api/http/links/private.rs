@@ -62,6 +62,14 @@ pub(crate) fn main_link(service: &Service) -> Result<Link, Failure> {
     known.map_or_else(|| create(service, MAIN_LINK.to_owned(), wanted, false), Ok)
 }
 
+/// The channel's page; for a private channel with the secret of its main link, unless that is revoked.
+pub(crate) fn link_to_watch(service: &Service) -> Result<String, Failure> {
+    match super::tickets(service)?.links(|it| it.named(MAIN_LINK).cloned()) {
+        Ok(Some(link)) => Ok(Listed::of(service, &link)?.link),
+        _ => Ok(super::public_site(service)? + "/"),
+    }
+}
+
 /// Creates a link. An empty name is replaced by a number.
 pub(crate) fn create(
     service: &Service,

@@ -8,6 +8,7 @@ pub(super) mod file;
 mod host;
 mod listen;
 mod main_link;
+mod on_show;
 mod router;
 mod shows;
 
@@ -120,6 +121,9 @@ pub(super) struct Arguments {
     /// Let viewers chat; you moderate on the admin page
     #[arg(long)]
     chat: bool,
+    /// Run this program when a show begins and when it is over, with HAMLET_EVENT (begin or end), HAMLET_TITLE, HAMLET_LINK and HAMLET_SOURCE. No shell reads it
+    #[arg(long, value_name = "COMMAND", value_parser = on_show::parse_program)]
+    on_show: Option<PathBuf>,
     #[command(flatten)]
     serving: ServingArguments,
     /// Never lower the bit rate. Otherwise ffmpeg encodes the video anew while the upload does not carry it to all
@@ -483,11 +487,13 @@ impl Arguments {
         });
         let port = addresses::peer_port(&folder, None)?;
         let status = async || Status::of(service, "").await.ok();
+        let on_air = shows.on_air();
         tokio::select! {
             Err(failure) = printed => Err(failure),
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => match never {},
             never = router.follow(channel, port, settings.tls_cert.is_some()) => match never {},
+            never = on_show::follow(self.on_show.as_deref(), service, on_air) => match never {},
             never = main_link.renew(service) => match never {},
             never = checkup::run(service, channel) => match never {},
             never = checkup::watch_disk(&folder, channel) => match never {},

@@ -27,7 +27,10 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use tokio::{sync::mpsc, time::sleep};
+use tokio::{
+    sync::{mpsc, watch},
+    time::sleep,
+};
 use tracing::{info, warn};
 
 /// How often a show that goes on is noted on the disk.
@@ -58,6 +61,7 @@ pub(super) struct Shows<'a> {
     /// Where an encoder sends.
     encoder: Option<Address>,
     next: BoxStream<'a, Show>,
+    on_air: watch::Sender<Option<Source>>,
 }
 
 impl<'a> Shows<'a> {
@@ -164,11 +168,17 @@ impl<'a> Shows<'a> {
             channel,
             encoder,
             next,
+            on_air: watch::Sender::new(None),
         })
     }
 
     pub fn encoder(&self) -> Option<&Address> {
         self.encoder.as_ref()
+    }
+
+    /// The source that has last gone on the air.
+    pub fn on_air(&self) -> watch::Receiver<Option<Source>> {
+        self.on_air.subscribe()
     }
 
     /// Publishes them. Returns only if the command's own input fails.
@@ -194,6 +204,7 @@ impl<'a> Shows<'a> {
                 continue;
             };
             info!("live from {}", name(from));
+            self.on_air.send_replace(Some(from));
             if let Some(publisher) = self.node.service().publisher() {
                 publisher.announce(self.channel.about());
                 publisher.introduce(from);
