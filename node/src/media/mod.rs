@@ -4,7 +4,6 @@
 //! | --- | --- |
 //! | [`ingest`] | from a source to segments |
 //! | [`playback`] | from segments to players |
-//! | `lowering` | a stream's video at a lower rate, while that is needed |
 //! | `quality` | the qualities in a stream, each of which can be verified alone |
 //! | `show` | when a show is live, interrupted or over, and what begins a new one |
 //! | `archive` | stored segments, for replays |
@@ -12,7 +11,6 @@
 
 pub(crate) mod archive;
 pub mod ingest;
-pub(crate) mod lowering;
 pub mod playback;
 pub(crate) mod quality;
 pub(crate) mod show;

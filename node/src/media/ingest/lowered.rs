@@ -1,6 +1,7 @@
 //! The step between cutting and publishing in which the stream itself is lowered for nodes.
 
-use crate::media::{lowering::Lowering, ts::packet::PACKET_BYTES};
+use super::lowering::Lowering;
+use crate::media::ts::packet::PACKET_BYTES;
 use hamlet_overlay::io::{Cut, Segment};
 use std::sync::Arc;
 use tokio::{sync::mpsc, time::Instant};

@@ -14,6 +14,7 @@
 //! | [`looping`] | how a stream's end is joined to its beginning |
 //! | `transcoder` | an ffmpeg that encodes MPEG-TS anew, and is restarted when it has to be |
 //! | `ladder` | a stream encoded in several qualities |
+//! | `lowering` | a stream's video at a lower rate, for nodes or for a source's own viewers |
 //! | `lowered` | the stream at a lower rate, while nodes cannot carry it |
 //! | `numbers` | segment numbers, reserved ahead |
 //! | `trailers` | the title, the source, and the signed headers of the qualities |
@@ -28,6 +29,7 @@ pub(crate) mod ladder;
 pub mod live;
 pub mod looping;
 mod lowered;
+pub(crate) mod lowering;
 mod numbers;
 pub mod padding;
 mod preview;
@@ -49,7 +51,6 @@ use crate::{
     diagnosis::Diagnoses,
     driver::{PeerHandle, PublishError, Stopped},
     media::{
-        lowering::Lowering,
         show::{Origin, Source},
         ts::{packet::FramingError, trailer::About},
     },
@@ -66,6 +67,7 @@ use hamlet_overlay::{
         view::SegmentNumber,
     },
 };
+use lowering::Lowering;
 use numbers::Numbers;
 use serde::{Deserialize, Serialize};
 use std::{

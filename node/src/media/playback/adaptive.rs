@@ -1,4 +1,4 @@
-//! The stream that a source gives its own tabs and players: the one that it publishes, or the same [at a lower rate](crate::media::lowering).
+//! The stream that a source gives its own tabs and players: the one that it publishes, or the same [at a lower rate](crate::media::ingest::lowering).
 //!
 //! Its segments have the numbers of the stream's. Peers, recordings and `/live.ts` never get them.
 
@@ -6,7 +6,7 @@ use super::{
     arrivals::Arrivals,
     player::{Channel, Player, Window},
 };
-use crate::media::lowering::Lowering;
+use crate::media::ingest::lowering::Lowering;
 use hamlet_overlay::{base::identity::Ed25519Signer, io::Segment};
 use std::{fmt, sync::Arc, time::Duration};
 

@@ -29,7 +29,7 @@ use crate::{
     chat::Room,
     config::{ConfigFile, LogSettings, Overrides, Rate, Settings},
     error::{Failure, Kind},
-    media::{lowering::Lowering, playback::adaptive},
+    media::{ingest::lowering::Lowering, playback::adaptive},
     node::{founding::NewNetwork, running::Node, start::Http},
     os::signals,
     storage::data::{Folder, FolderError, SecretKey, genesis},
