@@ -32,7 +32,7 @@ pub struct Reception {
     pub last_denied: Option<Duration>,
     /// At the source: the rate that its audience could carry, while some of it has to wait.
     pub fitting_bits_per_s: Option<u64>,
-    /// At a source that [wants reports](crate::Peer::want_receiver_reports) and has some: the share of the stream that its audience carries.
+    /// At a source that [wants reports](crate::peer::Peer::want_receiver_reports) and has some: the share of the stream that its audience carries.
     pub carried_percent: Option<u8>,
     /// Whether a forest carries it, and not the coded push.
     pub has_forest: bool,
