@@ -203,7 +203,11 @@ fn play_side_by_side(source: &Path, viewers: usize) {
         .collect();
     live.town.program = hamlet();
     let ask = |name: &str, what| wait(what, || town::ask(live.at_viewer(name, &[what])));
-    for (name, _) in viewers.iter().step_by(2).filter(|_| source == hamlet()) {
+    // A small channel has no forest beside nodes from before it, which have no command `shows` either.
+    let mut shows = Command::new(old());
+    shows.args(["shows", "--help"]);
+    let has_forest = source == hamlet() && (viewers.len() >= 16 || run(shows).0 == 0);
+    for (name, _) in viewers.iter().step_by(2).filter(|_| has_forest) {
         wait(&format!("a drawn parent of {name}"), || {
             let is_drawn = |it: &Value| !it["partner"].is_null() && it["parent_shards"] != 0;
             ask(name, "peers")
