@@ -7,7 +7,7 @@
 //!   Without a known limit it goes up by one, or as far as the uplink has carried before.
 //! * **back-off**: a step up is followed by one down → the next waits twice as long.
 //!
-//! No viewer counts for more than one stream, whatever it reports, and a slow downlink does not count at all.
+//! No viewer counts for more than one stream, whatever it reports, and a slow downlink counts only if its tab is the only one.
 //!
 //! That is the rule for tabs and players. [`StreamRateControl`] has the one for nodes.
 
