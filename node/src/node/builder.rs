@@ -134,7 +134,7 @@ impl Builder {
         let contact = parse_contact(address).map_err(|error| Error::new(Kind::Input, error))?;
         let known = self.settings()?.join;
         self.overrides.join.push(contact);
-        join::prepare(
+        let _port = join::prepare(
             &self.folder,
             &self.overrides.join,
             &known,

@@ -1,5 +1,6 @@
 //! Creates a network: its genesis, and the data folders of its founders.
 
+use super::port::Port;
 use crate::{
     config::{
         DEFAULT_HTTP, Rate, addresses, all_addresses,
@@ -18,14 +19,12 @@ use hamlet_overlay::{
     },
 };
 use std::{
-    fmt, fs, io,
-    net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket},
+    fmt, fs,
+    net::{IpAddr, Ipv4Addr},
     path::Path,
     time::Duration,
 };
 
-/// How many ports are tried until one is free for both protocols.
-const ATTEMPTS: usize = 16;
 /// The shortest epoch of a network with topics. An append takes about a quarter of it.
 const TOPICS_EPOCH_MS: u32 = 400;
 
@@ -116,7 +115,8 @@ impl NewNetwork {
             false => Ipv4Addr::UNSPECIFIED.into(),
         };
         let port = match self.port {
-            0 => free_port(here)
+            0 => Port::choose(here)
+                .map(|it| it.number)
                 .map_err(|error| wrong(format!("found no free port on {here}: {error}")))?,
             port => port,
         };
@@ -157,19 +157,6 @@ impl NewNetwork {
         })?;
         Ok((peer, network))
     }
-}
-
-/// A port that is free for both UDP and TCP. A node keeps it, so it is above those that Linux gives to outgoing connections.
-pub(super) fn free_port(host: IpAddr) -> io::Result<u16> {
-    const FIRST: u16 = 61_000;
-    for _ in 0..ATTEMPTS {
-        let random = UdpSocket::bind((host, 0))?.local_addr()?.port();
-        let port = FIRST + random % (u16::MAX - FIRST);
-        if UdpSocket::bind((host, port)).is_ok() && TcpListener::bind((host, port)).is_ok() {
-            return Ok(port);
-        }
-    }
-    Err(io::ErrorKind::AddrInUse.into())
 }
 
 pub(crate) fn wrong(error: impl fmt::Display) -> Failure {

@@ -1,6 +1,6 @@
 //! The first steps of joining a network: gets the genesis from another peer, and creates the data folder.
 
-use super::founding::free_port;
+use super::port::Port;
 use crate::{
     config::{addresses, all_addresses},
     error::{Failure, Kind},
@@ -29,19 +29,20 @@ struct Configuration<'a> {
 }
 
 /// Makes the folder ready to run in the network of these peers, and waits for them if it needs their genesis. `known` are the
-/// contacts in its configuration.
+/// contacts in its configuration. A port that it has chosen for the node is to be kept until that listens.
 pub(crate) async fn prepare(
     folder: &Folder,
     contacts: &[Contact],
     known: &[Contact],
     listen: &[String],
-) -> Result<(), Failure> {
+) -> Result<Option<Port>, Failure> {
     match folder.genesis().exists() {
         true => {
             follow(folder, contacts).await?;
-            follow_owner(folder, &[contacts, known].concat()).await
+            follow_owner(folder, &[contacts, known].concat()).await?;
+            Ok(None)
         }
-        false if contacts.is_empty() => Ok(()),
+        false if contacts.is_empty() => Ok(None),
         false => make(folder, contacts, listen).await,
     }
 }
@@ -210,34 +211,38 @@ fn network_of(contact: &Contact, text: &str) -> Result<Network, Failure> {
 }
 
 /// Gets the genesis from one of these peers, and creates what is missing of the folder.
-async fn make(folder: &Folder, contacts: &[Contact], listen: &[String]) -> Result<(), Failure> {
+async fn make(
+    folder: &Folder,
+    contacts: &[Contact],
+    listen: &[String],
+) -> Result<Option<Port>, Failure> {
     let key = match folder.key().exists() {
         true => SecretKey::read(&folder.key())?,
         false => SecretKey::generate()?,
     };
     let Some((network, contact)) = ask(contacts.iter().collect(), Some(&key)).await? else {
-        return Ok(());
+        return Ok(None);
     };
     tracing::info!(network = %network.id(), name = network.genesis().name, "joining");
     folder.create()?;
     if !folder.key().exists() {
         key.write(&folder.key())?;
     }
+    let mut chosen = None;
     if !folder.config().exists() {
-        let found = match listen.is_empty() {
-            true => free_addresses(&network).map_err(|error| {
+        if listen.is_empty() {
+            chosen = Some(free_addresses(&network).map_err(|error| {
                 let text =
                     format!("found no address to listen on ({error}); name one with --listen");
                 Failure::new(Kind::Configuration, text)
-            })?,
-            false => listen.to_vec(),
-        };
+            })?);
+        }
         let contact = Contact {
             network: None,
             ..contact.clone()
         };
         let config = Configuration {
-            listen: &found,
+            listen: chosen.as_ref().map_or(listen, |(found, _)| found),
             join: [contact.to_string()],
         };
         // Our own types all have a form in TOML.
@@ -247,11 +252,12 @@ async fn make(folder: &Folder, contacts: &[Contact], listen: &[String]) -> Resul
         )?;
     }
     // Last, so that the next try begins anew if anything fails.
-    write(&folder.genesis(), &genesis::to_text(&network))
+    write(&folder.genesis(), &genesis::to_text(&network))?;
+    Ok(chosen.map(|(_, port)| port))
 }
 
 /// All addresses of this machine, with a port that is free for both protocols. A network that lies on one machine stays there.
-fn free_addresses(network: &Network) -> io::Result<Vec<String>> {
+fn free_addresses(network: &Network) -> io::Result<(Vec<String>, Port)> {
     let founders = network.genesis().founders.iter();
     let mut there = founders.flat_map(|founder| &founder.addresses);
     let inside = there
@@ -263,8 +269,12 @@ fn free_addresses(network: &Network) -> io::Result<Vec<String>> {
         .map(ip_towards)
         .transpose()?;
     let here = inside.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
-    let port = free_port(here)?;
-    Ok(inside.map_or_else(|| all_addresses(port), |here| addresses(here, port)))
+    let port = Port::choose(here)?;
+    let found = match inside {
+        Some(here) => addresses(here, port.number),
+        None => all_addresses(port.number),
+    };
+    Ok((found, port))
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Failure> {

@@ -3,6 +3,7 @@
 //! | module | what is in it |
 //! | --- | --- |
 //! | `builder` | options, and the three ways to a node: `founding`, `join`, or a folder that is there |
+//! | `port` | the port of a new folder |
 //! | `start`, `admission`, `event_log` | starting the peer and its servers |
 //! | `testbed` | how a demonstration's nodes differ |
 //! | `running`, `guard` | the running node, and how it stops |
@@ -16,6 +17,7 @@ mod event_log;
 pub(crate) mod founding;
 mod guard;
 pub(crate) mod join;
+mod port;
 pub(crate) mod publisher;
 pub(crate) mod running;
 pub(crate) mod start;

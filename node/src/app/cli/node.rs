@@ -114,7 +114,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let failed = |error| Failure::new(Kind::Failed, error);
     let start = async {
         let known = arguments.folder.config()?.join;
-        join::prepare(&folder, &overrides.join, &known, &overrides.listen).await?;
+        let _port = join::prepare(&folder, &overrides.join, &known, &overrides.listen).await?;
         let settings = Settings::resolve(overrides, arguments.folder.config()?);
         Node::start(&folder, &settings, Http::Served).await
     };

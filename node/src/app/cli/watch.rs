@@ -162,7 +162,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         .and_then(|named| named.source.clone());
     let start = async {
         let known = arguments.folder.config()?.join;
-        join::prepare(&folder, source.as_slice(), &known, &[]).await?;
+        let _port = join::prepare(&folder, source.as_slice(), &known, &[]).await?;
         let mut settings = arguments
             .folder
             .own_node_settings(arguments.folder.config()?);
