@@ -3,7 +3,7 @@
 use crate::support::{
     benchmark::target,
     hosts::Host,
-    town::{Peer, Process, Town, ask, free_ports, run, wait},
+    town::{Peer, Process, TIMEOUT, Town, ask, free_ports, run, wait},
     wall_clock::{sleep_until, window},
 };
 use hamlet_node::ingest::CLIP;
@@ -218,6 +218,18 @@ impl Viewer<'_> {
         }
     }
 
+    /// Fails with the last words of its node and its player if one of them has ended, or if it has waited too long since `begun`.
+    fn assert_may_play(&mut self, begun: Instant) {
+        let has_ended =
+            (self.node.iter_mut().chain(&mut self.player)).any(|it| it.code().is_some());
+        if has_ended || begun.elapsed() >= TIMEOUT {
+            let logs = self.node.iter().chain(&self.player).map(Process::log);
+            let last = logs.filter_map(|it| Some(it.lines().last()?.to_owned()));
+            let last = Vec::from_iter(last).join("\n");
+            panic!("{} gets no first segment\n{last}", self.name);
+        }
+    }
+
     /// The segments that its node has missed.
     pub fn skipped(&self) -> u64 {
         self.status()["streams"][0]["skipped"].as_u64().unwrap()
@@ -235,12 +247,14 @@ pub fn size(file: &Path) -> u64 {
 
 /// Opens the viewers' players. Returns the longest time from the start of a node to its player's first segment.
 pub fn first_segments(viewers: &mut [Viewer]) -> Duration {
-    let mut took = vec![None; viewers.len()];
+    let (mut took, begun) = (vec![None; viewers.len()], Instant::now());
     wait("every viewer's first segment", || {
         for (viewer, took) in viewers.iter_mut().zip(&mut took) {
             viewer.open_player();
             if viewer.played() > 0 {
                 took.get_or_insert(viewer.started.elapsed());
+            } else {
+                viewer.assert_may_play(begun);
             }
         }
         let longer = |longest: Duration, took: &Option<Duration>| Some(longest.max((*took)?));

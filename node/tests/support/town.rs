@@ -14,7 +14,7 @@ use std::{
 };
 
 /// How long anything may take before a test gives up.
-const TIMEOUT: Duration = Duration::from_secs(90);
+pub const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A network in a temporary folder.
 pub struct Town {
