@@ -7,7 +7,6 @@ use crate::media::{
 };
 use bytes::{Buf, Bytes, BytesMut};
 use futures::{StreamExt, stream};
-use hamlet_overlay::io::Segment;
 use std::{collections::VecDeque, io, path::Path};
 use tokio::{
     sync::mpsc::{self, error::TrySendError},
@@ -132,9 +131,9 @@ impl Encoder {
     }
 
     /// Gives it the stream's next segment.
-    pub fn feed(&self, segment: &Segment) -> Result<(), Failure> {
-        let mut bytes = Vec::with_capacity(segment.len());
-        for mut packet in packets(&segment.payload.concat()) {
+    pub fn feed(&self, payload: &[u8]) -> Result<(), Failure> {
+        let mut bytes = Vec::with_capacity(payload.len());
+        for mut packet in packets(payload) {
             if packet.delay(self.offset).is_ok() {
                 bytes.extend_from_slice(packet.bytes());
             }
@@ -167,11 +166,12 @@ fn arguments(bits_per_s: f64, frames_per_s: f64) -> String {
     let scale = format!("scale='if(lt(iw,ih),{side},-2)':'if(lt(iw,ih),-2,{side})':flags=bilinear");
     let frames_per_s = frames_per_s / (frames_per_s / MOST_FRAMES_PER_S).ceil();
     let (start, rate) = (NEWEST_S as f64 - EARLY_S, bits_per_s as u64);
+    // With filler data, still video tests the uplink at this rate too. Otherwise motion, or the stream itself, would overload it at once.
     // Each further thread of the decoder holds a frame back.
     format!(
         "-hide_banner -loglevel warning -analyzeduration 100000 -fpsprobesize 0 -threads 2 -copyts \
          -format_whitelist mpegts -protocol_whitelist pipe -i pipe:0 \
-         -map 0:V:0 -vf trim=start={start},fps={frames_per_s:.2},{scale} {H264} -maxrate {rate} -bufsize {} \
+         -map 0:V:0 -vf trim=start={start},fps={frames_per_s:.2},{scale} {H264} -maxrate {rate} -bufsize {} -x264-params filler=1 \
          -f mpegts -mpegts_start_pid {PID} -mpegts_copyts 1 -muxdelay 0 -flush_packets 1 pipe:1",
         rate / 2
     )

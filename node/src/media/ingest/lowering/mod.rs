@@ -131,11 +131,14 @@ pub(crate) struct Run {
 impl Run {
     /// The segment that stands for the stream's next one, which came at this time.
     pub async fn next(&mut self, segment: Arc<Segment>, came: Instant) -> Arc<Segment> {
-        let payload = segment.payload.concat();
-        if !self.original.follows_with(&segment, &payload) {
+        let payload = match &segment.payload[..] {
+            [whole] => whole.clone(),
+            parts => parts.concat().into(),
+        };
+        if !self.original.follows_with(&payload, segment.random_access) {
             self.splicer.stop();
         }
-        let mut result = self.splicer.feed(&segment).and_then(|()| self.steer());
+        let mut result = self.splicer.feed(&payload).and_then(|()| self.steer());
         if self.splicer.is_encoding() {
             sleep_until(came + ENCODING).await;
             result = result.and_then(|()| self.splicer.collect(&self.original));

@@ -7,9 +7,9 @@ use crate::media::{
         program::Tables,
     },
 };
-use hamlet_overlay::io::Segment;
+use bytes::Bytes;
 use mpeg2ts_reader::StreamType;
-use std::{collections::VecDeque, sync::Arc};
+use std::collections::VecDeque;
 
 pub(super) const SECOND: i64 = PTS_HZ as i64;
 /// A longer step between two frames, or one back, is a jump of the source's clock.
@@ -35,8 +35,8 @@ pub(super) struct Original {
     pub tables: Tables,
     /// The PID of its video, if that is H.264 in a single quality.
     pub video: Option<u16>,
-    /// The segments since the last one with a keyframe.
-    pub group: Vec<Arc<Segment>>,
+    /// The payloads of the segments since the last one with a keyframe.
+    pub group: Vec<Bytes>,
     /// When the last frames are decoded, and what has come before each.
     frames: VecDeque<(u64, Counts)>,
     counts: Counts,
@@ -57,8 +57,8 @@ pub(super) struct Rates {
 }
 
 impl Original {
-    /// Takes the next segment and its payload. Returns whether the video goes on in it as before.
-    pub fn follows_with(&mut self, segment: &Arc<Segment>, payload: &[u8]) -> bool {
+    /// Takes the next segment's payload. Returns whether the video goes on in it as before.
+    pub fn follows_with(&mut self, payload: &Bytes, random_access: bool) -> bool {
         let (mut follows, mut is_one_piece, mut has_frames) = (true, true, false);
         for packet in packets(payload) {
             self.counts.all += 1;
@@ -76,16 +76,12 @@ impl Original {
             }
             follows &= !breaks;
         }
-        let bytes: usize = self.group.iter().map(|it| it.len()).sum();
-        if segment.random_access
-            || !follows
-            || self.group.len() == GROUP_SEGMENTS
-            || bytes > GROUP_BYTES
-        {
+        let bytes: usize = self.group.iter().map(Bytes::len).sum();
+        if random_access || !follows || self.group.len() == GROUP_SEGMENTS || bytes > GROUP_BYTES {
             self.group.clear();
         }
-        if segment.random_access && is_one_piece || !self.group.is_empty() {
-            self.group.push(segment.clone());
+        if random_access && is_one_piece || !self.group.is_empty() {
+            self.group.push(payload.clone());
         }
         follows
     }

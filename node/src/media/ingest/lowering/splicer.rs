@@ -71,9 +71,9 @@ impl Splicer {
     }
 
     /// Gives the encoders the stream's next segment.
-    pub fn feed(&self, segment: &Segment) -> Result<(), Failure> {
+    pub fn feed(&self, payload: &[u8]) -> Result<(), Failure> {
         let mut encoders = self.current.iter().chain(&self.next);
-        encoders.try_for_each(|it| it.feed(segment))
+        encoders.try_for_each(|it| it.feed(payload))
     }
 
     /// Takes the frames that they have written.
