@@ -64,8 +64,9 @@ impl Stream {
             .forest
             .as_ref()
             .and_then(|it| it.roots.playing_percent(now));
-        let reported = self.survey.carried_percent(now);
-        reception.carried_percent = playing.into_iter().chain(reported).min();
+        let reported = self.carried_percent(now, reception.last_denied);
+        // What roots say of waiting counts for seconds after it has ended.
+        reception.carried_percent = reported.or(playing);
         let short = reception.carried_percent.filter(|it| *it < 100);
         reception.fitting_bits_per_s =
             short.map(|it| reception.bits_per_s / 100 * u64::from(it.max(LEAST_PERCENT)) / 10 * 9);

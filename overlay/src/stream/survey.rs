@@ -1,11 +1,12 @@
 //! Receiver reports, by which a source learns whether its audience can carry the stream.
 //!
 //! * **request**: twice a second the source asks its roots, or without a forest the members that it is connected with.
-//! * **report**: each says what share it has of the shards that would decode its latest segments that are overdue.
-//! * **shortage**: most of them lack some, and two at least → the mean of all reports is the share that the audience carries. So
-//!   neither one slow downlink nor a minority's false reports cause it, and a false report costs no more than a peer that gets nothing.
+//! * **report**: each says what share it has of the shards that would decode its latest segments that are overdue, and how much
+//!   upload it has to spare.
+//! * **shortage**: most of them lack some, or they lack more than the others and the source have to spare → the mean of all reports
+//!   is the share that the audience carries. So a false report costs no more than a peer that takes a stream and gives nothing.
 
-use super::Stream;
+use super::{Stream, segment::Segment};
 use crate::{
     base::{
         identity::PeerId,
@@ -28,28 +29,60 @@ const ALL: u8 = 100;
 pub(super) struct Survey {
     request_at: Time,
     /// Those who were last asked, each with its newest report.
-    reports: BTreeMap<PeerId, Option<(Time, u8)>>,
+    reports: BTreeMap<PeerId, Option<Report>>,
+}
+
+#[derive(Clone, Copy)]
+struct Report {
+    at: Time,
+    percent: u8,
+    spare_percent: u8,
 }
 
 impl Survey {
-    /// `None` with fewer than two reports.
-    pub fn carried_percent(&self, now: Time) -> Option<u8> {
+    /// Takes the source's own spare upload. `None` with fewer than two reports.
+    fn carried_percent(&self, now: Time, spare_percent: u8) -> Option<u8> {
         let reports = self.reports.values().flatten();
-        let percents = reports.filter(|it| now < it.0 + VALID).map(|it| it.1);
-        let count = Some(percents.clone().count()).filter(|it| *it >= 2)?;
-        Some(
-            match 2 * percents.clone().filter(|it| *it < ALL).count() > count {
-                true => (percents.map(usize::from).sum::<usize>() / count) as u8,
-                false => ALL,
-            },
-        )
+        let (mut count, mut short, mut lacking, mut spare) = (0, 0, 0, usize::from(spare_percent));
+        for report in reports.filter(|it| now < it.at + VALID) {
+            count += 1;
+            if report.percent < ALL {
+                short += 1;
+                lacking += usize::from(ALL - report.percent);
+            } else {
+                spare += usize::from(report.spare_percent);
+            }
+        }
+        (count >= 2).then(|| match 2 * short > count || lacking > spare {
+            true => ALL - lacking.div_ceil(count) as u8,
+            false => ALL,
+        })
     }
 }
 
 impl Stream {
+    /// The share of a stream that this peer could give besides what it does. In the coded push all relay equally much.
+    fn spare_percent(&self) -> u8 {
+        let spare = self.forest.as_ref().map_or(0, |it| it.provider.spare());
+        u8::try_from(usize::from(ALL) * spare / usize::from(self.state.k)).unwrap_or(u8::MAX)
+    }
+
+    /// The share of the stream that the audience carries, at a source that last had too little upload for a viewer so long ago.
+    pub(super) fn carried_percent(&self, now: Time, last_denied: Option<Duration>) -> Option<u8> {
+        let spare_percent = match self.forest.is_none() && last_denied.is_none_or(|it| it > VALID) {
+            true => u8::MAX,
+            false => self.spare_percent(),
+        };
+        self.survey.carried_percent(now, spare_percent)
+    }
+
     /// Requests reports, if they are wanted and due.
     pub(super) fn request_reports(&mut self, context: &mut PeerContext) {
         if !context.wants_receiver_reports || context.now < self.survey.request_at {
+            return;
+        }
+        let is_overdue = |it: &Segment| AGE.contains(&context.now.since(it.first_seen));
+        if !self.state.window.values().any(is_overdue) {
             return;
         }
         let (epoch, links) = (context.view.newest(), &context.links);
@@ -90,17 +123,35 @@ impl Stream {
         let (held, needed) = overdue.fold((0, 0), |(held, needed), it| {
             (held + usize::from(it), needed + usize::from(k))
         });
-        if needed > 0 && (self.state.watching || self.is_root()) {
-            let percent = (usize::from(ALL) * held / needed) as u8;
-            context.send_extension([from], &Extension::ReceiverReport { stream, percent });
+        let decodes = self.state.watching || self.is_root();
+        // The source asks only if it has overdue segments itself.
+        let last = self.state.rate.last();
+        let is_dark = last.is_none_or(|it| it + AGE.end <= context.now);
+        if decodes && (needed > 0 || is_dark) {
+            let report = Extension::ReceiverReport {
+                stream,
+                percent: (usize::from(ALL) * held / needed.max(1)) as u8,
+                spare_percent: self.spare_percent(),
+            };
+            context.send_extension([from], &report);
         }
         Ok(())
     }
 
     /// A link reports what it has received.
-    pub fn on_receiver_report(&mut self, context: &PeerContext, from: LinkId, percent: u8) {
+    pub fn on_receiver_report(
+        &mut self,
+        context: &PeerContext,
+        from: LinkId,
+        percent: u8,
+        spare_percent: u8,
+    ) {
         if let Some(report) = self.survey.reports.get_mut(&context.links.peer(from)) {
-            *report = Some((context.now, percent.min(ALL)));
+            *report = Some(Report {
+                at: context.now,
+                percent: percent.min(ALL),
+                spare_percent,
+            });
         }
     }
 }
@@ -109,17 +160,35 @@ impl Stream {
 mod tests {
     use super::*;
 
-    #[test]
-    fn only_most_receivers_together_show_a_shortage() {
-        let carried = |percents: &[u8], age| {
-            let reports = (0..).zip(percents);
-            let reports = reports.map(|(peer, it)| (PeerId([peer; 32]), Some((Time::ZERO, *it))));
-            let survey = Survey {
-                request_at: Time::ZERO,
-                reports: reports.collect(),
-            };
-            survey.carried_percent(Time::ZERO + age)
+    /// Receivers that have these shares, and each that much to spare.
+    fn survey(percents: &[u8], spare_percent: u8) -> Survey {
+        let report = |percent| Report {
+            at: Time::ZERO,
+            percent,
+            spare_percent,
         };
+        let reports = (0..).zip(percents);
+        let reports = reports.map(|(peer, it)| (PeerId([peer; 32]), Some(report(*it))));
+        Survey {
+            request_at: Time::ZERO,
+            reports: reports.collect(),
+        }
+    }
+
+    #[test]
+    fn a_few_receivers_show_a_shortage_only_if_nobody_could_serve_them() {
+        let carried = |spare, of_source| {
+            survey(&[100, 100, 100, 100, 50], spare).carried_percent(Time::ZERO, of_source)
+        };
+        assert_eq!(carried(12, 0), Some(90));
+        assert_eq!(carried(13, 0), Some(100));
+        assert_eq!(carried(0, 50), Some(100));
+    }
+
+    #[test]
+    fn with_upload_to_spare_only_most_receivers_together_show_a_shortage() {
+        let carried =
+            |percents: &[u8], age| survey(percents, ALL).carried_percent(Time::ZERO + age, 0);
         assert_eq!(carried(&[10], Duration::ZERO), None);
         assert_eq!(carried(&[10, 100], Duration::ZERO), Some(100));
         assert_eq!(carried(&[0, 0, 100, 100, 100], Duration::ZERO), Some(100));

@@ -8,7 +8,7 @@
 use super::steps::Steps;
 use hamlet_overlay::base::time::{Duration, Time};
 
-/// A shorter shortage ends by itself, as when a crowd arrives or relays fail.
+/// A shorter shortage ends by itself, as when a crowd arrives or relays fail. A shorter break does not end one.
 const LASTS: Duration = Duration::from_secs(2);
 /// After a step down, peers have measured the new rate, and waiting viewers have returned, within this time.
 const RECOVERS: Duration = Duration::from_secs(8);
@@ -32,7 +32,7 @@ pub struct StreamRateControl {
     sent: (Option<u64>, Time),
     is_on_trial: bool,
     hold: Duration,
-    /// When the audience last reported, last carried all, and last did not.
+    /// When the audience last reported, last carried all after such a break, and last did not.
     reported_at: Time,
     carried_at: Time,
     short_at: Time,
@@ -95,7 +95,9 @@ impl StreamRateControl {
     }
 
     fn rise(&mut self, now: Time, steps: Steps) {
-        self.carried_at = now;
+        if self.short_at + LASTS <= now {
+            self.carried_at = now;
+        }
         let has_stood = self.is_on_trial && self.sent.0 == self.rate && self.sent.1 + TRIAL <= now;
         if has_stood {
             (self.is_on_trial, self.hold) = (false, HOLD);
@@ -132,6 +134,8 @@ mod tests {
     fn a_lasting_shortage_lowers_the_rate_and_room_restores_it() {
         let short = |from, to| move |it| Some(if (from..to).contains(&it) { 3500 } else { 9000 });
         assert_eq!(changes(200, short(10, 11)), []);
+        let every_other_second = |it| Some(if it >= 10 && it % 2 == 0 { 5900 } else { 9000 });
+        assert_eq!(changes(15, every_other_second), [(12, 3800)]);
         assert_eq!(
             changes(200, short(10, 30)),
             [(11, 2200), (71, 2900), (87, 3800), (102, 5000), (118, 6000)]
