@@ -3,8 +3,9 @@
 //!
 //! * **fit**: the node's budget covers the streams that no relay supplies, and budget and relays together cover all viewers.
 //! * **down**: viewers wait, or a crowd would have to → at once to the rate that fits.
-//! * **up**: a higher rate has fitted for a while, and nobody has waited → up by one step, or by two if the second fits too.
+//! * **up**: a higher rate has fitted for a while, without a queue or anybody waiting → up by one step, or by two if the second fits too.
 //!   Without a known limit it goes up by one, or as far as the uplink has carried before.
+//! * **overshoot**: a queue follows a step up → down by one step.
 //! * **back-off**: a step up is followed by one down → the next waits twice as long.
 //!
 //! No viewer counts for more than one stream, whatever it reports, and a slow downlink counts only if its tab is the only one.
@@ -31,8 +32,8 @@ const PAGE_BITS: f64 = 2.4e6;
 const PAGES_WITHIN_S: f64 = 3.0;
 const MOST_FOR_PAGES: f64 = 0.6;
 /// Newcomers, or those that wait, count once they are this share of the audience. Fewer soon have relays.
-const CROWD: f64 = 0.1;
-/// The first step down expects so many times as many newcomers: more come while it takes effect.
+pub(crate) const CROWD: f64 = 0.1;
+/// The first step down expects so many page requests for each newcomer: more come while it takes effect.
 const CROWD_GROWS: f64 = 4.0;
 /// A change takes about this long to reach the viewers. Until then, those that wait say nothing of the new rate.
 const TAKES_EFFECT: Duration = Duration::from_secs(4);
@@ -41,6 +42,8 @@ const STARTS: Duration = Duration::from_secs(2);
 /// How long a higher rate has to fit, at first and at most.
 const HOLD: Duration = Duration::from_secs(6);
 const LONGEST_HOLD: Duration = Duration::from_secs(240);
+/// A queue within this time is put down to a step up. The encoder's own stream returns only at its next keyframe.
+const SHOWS_WITHIN: Duration = Duration::from_secs(10);
 /// A step up has failed if one down follows within this time.
 const TRIAL: Duration = Duration::from_secs(30);
 
@@ -54,6 +57,8 @@ pub struct Supply {
     pub(crate) carried: u64,
     /// Whether tabs take more than the upload limit, as the one that is always served can.
     pub(crate) exceeds_limit: bool,
+    /// Whether the uplink has a queue, which shows seconds before congestion does.
+    pub(crate) queues: bool,
     /// What relays offer.
     pub(crate) relayed: f64,
     /// Those that have connected, and those of them that wait.
@@ -152,6 +157,7 @@ impl RateControl {
             .take_if(|it| *it as f64 >= own || supply.audience() == 0);
         let present = self.rate.map_or(own, |it| it as f64);
         let (fits, waits) = (supply.fitting(ROOM), supply.is_crowd(supply.waiting));
+        let has_started = self.changed_at + STARTS <= now;
         let is_settled = self.changed_at + TAKES_EFFECT <= now;
         if self.raised_at.take_if(|at| *at + TRIAL <= now).is_some() {
             self.hold = HOLD;
@@ -163,15 +169,20 @@ impl RateControl {
         let is_short = is_pressing && supply.fitting(0.0) < present;
         let expected = match self.rate {
             None => Supply {
-                loading: supply.loading * CROWD_GROWS,
+                loading: (supply.loading + supply.unpaired) * CROWD_GROWS,
                 ..*supply
             },
             Some(_) => *supply,
         };
         let lower = steps
             .within(expected.fitting(ROOM))
-            .filter(|it| (*it as f64) < present);
-        if lower.is_some() && (is_short && self.changed_at + STARTS <= now || waits && is_settled) {
+            .filter(|it| (*it as f64) < present)
+            .filter(|_| is_short && has_started || waits && is_settled);
+        let is_too_high = supply.queues
+            && has_started
+            && self.raised_at.is_some_and(|at| now < at + SHOWS_WITHIN);
+        let lower = lower.or(steps.within(present - 1.0).filter(|_| is_too_high));
+        if lower.is_some() {
             if self.raised_at.take().is_some() {
                 self.hold = LONGEST_HOLD.min(2 * self.hold);
             }
@@ -185,7 +196,7 @@ impl RateControl {
                     .map(|it| it.max(supply.within(supply.carried).fitting(ROOM))),
             };
             let higher = steps.within(most.map_or(fits, |it| fits.min(it)));
-            let has_room = !waits && higher.is_none_or(|it| it as f64 > present);
+            let has_room = !waits && !supply.queues && higher.is_none_or(|it| it as f64 > present);
             self.has_room_since = self.has_room_since.or(Some(now)).filter(|_| has_room);
             if self.has_room_since.is_some_and(|at| at + self.hold <= now) {
                 self.change(now, higher);
@@ -341,6 +352,24 @@ mod tests {
         let changes = Show::new(FLOOR_BITS_PER_S).run(900, supply);
         let late = changes.iter().filter(|(second, _)| *second >= 420);
         assert!(changes.len() > 8 && late.count() <= 4, "{changes:?}");
+    }
+
+    #[test]
+    fn a_queue_undoes_a_step_up_and_holds_the_next_back() {
+        let mut show = Show::new(FLOOR_BITS_PER_S);
+        assert_eq!(show.run(5, |rate| phones(3, 2_000_000, rate)), [(0, 400)]);
+        let queues_above = |most| {
+            move |rate| Supply {
+                budget: None,
+                queues: rate > most,
+                ..phones(3, u64::MAX, rate)
+            }
+        };
+        assert_eq!(show.run(60, queues_above(0)), []);
+        assert_eq!(
+            show.run(30, queues_above(550_000)),
+            [(6, 550), (12, 750), (14, 550), (26, 750), (28, 550)]
+        );
     }
 
     #[test]

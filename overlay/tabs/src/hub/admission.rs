@@ -7,11 +7,12 @@
 //! * **pages**: while newcomers wait for their pages, nobody is admitted, and in a large audience tabs that others carry yield.
 //! * **adaptive rate**: while it is about to fall, nobody is admitted, and newcomers wait unless their paths are free of queues.
 //!   While it is lowered, pages hold nobody up.
-//! * **backlog**: a newcomer gets earlier segments only from upload that is spare, and so none in a crowd.
+//! * **backlog**: a newcomer gets earlier segments only from upload that is spare, and so none in a crowd; at a lowered rate, two
+//!   segments at most.
 //! * **offices**: tabs at an address that many share come last, since what they get from the node crosses their common line.
 
 use super::{FLUENT, Hub, Session};
-use crate::planner::TabId;
+use crate::{adaptive::CROWD, planner::TabId};
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::BTreeMap;
 
@@ -19,6 +20,8 @@ use std::collections::BTreeMap;
 const OFFICE: usize = 16;
 /// A newcomer's backlog may take the spare upload of this time.
 const BACKLOG_WITHIN: Duration = Duration::from_secs(2);
+/// At a lowered rate the next keyframe is a second away at most, so only one that has just passed is worth its upload.
+const LOWERED_BACKLOG: Duration = Duration::from_millis(500);
 
 /// A tab is a newcomer for this long.
 const NEWCOMER: Duration = Duration::from_secs(4);
@@ -34,17 +37,31 @@ impl<K: Copy + Ord> Hub<K> {
     /// How much of the stream's past a tab may get that has just joined. Its first segment has to be a keyframe that is no older,
     /// or else the next one that comes.
     pub fn backlog(&self, now: Time) -> Duration {
-        if self.budget.is_lowered || self.adapting.is_falling(now) {
+        if self.adapting.is_falling(now) {
             return Duration::ZERO;
         }
+        if self.budget.is_lowered {
+            return LOWERED_BACKLOG;
+        }
         let Some(spare) = self.budget.spare() else {
-            return Duration::MAX;
+            return match self.is_crowd_arriving(now) {
+                true => Duration::ZERO,
+                false => Duration::MAX,
+            };
         };
         if self.spare_bits_per_s(now).is_some() || self.budget.downloads_wait(now) {
             return Duration::ZERO;
         }
         let seconds = BACKLOG_WITHIN.as_secs_f64() * spare / self.highest_rate();
         Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
+    }
+
+    /// Whether several newcomers come from public addresses, and are a tenth of the audience.
+    fn is_crowd_arriving(&self, now: Time) -> bool {
+        let is_new = |it: &&Session<K>| it.address.is_some() && now < it.joined + NEWCOMER;
+        let connected = self.sessions.values().filter(is_new).count();
+        let count = connected.max(self.adapting.loading(now).count());
+        count > 1 && count as f64 >= CROWD * self.sessions.len() as f64
     }
 
     pub(super) fn cost(&self, id: TabId, session: &Session<K>) -> Cost {

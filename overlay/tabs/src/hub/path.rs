@@ -39,6 +39,8 @@ pub(super) struct Reading {
     pub queue: Duration,
     /// Whether it carries less than it is offered.
     pub lags: bool,
+    /// Whether its queue is shrinking. It then carries more than it is offered, and so more than this reading says.
+    pub drains: bool,
     /// What it carries; never more than was sent, whatever the tab claims.
     pub bytes_per_s: f64,
 }
@@ -130,7 +132,7 @@ impl Path {
         // One late header follows a keyframe, or a lost packet.
         let queue_ms = last.delay_ms.min(before.delay_ms) - base_ms;
         let growth_ms = last.delay_ms - first.delay_ms;
-        let drains = last.delay_ms + GROWTH_MS < before.delay_ms;
+        let has_fallen = last.delay_ms + GROWTH_MS < before.delay_ms;
         // A single step is the queue of other traffic.
         let steps_ms = [
             before.delay_ms - first.delay_ms,
@@ -145,7 +147,8 @@ impl Path {
             + growth_ms.max(0) as f64 / 1000.0;
         Some(Reading {
             queue: Duration::from_millis(queue_ms as u64).min(FLIGHT),
-            lags: !drains && (grows || queue_ms > LONG_QUEUE_MS),
+            drains: growth_ms < -GROWTH_MS,
+            lags: !has_fallen && (grows || queue_ms > LONG_QUEUE_MS),
             bytes_per_s: (last.header.bytes_before - first.header.bytes_before) as f64 / seconds,
         })
     }

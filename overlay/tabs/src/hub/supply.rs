@@ -5,10 +5,10 @@
 //! Congestion takes seconds to show. Until it has, the budget is guessed:
 //!
 //! * **crowd**: several open the link together → that of a home, or more than the node has ever sent if that is higher.
-//! * **lone tab**: the only tab lags → what its path carries, for a few seconds.
+//! * **lone tab**: the only tab whose path can be read lags → what its path carries, for a few seconds.
 
 use super::{
-    Hub, Session,
+    Hub, STANDING, Session,
     uplink::{Load, PLANNED},
 };
 use crate::{adaptive::Supply, planner::TabId};
@@ -29,6 +29,8 @@ const HOME: f64 = 2e6;
 const UNTRIED: f64 = 1.5;
 /// How long a lone tab's lag counts.
 const LONE_LAG: Duration = Duration::from_secs(10);
+/// A queue comes and goes with the keyframes, which a lowered rate has this often.
+const QUEUE_LASTS: Duration = Duration::from_secs(1);
 /// Newcomers wait this long at most for a rate that is about to fall.
 const FALLS_WITHIN: Duration = Duration::from_secs(3);
 
@@ -37,17 +39,19 @@ const FALLS_WITHIN: Duration = Duration::from_secs(3);
 pub(super) struct Adapting {
     /// When each address last requested a file of the page.
     loading: BTreeMap<u64, Time>,
-    /// The most that all paths have carried.
-    carried: f64,
+    /// Until when the uplink counts as having a queue.
+    queues_until: Time,
     /// When the only tab last lagged, and the most that was carried while it did.
     lone_lag: Option<(Time, f64)>,
     falls_until: Time,
 }
 
 impl Adapting {
-    /// Takes what the paths show, and whether they lead to a single tab at a public address.
+    /// Takes what the paths show, and whether that is of a single tab at a public address.
     pub fn measure(&mut self, now: Time, load: &Load, is_lone: bool) {
-        self.carried = self.carried.max(load.carried);
+        if load.has_bottleneck(|it| it.queue > STANDING) {
+            self.queues_until = now + QUEUE_LASTS;
+        }
         if is_lone && load.paths.iter().any(|it| it.lags) {
             let before = self.lone(now).unwrap_or(0.0);
             self.lone_lag = Some((now, load.carried.max(before)));
@@ -59,7 +63,8 @@ impl Adapting {
         now < self.falls_until
     }
 
-    fn loading(&self, now: Time) -> impl Iterator<Item = u64> {
+    /// The addresses that have lately requested the page.
+    pub fn loading(&self, now: Time) -> impl Iterator<Item = u64> {
         let recent = self
             .loading
             .iter()
@@ -72,8 +77,8 @@ impl Adapting {
         (now < at + LONE_LAG).then_some(carried)
     }
 
-    fn guess(&self, now: Time) -> Option<f64> {
-        let crowd = (self.loading(now).count() >= CROWD).then(|| HOME.max(UNTRIED * self.carried));
+    fn guess(&self, now: Time, carried: f64) -> Option<f64> {
+        let crowd = (self.loading(now).count() >= CROWD).then(|| HOME.max(UNTRIED * carried));
         self.lone(now).map(|it| PLANNED * it).or(crowd)
     }
 }
@@ -128,7 +133,8 @@ impl<K: Copy + Ord> Hub<K> {
             audience.is_some_and(|it| it.planner.rejects_relays(now, id))
         };
         let rejecting = self.sessions.iter().filter(|(id, it)| rejects(**id, it));
-        let are_few = 2 * rejecting.count() < self.sessions.len();
+        let rejecting = rejecting.count();
+        let are_few = 2 * rejecting < self.sessions.len();
         for (&id, session) in &self.sessions {
             let audience = self.audiences.get(&session.audience);
             let Some(audience) = audience.filter(|it| it.stream.is_adaptive()) else {
@@ -152,12 +158,15 @@ impl<K: Copy + Ord> Hub<K> {
             }
         }
         let loading = self.adapting.loading(now);
-        let budget = (self.budget.proven_for_tabs()).or_else(|| self.adapting.guess(now));
+        let budget = (self.budget.proven_for_tabs())
+            .or_else(|| self.adapting.guess(now, self.budget.carried));
         let adaptive = self.audiences.values().filter(|it| it.stream.is_adaptive());
         let relayed = adaptive.map(|it| it.planner.supply_streams(now) * it.rate.bytes_per_s());
         let mut supply = Supply {
             budget: budget.map(|it| 8.0 * (it - for_others).max(0.0)),
-            carried: (8.0 * (PLANNED * self.adapting.carried - for_others)) as u64,
+            carried: (8.0 * (PLANNED * self.budget.carried - for_others)) as u64,
+            // Tabs that reject their relays fill the uplink until congestion shows its capacity.
+            queues: now < self.adapting.queues_until && !(are_few && rejecting > 0),
             exceeds_limit: self.budget.exceeds_limit(),
             relayed: 8.0 * relayed.sum::<f64>(),
             loading: loading.filter(|it| !groups.contains_key(&Ok(*it))).count() as f64,

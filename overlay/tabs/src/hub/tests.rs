@@ -485,6 +485,65 @@ fn a_newcomer_gets_a_backlog_only_from_spare_upload() {
 }
 
 #[test]
+fn a_crowd_gets_no_backlog_even_while_the_uplink_is_unknown() {
+    for (watching, newcomers, backlog) in [
+        (0, 1, Duration::MAX),
+        (0, 2, Duration::ZERO),
+        (30, 2, Duration::MAX),
+    ] {
+        let mut hub = Hub::default();
+        for id in 0..watching + newcomers {
+            let joined = at(if id < watching { 0 } else { 60_000 });
+            hub.join(joined, id, (), stream(1), COMPACT);
+            hub.set_address(id, id);
+        }
+        assert_eq!(hub.backlog(at(60_000)), backlog, "{watching}, {newcomers}");
+    }
+}
+
+#[test]
+fn a_queue_that_drains_does_not_lower_a_known_capacity() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 20.0, 3);
+        world.hub.note_rate(32 * SEGMENT_BYTES as u64, true);
+        let lagging = Reading {
+            lags: true,
+            ..Reading::default()
+        };
+        let capacity = (20 * 4 * SEGMENT_BYTES) as f64;
+        let overload = Load {
+            paths: vec![lagging; 2],
+            fluent: Vec::new(),
+            carried: capacity,
+        };
+        // The queue outlasts the time for which a capacity is not measured again.
+        for queue_ms in (0..600).rev().step_by(2) {
+            if queue_ms > 580 {
+                (world.hub.budget.uplink).update(at(world.now_ms), &overload, false);
+            }
+            world.foreign_queue_ms = queue_ms;
+            world.step();
+        }
+        assert!(world.hub.budget.measured() >= Some(capacity));
+    }
+}
+
+#[test]
+fn a_tab_that_lags_alone_sets_the_budget_while_a_newcomer_cannot_be_measured() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 100.0, 0);
+        world.uplink = 0.7;
+        world.join(VERSION);
+        world.join(VERSION);
+        world.viewers[1].latency_ms = 10_000;
+        world.viewers[1].is_local = true;
+        (0..2).for_each(|id| world.hub.set_address(id, id));
+        world.run(4);
+        assert!(world.hub.supply(at(world.now_ms)).budget.is_some());
+    }
+}
+
+#[test]
 fn only_tabs_that_know_compact_signalling_are_told_of_it_and_they_pair_with_no_others() {
     let mut hub = Hub::default();
     for (id, version) in [(0, TREES), (1, COMPACT), (2, COMPACT + 1)] {

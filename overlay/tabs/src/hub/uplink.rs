@@ -46,7 +46,12 @@ pub(super) struct Load {
 
 impl Load {
     fn shows_congestion(&self) -> bool {
-        let lagging = self.paths.iter().filter(|it| it.lags);
+        self.has_bottleneck(|it| it.lags)
+    }
+
+    /// Whether paths that lag by this measure show that the uplink is their bottleneck.
+    pub fn has_bottleneck(&self, lags: impl Fn(&Reading) -> bool) -> bool {
+        let lagging = self.paths.iter().filter(|it| lags(it));
         let count = lagging.clone().count();
         if count < 2 || 2 * count <= self.paths.len() {
             return false;

@@ -24,8 +24,9 @@ const LEAST_SAMPLES: usize = 3;
 const WITHIN_ROUND_TRIP: f64 = 0.75;
 /// A result counts once it differs by this share, so that noise closes no pairs.
 const HYSTERESIS: f64 = 0.1;
-/// With each segment the peak of the stream's rate fades by this share.
+/// With each segment the peak of the stream's rate fades by this share. It is at most so many times the present rate, which the source may have lowered.
 const FADING: f64 = 1.0 / 64.0;
+const PEAK: f64 = 2.0;
 
 /// One stripe of a segment, for all of its receivers.
 #[derive(Clone, Copy)]
@@ -94,10 +95,8 @@ impl Speed {
         if !self.stream.is_settled() {
             return;
         }
-        self.stream_peak = self
-            .stream
-            .bytes_per_s()
-            .max(self.stream_peak * (1.0 - FADING));
+        let rate = self.stream.bytes_per_s();
+        self.stream_peak = (self.stream_peak * (1.0 - FADING)).clamp(rate, PEAK * rate);
         if self.samples.len() < LEAST_SAMPLES {
             return;
         }
