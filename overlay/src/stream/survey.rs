@@ -5,6 +5,7 @@
 //!   upload it has to spare.
 //! * **shortage**: most of them lack some, or they lack more than the others and the source have to spare → the mean of all reports
 //!   is the share that the audience carries. So a false report costs no more than a peer that takes a stream and gives nothing.
+//!   What slow downlinks lack counts only if most peers lack some.
 
 use super::{Stream, segment::Segment};
 use crate::{
@@ -14,7 +15,7 @@ use crate::{
     },
     context::{PeerContext, links::LinkId},
     io::Refusal,
-    message::Extension,
+    message::{Extension, ReceiverReport},
 };
 use std::{collections::BTreeMap, ops::Range};
 
@@ -29,32 +30,27 @@ const ALL: u8 = 100;
 pub(super) struct Survey {
     request_at: Time,
     /// Those who were last asked, each with its newest report.
-    reports: BTreeMap<PeerId, Option<Report>>,
-}
-
-#[derive(Clone, Copy)]
-struct Report {
-    at: Time,
-    percent: u8,
-    spare_percent: u8,
+    reports: BTreeMap<PeerId, Option<(Time, ReceiverReport)>>,
 }
 
 impl Survey {
     /// Takes the source's own spare upload. `None` with fewer than two reports.
     fn carried_percent(&self, now: Time, spare_percent: u8) -> Option<u8> {
         let reports = self.reports.values().flatten();
-        let (mut count, mut short, mut lacking, mut spare) = (0, 0, 0, usize::from(spare_percent));
-        for report in reports.filter(|it| now < it.at + VALID) {
-            count += 1;
-            if report.percent < ALL {
-                short += 1;
-                lacking += usize::from(ALL - report.percent);
-            } else {
-                spare += usize::from(report.spare_percent);
-            }
-        }
-        (count >= 2).then(|| match 2 * short > count || lacking > spare {
-            true => ALL - lacking.div_ceil(count) as u8,
+        let reports = reports.filter(|it| now < it.0 + VALID).map(|it| &it.1);
+        let count = Some(reports.clone().count()).filter(|it| *it >= 2)?;
+        let (short, served): (Vec<&ReceiverReport>, Vec<_>) =
+            reports.partition(|it| it.percent < ALL);
+        let lack = |it: &&ReceiverReport| usize::from(ALL - it.percent);
+        let for_lack_of_upload = short.iter().filter(|it| !it.is_downlink_short).map(lack);
+        let spare = served
+            .iter()
+            .map(|it| it.spare_percent)
+            .chain([spare_percent]);
+        let is_short = 2 * short.len() > count
+            || for_lack_of_upload.sum::<usize>() > spare.map(usize::from).sum();
+        Some(match is_short {
+            true => ALL - short.iter().map(lack).sum::<usize>().div_ceil(count) as u8,
             false => ALL,
         })
     }
@@ -128,12 +124,12 @@ impl Stream {
         let last = self.state.rate.last();
         let is_dark = last.is_none_or(|it| it + AGE.end <= context.now);
         if decodes && (needed > 0 || is_dark) {
-            let report = Extension::ReceiverReport {
-                stream,
+            let report = ReceiverReport {
                 percent: (usize::from(ALL) * held / needed.max(1)) as u8,
                 spare_percent: self.spare_percent(),
+                is_downlink_short: self.state.downlink.is_short(context.now),
             };
-            context.send_extension([from], &report);
+            context.send_extension([from], &Extension::ReceiverReport { stream, report });
         }
         Ok(())
     }
@@ -143,15 +139,10 @@ impl Stream {
         &mut self,
         context: &PeerContext,
         from: LinkId,
-        percent: u8,
-        spare_percent: u8,
+        report: ReceiverReport,
     ) {
-        if let Some(report) = self.survey.reports.get_mut(&context.links.peer(from)) {
-            *report = Some(Report {
-                at: context.now,
-                percent: percent.min(ALL),
-                spare_percent,
-            });
+        if let Some(newest) = self.survey.reports.get_mut(&context.links.peer(from)) {
+            *newest = Some((context.now, report));
         }
     }
 }
@@ -162,10 +153,15 @@ mod tests {
 
     /// Receivers that have these shares, and each that much to spare.
     fn survey(percents: &[u8], spare_percent: u8) -> Survey {
-        let report = |percent| Report {
-            at: Time::ZERO,
-            percent,
-            spare_percent,
+        let report = |percent| {
+            (
+                Time::ZERO,
+                ReceiverReport {
+                    percent,
+                    spare_percent,
+                    is_downlink_short: false,
+                },
+            )
         };
         let reports = (0..).zip(percents);
         let reports = reports.map(|(peer, it)| (PeerId([peer; 32]), Some(report(*it))));
@@ -183,6 +179,16 @@ mod tests {
         assert_eq!(carried(12, 0), Some(90));
         assert_eq!(carried(13, 0), Some(100));
         assert_eq!(carried(0, 50), Some(100));
+    }
+
+    #[test]
+    fn one_slow_downlink_shows_no_shortage_even_without_upload_to_spare() {
+        let mut survey = survey(&[100, 100, 30], 0);
+        assert_eq!(survey.carried_percent(Time::ZERO, 0), Some(76));
+        for (_, report) in survey.reports.values_mut().flatten() {
+            report.is_downlink_short = report.percent < ALL;
+        }
+        assert_eq!(survey.carried_percent(Time::ZERO, 0), Some(100));
     }
 
     #[test]
