@@ -27,6 +27,8 @@ const USABLE: f64 = 0.7;
 /// The node keeps so many streams for roots, and so many for the next newcomer.
 const FOR_ROOTS: f64 = 1.0;
 const ROOM: f64 = 1.0;
+/// The encoder's own stream returns with less room, since it would never have been given up at that supply.
+const ROOM_FOR_OWN: f64 = 0.1;
 /// A page has about so many bits. Those of a crowd are to leave within this time, and may take this share of the budget.
 const PAGE_BITS: f64 = 2.4e6;
 const PAGES_WITHIN_S: f64 = 3.0;
@@ -156,7 +158,7 @@ impl RateControl {
         self.rate
             .take_if(|it| *it as f64 >= own || supply.audience() == 0);
         let present = self.rate.map_or(own, |it| it as f64);
-        let (fits, waits) = (supply.fitting(ROOM), supply.is_crowd(supply.waiting));
+        let waits = supply.is_crowd(supply.waiting);
         let has_started = self.changed_at + STARTS <= now;
         let is_settled = self.changed_at + TAKES_EFFECT <= now;
         if self.raised_at.take_if(|at| *at + TRIAL <= now).is_some() {
@@ -188,6 +190,10 @@ impl RateControl {
             }
             self.change(now, lower);
         } else if self.rate.is_some() {
+            let fits = match supply.fitting(ROOM_FOR_OWN) >= own {
+                true => own,
+                false => supply.fitting(ROOM),
+            };
             let mut above = steps.all().map(|it| it as f64).filter(|it| *it > present);
             let most = match supply.budget {
                 Some(_) => above.nth(1),
@@ -267,6 +273,14 @@ mod tests {
         );
         let back = show.run(60, |rate| phones(1, 16_000_000, rate));
         assert_eq!(back, [(6, 2200), (12, 3800), (18, 6000)]);
+    }
+
+    #[test]
+    fn the_stream_returns_to_an_audience_that_it_just_fits() {
+        let mut show = Show::new(FLOOR_BITS_PER_S);
+        assert_eq!(show.run(9, |rate| phones(3, 7_000_000, rate)), [(0, 1700)]);
+        let back = show.run(60, |rate| phones(1, 7_000_000, rate));
+        assert_eq!(back, [(6, 2900), (12, 5000), (18, 6000)]);
     }
 
     #[test]
