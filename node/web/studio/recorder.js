@@ -6,6 +6,9 @@
 const TYPES = ["video/x-matroska;codecs=avc1,opus", "video/webm;codecs=vp8,opus", "video/mp4"];
 const SLICE_MS = 100;
 const BITS_PER_S = { most: 2_500_000, least: 100_000 };
+/** A browser's encoder exceeds a rate that leaves a frame of noisy video fewer bits than this, so it gets fewer frames. */
+const FRAME_BITS = 40_000;
+const FRAMES_PER_S = { most: 30, least: 10 };
 const AUDIO_BITS_PER_S = 64_000;
 /** What the node's packets and its audio leave of a rate. */
 const VIDEO_SHARE = 0.85;
@@ -57,6 +60,10 @@ export class Recorder {
     if (this.#hasRaised && !raises) this.#calmMs *= 2;
     this.#hasRaised = raises;
     this.#bitsPerS = Math.min(Math.max(bitsPerS, BITS_PER_S.least), BITS_PER_S.most);
+    const frameRate = Math.max(FRAMES_PER_S.least, Math.min(this.#bitsPerS / FRAME_BITS, FRAMES_PER_S.most));
+    for (const track of this.#stream.getVideoTracks()) {
+      track.applyConstraints({ ...track.getConstraints(), frameRate }).catch(() => {});
+    }
     this.#stop();
     this.#start();
   }

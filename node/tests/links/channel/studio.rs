@@ -7,6 +7,7 @@ use crate::support::{
     hosts::{Host, Internet},
     live::{DELAY_MS, Live},
     tools::tool,
+    town::wait,
     viewer::{PLAYS, SMALL, Viewer},
     wall_clock::{now, since},
 };
@@ -220,4 +221,12 @@ async fn a_camera_lowers_its_own_rate_if_ffmpeg_cannot() {
     let _players = three_players(&live);
     publisher.says("time", "since the upload is short").await;
     live.process.as_ref().unwrap().logs("ffmpeg has ended");
+    // With all its frames, this noise takes over 2 Mbit/s whatever the encoder is told.
+    wait("the stream's rate to fall", || {
+        // The measured rate is a mean over this time.
+        std::thread::sleep(Duration::from_secs(8));
+        let status = live.ask(&["status"]);
+        let bits_per_s = status["streams"][0]["reception"]["bits_per_s"].as_u64()?;
+        (1..1_700_000).contains(&bits_per_s).then_some(())
+    });
 }
