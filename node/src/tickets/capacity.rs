@@ -129,18 +129,25 @@ impl Tickets {
         refused_at.is_some_and(|at| at.elapsed() < PLAYER_WAITS)
     }
 
-    /// Whether it has no room for another tab. One that others can feed needs only a seat.
+    /// Whether it has no room for another tab. One that others can feed, or that a lower rate makes room for, needs only a seat.
     pub(crate) fn is_full(&self, stream: StreamNumber, tabs_relay: bool) -> bool {
-        self.spare(stream).is_some_and(|spare| match tabs_relay {
-            true => self.state().seats.count(Instant::now()) >= spare.seats.into(),
-            false => spare.bits_per_s == 0,
-        })
+        let needs_only_seat = tabs_relay || self.state().load.makes_room;
+        self.spare(stream)
+            .is_some_and(|spare| match needs_only_seat {
+                true => self.state().seats.count(Instant::now()) >= spare.seats.into(),
+                false => spare.bits_per_s == 0,
+            })
     }
 
     /// Whether a player was lately refused for lack of upload, or because its address had its share.
     pub(crate) fn refuses_players(&self) -> bool {
         let refused_at = self.state().load.refused_at;
-        refused_at.is_some_and(|at| at.elapsed() < REFUSAL_SHOWN)
+        refused_at.is_some_and(|at| at.elapsed() < REFUSAL_SHOWN) && !self.makes_room()
+    }
+
+    /// A player that has waited for a lower rate is admitted.
+    pub(crate) fn forget_refusal(&self) {
+        self.state().load.refused_at = None;
     }
 
     /// What tabs leave to players of MP4, HLS and replays. The uplink's measured rate limits only visitors.

@@ -163,13 +163,20 @@ impl Choice {
         parts: &Parts,
     ) -> Result<Option<Admitted>, Refused> {
         let is_hls = parts.uri.path().starts_with("/hls/");
-        for _ in 0..LOWERED_WITHIN.as_millis() / ADMIT_EVERY.as_millis() {
+        for tries in 0..LOWERED_WITHIN.as_millis() / ADMIT_EVERY.as_millis() {
             match self.admit(service, parts) {
                 Err(refused)
                     if is_hls
                         && refused.is_temporary()
                         && service.tickets().is_some_and(|it| it.makes_room()) => {}
-                admitted => return admitted,
+                admitted => {
+                    if let Some(tickets) =
+                        service.tickets().filter(|_| tries > 0 && admitted.is_ok())
+                    {
+                        tickets.forget_refusal();
+                    }
+                    return admitted;
+                }
             }
             tokio::time::sleep(ADMIT_EVERY).await;
         }

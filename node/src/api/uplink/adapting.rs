@@ -59,8 +59,9 @@ impl Adapting {
             .then(|| self.control.take().unwrap_or_else(new));
         let wanted = (self.control.as_mut()).and_then(|it| it.update(tabs.now(), &supply, own));
         let (lowered, adapts) = (adaptive.lowered(), self.control.is_some());
+        // The room that the floor makes shows only in the next update.
         let can_lower =
-            adapts && lowered != Some(floor) && adaptive.settings.lowering.unmet().is_none();
+            adapts && self.lowered != Some(floor) && adaptive.settings.lowering.unmet().is_none();
         tickets.note_adapting(adapts, can_lower && would_fit);
         if adaptive.settings.lowering.want(wanted) && wanted.is_some() && lowered.is_none() {
             tabs.expect_lower_rate();

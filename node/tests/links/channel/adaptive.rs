@@ -239,5 +239,9 @@ fn a_player_that_never_asks_twice_starts_at_a_lower_rate_even_without_relaying()
     let hls = format!("-i {} -t 1 -f framecrc -", live.address("playlist"));
     let (code, frames, error) = run(live.encoder(&hls));
     assert!(code == 0 && !frames.is_empty(), "{error}");
-    live.process.as_ref().unwrap().logs("viewers get ");
+    let source = live.process.as_ref().unwrap();
+    source.logs("viewers get ");
+    // Diagnoses are logged within this time.
+    std::thread::sleep(Duration::from_secs(7));
+    assert!(!source.log().contains("viewers are refused"));
 }
