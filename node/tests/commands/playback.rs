@@ -443,9 +443,15 @@ async fn a_playlist_plays_and_goes_on_when_its_source_returns() {
     holds(&mut browser, &page, &played(at + 10.0)).await;
     let third = read().await;
     check_playlist(&third, &second);
+    // One that has left the playlist by now is counted in its head.
+    let discontinuities = |playlist: &str| {
+        let (_, rest) = playlist.split_once("DISCONTINUITY-SEQUENCE:").unwrap();
+        let unlisted: usize = rest.lines().next().unwrap().parse().unwrap();
+        unlisted + playlist.matches("#EXT-X-DISCONTINUITY\n").count()
+    };
     assert_eq!(
-        third.matches("#EXT-X-DISCONTINUITY\n").count(),
-        1,
+        discontinuities(&third),
+        discontinuities(&first) + 1,
         "{third}"
     );
     let seen = browser.evaluate(&page, "seen").await.unwrap();
