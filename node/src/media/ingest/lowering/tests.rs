@@ -98,6 +98,28 @@ fn joined<'a>(segments: impl Iterator<Item = &'a Arc<Segment>>) -> Vec<u8> {
     segments.flat_map(|it| it.payload.concat()).collect()
 }
 
+/// The rate of the segments that stand for the stream's.
+fn bits_per_s(pairs: &[Pair]) -> f64 {
+    let bytes = joined(pairs.iter().map(|it| &it.1));
+    let times: Vec<_> = packets(&bytes)
+        .filter(|it| it.pid() == VIDEO)
+        .filter_map(|it| it.timestamps())
+        .collect();
+    let ticks = later(times[times.len() - 1].dts, times[0].dts);
+    8.0 * bytes.len() as f64 * SECOND as f64 / ticks as f64
+}
+
+#[tokio::test]
+#[ignore = "needs ffmpeg"]
+async fn still_video_fills_its_rate() {
+    let still = "-f lavfi -i color=gray:160x90:r=30 -t 14 -c:v libx264 -g 30 -f mpegts -";
+    let film = ffmpeg(still, Vec::new()).await;
+    let (mut pairs, _) = play("ffmpeg", film, |_| Some(1_300_000)).await;
+    pairs.retain(|it| it.2.is_some());
+    let share = bits_per_s(&pairs[1..]) / 1.3e6;
+    assert!((0.7..1.2).contains(&share), "{share}");
+}
+
 #[tokio::test]
 #[ignore = "needs ffmpeg"]
 async fn the_rate_changes_and_returns_without_a_break_in_video_or_audio() {
@@ -120,13 +142,7 @@ async fn the_rate_changes_and_returns_without_a_break_in_video_or_audio() {
             .all(|it| !it.0.random_access)
     );
     for (spell, rate) in spells[1..].iter().zip(rates) {
-        let bytes = joined(spell[1..].iter().map(|it| &it.1));
-        let times: Vec<_> = packets(&bytes)
-            .filter(|it| it.pid() == VIDEO)
-            .filter_map(|it| it.timestamps())
-            .collect();
-        let ticks = later(times[times.len() - 1].dts, times[0].dts);
-        let share = 8.0 * bytes.len() as f64 * SECOND as f64 / ticks as f64 / rate as f64;
+        let share = bits_per_s(&spell[1..]) / rate as f64;
         assert!((0.7..1.2).contains(&share), "{share} of {rate}");
     }
 
