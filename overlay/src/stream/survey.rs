@@ -123,11 +123,13 @@ impl Stream {
         // The source asks only if it has overdue segments itself.
         let last = self.state.rate.last();
         let is_dark = last.is_none_or(|it| it + AGE.end <= context.now);
+        // A queue in its own uplink looks like a slow downlink, which does not explain a lack of parents.
+        let has_parents = self.forest.as_ref().is_none_or(|it| it.supply().len() >= k);
         if decodes && (needed > 0 || is_dark) {
             let report = ReceiverReport {
                 percent: (usize::from(ALL) * held / needed.max(1)) as u8,
                 spare_percent: self.spare_percent(),
-                is_downlink_short: self.state.downlink.is_short(context.now),
+                is_downlink_short: has_parents && self.state.downlink.is_short(context.now),
             };
             context.send_extension([from], &Extension::ReceiverReport { stream, report });
         }
