@@ -13,20 +13,24 @@ use hamlet_overlay::{
 
 const BITS_PER_S: u64 = 2_000_000;
 
-/// The bit rates that the source names in its last ten seconds, one each second.
-fn fitting_rates(seed: u64, upload: &str) -> Vec<u64> {
-    let links = format!("upload = '{upload}'\nsource_upload_bits_per_s = 7_000_000");
-    let settings = Settings {
+fn show(seed: u64, peers: usize, bits_per_s: u64, seconds: u64, links: &str) -> Settings {
+    Settings {
         seed,
         network: Some(Origin::Init),
         membership: Membership::Dynamic,
         rules: TERMS,
-        bits_per_s: BITS_PER_S,
+        bits_per_s,
         signatures: Signatures::Simulated,
         parameters: Parameters::for_init(),
-        links: toml::from_str(&links).unwrap(),
-        ..Settings::usual(32, Duration::from_secs(20))
-    };
+        links: toml::from_str(links).unwrap(),
+        ..Settings::usual(peers, Duration::from_secs(seconds))
+    }
+}
+
+/// The bit rates that the source names in its last ten seconds, one each second.
+fn fitting_rates(seed: u64, upload: &str) -> Vec<u64> {
+    let links = format!("upload = '{upload}'\nsource_upload_bits_per_s = 7_000_000");
+    let settings = show(seed, 32, BITS_PER_S, 20, &links);
     let mut world = World::new(settings).unwrap();
     let rates = (10..20).filter_map(|second| {
         world.run_until(Time::ZERO + Settings::WARM_UP + Duration::from_secs(second));
@@ -51,17 +55,7 @@ fn a_source_names_a_lower_bit_rate_only_if_its_audience_has_too_little_upload() 
 /// Of a show at 6 Mbit/s with an adaptive rate: the share that is on time from second 30 to 40, and the bit rate in that time.
 fn settled(seed: u64, peers: usize, links: &str) -> (f64, u64) {
     let links = format!("routers = 0.7\nlatency = {{ kind = 'geographic' }}\n{links}");
-    let settings = Settings {
-        seed,
-        network: Some(Origin::Init),
-        membership: Membership::Dynamic,
-        rules: TERMS,
-        bits_per_s: 6_000_000,
-        signatures: Signatures::Simulated,
-        parameters: Parameters::for_init(),
-        links: toml::from_str(&links).unwrap(),
-        ..Settings::usual(peers, Duration::from_secs(40))
-    };
+    let settings = show(seed, peers, 6_000_000, 40, &links);
     let options = Options {
         packets: Some(Packets::default()),
         adaptive_rate: true,
