@@ -91,9 +91,9 @@ impl Assumed {
 }
 
 impl Signs {
-    /// The capacity by the queue that the peer sees. It measures what viewers leave.
+    /// The capacity by the queue that the peer sees. It measures what viewers leave, and outlasts the peers that have shown it.
     fn by_queue(&self) -> Option<u64> {
-        self.congested.map(|it| it + self.to_viewers)
+        (self.congested.filter(|_| self.has_peers)).map(|it| it + self.to_viewers)
     }
 }
 
@@ -232,12 +232,14 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_that_peers_see_ends_a_probe() {
+    fn a_queue_ends_a_probe_only_while_there_are_peers_to_see_it() {
         let mut show = Show::new(500 * MBIT);
         show.run(20, 3);
         assert!(show.seats.len() > 3);
         show.signs.congested = Some(0);
         show.signs.to_viewers = 8 * MBIT;
+        assert!(show.assumed.update(show.now, &show.signs).is_none());
+        show.signs.has_peers = true;
         assert!(show.assumed.update(show.now, &show.signs).is_some());
         show.signs.congested = None;
         assert_eq!(show.assumed.capacity(&show.signs), Some(8 * MBIT));
@@ -250,6 +252,7 @@ mod tests {
             let signs = Signs {
                 estimate: Some(estimate * MBIT),
                 congested: congested.map(|it| it * MBIT),
+                has_peers: true,
                 to_viewers: viewers * MBIT,
                 ..Signs::default()
             };

@@ -5,41 +5,23 @@
 
 mod adapting;
 mod assumed;
+mod meter;
 
 use super::service::Service;
 use crate::driver::PeerStatus;
 use adapting::Adapting;
 use assumed::{Assumed, Signs};
-use std::time::{Duration, Instant};
+use meter::{Expected, Meter};
+use std::time::Instant;
 
 /// The percentage of the peer's measurement that is planned.
 const PLANNED_PERCENT: u64 = 85;
-/// Players lag if they get less than this percentage of what is planned for them, which is the stream's recent peak.
-const LAG_PERCENT: u64 = 75;
-/// Rates are those of about this time.
-const SMOOTHING: Duration = Duration::from_secs(3);
-
-/// The rate of a count of bytes.
-#[derive(Default)]
-struct Meter {
-    last: Option<(Instant, u64)>,
-    bits_per_s: u64,
-}
-
-impl Meter {
-    fn take(&mut self, now: Instant, bytes: u64) -> u64 {
-        if let Some((at, before)) = self.last.replace((now, bytes)) {
-            let bits = 8 * bytes.saturating_sub(before) + self.bits_per_s * SMOOTHING.as_secs();
-            self.bits_per_s = (bits as f64 / (now - at + SMOOTHING).as_secs_f64()) as u64;
-        }
-        self.bits_per_s
-    }
-}
 
 #[derive(Default)]
 pub(super) struct Uplink {
     to_peers: Meter,
     to_viewers: Meter,
+    expected: Expected,
     assumed: Assumed,
     adapting: Adapting,
 }
@@ -60,7 +42,7 @@ impl Uplink {
             to_viewers,
             is_needed: !is_measured && (waits || self.adapting.is_lowered()),
             may_wait: !waits,
-            players_lag: to_players < for_players / 100 * LAG_PERCENT,
+            players_lag: self.expected.players_lag(now, for_players, to_players),
         };
         // A probe beyond the upload limit would admit nobody, and so prove nothing.
         let limit = tickets.upload_limit().unwrap_or(u64::MAX);
