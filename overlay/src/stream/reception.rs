@@ -64,7 +64,7 @@ impl Stream {
             .forest
             .as_ref()
             .and_then(|it| it.roots.playing_percent(now));
-        let reported = self.carried_percent(now, reception.last_denied);
+        let reported = self.carried_percent(context, reception.last_denied);
         // What roots say of waiting counts for seconds after it has ended.
         reception.carried_percent = reported.or(playing);
         let short = reception.carried_percent.filter(|it| *it < 100);

@@ -1,11 +1,14 @@
 //! Receiver reports, by which a source learns whether its audience can carry the stream.
 //!
-//! * **request**: twice a second the source asks its roots, or without a forest the members that it is connected with.
-//! * **report**: each says what share it has of the shards that would decode its latest segments that are overdue, and how much
-//!   upload it has to spare.
+//! * **request**: twice a second the source asks its roots and its cluster, or without a forest the members that it is connected with.
+//! * **report**: each says what share it has of the shards that would decode its latest segments that are overdue, how fast
+//!   its uplink is, and how much upload it has to spare.
 //! * **shortage**: most of them lack some, or they lack more than the others and the source have to spare → the mean of all reports
 //!   is the share that the audience carries. So a false report costs no more than a peer that takes a stream and gives nothing.
 //!   What slow downlinks lack counts only if most peers lack some.
+//! * **supply**: their uplinks and the source's could carry more than that mean, as in a congestion collapse → that counts instead,
+//!   but the shortage remains.
+//! * **new forest**: one is about to begin or has just begun, and promises to carry the stream → no shortage counts yet.
 
 use super::{Stream, segment::Segment};
 use crate::{
@@ -25,6 +28,8 @@ const VALID: Duration = Duration::from_secs(2);
 /// It covers the segments that were first seen so long ago. Younger ones may still be on time.
 const AGE: Range<Duration> = Duration::from_millis(1_250)..Duration::from_millis(2_250);
 const ALL: u8 = 100;
+/// The percentage of an overloaded uplink that is video. The rest are proofs, headers, duplicates and control traffic.
+const VIDEO_PERCENT: usize = 80;
 
 #[derive(Default)]
 pub(super) struct Survey {
@@ -34,10 +39,21 @@ pub(super) struct Survey {
 }
 
 impl Survey {
+    fn valid(&self, now: Time) -> impl Iterator<Item = &ReceiverReport> + Clone {
+        let reports = self.reports.values().flatten();
+        reports.filter(move |it| now < it.0 + VALID).map(|it| &it.1)
+    }
+
+    /// The share of the stream that the receivers' uplinks could carry, behind the source's own.
+    fn supply_percent(&self, now: Time, uplink_percent: u8) -> u8 {
+        let uplinks = self.valid(now).map(|it| usize::from(it.uplink_percent));
+        let mean = uplinks.clone().sum::<usize>() / uplinks.count().max(1);
+        (mean.min(uplink_percent.into()) * VIDEO_PERCENT / 100) as u8
+    }
+
     /// Takes the source's own spare upload. `None` with fewer than two reports.
     fn carried_percent(&self, now: Time, spare_percent: u8) -> Option<u8> {
-        let reports = self.reports.values().flatten();
-        let reports = reports.filter(|it| now < it.0 + VALID).map(|it| &it.1);
+        let reports = self.valid(now);
         let count = Some(reports.clone().count()).filter(|it| *it >= 2)?;
         let (short, served): (Vec<&ReceiverReport>, Vec<_>) =
             reports.partition(|it| it.percent < ALL);
@@ -56,6 +72,15 @@ impl Survey {
     }
 }
 
+/// This peer's uplink as a share of the streams' rate; 0 if it only watches, or has had no speed test.
+fn uplink_percent(context: &PeerContext) -> u8 {
+    let upload = &context.upload;
+    match upload.estimate.is_some() && !context.watches {
+        true => u8::try_from(upload.shards_in(upload.usable(), ALL)).unwrap_or(u8::MAX),
+        false => 0,
+    }
+}
+
 impl Stream {
     /// The share of a stream that this peer could give besides what it does. In the coded push all relay equally much.
     fn spare_percent(&self) -> u8 {
@@ -64,12 +89,26 @@ impl Stream {
     }
 
     /// The share of the stream that the audience carries, at a source that last had too little upload for a viewer so long ago.
-    pub(super) fn carried_percent(&self, now: Time, last_denied: Option<Duration>) -> Option<u8> {
+    pub(super) fn carried_percent(
+        &self,
+        context: &PeerContext,
+        last_denied: Option<Duration>,
+    ) -> Option<u8> {
         let spare_percent = match self.forest.is_none() && last_denied.is_none_or(|it| it > VALID) {
             true => u8::MAX,
             false => self.spare_percent(),
         };
-        self.survey.carried_percent(now, spare_percent)
+        let carried = self.survey.carried_percent(context.now, spare_percent)?;
+        let supply = (self.survey).supply_percent(context.now, uplink_percent(context));
+        // Speed tests only begin in a forest. It needs about half the upload of the coded push, which sends parity to all.
+        let promised = match self.forest {
+            Some(_) => supply,
+            None => 2 * carried,
+        };
+        match promised >= ALL && self.is_forest_forming(context) {
+            true => Some(ALL),
+            false => Some(carried.max(supply.min(ALL - 1))),
+        }
     }
 
     /// Requests reports, if they are wanted and due.
@@ -82,13 +121,14 @@ impl Stream {
             return;
         }
         let (epoch, links) = (context.view.newest(), &context.links);
+        let connected = (0..links.len()).filter(|it| links.connected(*it));
+        let connected = connected.map(|it| links.peer(it));
         let asked: Vec<PeerId> = match &self.forest {
-            Some(forest) => forest.roots.peers().collect(),
-            None => (0..links.len())
-                .filter(|it| links.connected(*it))
-                .map(|it| links.peer(it))
-                .filter(|it| epoch.cluster_of(*it).is_some())
+            // Those who fare worst are no roots: they have been replaced, or NAT cuts them off.
+            Some(forest) => (connected.filter(|it| epoch.own.place(*it).is_some()))
+                .chain(forest.roots.peers())
                 .collect(),
+            None => (connected.filter(|it| epoch.cluster_of(*it).is_some())).collect(),
         };
         let last = |peer| self.survey.reports.get(&peer).copied().flatten();
         self.survey = Survey {
@@ -128,6 +168,7 @@ impl Stream {
         if decodes && (needed > 0 || is_dark) {
             let report = ReceiverReport {
                 percent: (usize::from(ALL) * held / needed.max(1)) as u8,
+                uplink_percent: uplink_percent(context),
                 spare_percent: self.spare_percent(),
                 is_downlink_short: has_parents && self.state.downlink.is_short(context.now),
             };
@@ -160,6 +201,7 @@ mod tests {
                 Time::ZERO,
                 ReceiverReport {
                     percent,
+                    uplink_percent: 0,
                     spare_percent,
                     is_downlink_short: false,
                 },
@@ -191,6 +233,17 @@ mod tests {
             report.is_downlink_short = report.percent < ALL;
         }
         assert_eq!(survey.carried_percent(Time::ZERO, 0), Some(100));
+    }
+
+    #[test]
+    fn the_supply_is_that_of_the_mean_uplink_or_of_a_thinner_source() {
+        let mut survey = survey(&[0, 0, 0], 0);
+        for ((_, report), uplink) in survey.reports.values_mut().flatten().zip([0, 50, 100]) {
+            report.uplink_percent = uplink;
+        }
+        assert_eq!(survey.supply_percent(Time::ZERO, u8::MAX), 40);
+        assert_eq!(survey.supply_percent(Time::ZERO, 25), 20);
+        assert_eq!(survey.supply_percent(Time::ZERO + VALID, u8::MAX), 0);
     }
 
     #[test]

@@ -14,8 +14,8 @@ const LASTS: Duration = Duration::from_secs(2);
 const RECOVERS: Duration = Duration::from_secs(8);
 /// The share of what was carried that is planned: an overloaded audience keeps no reserve of parity, and spends all on video.
 const PLANNED: f64 = 0.7;
-/// One step goes no lower than to this share, since congestion collapse shows less than there is.
-const STEEPEST: f64 = 0.45;
+/// One step goes no lower than to this share, since an outage shows nothing of the upload.
+const STEEPEST: f64 = 0.2;
 /// The rest before a step up, at first and at most. One that fails costs the viewers about three seconds.
 const HOLD: Duration = Duration::from_secs(60);
 const LONGEST_HOLD: Duration = Duration::from_secs(480);
@@ -162,6 +162,6 @@ mod tests {
     #[test]
     fn the_floor_holds_and_the_stream_returns_when_the_nodes_have_left() {
         let changes = changes(100, |second| (second < 40).then_some(10));
-        assert_eq!(changes, [(8, 2200), (16, 750), (25, 400), (54, 6000)]);
+        assert_eq!(changes, [(8, 1000), (16, 400), (54, 6000)]);
     }
 }
