@@ -182,7 +182,7 @@ impl Tabs {
 
     /// From now on the tabs of the node's own stream get about this rate.
     pub fn note_rate(&self, bits_per_s: u64, is_lowered: bool) {
-        self.with(|it, _| it.hub.note_rate(bits_per_s, is_lowered));
+        self.with(|it, now| it.hub.note_rate(now, bits_per_s, is_lowered));
     }
 
     /// What they need, and what there is for them.

@@ -45,7 +45,7 @@ const STARTS: Duration = Duration::from_secs(2);
 const HOLD: Duration = Duration::from_secs(6);
 const LONGEST_HOLD: Duration = Duration::from_secs(240);
 /// A queue within this time is put down to a step up. The encoder's own stream returns only at its next keyframe.
-const SHOWS_WITHIN: Duration = Duration::from_secs(10);
+pub(crate) const SHOWS_WITHIN: Duration = Duration::from_secs(10);
 /// A step up has failed if one down follows within this time.
 const TRIAL: Duration = Duration::from_secs(30);
 

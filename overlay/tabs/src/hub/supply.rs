@@ -11,7 +11,10 @@ use super::{
     Hub, STANDING, Session,
     uplink::{Load, PLANNED},
 };
-use crate::{adaptive::Supply, planner::TabId};
+use crate::{
+    adaptive::{SHOWS_WITHIN, Supply},
+    planner::TabId,
+};
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::BTreeMap;
 
@@ -44,6 +47,9 @@ pub(super) struct Adapting {
     /// When the only tab last lagged, and the most that was carried while it did.
     lone_lag: Option<(Time, f64)>,
     falls_until: Time,
+    /// The rate that is sent if it is lowered, and until when an overload is put down to the last step up.
+    lowered: Option<u64>,
+    trial_until: Time,
 }
 
 impl Adapting {
@@ -61,6 +67,19 @@ impl Adapting {
     /// Whether newcomers had better wait for the lower rate.
     pub fn is_falling(&self, now: Time) -> bool {
         now < self.falls_until
+    }
+
+    /// Whether the lowered rate has lately gone up.
+    pub fn is_on_trial(&self, now: Time) -> bool {
+        now < self.trial_until
+    }
+
+    fn note_lowered(&mut self, now: Time, lowered: Option<u64>) {
+        match (std::mem::replace(&mut self.lowered, lowered), lowered) {
+            (Some(before), Some(rate)) if rate > before => self.trial_until = now + SHOWS_WITHIN,
+            (_, Some(_)) => {}
+            (_, None) => self.trial_until = Time::ZERO,
+        }
     }
 
     /// The addresses that have lately requested the page.
@@ -108,7 +127,8 @@ impl<K: Copy + Ord> Hub<K> {
     }
 
     /// From now on the adaptive quality has about this rate, which may be lower than the stream's own.
-    pub fn note_rate(&mut self, bits_per_s: u64, is_lowered: bool) {
+    pub fn note_rate(&mut self, now: Time, bits_per_s: u64, is_lowered: bool) {
+        (self.adapting).note_lowered(now, is_lowered.then_some(bits_per_s));
         (self.budget.is_lowered, self.adapting.falls_until) = (is_lowered, Time::ZERO);
         // A few segments of the former rate would fill the uplink for seconds.
         let sessions = self.sessions.values_mut().filter(|_| is_lowered);

@@ -502,10 +502,30 @@ fn a_crowd_gets_no_backlog_even_while_the_uplink_is_unknown() {
 }
 
 #[test]
+fn an_overload_after_a_step_up_evicts_nobody_until_the_trial_is_over() {
+    for seed in SEEDS {
+        for (before, is_step_up) in [(24, true), (40, false)] {
+            let mut world = World::new(seed, 20.0, 3);
+            for rate in [before, 32] {
+                (world.hub).note_rate(at(world.now_ms), rate * SEGMENT_BYTES as u64, true);
+            }
+            world.uplink = 2.5;
+            let any_waits = |world: &World| world.hub.sessions.values().any(|it| it.waits);
+            world.run(5);
+            assert_eq!(any_waits(&world), !is_step_up);
+            world.run(10);
+            assert!(any_waits(&world));
+        }
+    }
+}
+
+#[test]
 fn a_queue_that_drains_does_not_lower_a_known_capacity() {
     for seed in SEEDS {
         let mut world = World::new(seed, 20.0, 3);
-        world.hub.note_rate(32 * SEGMENT_BYTES as u64, true);
+        world
+            .hub
+            .note_rate(at(world.now_ms), 32 * SEGMENT_BYTES as u64, true);
         let lagging = Reading {
             lags: true,
             ..Reading::default()
