@@ -502,17 +502,17 @@ fn a_crowd_gets_no_backlog_even_while_the_uplink_is_unknown() {
 }
 
 #[test]
-fn an_overload_after_a_step_up_evicts_nobody_until_the_trial_is_over() {
+fn a_mild_overload_after_a_step_up_evicts_nobody_until_the_trial_is_over() {
     for seed in SEEDS {
-        for (before, is_step_up) in [(24, true), (40, false)] {
+        for (before, uplink, evicts) in [(24, 2.6, false), (24, 1.8, true), (40, 2.6, true)] {
             let mut world = World::new(seed, 20.0, 3);
             for rate in [before, 32] {
                 (world.hub).note_rate(at(world.now_ms), rate * SEGMENT_BYTES as u64, true);
             }
-            world.uplink = 2.5;
+            world.uplink = uplink;
             let any_waits = |world: &World| world.hub.sessions.values().any(|it| it.waits);
             world.run(5);
-            assert_eq!(any_waits(&world), !is_step_up);
+            assert_eq!(any_waits(&world), evicts, "from {before}, at {uplink}");
             world.run(10);
             assert!(any_waits(&world));
         }
