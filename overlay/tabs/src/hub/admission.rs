@@ -23,8 +23,6 @@ const OFFICE: usize = 16;
 const BACKLOG_WITHIN: Duration = Duration::from_secs(2);
 /// At a lowered rate the next keyframe is a second away at most, so only one that has just passed is worth its upload.
 const LOWERED_BACKLOG: Duration = Duration::from_millis(500);
-/// At up to this multiple of the capacity, the queue stays within players' buffers until a lower rate takes effect.
-const MILD: f64 = 1.3;
 
 /// A tab is a newcomer for this long.
 const NEWCOMER: Duration = Duration::from_secs(4);
@@ -105,8 +103,7 @@ impl<K: Copy + Ord> Hub<K> {
         tabs.sort_by(|(_, a, _), (_, b, _)| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
         let mut spare = self.budget.for_tabs().unwrap_or(f64::INFINITY) - load;
         let is_overloaded = self.budget.is_overloaded(load);
-        let is_mild = self.budget.measured().is_some_and(|it| load < MILD * it);
-        let evicts = is_overloaded && !(is_mild && self.adapting.is_on_trial(now));
+        let evicts = is_overloaded && !(self.adapting.is_on_trial(now) && self.budget.bears(load));
         for (_, (_, cost), waits) in tabs.iter_mut().rev() {
             if !*waits && evicts && spare < 0.0 && *cost > 0.0 && served > 1 {
                 (*waits, spare, load, served) = (true, spare + *cost, load - *cost, served - 1);

@@ -520,6 +520,25 @@ fn a_mild_overload_after_a_step_up_evicts_nobody_until_the_trial_is_over() {
 }
 
 #[test]
+fn the_upload_limit_and_other_traffic_count_during_that_trial() {
+    let stream = 32 * SEGMENT_BYTES as u64;
+    for (limit, others) in [(Some(2 * stream), 0), (None, 2 * stream)] {
+        let mut world = World::new(0, 20.0, 3);
+        for rate in [stream / 2, stream] {
+            world.hub.note_rate(at(world.now_ms), rate, true);
+        }
+        world.uplink = 2.6;
+        world.run(5);
+        assert!(world.hub.sessions.values().all(|it| !it.waits));
+        world.hub.set_limit(limit);
+        world.hub.set_other_traffic(others);
+        world.run(1);
+        let any_waits = world.hub.sessions.values().any(|it| it.waits);
+        assert!(any_waits, "{limit:?}, {others}");
+    }
+}
+
+#[test]
 fn a_queue_that_drains_does_not_lower_a_known_capacity() {
     for seed in SEEDS {
         let mut world = World::new(seed, 20.0, 3);
