@@ -41,7 +41,7 @@ impl<K: Copy + Ord> Hub<K> {
         if self.adapting.is_falling(now) {
             return Duration::ZERO;
         }
-        if self.budget.is_lowered {
+        if self.budget.is_lowered() {
             return LOWERED_BACKLOG;
         }
         let Some(spare) = self.budget.spare() else {
@@ -112,7 +112,7 @@ impl<K: Copy + Ord> Hub<K> {
         let (is_short, downloads_wait) =
             (self.budget.is_short(now), self.budget.downloads_wait(now));
         let is_falling = self.adapting.is_falling(now);
-        let is_closed = is_overloaded || downloads_wait && !self.budget.is_lowered || is_falling;
+        let is_closed = is_overloaded || downloads_wait && !self.budget.is_lowered() || is_falling;
         for (id, (_, cost), mut waits) in tabs {
             let Some((session, audience)) = self.find(id) else {
                 continue;

@@ -47,8 +47,7 @@ pub(super) struct Adapting {
     /// When the only tab last lagged, and the most that was carried while it did.
     lone_lag: Option<(Time, f64)>,
     falls_until: Time,
-    /// The rate that is sent if it is lowered, and until when an overload is put down to the last step up.
-    lowered: Option<u64>,
+    /// Until when an overload is put down to the last step up.
     trial_until: Time,
 }
 
@@ -74,8 +73,10 @@ impl Adapting {
         now < self.trial_until
     }
 
-    fn note_lowered(&mut self, now: Time, lowered: Option<u64>) {
-        match (std::mem::replace(&mut self.lowered, lowered), lowered) {
+    /// Takes the lowered rates before and after a change; `None` is the stream's own.
+    fn note_change(&mut self, now: Time, before: Option<u64>, after: Option<u64>) {
+        self.falls_until = Time::ZERO;
+        match (before, after) {
             (Some(before), Some(rate)) if rate > before => self.trial_until = now + SHOWS_WITHIN,
             (_, Some(_)) => {}
             (_, None) => self.trial_until = Time::ZERO,
@@ -128,8 +129,9 @@ impl<K: Copy + Ord> Hub<K> {
 
     /// From now on the adaptive quality has about this rate, which may be lower than the stream's own.
     pub fn note_rate(&mut self, now: Time, bits_per_s: u64, is_lowered: bool) {
-        (self.adapting).note_lowered(now, is_lowered.then_some(bits_per_s));
-        (self.budget.is_lowered, self.adapting.falls_until) = (is_lowered, Time::ZERO);
+        let lowered = is_lowered.then_some(bits_per_s);
+        let before = std::mem::replace(&mut self.budget.lowered_bits_per_s, lowered);
+        self.adapting.note_change(now, before, lowered);
         // A few segments of the former rate would fill the uplink for seconds.
         let sessions = self.sessions.values_mut().filter(|_| is_lowered);
         for session in sessions.filter(|it| it.is_interrupted || it.path.is_full()) {
