@@ -45,10 +45,16 @@ impl Survey {
     }
 
     /// The share of the stream that the receivers' uplinks could carry, behind the source's own.
+    /// The median bounds it, since a few receivers that overstate their uplinks can raise the mean far.
     fn supply_percent(&self, now: Time, uplink_percent: u8) -> u8 {
-        let uplinks = self.valid(now).map(|it| usize::from(it.uplink_percent));
-        let mean = uplinks.clone().sum::<usize>() / uplinks.count().max(1);
-        (mean.min(uplink_percent.into()) * VIDEO_PERCENT / 100) as u8
+        let mut uplinks: Vec<usize> = self.valid(now).map(|it| it.uplink_percent.into()).collect();
+        if uplinks.is_empty() {
+            return 0;
+        }
+        uplinks.sort_unstable();
+        let mean = uplinks.iter().sum::<usize>() / uplinks.len();
+        let median = uplinks[(uplinks.len() - 1) / 2];
+        (mean.min(median).min(uplink_percent.into()) * VIDEO_PERCENT / 100) as u8
     }
 
     /// Takes the source's own spare upload. `None` with fewer than two reports.
@@ -236,14 +242,18 @@ mod tests {
     }
 
     #[test]
-    fn the_supply_is_that_of_the_mean_uplink_or_of_a_thinner_source() {
-        let mut survey = survey(&[0, 0, 0], 0);
-        for ((_, report), uplink) in survey.reports.values_mut().flatten().zip([0, 50, 100]) {
-            report.uplink_percent = uplink;
-        }
-        assert_eq!(survey.supply_percent(Time::ZERO, u8::MAX), 40);
-        assert_eq!(survey.supply_percent(Time::ZERO, 25), 20);
-        assert_eq!(survey.supply_percent(Time::ZERO + VALID, u8::MAX), 0);
+    fn the_supply_is_the_least_of_the_mean_uplink_the_median_and_that_of_the_source() {
+        let supply = |uplinks: &[u8], of_source, age| {
+            let mut survey = survey(&vec![0; uplinks.len()], 0);
+            for ((_, report), uplink) in survey.reports.values_mut().flatten().zip(uplinks) {
+                report.uplink_percent = *uplink;
+            }
+            survey.supply_percent(Time::ZERO + age, of_source)
+        };
+        assert_eq!(supply(&[75, 0, 75], u8::MAX, Duration::ZERO), 40);
+        assert_eq!(supply(&[75, 0, 75], 25, Duration::ZERO), 20);
+        assert_eq!(supply(&[255, 25, 255, 20], u8::MAX, Duration::ZERO), 20);
+        assert_eq!(supply(&[75, 0, 75], u8::MAX, VALID), 0);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::{
 use hamlet_overlay::{
     base::time::{Duration, Time},
     io::Output,
-    message::Extension,
+    message::{Extension, ReceiverReport},
     network::genesis::Parameters,
 };
 
@@ -112,15 +112,15 @@ fn nodes_that_only_a_forest_can_feed_keep_the_rate_while_it_forms() {
     }
 }
 
-/// Reports that it gets nothing, and has no upload.
-struct Complain;
+/// Changes its receiver reports, and is honest otherwise.
+struct Falsify(fn(&mut ReceiverReport));
 
-impl Behaviour for Complain {
+impl Behaviour for Falsify {
     fn output(&mut self, _: &Place, mut output: Output, outputs: &mut Vec<Output>) {
         if let Output::Send { frame, .. } = &mut output
-            && let Ok(Extension::ReceiverReport { stream, .. }) = Extension::decode(frame)
+            && let Ok(Extension::ReceiverReport { stream, mut report }) = Extension::decode(frame)
         {
-            let report = Default::default();
+            (self.0)(&mut report);
             *frame = Extension::ReceiverReport { stream, report }.frame();
         }
         outputs.push(output);
@@ -135,11 +135,26 @@ fn with_upload_to_spare_false_reports_lower_the_rate_only_if_most_nodes_send_the
             adversaries: vec![Adversaries::new(share, "honest".parse().unwrap())],
             ..over_the_internet(seed, 10, 0.7, links)
         };
-        settled(settings, Some(Custom::new("complain", || Complain))).1
+        let has_nothing = || Falsify(|it| *it = ReceiverReport::default());
+        settled(settings, Some(Custom::new("complain", has_nothing))).1
     };
     for seed in 1..=2 {
         let [few, most] = [0.3, 0.7].map(|share| bits_per_s(seed, share));
         assert!(few > 5_500_000, "seed {seed}: {few}");
         assert!(most < 3_000_000, "seed {seed}: {most}");
+    }
+}
+
+#[test]
+fn nodes_that_overstate_their_uplinks_do_not_keep_the_rate_too_high() {
+    for seed in 1..=4 {
+        let links = "upload = '1.5Mbit'\nsource_upload_bits_per_s = 9_000_000";
+        let settings = Settings {
+            adversaries: vec![Adversaries::new(0.3, "honest".parse().unwrap())],
+            ..over_the_internet(seed, 6, 0.7, links)
+        };
+        let overstates = || Falsify(|it| it.uplink_percent = u8::MAX);
+        let (on_time, _) = settled(settings, Some(Custom::new("overstate", overstates)));
+        assert!(on_time >= 0.97, "seed {seed}: {on_time}");
     }
 }
