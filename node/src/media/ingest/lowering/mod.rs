@@ -107,8 +107,14 @@ impl Lowering {
     fn note(&self, own: Option<u64>, sent: Option<u64>) {
         let mut rates = self.rates();
         rates.own = own.max(rates.own.map(|it| it - it / PEAK_FADES));
-        if std::mem::replace(&mut rates.sent, sent) != sent {
+        let before = std::mem::replace(&mut rates.sent, sent);
+        if before != sent {
             match sent {
+                Some(rate) if before.is_some_and(|it| it < rate) => info!(
+                    "{} get {} kbit/s now, since the upload has room for more",
+                    self.viewers,
+                    rate / 1000
+                ),
                 Some(rate) => info!(
                     "{} get {} kbit/s now, since the upload is short",
                     self.viewers,
