@@ -2,7 +2,7 @@
 //! fixed rates that does. Rates are in bits per second.
 //!
 //! * **fit**: the node's budget covers the streams that no relay supplies, and budget and relays together cover all viewers.
-//! * **down**: viewers wait, or a crowd would have to → at once to the rate that fits.
+//! * **down**: viewers wait, a crowd would have to, or even one stream overloads the uplink → at once to the rate that fits.
 //! * **up**: a higher rate has fitted for a while, without a queue or anybody waiting → up by one step, or by two if the second fits too.
 //!   Without a known limit it goes up by one, or as far as the uplink has carried before.
 //! * **overshoot**: a queue follows a step up → down by one step.
@@ -57,8 +57,8 @@ pub struct Supply {
     pub(crate) budget: Option<f64>,
     /// What it has had for these at the least.
     pub(crate) carried: u64,
-    /// Whether tabs take more than the upload limit, as the one that is always served can.
-    pub(crate) exceeds_limit: bool,
+    /// Whether the tab that is always served takes more than the upload limit allows, or than the uplink carries.
+    pub(crate) is_overloaded: bool,
     /// Whether the uplink has a queue, which shows seconds before congestion does.
     pub(crate) queues: bool,
     /// What relays offer.
@@ -164,9 +164,9 @@ impl RateControl {
         if self.raised_at.take_if(|at| *at + TRIAL <= now).is_some() {
             self.hold = HOLD;
         }
-        // The stream itself is given up only for those who wait, or are about to, and for the upload limit.
+        // The stream itself is given up only for those who wait, or are about to, and in an overload.
         let is_pressing = self.rate.is_some()
-            || supply.exceeds_limit
+            || supply.is_overloaded
             || supply.is_crowd(supply.loading + supply.unpaired);
         let is_short = is_pressing && supply.fitting(0.0) < present;
         let expected = match self.rate {
@@ -325,10 +325,10 @@ mod tests {
     }
 
     #[test]
-    fn a_lone_tab_that_plays_gives_the_stream_up_only_for_the_upload_limit() {
-        for (exceeds_limit, changes) in [(false, &[][..]), (true, &[(0, 1000)])] {
+    fn a_lone_tab_that_plays_gives_the_stream_up_only_in_an_overload() {
+        for (is_overloaded, changes) in [(false, &[][..]), (true, &[(0, 1000)])] {
             let supply = Supply {
-                exceeds_limit,
+                is_overloaded,
                 ..phones(1, 2_000_000, 1)
             };
             assert_eq!(Show::new(FLOOR_BITS_PER_S).run(9, |_| supply), changes);

@@ -6,6 +6,8 @@
 //!
 //! * **crowd**: several open the link together → that of a home, or more than the node has ever sent if that is higher.
 //! * **lone tab**: the only tab whose path can be read lags → what its path carries, for a few seconds.
+//!
+//! The last tab that is served never waits. So an uplink that does not carry even one stream is reported as an overload.
 
 use super::{
     Hub, STANDING, Session,
@@ -32,8 +34,13 @@ const HOME: f64 = 2e6;
 const UNTRIED: f64 = 1.5;
 /// How long a lone tab's lag counts.
 const LONE_LAG: Duration = Duration::from_secs(10);
+/// The share of its peak rate that is kept at each further lag, since a burst can read far too high.
+const LONE_PEAK_KEPT: f64 = 0.9;
 /// A queue comes and goes with the keyframes, which a lowered rate has this often.
 const QUEUE_LASTS: Duration = Duration::from_secs(1);
+/// The uplink is overloaded if it carries less than this share of one stream for this long. A pause of the line is shorter.
+const KEEPS_UP: f64 = 0.9;
+const OVERLOAD_LASTS: Duration = Duration::from_millis(1500);
 /// Newcomers wait this long at most for a rate that is about to fall.
 const FALLS_WITHIN: Duration = Duration::from_secs(3);
 
@@ -44,8 +51,10 @@ pub(super) struct Adapting {
     loading: BTreeMap<u64, Time>,
     /// Until when the uplink counts as having a queue.
     queues_until: Time,
-    /// When the only tab last lagged, and the most that was carried while it did.
+    /// When the only tab last lagged, and the fading peak of what was carried while it did.
     lone_lag: Option<(Time, f64)>,
+    /// Since when the uplink has not carried even one stream.
+    overloaded_since: Option<Time>,
     falls_until: Time,
     /// Until when an overload is put down to the last step up.
     trial_until: Time,
@@ -58,9 +67,20 @@ impl Adapting {
             self.queues_until = now + QUEUE_LASTS;
         }
         if is_lone && load.paths.iter().any(|it| it.lags) {
-            let before = self.lone(now).unwrap_or(0.0);
+            let before = LONE_PEAK_KEPT * self.lone(now).unwrap_or(0.0);
             self.lone_lag = Some((now, load.carried.max(before)));
         }
+    }
+
+    /// Takes the rate of one stream, what all paths carry, and the capacity if that is measured.
+    pub fn note_stream(&mut self, now: Time, stream: f64, carried: f64, capacity: Option<f64>) {
+        let exceeds = capacity.or(self.lone(now)).is_some_and(|it| it < stream);
+        let is_overloaded = exceeds && carried < KEEPS_UP * stream;
+        self.overloaded_since = (self.overloaded_since.or(Some(now))).filter(|_| is_overloaded);
+    }
+
+    pub fn is_overloaded(&self, now: Time) -> bool {
+        (self.overloaded_since).is_some_and(|at| at + OVERLOAD_LASTS <= now)
     }
 
     /// Whether newcomers had better wait for the lower rate.
@@ -92,7 +112,7 @@ impl Adapting {
         recent.map(|(address, _)| *address)
     }
 
-    fn lone(&self, now: Time) -> Option<f64> {
+    pub fn lone(&self, now: Time) -> Option<f64> {
         let (at, carried) = self.lone_lag?;
         (now < at + LONE_LAG).then_some(carried)
     }
@@ -189,7 +209,7 @@ impl<K: Copy + Ord> Hub<K> {
             carried: (8.0 * (PLANNED * self.budget.carried - for_others)) as u64,
             // Tabs that reject their relays fill the uplink until congestion shows its capacity.
             queues: now < self.adapting.queues_until && !(are_few && rejecting > 0),
-            exceeds_limit: self.budget.exceeds_limit(),
+            is_overloaded: self.budget.exceeds_limit() || self.adapting.is_overloaded(now),
             relayed: 8.0 * relayed.sum::<f64>(),
             loading: loading.filter(|it| !groups.contains_key(&Ok(*it))).count() as f64,
             ..Supply::default()

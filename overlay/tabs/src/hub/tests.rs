@@ -3,6 +3,7 @@
 use super::{
     Bottleneck, Hub,
     path::Reading,
+    supply::Adapting,
     uplink::{Load, Uplink},
 };
 use crate::{
@@ -579,6 +580,77 @@ fn a_tab_that_lags_alone_sets_the_budget_while_a_newcomer_cannot_be_measured() {
         (0..2).for_each(|id| world.hub.set_address(id, id));
         world.run(4);
         assert!(world.hub.supply(at(world.now_ms)).budget.is_some());
+    }
+}
+
+/// Tabs at public addresses that play on a fast uplink.
+fn public_tabs(seed: u64, tabs: u64) -> World {
+    let mut world = World::new(seed, 20.0, tabs as usize);
+    (0..tabs).for_each(|id| world.hub.set_address(id, id));
+    world
+}
+
+/// Whether the rate control is told of an overload at any step of this time.
+fn shows_overload(world: &mut World, seconds: u64) -> bool {
+    (0..100 * seconds).any(|_| {
+        world.step();
+        world.hub.supply(at(world.now_ms)).is_overloaded
+    })
+}
+
+#[test]
+fn an_uplink_that_falls_below_one_stream_is_an_overload_and_a_short_pause_is_none() {
+    for (seed, tabs) in SEEDS.flat_map(|seed| (1..=3).map(move |tabs| (seed, tabs))) {
+        let mut world = public_tabs(seed, tabs);
+        world.busy_until_ms = world.now_ms + 800;
+        assert!(!shows_overload(&mut world, 20), "{tabs} tabs");
+        let mut world = public_tabs(seed, tabs);
+        let stream = (4 * SEGMENT_BYTES) as f64;
+        (world.uplink, world.hub.budget.carried) = (0.6, 5.0 * stream);
+        assert!(shows_overload(&mut world, 6), "{tabs} tabs");
+        world.run(1);
+        assert!(world.hub.budget.carried < 1.5 * stream, "{tabs} tabs");
+    }
+}
+
+#[test]
+fn a_low_capacity_is_an_overload_only_once_the_paths_have_fallen_behind_for_a_while() {
+    for (carried, plans, is_overloaded) in [(5e5, 7, true), (5e5, 6, false), (1e6, 40, false)] {
+        let mut adapting = Adapting::default();
+        (1..=plans).for_each(|plan| adapting.note_stream(at(250 * plan), 1e6, carried, Some(5e5)));
+        let shown = adapting.is_overloaded(at(250 * plans));
+        assert_eq!(shown, is_overloaded, "{carried} for {plans} plans");
+    }
+}
+
+#[test]
+fn a_burst_does_not_hide_that_a_lone_tab_lags() {
+    let mut adapting = Adapting::default();
+    let lagging = Reading {
+        lags: true,
+        ..Reading::default()
+    };
+    for (plan, carried) in (0..).zip([9e5].into_iter().chain([5e5; 8])) {
+        let load = Load {
+            paths: vec![lagging],
+            fluent: Vec::new(),
+            carried,
+        };
+        adapting.measure(at(250 * plan), &load, true);
+    }
+    assert_eq!(adapting.lone(at(2000)), Some(5e5));
+}
+
+#[test]
+fn a_slow_downlink_is_no_overload_of_an_uplink_that_is_known() {
+    for seed in SEEDS {
+        let mut world = public_tabs(seed, 3);
+        world.uplink = 2.6;
+        world.run(10);
+        assert!(world.hub.budget.measured().is_some());
+        let served = world.hub.sessions.iter().find(|(_, it)| !it.waits);
+        world.viewers[*served.unwrap().0 as usize].downlink = 0.3;
+        assert!(!shows_overload(&mut world, 20));
     }
 }
 
