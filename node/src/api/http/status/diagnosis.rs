@@ -208,7 +208,7 @@ impl Symptoms {
         } else if let Some(fitting) = self.audience_carries {
             Reason::NoUpload.because(
                 "the viewers' uplinks do not carry the stream, so some viewers wait",
-                &format!("encode at {}/s or less; a channel does so by itself, unless it records or has a fixed rate", rounded(fitting)),
+                &format!("encode at {}/s or less; a channel that does not record can also lower its rate by itself", rounded(fitting)),
             )
         } else if self.denies {
             Reason::NoUpload.because(
