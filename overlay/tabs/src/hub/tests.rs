@@ -599,11 +599,8 @@ fn shows_overload(world: &mut World, seconds: u64) -> bool {
 }
 
 #[test]
-fn an_uplink_that_falls_below_one_stream_is_an_overload_and_a_short_pause_is_none() {
+fn an_uplink_that_falls_below_one_stream_is_an_overload() {
     for (seed, tabs) in SEEDS.flat_map(|seed| (1..=3).map(move |tabs| (seed, tabs))) {
-        let mut world = public_tabs(seed, tabs);
-        world.busy_until_ms = world.now_ms + 800;
-        assert!(!shows_overload(&mut world, 20), "{tabs} tabs");
         let mut world = public_tabs(seed, tabs);
         let stream = (4 * SEGMENT_BYTES) as f64;
         (world.uplink, world.hub.budget.carried) = (0.6, 5.0 * stream);

@@ -148,7 +148,7 @@ fn with_upload_to_spare_false_reports_lower_the_rate_only_if_most_nodes_send_the
 #[test]
 fn nodes_that_overstate_their_uplinks_do_not_keep_the_rate_too_high() {
     for seed in 1..=4 {
-        let links = "upload = '1.5Mbit'\nsource_upload_bits_per_s = 9_000_000";
+        let links = "upload = '1.5Mbit'\nsource_upload_bits_per_s = 9_000_000\nloss = 0.005";
         let settings = Settings {
             adversaries: vec![Adversaries::new(0.3, "honest".parse().unwrap())],
             ..over_the_internet(seed, 6, 0.7, links)
