@@ -107,8 +107,10 @@ impl Stream {
         let carried = self.survey.carried_percent(context.now, spare_percent)?;
         let supply = (self.survey).supply_percent(context.now, uplink_percent(context));
         // Speed tests only begin in a forest. It needs about half the upload of the coded push, which sends parity to all.
+        let are_tested = (self.survey.valid(context.now)).all(|it| it.uplink_percent > 0);
         let promised = match self.forest {
-            Some(_) => supply,
+            Some(_) if are_tested => supply,
+            Some(_) => supply.max(2 * carried),
             None => 2 * carried,
         };
         match promised >= ALL && self.is_forest_forming(context) {
