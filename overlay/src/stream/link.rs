@@ -95,6 +95,11 @@ impl LinkState {
         self.failures = self.failures.saturating_add(1);
     }
 
+    /// Its failures as a provider no longer count.
+    pub fn forget_failures(&mut self) {
+        (self.failures, self.avoid_until) = (0, Time::ZERO);
+    }
+
     pub fn recent_failures(&self, now: Time) -> u8 {
         if now < self.avoid_until + GIVES {
             self.failures
