@@ -6,6 +6,7 @@
 //! * **up**: a higher rate has fitted for a while, without a queue or anybody waiting → up by one step, or by two if the second fits too.
 //!   Without a known limit it goes up by one, or as far as the uplink has carried before.
 //! * **overshoot**: a queue follows a step up → down by one step.
+//! * **single viewer**: a step up fails → it is only undone. Further steps down are single ones, except in an overload.
 //! * **back-off**: a step up is followed by one down → the next waits twice as long.
 //!
 //! No viewer counts for more than one stream, whatever it reports, and a slow downlink counts only if its tab is the only one.
@@ -127,6 +128,8 @@ impl Supply {
 pub struct RateControl {
     floor: u64,
     rate: Option<u64>,
+    /// The rate before the last change, and when that was.
+    before: Option<u64>,
     changed_at: Time,
     /// When the last change went up, until that has proved right.
     raised_at: Option<Time>,
@@ -140,6 +143,7 @@ impl RateControl {
         RateControl {
             floor: floor_bits_per_s,
             rate: None,
+            before: None,
             changed_at: Time::ZERO,
             raised_at: None,
             hold: HOLD,
@@ -176,13 +180,21 @@ impl RateControl {
             },
             Some(_) => *supply,
         };
+        let is_on_trial = self.raised_at.is_some_and(|at| now < at + SHOWS_WITHIN);
+        // One path says little about the uplink, unless it falls far behind.
+        let is_single = supply.audience() == 1 && !waits;
+        let least = match self.rate {
+            _ if is_on_trial => self.before,
+            Some(_) if !supply.is_overloaded => steps.within(present - 1.0),
+            _ => None,
+        };
+        let least = least.filter(|it| is_single && (*it as f64) < present);
         let lower = steps
             .within(expected.fitting(ROOM))
+            .map(|it| it.max(least.unwrap_or(0)))
             .filter(|it| (*it as f64) < present)
             .filter(|_| is_short && has_started || waits && is_settled);
-        let is_too_high = supply.queues
-            && has_started
-            && self.raised_at.is_some_and(|at| now < at + SHOWS_WITHIN);
+        let is_too_high = supply.queues && has_started && is_on_trial;
         let lower = lower.or(steps.within(present - 1.0).filter(|_| is_too_high));
         if lower.is_some() {
             if self.raised_at.take().is_some() {
@@ -213,7 +225,8 @@ impl RateControl {
     }
 
     fn change(&mut self, now: Time, rate: Option<u64>) {
-        (self.rate, self.changed_at, self.has_room_since) = (rate, now, None);
+        self.before = std::mem::replace(&mut self.rate, rate);
+        (self.changed_at, self.has_room_since) = (now, None);
     }
 }
 
@@ -384,6 +397,24 @@ mod tests {
             show.run(30, queues_above(550_000)),
             [(6, 550), (12, 750), (14, 550), (26, 750), (28, 550)]
         );
+    }
+
+    #[test]
+    fn a_single_viewer_only_undoes_a_step_up_and_then_falls_by_single_steps_unless_overloaded() {
+        for (viewers, is_overloaded, changes) in [
+            (1, false, &[(0, 1300), (2, 1000), (4, 750)][..]),
+            (1, true, &[(0, 1300), (2, 400)]),
+            (2, false, &[(0, 400)]),
+        ] {
+            let supply = |bits_per_s, is_overloaded| Supply {
+                is_overloaded,
+                ..phones(viewers, (viewers + 1) * bits_per_s, 1)
+            };
+            let mut show = Show::new(FLOOR_BITS_PER_S);
+            assert_eq!(show.run(1, |_| supply(1_300_000, true)), [(0, 1300)]);
+            assert_eq!(show.run(9, |_| supply(2_200_000, false)), [(6, 2200)]);
+            assert_eq!(show.run(9, |_| supply(450_000, is_overloaded)), changes);
+        }
     }
 
     #[test]

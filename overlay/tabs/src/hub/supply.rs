@@ -5,7 +5,7 @@
 //! Congestion takes seconds to show. Until it has, the budget is guessed:
 //!
 //! * **crowd**: several open the link together → that of a home, or more than the node has ever sent if that is higher.
-//! * **lone tab**: the only tab whose path can be read lags → what its path carries, for a few seconds.
+//! * **lone tab**: the only tab whose path can be read, apart from the streamer's own, lags → what its path carries, for a few seconds.
 //!
 //! The last tab that is served never waits. So an uplink that does not carry even one stream is reported as an overload.
 
@@ -61,15 +61,17 @@ pub(super) struct Adapting {
 }
 
 impl Adapting {
-    /// Takes what the paths show, and whether that is of a single tab at a public address.
-    pub fn measure(&mut self, now: Time, load: &Load, is_lone: bool) {
+    /// Takes what the paths show.
+    pub fn measure(&mut self, now: Time, load: &Load) {
         if load.has_bottleneck(|it| it.queue > STANDING) {
             self.queues_until = now + QUEUE_LASTS;
         }
-        if is_lone && load.paths.iter().any(|it| it.lags) {
-            let before = LONE_PEAK_KEPT * self.lone(now).unwrap_or(0.0);
-            self.lone_lag = Some((now, load.carried.max(before)));
-        }
+    }
+
+    /// The only tab at a public address lags, while the uplink carries this much.
+    pub fn note_lone_lag(&mut self, now: Time, carried: f64) {
+        let before = LONE_PEAK_KEPT * self.lone(now).unwrap_or(0.0);
+        self.lone_lag = Some((now, carried.max(before)));
     }
 
     /// Takes the rate of one stream, what all paths carry, and the capacity if that is measured.
@@ -133,6 +135,14 @@ struct Group {
 }
 
 impl<K: Copy + Ord> Hub<K> {
+    /// The only tab in the node's LAN, which is taken to be the streamer's own.
+    pub(super) fn own_tab(&self) -> Option<TabId> {
+        let sessions = self.sessions.iter();
+        let mut local = sessions.filter(|(_, it)| it.address.is_none() && !it.path.is_remote());
+        let (&id, _) = local.next()?;
+        local.next().is_none().then_some(id)
+    }
+
     /// A file of the page is requested from an [address](Hub::set_address).
     pub fn note_page(&mut self, now: Time, address: u64) {
         let loading = &mut self.adapting.loading;
@@ -177,7 +187,11 @@ impl<K: Copy + Ord> Hub<K> {
         let rejecting = self.sessions.iter().filter(|(id, it)| rejects(**id, it));
         let rejecting = rejecting.count();
         let are_few = 2 * rejecting < self.sessions.len();
-        for (&id, session) in &self.sessions {
+        let proven = self.budget.proven_for_tabs();
+        // Unlike a measured capacity, what a lone tab shows leaves out the streamer's own tab.
+        let is_lone = proven.is_none() && self.adapting.lone(now).is_some();
+        let own_tab = self.own_tab().filter(|_| is_lone);
+        for (&id, session) in self.sessions.iter().filter(|it| own_tab != Some(*it.0)) {
             let audience = self.audiences.get(&session.audience);
             let Some(audience) = audience.filter(|it| it.stream.is_adaptive()) else {
                 for_others += self.cost(id, session).served;
@@ -200,8 +214,7 @@ impl<K: Copy + Ord> Hub<K> {
             }
         }
         let loading = self.adapting.loading(now);
-        let budget = (self.budget.proven_for_tabs())
-            .or_else(|| self.adapting.guess(now, self.budget.carried));
+        let budget = proven.or_else(|| self.adapting.guess(now, self.budget.carried));
         let adaptive = self.audiences.values().filter(|it| it.stream.is_adaptive());
         let relayed = adaptive.map(|it| it.planner.supply_streams(now) * it.rate.bytes_per_s());
         let mut supply = Supply {

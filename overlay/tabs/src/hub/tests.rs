@@ -611,6 +611,28 @@ fn an_uplink_that_falls_below_one_stream_is_an_overload() {
 }
 
 #[test]
+fn a_lone_tab_shows_an_overload_beside_the_streamers_own_but_not_beside_an_audience_in_the_lan() {
+    for (seed, in_lan) in SEEDS.flat_map(|seed| [(seed, 1), (seed, 2)]) {
+        let mut world = public_tabs(seed, 1);
+        for id in 1..=in_lan {
+            world.join(VERSION);
+            (world.viewers[id].is_local, world.viewers[id].latency_ms) = (true, 0);
+            world.viewers[id].downlink = 1000.0;
+        }
+        assert!(!shows_overload(&mut world, 4), "{in_lan} in the LAN");
+        world.uplink = 0.6;
+        let shown = shows_overload(&mut world, 6);
+        assert_eq!(shown, in_lan == 1, "{in_lan} in the LAN");
+        assert_eq!(world.bottleneck(0) == Some(Bottleneck::Viewer), !shown);
+        for audience in world.hub.audiences.values_mut() {
+            audience.stream = stream(1).in_quality(Some(ADAPTIVE));
+        }
+        let audience = world.hub.supply(at(world.now_ms)).audience();
+        assert_eq!(audience, if shown { 1 } else { 3 });
+    }
+}
+
+#[test]
 fn a_low_capacity_is_an_overload_only_once_the_paths_have_fallen_behind_for_a_while() {
     for (carried, plans, is_overloaded) in [(5e5, 7, true), (5e5, 6, false), (1e6, 40, false)] {
         let mut adapting = Adapting::default();
@@ -623,17 +645,8 @@ fn a_low_capacity_is_an_overload_only_once_the_paths_have_fallen_behind_for_a_wh
 #[test]
 fn a_burst_does_not_hide_that_a_lone_tab_lags() {
     let mut adapting = Adapting::default();
-    let lagging = Reading {
-        lags: true,
-        ..Reading::default()
-    };
     for (plan, carried) in (0..).zip([9e5].into_iter().chain([5e5; 8])) {
-        let load = Load {
-            paths: vec![lagging],
-            fluent: Vec::new(),
-            carried,
-        };
-        adapting.measure(at(250 * plan), &load, true);
+        adapting.note_lone_lag(at(250 * plan), carried);
     }
     assert_eq!(adapting.lone(at(2000)), Some(5e5));
 }
