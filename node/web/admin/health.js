@@ -19,16 +19,17 @@ export const size = (bytes) => (bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` :
 /** @param {Health} health */
 function bitrate({ bits_per_s: own, lowered_bits_per_s: lowered }) {
   if (lowered === null) return [rate(own), "as published"];
-  return [rate(lowered), `lowered from ${rate(own)}, which your uplink and the viewers' do not carry to all`];
+  return [rate(lowered), `lowered from ${rate(own)}, since the upload is short`];
 }
 
 /** @param {Health} health */
-function headroom({ upload_bits_per_s: used, uplink_bits_per_s: all, fitting_bits_per_s: fitting }) {
+function headroom(health) {
+  const { upload_bits_per_s: used, uplink_bits_per_s: all, fitting_bits_per_s: fitting } = health;
   if (fitting !== null) return [percent(0), "too slow for this bitrate"];
   if (used === null) return [UNKNOWN, ""];
   return all
     ? [percent(1 - used / all), `${rate(used)} of ${rate(all)} in use`]
-    : ["No limit seen", `${rate(used)} in use`];
+    : [health.lowered_bits_per_s === null ? "No limit seen" : "Not measured", `${rate(used)} in use`];
 }
 
 /** @param {Overview} overview */

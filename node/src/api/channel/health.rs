@@ -199,7 +199,7 @@ impl Health {
             uplink: is_tight.then_some("Pause other uploads, lower the bitrate, or add a friend's node with --with."),
             audience: self.is_full.then_some("This node is full. Raise --viewers or --upload-limit if you set them, or add a node with --with.")
                 .or(self.refuses_players.then_some("Only HLS players are refused: each costs a whole stream, and the upload or the share of their IP address is used up. Send them the page's link, or raise --upload-limit if you set it.")),
-            rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short {
+            rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short || self.lowered_bits_per_s.is_some() {
                 true => "Your uplink is the likely cause.",
                 false => "Check the encoder for dropped frames. For viewers on slow lines, add --qualities 720p,360p.",
             }),
@@ -226,6 +226,8 @@ mod tests {
                 health.advice().rebuffering.unwrap().contains("uplink")
             });
         assert_eq!(blames_uplink, [false, true, true, false]);
+        health.lowered_bits_per_s = Some(400_000);
+        assert!(health.advice().rebuffering.unwrap().contains("uplink"));
     }
 
     #[test]
