@@ -57,6 +57,14 @@ impl Survey {
         (mean.min(median).min(uplink_percent.into()) * VIDEO_PERCENT / 100) as u8
     }
 
+    /// The share that a new forest will carry: the supply, or a higher guess while a receiver has had no speed test.
+    fn promised_percent(&self, now: Time, supply: u8, guess: u8) -> u8 {
+        match self.valid(now).all(|it| it.uplink_percent > 0) {
+            true => supply,
+            false => supply.max(guess),
+        }
+    }
+
     /// Takes the source's own spare upload. `None` with fewer than two reports.
     fn carried_percent(&self, now: Time, spare_percent: u8) -> Option<u8> {
         let reports = self.valid(now);
@@ -106,11 +114,9 @@ impl Stream {
         };
         let carried = self.survey.carried_percent(context.now, spare_percent)?;
         let supply = (self.survey).supply_percent(context.now, uplink_percent(context));
-        // Speed tests only begin in a forest. It needs about half the upload of the coded push, which sends parity to all.
-        let are_tested = (self.survey.valid(context.now)).all(|it| it.uplink_percent > 0);
+        // A forest needs about half the upload of the coded push, which sends parity to all. Speed tests only begin in a forest.
         let promised = match self.forest {
-            Some(_) if are_tested => supply,
-            Some(_) => supply.max(2 * carried),
+            Some(_) => (self.survey).promised_percent(context.now, supply, 2 * carried),
             None => 2 * carried,
         };
         match promised >= ALL && self.is_forest_forming(context) {
@@ -256,6 +262,17 @@ mod tests {
         assert_eq!(supply(&[75, 0, 75], 25, Duration::ZERO), 20);
         assert_eq!(supply(&[255, 25, 255, 20], u8::MAX, Duration::ZERO), 20);
         assert_eq!(supply(&[75, 0, 75], u8::MAX, VALID), 0);
+    }
+
+    #[test]
+    fn a_missing_speed_test_is_not_taken_for_a_slow_uplink() {
+        for (uplinks, promised) in [([200, 0], 120), ([200, 1], 40)] {
+            let mut survey = survey(&[60, 60], 0);
+            for ((_, report), uplink) in survey.reports.values_mut().flatten().zip(uplinks) {
+                report.uplink_percent = uplink;
+            }
+            assert_eq!(survey.promised_percent(Time::ZERO, 40, 120), promised);
+        }
     }
 
     #[test]
