@@ -52,6 +52,7 @@ pub(crate) struct Samples {
     pub audience: VecDeque<(u64, u32)>,
     sent_bytes: VecDeque<(u64, [u64; 2])>,
     short_at: Option<u64>,
+    lowered_bits_per_s: Option<u64>,
     /// At the nodes that the streamer has chosen.
     pub elsewhere: Delivery,
 }
@@ -69,9 +70,10 @@ impl Samples {
         }
     }
 
-    /// Notes whether the uplink is short, and returns whether it was lately.
-    pub fn note_shortage(&mut self, now: u64, is_short: bool) -> bool {
-        if is_short {
+    /// Notes whether the uplink is short, and the lowered rate. Returns whether it was short lately, or the rate had to fall.
+    pub fn note_shortage(&mut self, now: u64, is_short: bool, lowered: Option<u64>) -> bool {
+        let before = std::mem::replace(&mut self.lowered_bits_per_s, lowered);
+        if is_short || lowered.is_some_and(|rate| before.is_none_or(|it| rate < it)) {
             self.short_at = Some(now);
         }
         self.short_at.is_some_and(|at| now < at + AFTERMATH_MS)
@@ -199,7 +201,7 @@ impl Health {
             uplink: is_tight.then_some("Pause other uploads, lower the bitrate, or add a friend's node with --with."),
             audience: self.is_full.then_some("This node is full. Raise --viewers or --upload-limit if you set them, or add a node with --with.")
                 .or(self.refuses_players.then_some("Only HLS players are refused: each costs a whole stream, and the upload or the share of their IP address is used up. Send them the page's link, or raise --upload-limit if you set it.")),
-            rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short || self.lowered_bits_per_s.is_some() {
+            rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short {
                 true => "Your uplink is the likely cause.",
                 false => "Check the encoder for dropped frames. For viewers on slow lines, add --qualities 720p,360p.",
             }),
@@ -220,14 +222,19 @@ mod tests {
     fn a_shortage_explains_rebuffering_for_as_long_as_that_counts() {
         let (mut samples, mut health) = (Samples::default(), Health::default());
         health.delivery.rebuffering = 1;
-        let blames_uplink =
-            [(0, false), (1, true), (60, false), (90, false)].map(|(second, is_short)| {
-                health.was_short = samples.note_shortage(1000 * second, is_short);
-                health.advice().rebuffering.unwrap().contains("uplink")
-            });
-        assert_eq!(blames_uplink, [false, true, true, false]);
-        health.lowered_bits_per_s = Some(400_000);
-        assert!(health.advice().rebuffering.unwrap().contains("uplink"));
+        for (second, is_short, lowered, blames_uplink) in [
+            (0, false, None, false),
+            (1, true, None, true),
+            (60, false, None, true),
+            (90, false, None, false),
+            (100, false, Some(1_000_000), true),
+            (200, false, Some(1_300_000), false),
+            (210, false, Some(1_000_000), true),
+        ] {
+            health.was_short = samples.note_shortage(1000 * second, is_short, lowered);
+            let advice = health.advice().rebuffering.unwrap();
+            assert_eq!(advice.contains("uplink"), blames_uplink, "at {second} s");
+        }
     }
 
     #[test]

@@ -27,15 +27,15 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
         .chain(service.fitting_for_peers(&peer))
         .chain((peer.receptions.get(&channel.stream())).and_then(|it| it.fitting_bits_per_s))
         .min();
-    let was_short = channel
-        .samples()
-        .note_shortage(channel.now_unix_ms(), fitting_bits_per_s.is_some());
     let for_nodes = service.publisher().and_then(|it| it.lowering());
     let for_nodes = for_nodes.and_then(|it| it.own_bits_per_s().zip(it.lowered()));
     let (own, for_nodes) = for_nodes.unzip();
+    let lowered_bits_per_s = service.adaptive().and_then(|it| it.lowered()).or(for_nodes);
+    let (now, is_short) = (channel.now_unix_ms(), fitting_bits_per_s.is_some());
+    let was_short = (channel.samples()).note_shortage(now, is_short, lowered_bits_per_s);
     Ok(Health {
         bits_per_s: own.or(encoder.map(|it| it.bits_per_s)).filter(|it| *it > 0),
-        lowered_bits_per_s: service.adaptive().and_then(|it| it.lowered()).or(for_nodes),
+        lowered_bits_per_s,
         keyframe_interval_ms: encoder.and_then(|it| it.keyframe_interval_ms),
         upload_bits_per_s: to_viewers.zip(to_peers).map(|(one, other)| one + other),
         uplink_bits_per_s: (tickets.assumed_uplink().into_iter())
