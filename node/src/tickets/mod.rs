@@ -601,6 +601,11 @@ impl Tickets {
         Ok(())
     }
 
+    /// The same for bytes that do not leave this host, and so are no upload.
+    pub(crate) fn charge_seat(&self, viewer: Viewer, bytes: usize) -> Result<(), Refusal> {
+        self.state().seats.charge(viewer, bytes, Instant::now())
+    }
+
     fn me(&self) -> PeerId {
         self.setup.signer.id()
     }

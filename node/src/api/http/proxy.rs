@@ -10,6 +10,16 @@ use tracing::warn;
 
 pub(super) const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 
+/// Marks a request that comes from the node's own host, and has not been [forwarded](is_forwarded).
+#[derive(Clone, Copy)]
+pub(super) struct OnHost;
+
+/// Whether a request shows that it has passed a reverse proxy, trusted or not.
+pub(super) fn is_forwarded(headers: &HeaderMap) -> bool {
+    let mut names = headers.keys().map(HeaderName::as_str);
+    names.any(|it| it.contains("forwarded") || matches!(it, "via" | "x-real-ip"))
+}
+
 /// The reverse proxies whose `X-Forwarded-For` counts.
 pub(crate) struct TrustedProxies {
     networks: Vec<IpNet>,

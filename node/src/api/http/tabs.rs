@@ -11,7 +11,10 @@
 //! | `{"padding": …, "left": …}` | [`PADDINGS`] in a row, as a probe |
 //! | `{"status": …, "error": …}` | if the node ends the session, since scripts cannot read an HTTP error |
 
-use super::api::{Refused, bad_request};
+use super::{
+    api::{Refused, bad_request},
+    proxy::OnHost,
+};
 use crate::{
     api::{
         service::Service,
@@ -151,9 +154,11 @@ pub(super) async fn connect(
     State(service): State<Arc<Service>>,
     request: Result<Query<Request>, QueryRejection>,
     from: Option<Extension<Visitor>>,
+    on_host: Option<Extension<OnHost>>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, Refused> {
     let Query(request) = request.map_err(bad_request)?;
+    let (from, is_on_host) = (from.map(|it| it.0), on_host.is_some());
     let upgrade = (upgrade.max_message_size(MAX_TO_NODE_BYTES))
         .max_frame_size(MAX_TO_NODE_BYTES)
         .read_buffer_size(MAX_TO_NODE_BYTES);
@@ -161,7 +166,7 @@ pub(super) async fn connect(
         if let Some((secret, number)) = request.session.zip(request.socket) {
             service.tabs().switchboard.connect(secret, (number, socket));
         } else if let Err(End::Refused(why)) =
-            serve(service, &mut socket, request, from.map(|it| it.0)).await
+            serve(service, &mut socket, request, from, is_on_host).await
         {
             let status = match why.is_temporary() {
                 true => StatusCode::SERVICE_UNAVAILABLE,
@@ -202,6 +207,9 @@ struct Session<'a> {
     seat: Seat,
     version: u8,
     from: Option<Visitor>,
+    is_on_host: bool,
+    /// Whether it was the streamer's own tab at the last check.
+    is_own: bool,
     /// The pings that it has not answered, and the checks in a row at which it was detached.
     pings: u64,
     detached_checks: u8,
@@ -226,6 +234,7 @@ async fn serve(
     socket: &mut WebSocket,
     request: Request,
     from: Option<Visitor>,
+    is_on_host: bool,
 ) -> Result<(), End> {
     let tickets = service.tickets().ok_or(Refusal::Foreign)?.clone();
     let ticket = tickets.accept(&request.ticket)?;
@@ -246,6 +255,8 @@ async fn serve(
         seat,
         version: request.version,
         from,
+        is_on_host,
+        is_own: false,
         pings: 0,
         detached_checks: 0,
         stun: service.tabs().stun().await,
@@ -314,6 +325,7 @@ impl Session<'_> {
             stream.in_quality(quality),
             self.version,
             self.from.map(|it| it.0),
+            self.is_on_host,
         );
         let source = service
             .handle()
@@ -347,7 +359,7 @@ impl Session<'_> {
             Some(TabRequest::Stalled) => member.note_stall(),
             Some(TabRequest::Quality(quality)) => self.wanted = Some(quality),
             Some(TabRequest::Probe(bytes @ ..=MAX_PROBE_BYTES)) if has_room => {
-                self.seat.tickets.charge(self.seat.viewer, bytes)?;
+                self.charge(bytes)?;
                 let padding = " ".repeat(bytes / PADDINGS);
                 for left in (0..PADDINGS).rev() {
                     self.sockets
@@ -357,6 +369,13 @@ impl Session<'_> {
             _ => return Err(End::Closed),
         }
         Ok(())
+    }
+
+    fn charge(&self, bytes: usize) -> Result<(), Refusal> {
+        match self.is_own {
+            true => self.seat.tickets.charge_seat(self.seat.viewer, bytes),
+            false => self.seat.tickets.charge(self.seat.viewer, bytes),
+        }
     }
 
     /// Whether a ping was unanswered.
@@ -378,6 +397,7 @@ impl Session<'_> {
             tickets, viewer, ..
         } = &self.seat;
         let condition = feed.member.condition();
+        self.is_own = condition.is_own;
         tickets.check_again(&self.ticket)?;
         if condition.waits && tickets.is_overfull() {
             return Err(Refusal::Full.into());
@@ -442,7 +462,7 @@ impl Session<'_> {
             match outgoing.payload_bytes {
                 0 => self.sockets.send(Message::Binary(outgoing.message)),
                 bytes => {
-                    self.seat.tickets.charge(self.seat.viewer, bytes)?;
+                    self.charge(bytes)?;
                     self.sockets.send_shard(outgoing.message)?;
                 }
             }

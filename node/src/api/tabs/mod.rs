@@ -118,17 +118,21 @@ impl Tabs {
         self.announced_stun.get().cloned().or(own)
     }
 
-    /// Adds a tab of this version, and perhaps at this public address, to the audience of a link.
+    /// Adds a tab of this version, and perhaps at this public address or on this host, to the audience of a link.
     pub fn join(
         self: &Arc<Self>,
         link: LinkName,
         stream: Stream,
         version: u8,
         from: Option<IpAddr>,
+        is_on_host: bool,
     ) -> Member {
         let id = self.joined.fetch_add(1, Relaxed);
         self.with(|it, now| {
-            it.hub.join(now, id, link, stream, version);
+            match is_on_host {
+                true => it.hub.join_on_host(now, id, link, stream, version),
+                false => it.hub.join(now, id, link, stream, version),
+            }
             if let Some(address) = from {
                 it.hub.set_address(id, self.addresses.hash_one(address));
             }

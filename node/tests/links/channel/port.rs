@@ -4,11 +4,13 @@ use crate::support::{
     live::Live,
     town::{text, wait},
 };
+use serde_json::Value;
 use std::{
     io::{Read, Write},
     net::TcpStream,
     time::{Duration, Instant},
 };
+use tokio_tungstenite::tungstenite::{self, ClientRequestBuilder};
 
 /// The answer to a request with one more header, as a local proxy passes it on from this host.
 fn forwarded(live: &Live, host: u8, path: &str, header: &str) -> Vec<u8> {
@@ -66,6 +68,40 @@ fn the_public_playlist_has_sizes_peak_rates_and_one_numbering() {
     assert!(
         lengths[0] > lengths[1] && lengths[1] > lengths[2] && lengths[2] > 1_000,
         "{lengths:?}"
+    );
+}
+
+#[test]
+fn beside_a_visitor_one_tab_of_this_host_is_outside_the_upload_limit() {
+    let words = "--clip --fixed-rate --upload-limit 100kbit --viewers 9 --trusted-proxy 127.0.0.1";
+    let live = Live::new(&words.split(' ').collect::<Vec<_>>());
+    let link = live.ask(&["link"])["link"].take();
+    let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
+    let ticket = ticket.split_once('.').unwrap().0;
+    let address = format!("ws://{}/live.ws?ticket={ticket}", live.at());
+    let (direct, proxied) = (("Accept", "*/*"), ("Via", "1.1 proxy"));
+    let headers = [("X-Forwarded-For", "203.0.113.1"), proxied, direct, direct];
+    let mut tabs = headers.map(|(name, value)| {
+        let request = ClientRequestBuilder::new(address.parse().unwrap()).with_header(name, value);
+        let mut tab = tungstenite::connect(request).unwrap().0;
+        // It has joined before the next one connects.
+        while !tab.read().unwrap().is_binary() {}
+        tab
+    });
+    wait(
+        "all but the visitor and the first direct tab to wait",
+        || {
+            let waits = tabs.each_mut().map(|tab| {
+                loop {
+                    let message = tab.read().unwrap().into_data();
+                    let message: Value = serde_json::from_slice(&message).unwrap_or_default();
+                    if let Some(waits) = message["waits"].as_bool() {
+                        break waits;
+                    }
+                }
+            });
+            (waits == [false, true, false, true]).then_some(())
+        },
     );
 }
 

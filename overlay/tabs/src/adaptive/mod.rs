@@ -6,7 +6,6 @@
 //! * **up**: a higher rate has fitted for a while, without a queue or anybody waiting → up by one step, or by two if the second fits too.
 //!   Without a known limit it goes up by one, or as far as the uplink has carried before.
 //! * **overshoot**: a queue follows a step up → down by one step.
-//! * **single viewer**: a step up fails → it is only undone. Further steps down are single ones, except in an overload.
 //! * **back-off**: a step up is followed by one down → the next waits twice as long.
 //!
 //! No viewer counts for more than one stream, whatever it reports, and a slow downlink counts only if its tab is the only one.
@@ -56,6 +55,8 @@ const TRIAL: Duration = Duration::from_secs(30);
 pub struct Supply {
     /// What the node has for video and pages; `None` without a known limit.
     pub(crate) budget: Option<f64>,
+    /// Whether that is only what the path to one tab carries.
+    pub(crate) is_of_one_path: bool,
     /// What it has had for these at the least.
     pub(crate) carried: u64,
     /// Whether the tab that is always served takes more than the upload limit allows, or than the uplink carries.
@@ -128,8 +129,6 @@ impl Supply {
 pub struct RateControl {
     floor: u64,
     rate: Option<u64>,
-    /// The rate before the last change, and when that was.
-    before: Option<u64>,
     changed_at: Time,
     /// When the last change went up, until that has proved right.
     raised_at: Option<Time>,
@@ -143,7 +142,6 @@ impl RateControl {
         RateControl {
             floor: floor_bits_per_s,
             rate: None,
-            before: None,
             changed_at: Time::ZERO,
             raised_at: None,
             hold: HOLD,
@@ -180,21 +178,19 @@ impl RateControl {
             },
             Some(_) => *supply,
         };
-        let is_on_trial = self.raised_at.is_some_and(|at| now < at + SHOWS_WITHIN);
-        // One path says little about the uplink, unless it falls far behind.
-        let is_single = supply.audience() == 1 && !waits;
-        let least = match self.rate {
-            _ if is_on_trial => self.before,
-            Some(_) if !supply.is_overloaded => steps.within(present - 1.0),
-            _ => None,
+        // The limit of one path may be its downlink, where no newcomer needs room. The first step down keeps it to drain the queue.
+        let is_alone = supply.is_of_one_path && supply.audience() == 1;
+        let room = match self.rate {
+            Some(_) if is_alone => 0.0,
+            _ => ROOM,
         };
-        let least = least.filter(|it| is_single && (*it as f64) < present);
         let lower = steps
-            .within(expected.fitting(ROOM))
-            .map(|it| it.max(least.unwrap_or(0)))
+            .within(expected.fitting(room))
             .filter(|it| (*it as f64) < present)
             .filter(|_| is_short && has_started || waits && is_settled);
-        let is_too_high = supply.queues && has_started && is_on_trial;
+        let is_too_high = supply.queues
+            && has_started
+            && self.raised_at.is_some_and(|at| now < at + SHOWS_WITHIN);
         let lower = lower.or(steps.within(present - 1.0).filter(|_| is_too_high));
         if lower.is_some() {
             if self.raised_at.take().is_some() {
@@ -204,7 +200,7 @@ impl RateControl {
         } else if self.rate.is_some() {
             let fits = match supply.fitting(ROOM_FOR_OWN) >= own {
                 true => own,
-                false => supply.fitting(ROOM),
+                false => supply.fitting(room),
             };
             let mut above = steps.all().map(|it| it as f64).filter(|it| *it > present);
             let most = match supply.budget {
@@ -225,8 +221,7 @@ impl RateControl {
     }
 
     fn change(&mut self, now: Time, rate: Option<u64>) {
-        self.before = std::mem::replace(&mut self.rate, rate);
-        (self.changed_at, self.has_room_since) = (now, None);
+        (self.rate, self.changed_at, self.has_room_since) = (rate, now, None);
     }
 }
 
@@ -349,6 +344,18 @@ mod tests {
     }
 
     #[test]
+    fn only_the_first_step_down_keeps_room_on_the_path_of_a_single_viewer() {
+        let path = |budget| Supply {
+            is_of_one_path: true,
+            is_overloaded: true,
+            ..phones(1, budget, 1)
+        };
+        let mut show = Show::new(FLOOR_BITS_PER_S);
+        assert_eq!(show.run(3, |_| path(4_400_000)), [(0, 2200)]);
+        assert_eq!(show.run(3, |_| path(2_000_000)), [(0, 1700)]);
+    }
+
+    #[test]
     fn the_floor_holds() {
         for (floor, changes) in [
             (400_000, &[(0, 400)][..]),
@@ -397,24 +404,6 @@ mod tests {
             show.run(30, queues_above(550_000)),
             [(6, 550), (12, 750), (14, 550), (26, 750), (28, 550)]
         );
-    }
-
-    #[test]
-    fn a_single_viewer_only_undoes_a_step_up_and_then_falls_by_single_steps_unless_overloaded() {
-        for (viewers, is_overloaded, changes) in [
-            (1, false, &[(0, 1300), (2, 1000), (4, 750)][..]),
-            (1, true, &[(0, 1300), (2, 400)]),
-            (2, false, &[(0, 400)]),
-        ] {
-            let supply = |bits_per_s, is_overloaded| Supply {
-                is_overloaded,
-                ..phones(viewers, (viewers + 1) * bits_per_s, 1)
-            };
-            let mut show = Show::new(FLOOR_BITS_PER_S);
-            assert_eq!(show.run(1, |_| supply(1_300_000, true)), [(0, 1300)]);
-            assert_eq!(show.run(9, |_| supply(2_200_000, false)), [(6, 2200)]);
-            assert_eq!(show.run(9, |_| supply(450_000, is_overloaded)), changes);
-        }
     }
 
     #[test]

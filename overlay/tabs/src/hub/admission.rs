@@ -65,6 +65,12 @@ impl<K: Copy + Ord> Hub<K> {
         count > 1 && count as f64 >= CROWD * self.sessions.len() as f64
     }
 
+    /// All tabs but the streamer's own.
+    pub(super) fn behind_uplink(&self) -> impl Iterator<Item = (TabId, &Session<K>)> {
+        let sessions = self.sessions.iter().map(|(id, it)| (*id, it));
+        sessions.filter(|(id, _)| self.own_tab != Some(*id))
+    }
+
     pub(super) fn cost(&self, id: TabId, session: &Session<K>) -> Cost {
         let Some(audience) = self.audiences.get(&session.audience) else {
             return Cost::default();
@@ -84,7 +90,10 @@ impl<K: Copy + Ord> Hub<K> {
             *addresses.entry(address).or_default() += 1;
         }
         let (mut tabs, mut served, mut load) = (Vec::new(), 0, 0.0);
-        for (&id, session) in &self.sessions {
+        if let Some(own) = self.own_tab.and_then(|id| self.sessions.get_mut(&id)) {
+            (own.waits, own.starves_since) = (false, None);
+        }
+        for (id, session) in self.behind_uplink() {
             let cost = self.cost(id, session);
             let (extra, is_in_office) = (
                 cost.served - cost.waiting,

@@ -43,6 +43,8 @@ pub struct Condition {
     pub lagged_at: Option<Time>,
     /// Whether other tabs bring it everything, headers included.
     pub is_detached: bool,
+    /// Whether it is the [streamer's](Hub::join_on_host), so that what it gets is no upload.
+    pub is_own: bool,
     /// What has held it back lately, if anything has.
     pub bottleneck: Option<Bottleneck>,
 }
@@ -119,6 +121,7 @@ impl<K: Copy + Ord> Hub<K> {
             waits: session.starves_since.is_some(),
             lagged_at: session.lagged_at,
             is_detached: session.headers_withheld > 0 && bottleneck.is_none(),
+            is_own: self.own_tab == Some(id),
             bottleneck,
         })
     }

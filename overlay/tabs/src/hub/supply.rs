@@ -5,7 +5,8 @@
 //! Congestion takes seconds to show. Until it has, the budget is guessed:
 //!
 //! * **crowd**: several open the link together → that of a home, or more than the node has ever sent if that is higher.
-//! * **lone tab**: the only tab whose path can be read, apart from the streamer's own, lags → what its path carries, for a few seconds.
+//! * **lone tab**: the only tab whose path can be read lags → what its path carries, for a few seconds. The
+//!   [streamer's own](Hub::join_on_host) does not count.
 //!
 //! The last tab that is served never waits. So an uplink that does not carry even one stream is reported as an overload.
 
@@ -32,8 +33,9 @@ const CROWD: usize = 3;
 /// The budget of a home's uplink in bytes per second, and by how much any uplink is taken to exceed what it has carried.
 const HOME: f64 = 2e6;
 const UNTRIED: f64 = 1.5;
-/// How long a lone tab's lag counts.
+/// How long a lone tab's lag counts; and how long it has to last at a lowered rate, since one lost packet halves a reading.
 const LONE_LAG: Duration = Duration::from_secs(10);
+const LONE_LAG_LASTS: Duration = Duration::from_secs(1);
 /// The share of its peak rate that is kept at each further lag, since a burst can read far too high.
 const LONE_PEAK_KEPT: f64 = 0.9;
 /// A queue comes and goes with the keyframes, which a lowered rate has this often.
@@ -44,6 +46,14 @@ const OVERLOAD_LASTS: Duration = Duration::from_millis(1500);
 /// Newcomers wait this long at most for a rate that is about to fall.
 const FALLS_WITHIN: Duration = Duration::from_secs(3);
 
+/// When the only tab first and last lagged, and the fading peak of what was carried while it did.
+#[derive(Clone, Copy)]
+struct LoneLag {
+    first: Time,
+    last: Time,
+    carried: f64,
+}
+
 /// What a hub keeps for the rate control.
 #[derive(Default)]
 pub(super) struct Adapting {
@@ -51,8 +61,7 @@ pub(super) struct Adapting {
     loading: BTreeMap<u64, Time>,
     /// Until when the uplink counts as having a queue.
     queues_until: Time,
-    /// When the only tab last lagged, and the fading peak of what was carried while it did.
-    lone_lag: Option<(Time, f64)>,
+    lone_lag: Option<LoneLag>,
     /// Since when the uplink has not carried even one stream.
     overloaded_since: Option<Time>,
     falls_until: Time,
@@ -61,22 +70,28 @@ pub(super) struct Adapting {
 }
 
 impl Adapting {
-    /// Takes what the paths show.
-    pub fn measure(&mut self, now: Time, load: &Load) {
+    /// Takes what the paths show, and whether that is of a single tab at a public address.
+    pub fn measure(&mut self, now: Time, load: &Load, is_lone: bool) {
         if load.has_bottleneck(|it| it.queue > STANDING) {
             self.queues_until = now + QUEUE_LASTS;
         }
-    }
-
-    /// The only tab at a public address lags, while the uplink carries this much.
-    pub fn note_lone_lag(&mut self, now: Time, carried: f64) {
-        let before = LONE_PEAK_KEPT * self.lone(now).unwrap_or(0.0);
-        self.lone_lag = Some((now, carried.max(before)));
+        self.lone_lag.take_if(|it| it.last + LONE_LAG <= now);
+        // While a queue drains, a reading shows what is sent now, which is less than the path carries.
+        if is_lone && load.paths.iter().any(|it| it.lags && !it.drains) {
+            let (first, peak) = (self.lone_lag).map_or((now, 0.0), |it| (it.first, it.carried));
+            self.lone_lag = Some(LoneLag {
+                first,
+                last: now,
+                carried: load.carried.max(LONE_PEAK_KEPT * peak),
+            });
+        }
     }
 
     /// Takes the rate of one stream, what all paths carry, and the capacity if that is measured.
     pub fn note_stream(&mut self, now: Time, stream: f64, carried: f64, capacity: Option<f64>) {
-        let exceeds = capacity.or(self.lone(now)).is_some_and(|it| it < stream);
+        let exceeds = capacity
+            .or(self.lone(Duration::ZERO))
+            .is_some_and(|it| it < stream);
         let is_overloaded = exceeds && carried < KEEPS_UP * stream;
         self.overloaded_since = (self.overloaded_since.or(Some(now))).filter(|_| is_overloaded);
     }
@@ -114,14 +129,15 @@ impl Adapting {
         recent.map(|(address, _)| *address)
     }
 
-    pub fn lone(&self, now: Time) -> Option<f64> {
-        let (at, carried) = self.lone_lag?;
-        (now < at + LONE_LAG).then_some(carried)
+    /// What the path to the only tab carries, if it has lagged for this long.
+    pub fn lone(&self, lasted: Duration) -> Option<f64> {
+        let lag = self.lone_lag.filter(|it| it.first + lasted <= it.last)?;
+        Some(lag.carried)
     }
 
-    fn guess(&self, now: Time, carried: f64) -> Option<f64> {
-        let crowd = (self.loading(now).count() >= CROWD).then(|| HOME.max(UNTRIED * carried));
-        self.lone(now).map(|it| PLANNED * it).or(crowd)
+    /// The budget that a crowd is taken to find at an uplink that has carried this much.
+    fn guess_for_crowd(&self, now: Time, carried: f64) -> Option<f64> {
+        (self.loading(now).count() >= CROWD).then(|| HOME.max(UNTRIED * carried))
     }
 }
 
@@ -135,14 +151,6 @@ struct Group {
 }
 
 impl<K: Copy + Ord> Hub<K> {
-    /// The only tab in the node's LAN, which is taken to be the streamer's own.
-    pub(super) fn own_tab(&self) -> Option<TabId> {
-        let sessions = self.sessions.iter();
-        let mut local = sessions.filter(|(_, it)| it.address.is_none() && !it.path.is_remote());
-        let (&id, _) = local.next()?;
-        local.next().is_none().then_some(id)
-    }
-
     /// A file of the page is requested from an [address](Hub::set_address).
     pub fn note_page(&mut self, now: Time, address: u64) {
         let loading = &mut self.adapting.loading;
@@ -187,11 +195,7 @@ impl<K: Copy + Ord> Hub<K> {
         let rejecting = self.sessions.iter().filter(|(id, it)| rejects(**id, it));
         let rejecting = rejecting.count();
         let are_few = 2 * rejecting < self.sessions.len();
-        let proven = self.budget.proven_for_tabs();
-        // Unlike a measured capacity, what a lone tab shows leaves out the streamer's own tab.
-        let is_lone = proven.is_none() && self.adapting.lone(now).is_some();
-        let own_tab = self.own_tab().filter(|_| is_lone);
-        for (&id, session) in self.sessions.iter().filter(|it| own_tab != Some(*it.0)) {
+        for (id, session) in self.behind_uplink() {
             let audience = self.audiences.get(&session.audience);
             let Some(audience) = audience.filter(|it| it.stream.is_adaptive()) else {
                 for_others += self.cost(id, session).served;
@@ -214,11 +218,18 @@ impl<K: Copy + Ord> Hub<K> {
             }
         }
         let loading = self.adapting.loading(now);
-        let budget = proven.or_else(|| self.adapting.guess(now, self.budget.carried));
+        let proven = self.budget.proven_for_tabs();
+        let lone = self.adapting.lone(match self.budget.is_lowered() {
+            true => LONE_LAG_LASTS,
+            false => Duration::ZERO,
+        });
+        let budget = (proven.or(lone.map(|it| PLANNED * it)))
+            .or_else(|| self.adapting.guess_for_crowd(now, self.budget.carried));
         let adaptive = self.audiences.values().filter(|it| it.stream.is_adaptive());
         let relayed = adaptive.map(|it| it.planner.supply_streams(now) * it.rate.bytes_per_s());
         let mut supply = Supply {
             budget: budget.map(|it| 8.0 * (it - for_others).max(0.0)),
+            is_of_one_path: proven.is_none() && lone.is_some(),
             carried: (8.0 * (PLANNED * self.budget.carried - for_others)) as u64,
             // Tabs that reject their relays fill the uplink until congestion shows its capacity.
             queues: now < self.adapting.queues_until && !(are_few && rejecting > 0),

@@ -28,6 +28,8 @@ pub(crate) struct Standing {
     pub forwards_relayed: bool,
     /// Whether its processor is busy.
     pub is_busy: bool,
+    /// Whether it is the streamer's. The node feeds it for free, and it would relay over the node's uplink, so it gets no pairs.
+    pub is_own: bool,
     /// Stands for its public address.
     pub address: Option<u64>,
 }
@@ -117,8 +119,8 @@ impl Member {
     }
 
     pub fn usable_capacity(&self, now: Time) -> usize {
-        let capacity = self.capacity.filter(|_| !self.record.is_suspended(now));
-        capacity.map_or(0, usize::from)
+        let may_relay = !self.standing.is_own && !self.record.is_suspended(now);
+        self.capacity.filter(|_| may_relay).map_or(0, usize::from)
     }
 
     /// How many receivers it is good for in a tree. The strongest belong at the top.

@@ -132,8 +132,9 @@ impl Planner {
             let need = -balance(tab).min(0.0) * f64::from(tab.capacity.is_some() && !is_on_trial);
             let has_relays = !tab.stripes(Place::is_fed).is_empty();
             let reserved = if has_failed(tab) { parity / 2.0 } else { 0.0 };
-            tab.is_supplied =
+            let fits =
                 need == 0.0 || need + reserved <= left + if has_relays { margin } else { 0.0 };
+            tab.is_supplied = fits && !tab.standing.is_own;
             spare += balance(tab) * f64::from(tab.is_supplied && tab.capacity.is_some());
             match tab.is_supplied {
                 true => left -= need,

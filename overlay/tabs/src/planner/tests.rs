@@ -71,6 +71,7 @@ impl World {
             waits: self.scarcity.is_some(),
             forwards_relayed: true,
             is_busy: false,
+            is_own: false,
             address: Some(viewer.subnet.map_or(id + 1, |_| 0)),
         };
         self.planner.set_standing(id, standing);

@@ -11,6 +11,7 @@ use crate::{
             api::{self, NO_STORE, Refused, with_status},
             diagnoses,
             links::{self, private},
+            proxy::is_forwarded,
             replay,
         },
         service::Service,
@@ -178,11 +179,8 @@ fn is_from_this_machine(from: IpAddr, headers: &HeaderMap) -> bool {
         let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
         host.eq_ignore_ascii_case("localhost") || ip.is_ok_and(|it| it.is_loopback())
     };
-    let is_forwarded = headers.keys().any(|name| {
-        name.as_str().contains("forwarded") || matches!(name.as_str(), "via" | "x-real-ip")
-    });
     from.to_canonical().is_loopback()
-        && !is_forwarded
+        && !is_forwarded(headers)
         && names_loopback(header::HOST)
         && (!headers.contains_key(header::ORIGIN) || names_loopback(header::ORIGIN))
 }

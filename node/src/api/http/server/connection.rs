@@ -4,7 +4,7 @@
 
 use super::{admission::Permit, limits::Limits};
 use crate::{
-    api::http::proxy::TrustedProxies,
+    api::http::proxy::{OnHost, TrustedProxies, is_forwarded},
     os::sockets,
     tickets::Visitor,
     tls::{self, Stream},
@@ -52,8 +52,10 @@ impl Connection {
     }
 
     async fn run(mut self, socket: TcpStream, tls: Option<TlsAcceptor>) -> io::Result<()> {
+        let peer = self.from.ip();
+        let is_on_host = peer.to_canonical().is_loopback() || peer == socket.local_addr()?.ip();
         let Some(acceptor) = tls else {
-            return self.answer(Box::new(socket)).await;
+            return self.answer(Box::new(socket), is_on_host).await;
         };
         let handshake = tls::handshake(socket, self.from, acceptor);
         let stream = tokio::select! {
@@ -61,16 +63,19 @@ impl Connection {
             _ = self.stopped.changed() => None,
         };
         match stream {
-            Some(stream) => self.answer(stream).await,
+            Some(stream) => self.answer(stream, is_on_host).await,
             None => Ok(()),
         }
     }
 
-    async fn answer(mut self, stream: Box<dyn Stream>) -> io::Result<()> {
+    async fn answer(mut self, stream: Box<dyn Stream>, is_on_host: bool) -> io::Result<()> {
         let stream = sockets::with_write_timeout(stream, self.limits.stall_timeout);
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(ConnectInfo(self.from));
             request.extensions_mut().insert(self.permit.clone());
+            if is_on_host && !is_forwarded(request.headers()) {
+                request.extensions_mut().insert(OnHost);
+            }
             self.routes.clone().oneshot(request)
         });
         let connection = http1::Builder::new()

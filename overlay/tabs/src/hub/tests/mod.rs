@@ -1,5 +1,7 @@
 //! A hub whose tabs are behind one uplink and a downlink each, and pair only if told to. Rates are multiples of the stream.
 
+mod single_viewer;
+
 use super::{
     Bottleneck, Hub,
     path::Reading,
@@ -9,7 +11,7 @@ use super::{
 use crate::{
     coded::Coded,
     message::{COMPACT, Role, TREES, ToNode, ToTab, VERSION},
-    stream::ADAPTIVE,
+    stream::{ADAPTIVE, Stream},
     tests::{K, PAYLOAD, at, coded, stream},
 };
 use hamlet_consensus::test_kit::Dice;
@@ -43,7 +45,9 @@ struct Viewer {
 struct World {
     hub: Hub<()>,
     dice: Dice,
+    stream: Stream,
     segment: Coded,
+    segment_bytes: usize,
     now_ms: u64,
     uplink: f64,
     busy_until_ms: u64,
@@ -58,7 +62,9 @@ impl World {
         let mut world = World {
             hub: Hub::default(),
             dice: Dice::new(seed, 0),
+            stream: stream(1),
             segment: coded(1, 0, PAYLOAD),
+            segment_bytes: SEGMENT_BYTES,
             now_ms: 0,
             uplink,
             busy_until_ms: 0,
@@ -75,7 +81,7 @@ impl World {
             at(self.now_ms),
             self.viewers.len() as u64,
             (),
-            stream(1),
+            self.stream,
             version,
         );
         self.viewers.push(Viewer {
@@ -110,7 +116,7 @@ impl World {
         self.segment.random_access = self.segment.number.is_multiple_of(KEYFRAME_EVERY);
         for (id, viewer) in (0..).zip(&mut self.viewers) {
             if self.now_ms.is_multiple_of(SEGMENT_MS) {
-                self.hub.offer(now, id, &self.segment, SEGMENT_BYTES);
+                self.hub.offer(now, id, &self.segment, self.segment_bytes);
             }
             while let Some(ms) = viewer
                 .headers
@@ -611,28 +617,6 @@ fn an_uplink_that_falls_below_one_stream_is_an_overload() {
 }
 
 #[test]
-fn a_lone_tab_shows_an_overload_beside_the_streamers_own_but_not_beside_an_audience_in_the_lan() {
-    for (seed, in_lan) in SEEDS.flat_map(|seed| [(seed, 1), (seed, 2)]) {
-        let mut world = public_tabs(seed, 1);
-        for id in 1..=in_lan {
-            world.join(VERSION);
-            (world.viewers[id].is_local, world.viewers[id].latency_ms) = (true, 0);
-            world.viewers[id].downlink = 1000.0;
-        }
-        assert!(!shows_overload(&mut world, 4), "{in_lan} in the LAN");
-        world.uplink = 0.6;
-        let shown = shows_overload(&mut world, 6);
-        assert_eq!(shown, in_lan == 1, "{in_lan} in the LAN");
-        assert_eq!(world.bottleneck(0) == Some(Bottleneck::Viewer), !shown);
-        for audience in world.hub.audiences.values_mut() {
-            audience.stream = stream(1).in_quality(Some(ADAPTIVE));
-        }
-        let audience = world.hub.supply(at(world.now_ms)).audience();
-        assert_eq!(audience, if shown { 1 } else { 3 });
-    }
-}
-
-#[test]
 fn a_low_capacity_is_an_overload_only_once_the_paths_have_fallen_behind_for_a_while() {
     for (carried, plans, is_overloaded) in [(5e5, 7, true), (5e5, 6, false), (1e6, 40, false)] {
         let mut adapting = Adapting::default();
@@ -645,10 +629,19 @@ fn a_low_capacity_is_an_overload_only_once_the_paths_have_fallen_behind_for_a_wh
 #[test]
 fn a_burst_does_not_hide_that_a_lone_tab_lags() {
     let mut adapting = Adapting::default();
+    let lagging = Reading {
+        lags: true,
+        ..Reading::default()
+    };
     for (plan, carried) in (0..).zip([9e5].into_iter().chain([5e5; 8])) {
-        adapting.note_lone_lag(at(250 * plan), carried);
+        let load = Load {
+            paths: vec![lagging],
+            fluent: Vec::new(),
+            carried,
+        };
+        adapting.measure(at(250 * plan), &load, true);
     }
-    assert_eq!(adapting.lone(at(2000)), Some(5e5));
+    assert_eq!(adapting.lone(Duration::ZERO), Some(5e5));
 }
 
 #[test]
