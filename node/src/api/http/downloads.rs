@@ -1,6 +1,12 @@
 //! Keeps the page's files and replays within what live video leaves of the uplink, and sends no file twice.
 
-use super::{api::with_status, guard::CHANNEL_DOWNLOADS, page, proxy::FORWARDED_FOR, recordings};
+use super::{
+    api::with_status,
+    guard::CHANNEL_DOWNLOADS,
+    page,
+    proxy::{FORWARDED_FOR, OnHost},
+    recordings,
+};
 use crate::{api::service::Service, error::Kind, tickets::Visitor, transport::swarm::is_local};
 use axum::{
     body::{Body, to_bytes},
@@ -51,7 +57,7 @@ pub(super) async fn pace(
         let (head, bytes) = answer(request, next).await;
         return Response::from_parts(head, bytes.into());
     };
-    if page::is_for_tabs(request.uri().path()) && !is_local(to) {
+    if page::is_for_tabs(request.uri().path()) && is_of_visitor(&request) {
         tabs.note_page(to);
     }
     let Some(places) = tabs.pacer.enter(to, places) else {
@@ -76,6 +82,12 @@ pub(super) async fn pace(
     Response::from_parts(head, Body::from_stream(pieces))
 }
 
+/// Whether a request comes from the Internet.
+fn is_of_visitor(request: &Request) -> bool {
+    let from = request.extensions().get::<ConnectInfo<SocketAddr>>();
+    from.is_some_and(|it| !is_local(it.ip())) && request.extensions().get::<OnHost>().is_none()
+}
+
 /// The whole answer, which is in memory anyway. That for a file has an entity tag, and no body if the client has the file.
 async fn answer(request: Request, next: Next) -> (Parts, Bytes) {
     let is_file = page::is_file(request.uri().path()) || request.uri().path() == "/about.json";
@@ -91,4 +103,27 @@ async fn answer(request: Request, next: Next) -> (Parts, Bytes) {
         }
     }
     (head, bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neither_a_loopback_address_nor_this_hosts_public_one_is_a_visitor() {
+        for (from, is_on_host, is_visitor) in [
+            ("[::1]:1", false, false),
+            ("127.0.0.1:1", false, false),
+            ("[2a00:1::1]:1", false, true),
+            ("[2a00:1::1]:1", true, false),
+        ] {
+            let mut request = Request::default();
+            let from: SocketAddr = from.parse().unwrap();
+            request.extensions_mut().insert(ConnectInfo(from));
+            if is_on_host {
+                request.extensions_mut().insert(OnHost);
+            }
+            assert_eq!(is_of_visitor(&request), is_visitor, "{from}");
+        }
+    }
 }
