@@ -202,7 +202,7 @@ impl Health {
             audience: self.is_full.then_some("This node is full. Raise --viewers or --upload-limit if you set them, or add a node with --with.")
                 .or(self.refuses_players.then_some("Only HLS players are refused: each costs a whole stream, and the upload or the share of their IP address is used up. Send them the page's link, or raise --upload-limit if you set it.")),
             rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short {
-                true => "Your uplink is the likely cause.",
+                true => "Your uplink is the likely cause. Pause other uploads, or add a friend's node with --with.",
                 false => "Check the encoder for dropped frames. For viewers on slow lines, add --qualities 720p,360p.",
             }),
             saved: saves_little.then(|| match self.unreached_stun_port {
