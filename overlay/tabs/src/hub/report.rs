@@ -106,7 +106,7 @@ impl<K: Copy + Ord> Hub<K> {
             None
         } else if is_recent(now, self.starved_at) {
             Some(Bottleneck::Uplink)
-        } else if self.is_mostly_fluent {
+        } else if self.is_mostly_fluent && self.behind_uplink().any(|(other, _)| other != id) {
             Some(Bottleneck::Viewer)
         } else {
             Some(Bottleneck::Unknown)

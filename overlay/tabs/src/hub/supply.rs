@@ -153,6 +153,7 @@ struct Group {
 impl<K: Copy + Ord> Hub<K> {
     /// A file of the page is requested from an [address](Hub::set_address).
     pub fn note_page(&mut self, now: Time, address: u64) {
+        self.note_visitor();
         let loading = &mut self.adapting.loading;
         loading.retain(|_, at| now < *at + LOADS_WITHIN);
         if loading.len() < LOADING {
@@ -182,6 +183,17 @@ impl<K: Copy + Ord> Hub<K> {
         {
             audience.rate.assume(bits_per_s as f64 / 8.0);
         }
+    }
+
+    /// What the path to a lone tab leaves, if no capacity is measured and no limit is lower.
+    fn lone_budget(&self) -> Option<f64> {
+        let lasted = match self.budget.is_lowered() {
+            true => LONE_LAG_LASTS,
+            false => Duration::ZERO,
+        };
+        let lone = PLANNED * self.adapting.lone(lasted)?;
+        let is_least = self.budget.proven_for_tabs().is_none_or(|it| lone < it);
+        (is_least && self.budget.measured().is_none()).then_some(lone)
     }
 
     /// What the tabs of the adaptive quality need, and what there is for them.
@@ -218,18 +230,14 @@ impl<K: Copy + Ord> Hub<K> {
             }
         }
         let loading = self.adapting.loading(now);
-        let proven = self.budget.proven_for_tabs();
-        let lone = self.adapting.lone(match self.budget.is_lowered() {
-            true => LONE_LAG_LASTS,
-            false => Duration::ZERO,
-        });
-        let budget = (proven.or(lone.map(|it| PLANNED * it)))
-            .or_else(|| self.adapting.guess_for_crowd(now, self.budget.carried));
+        let (proven, lone) = (self.budget.proven_for_tabs(), self.lone_budget());
+        let budget =
+            (lone.or(proven)).or_else(|| self.adapting.guess_for_crowd(now, self.budget.carried));
         let adaptive = self.audiences.values().filter(|it| it.stream.is_adaptive());
         let relayed = adaptive.map(|it| it.planner.supply_streams(now) * it.rate.bytes_per_s());
         let mut supply = Supply {
             budget: budget.map(|it| 8.0 * (it - for_others).max(0.0)),
-            is_of_one_path: proven.is_none() && lone.is_some(),
+            is_of_one_path: lone.is_some(),
             carried: (8.0 * (PLANNED * self.budget.carried - for_others)) as u64,
             // Tabs that reject their relays fill the uplink until congestion shows its capacity.
             queues: now < self.adapting.queues_until && !(are_few && rejecting > 0),

@@ -374,6 +374,18 @@ fn a_lone_viewer_is_not_blamed_for_the_uplink() {
 }
 
 #[test]
+fn a_lone_viewer_is_never_blamed_while_the_uplink_collapses() {
+    for seed in SEEDS {
+        let mut world = World::new(seed, 20.0, 1);
+        world.uplink = 0.05;
+        for _ in 0..1000 {
+            world.step();
+            assert_ne!(world.bottleneck(0), Some(Bottleneck::Viewer));
+        }
+    }
+}
+
+#[test]
 fn false_reports_of_half_of_the_tabs_make_nobody_wait() {
     for seed in SEEDS {
         let mut world = World::new(seed, 20.0, 6);

@@ -27,16 +27,29 @@ fn in_streams(rate: u64) -> f64 {
 
 impl Show {
     fn new(seed: u64) -> Show {
+        let mut show = Show::empty(seed);
+        show.join_visitor();
+        show
+    }
+
+    fn empty(seed: u64) -> Show {
         let mut world = World::new(seed, in_streams(40_000), 0);
         world.stream = world.stream.in_quality(Some(ADAPTIVE));
-        world.join(VERSION);
-        world.hub.set_address(0, 0);
         Show {
             world,
             control: RateControl::new(FLOOR_BITS_PER_S),
             chosen: VecDeque::from([OWN; ENCODER_SEGMENTS]),
             sent: OWN,
         }
+    }
+
+    /// It loads the page for a second first.
+    fn join_visitor(&mut self) {
+        let id = self.world.viewers.len() as u64;
+        self.world.hub.note_page(at(self.world.now_ms), id);
+        self.run(1);
+        self.world.join(VERSION);
+        self.world.hub.set_address(id, id);
     }
 
     /// Adds a tab whose video does not cross the uplink, and which has no public address.
@@ -78,8 +91,14 @@ impl Show {
 #[test]
 fn the_rate_keeps_close_to_an_uplink_that_has_fallen_and_returns_with_it() {
     for seed in SEEDS {
-        for (line, has_own_tab) in [(1500, false), (2500, true), (4000, false), (4000, true)] {
+        for (line, has_own_tab, limit) in [
+            (1500, false, None),
+            (2500, true, None),
+            (4000, false, None),
+            (4000, true, Some(20_000_000)),
+        ] {
             let mut show = Show::new(seed);
+            show.world.hub.set_limit(limit);
             if has_own_tab {
                 show.join_nearby(true, 0);
             }
@@ -138,20 +157,29 @@ fn a_slow_downlink_lowers_the_rate_of_nobody_but_the_streamer() {
 }
 
 #[test]
-fn one_tab_on_the_host_is_outside_the_upload_limit_while_a_visitor_watches() {
-    for (on_host, has_visitor, is_lowered) in [(1, true, false), (2, true, true), (2, false, true)]
-    {
-        let mut show = Show::new(0);
+fn one_tab_on_the_host_is_outside_the_upload_limit_once_a_visitor_has_come() {
+    let (host, visitor) = (true, false);
+    for (arrivals, is_lowered) in [
+        (&[visitor, host][..], false),
+        (&[host, visitor], false),
+        (&[visitor, host, host], true),
+        (&[host, host], true),
+    ] {
+        let (mut show, mut rates) = (Show::empty(0), Vec::new());
         show.world.hub.set_limit(Some(7_000_000));
-        show.run(5);
-        (0..on_host).for_each(|_| show.join_nearby(true, 0));
-        if !has_visitor {
-            show.world.hub.leave(at(show.world.now_ms), 0);
+        for &is_on_host in arrivals {
+            match is_on_host {
+                true => show.join_nearby(true, 200),
+                false => show.join_visitor(),
+            }
+            rates.extend(show.run(1));
+            // The page has started.
+            show.world.viewers.last_mut().unwrap().latency_ms = 0;
+            rates.extend(show.run(10));
         }
-        let lowest = show.run(30).into_iter().min();
-        assert_eq!(lowest < Some(OWN), is_lowered, "{on_host}, {has_visitor}");
-        assert_eq!(show.world.hub.starved_at.is_some(), is_lowered);
-        assert!(show.world.viewers[1].got.len() > 100);
+        assert_eq!(rates.iter().any(|it| *it < OWN), is_lowered, "{arrivals:?}");
+        assert!(is_lowered || show.world.hub.starved_at.is_none());
+        assert!(show.world.viewers.iter().all(|it| it.got.len() > 20));
     }
 }
 
