@@ -6,7 +6,7 @@
 use super::{Room, Tickets, Viewer};
 use crate::os::usage::raise_file_limit;
 use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
-use hamlet_tabs::balance;
+use hamlet_tabs::{balance, hub::Players};
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
@@ -170,7 +170,12 @@ impl Tickets {
         state.seats.upload()
     }
 
-    /// How many these are.
+    /// How they fare, and the upload that is planned for those at public addresses.
+    pub(crate) fn paths_of_players(&self) -> (Players, u64) {
+        self.state().seats.paths_of_players(Instant::now())
+    }
+
+    /// How many they are.
     pub(crate) fn players(&self) -> usize {
         self.state().seats.players()
     }

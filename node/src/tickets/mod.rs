@@ -11,6 +11,7 @@ mod files;
 pub(crate) mod links;
 #[allow(clippy::disallowed_methods)]
 mod notices;
+mod progress;
 mod rates;
 mod seats;
 mod talk;
@@ -19,6 +20,7 @@ pub(crate) use access::Denial;
 pub(crate) use capacity::Spare;
 #[cfg(feature = "app")]
 pub(crate) use capacity::most_viewers;
+pub(crate) use progress::Download;
 pub use seats::{Room, Viewer};
 
 use crate::{

@@ -1,7 +1,12 @@
 //! Who watches at this node, and how much each may take.
 
-use super::{Refusal, rates::Share};
+use super::{
+    Refusal,
+    progress::{self, Progress},
+    rates::Share,
+};
 use hamlet_overlay::network::view::StreamNumber;
+use hamlet_tabs::hub::Players;
 use std::{
     collections::BTreeMap,
     net::IpAddr,
@@ -65,6 +70,7 @@ struct Seat {
     busy_until: Instant,
     /// When its next bytes may be sent.
     paced_until: Instant,
+    progress: Progress,
     /// Where its viewer is, if the seats of that address are limited.
     from: Option<IpAddr>,
     /// Dropping it ends the WebSocket of its viewer.
@@ -121,6 +127,7 @@ impl Seats {
                 granted: share.planned,
                 busy_until: now,
                 paced_until: now,
+                progress: Progress::default(),
                 from: None,
                 session: None,
             },
@@ -184,6 +191,17 @@ impl Seats {
     /// How many have upload planned for them, as tabs have not.
     pub fn players(&self) -> usize {
         self.0.values().filter(|it| it.share.planned > 0).count()
+    }
+
+    pub fn progress(&mut self, viewer: Viewer) -> Option<&mut Progress> {
+        Some(&mut self.0.get_mut(&viewer)?.progress)
+    }
+
+    /// How the players fare, and the upload that is planned for those at public addresses.
+    pub fn paths_of_players(&mut self, now: Instant) -> (Players, u64) {
+        let players = self.0.values_mut().filter(|it| it.share.planned > 0);
+        let players = players.map(|it| (it.from, it.share.planned, &mut it.progress));
+        progress::of_all(now, players)
     }
 
     pub fn has_visitors(&self) -> bool {

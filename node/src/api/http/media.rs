@@ -4,7 +4,9 @@ use super::{
     api::{NO_STORE, PLACE, Refused, bad_request, refused, with_status},
     chat,
     guard::{PLAYLIST, TokenInAddress, takes_tickets},
-    page, recordings, replay, segments,
+    page,
+    proxy::OnHost,
+    recordings, replay, segments,
     status::{Reason, diagnosis::diagnose},
     tabs,
 };
@@ -25,7 +27,7 @@ use crate::{
         show::Phase,
     },
     storage::data::Ticket,
-    tickets::{Refusal, Tickets, Viewer},
+    tickets::{Download, Refusal, Viewer},
 };
 use axum::{
     Extension, Json, Router,
@@ -44,7 +46,7 @@ use std::{
     sync::Arc,
     time::{Duration, UNIX_EPOCH},
 };
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{sleep_until, timeout};
 
 /// How long a request waits for a stream that has not begun; then the client has to ask again.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -439,11 +441,12 @@ async fn with_playlist<F: Future<Output = Result<String, Failure>>>(
 async fn media(
     State(service): State<Arc<Service>>,
     Path(name): Path<String>,
+    on_host: Option<Extension<OnHost>>,
     chosen: Chosen,
 ) -> Result<Response, Refused> {
     let hls = chosen.hls(&service).await?;
     let sequence = name.strip_suffix(".ts").and_then(|name| name.parse().ok());
-    let bytes = sequence
+    let (bytes, plays) = sequence
         .and_then(|sequence| hls.media_in(sequence, chosen.quality))
         .ok_or_else(|| {
             let error =
@@ -455,12 +458,16 @@ async fn media(
         .admitted
         .and_then(|it| it.seat)
         .zip(service.tickets().cloned());
-    let body = paced(bytes, seat);
+    let download =
+        seat.map(|(viewer, tickets)| Download::begin(tickets, viewer, on_host.is_some()));
+    let body = paced(bytes, plays, download);
     Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
 }
 
-/// A body that goes out at the pace of this seat, if it has one. At the full rate of the uplink it would delay the shards of others.
-fn paced(parts: impl IntoIterator<Item = Bytes>, seat: Option<(Viewer, Arc<Tickets>)>) -> Body {
+/// A media segment that goes out at the pace of its player's seat, if there is one. At the full rate of the uplink it would delay the
+/// shards of others.
+fn paced(parts: Vec<Bytes>, plays: Duration, download: Option<Download>) -> Body {
+    let bytes: usize = parts.iter().map(Bytes::len).sum();
     let pieces = |part: Bytes| {
         (0..part.len())
             .step_by(PIECE_BYTES)
@@ -468,10 +475,8 @@ fn paced(parts: impl IntoIterator<Item = Bytes>, seat: Option<(Viewer, Arc<Ticke
     };
     let pieces: Vec<Bytes> = parts.into_iter().flat_map(pieces).collect();
     Body::from_stream(stream::iter(pieces).then(move |piece| {
-        let now = Instant::now().into_std();
-        let due = seat
-            .as_ref()
-            .and_then(|(viewer, tickets)| tickets.pace(*viewer, piece.len(), now));
+        let plays = plays.mul_f64(piece.len() as f64 / bytes as f64);
+        let due = download.as_ref().and_then(|it| it.send(piece.len(), plays));
         async move {
             if let Some(due) = due {
                 sleep_until(due.into()).await;

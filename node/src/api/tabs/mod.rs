@@ -16,7 +16,7 @@ use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
 use hamlet_tabs::{
     adaptive::Supply,
     coded::Coded,
-    hub::{Condition, Hub, Outgoing, Summary},
+    hub::{Condition, Hub, Outgoing, Players, Summary},
     planner::{TabId, Violation},
     stream::{Quality, Stream},
 };
@@ -189,7 +189,11 @@ impl Tabs {
         self.with(|it, now| it.hub.note_rate(now, bits_per_s, is_lowered));
     }
 
-    /// What they need, and what there is for them.
+    pub fn note_players(&self, players: Players, planned_bits_per_s: u64) {
+        self.with(|it, _| it.hub.note_players(players, planned_bits_per_s));
+    }
+
+    /// What tabs need, and what there is for them.
     pub fn supply(&self) -> Supply {
         self.with(|it, now| it.hub.supply(now))
     }

@@ -41,6 +41,8 @@ impl Adapting {
     pub fn update(&mut self, service: &Service, for_players: u64) -> Option<()> {
         let (channel, adaptive) = (service.channel()?, service.adaptive()?);
         let (tickets, tabs) = (service.tickets()?, service.tabs());
+        let (players, planned) = tickets.paths_of_players();
+        tabs.note_players(players, planned);
         let own = tickets.own_rate(channel.stream());
         let (floor, of_tabs) = (adaptive.settings.floor_bits_per_s, tabs.supply());
         // Players never get the peers' part of an upload limit. Nobody's rate falls for one that would not fit even so.

@@ -100,15 +100,20 @@ impl Hls {
 
     /// The bytes of a media segment, if it is still kept.
     pub fn media(&self, sequence: u64) -> Option<Vec<Bytes>> {
-        self.media_in(sequence, None)
+        Some(self.media_in(sequence, None)?.0)
     }
 
-    /// The same in one quality, if it has that.
-    pub(crate) fn media_in(&self, sequence: u64, quality: Option<Quality>) -> Option<Vec<Bytes>> {
+    /// The same in one quality, if it has that, and how long it plays.
+    pub(crate) fn media_in(
+        &self,
+        sequence: u64,
+        quality: Option<Quality>,
+    ) -> Option<(Vec<Bytes>, Duration)> {
         let mut window = self.window();
         let media = window.media.iter_mut().find(|it| it.sequence == sequence)?;
         let rendition = quality.and_then(|quality| media.rendition(quality));
-        Some(rendition.map_or_else(|| media.bytes.clone(), |it| vec![it]))
+        let bytes = rendition.map_or_else(|| media.bytes.clone(), |it| vec![it]);
+        Some((bytes, media.duration))
     }
 
     pub(super) fn withdraw(&self, until: std::time::Instant) {

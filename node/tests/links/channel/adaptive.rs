@@ -9,8 +9,11 @@ use crate::support::{
     viewer::{PLAYS, Viewer},
     wall_clock::{now, since},
 };
+use socket2::SockRef;
 use std::{
     fs,
+    io::{self, Read, Write},
+    net::TcpStream,
     thread::JoinHandle,
     time::{Duration, Instant},
 };
@@ -31,6 +34,8 @@ const PAUSES: &str = "window.seen = { longest: 0, last: 0, buffers: 0 };
 /// It carries the film to one viewer. What it leaves beside the peers' part carries that rate to four.
 const LIMIT: &str = "7Mbit";
 const FITTING_BITS_PER_S: f64 = 750e3;
+/// What the log says at a step down.
+const LOWERED: &str = "since the upload is short";
 
 /// 2.5 Mbit/s of noise, which fills any rate, with reordered frames and a keyframe every 8 s.
 fn film(live: &Live) -> String {
@@ -115,6 +120,46 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
         Duration::from_secs_f64(longest / 1000.0),
         "the video stands",
     );
+}
+
+/// Fetches the newest media segment as a player at a public address does, with a pause after each 16 KiB.
+fn fetch_newest(live: &Live, playlist: &str, host: u8, pause: Duration) {
+    let get = |path: &str| {
+        let mut socket = TcpStream::connect(live.at()).unwrap();
+        let from = format!("X-Forwarded-For: 203.0.113.{host}");
+        write!(socket, "GET /hls/{path} HTTP/1.0\r\n{from}\r\n\r\n").unwrap();
+        socket
+    };
+    let playlist = io::read_to_string(get(&format!("{playlist}&player={host}"))).unwrap();
+    let mut media = get(playlist.lines().rfind(|it| it.contains(".ts")).unwrap());
+    // A larger one would take a whole segment at once.
+    SockRef::from(&media)
+        .set_recv_buffer_size(32 << 10)
+        .unwrap();
+    while media.read_exact(&mut [0; 16 << 10]).is_ok() {
+        std::thread::sleep(pause);
+    }
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up() {
+    let mut live = Live::on(Host::this());
+    live.start(&[&film(&live), "--loop", "--trusted-proxy", "127.0.0.1"]);
+    let link = live.ask(&["link"])["link"].take();
+    let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
+    let playlist = format!("live.m3u8?ticket={ticket}");
+    let is_lowered = || live.process.as_ref().unwrap().log().contains(LOWERED);
+    let slow = || fetch_newest(&live, &playlist, 2, Duration::from_millis(120));
+    for _ in 0..3 {
+        fetch_newest(&live, &playlist, 1, Duration::ZERO);
+        slow();
+    }
+    assert!(!is_lowered());
+    wait("a lower rate for the last player", || {
+        slow();
+        is_lowered().then_some(())
+    });
 }
 
 /// A film for three nodes. With the source they have 5.4 Mbit/s for it.
@@ -240,7 +285,7 @@ fn a_player_that_never_asks_twice_starts_at_a_lower_rate_even_without_relaying()
     let (code, frames, error) = run(live.encoder(&hls));
     assert!(code == 0 && !frames.is_empty(), "{error}");
     let source = live.process.as_ref().unwrap();
-    source.logs("viewers get ");
+    source.logs(LOWERED);
     // Diagnoses are logged within this time.
     std::thread::sleep(Duration::from_secs(7));
     assert!(!source.log().contains("viewers are refused"));

@@ -2,13 +2,13 @@
 //! fixed rates that does. Rates are in bits per second.
 //!
 //! * **fit**: the node's budget covers the streams that no relay supplies, and budget and relays together cover all viewers.
-//! * **down**: viewers wait, a crowd would have to, or even one stream overloads the uplink → at once to the rate that fits.
+//! * **down**: viewers wait, a crowd would have to, or those that never wait overload the uplink → at once to the rate that fits.
 //! * **up**: a higher rate has fitted for a while, without a queue or anybody waiting → up by one step, or by two if the second fits too.
 //!   Without a known limit it goes up by one, or as far as the uplink has carried before.
 //! * **overshoot**: a queue follows a step up → down by one step.
 //! * **back-off**: a step up is followed by one down → the next waits twice as long.
 //!
-//! No viewer counts for more than one stream, whatever it reports, and a slow downlink counts only if its tab is the only one.
+//! No viewer counts for more than one stream, whatever it reports, and a slow downlink counts only while all viewers lag.
 //!
 //! That is the rule for tabs and players. [`StreamRateControl`] has the one for nodes.
 
@@ -53,13 +53,13 @@ const TRIAL: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Supply {
-    /// What the node has for video and pages; `None` without a known limit.
+    /// What the node has for video and pages; `None` without a known limit. It is negative if players lack upload and are not added yet.
     pub(crate) budget: Option<f64>,
-    /// Whether that is only what the path to one tab carries.
-    pub(crate) is_of_one_path: bool,
+    /// Whether that is only what the paths carry while all viewers lag.
+    pub(crate) is_by_lag: bool,
     /// What it has had for these at the least.
     pub(crate) carried: u64,
-    /// Whether the tab that is always served takes more than the upload limit allows, or than the uplink carries.
+    /// Whether those that never wait take more than the upload limit allows, or than the uplink carries.
     pub(crate) is_overloaded: bool,
     /// Whether the uplink has a queue, which shows seconds before congestion does.
     pub(crate) queues: bool,
@@ -109,7 +109,7 @@ impl Supply {
     /// The highest rate that all get, if so many more streams are kept free.
     fn fitting(&self, room: f64) -> f64 {
         let all = self.viewers + self.loading;
-        let Some(budget) = self.budget.filter(|_| all > 0.0) else {
+        let Some(budget) = self.budget.filter(|_| all > 0.0).map(|it| it.max(0.0)) else {
             return f64::INFINITY;
         };
         let (loading, unpaired) = match self.is_crowd(self.loading + self.unpaired) {
@@ -179,7 +179,7 @@ impl RateControl {
             Some(_) => *supply,
         };
         // The limit of one path may be its downlink, where no newcomer needs room. The first step down keeps it to drain the queue.
-        let is_alone = supply.is_of_one_path && supply.audience() == 1;
+        let is_alone = supply.is_by_lag && supply.audience() == 1;
         let room = match self.rate {
             Some(_) if is_alone => 0.0,
             _ => ROOM,
@@ -345,14 +345,16 @@ mod tests {
 
     #[test]
     fn only_the_first_step_down_keeps_room_on_the_path_of_a_single_viewer() {
-        let path = |budget| Supply {
-            is_of_one_path: true,
-            is_overloaded: true,
-            ..phones(1, budget, 1)
-        };
-        let mut show = Show::new(FLOOR_BITS_PER_S);
-        assert_eq!(show.run(3, |_| path(4_400_000)), [(0, 2200)]);
-        assert_eq!(show.run(3, |_| path(2_000_000)), [(0, 1700)]);
+        for (viewers, first, second) in [(1, 2200, 1700), (2, 2900, 1300)] {
+            let paths = |each| Supply {
+                is_by_lag: true,
+                is_overloaded: true,
+                ..phones(viewers, viewers * each, 1)
+            };
+            let mut show = Show::new(FLOOR_BITS_PER_S);
+            assert_eq!(show.run(3, |_| paths(4_400_000)), [(0, first)]);
+            assert_eq!(show.run(3, |_| paths(2_000_000)), [(0, second)]);
+        }
     }
 
     #[test]

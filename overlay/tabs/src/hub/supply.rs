@@ -5,13 +5,14 @@
 //! Congestion takes seconds to show. Until it has, the budget is guessed:
 //!
 //! * **crowd**: several open the link together → that of a home, or more than the node has ever sent if that is higher.
-//! * **lone tab**: the only tab whose path can be read lags → what its path carries, for a few seconds. The
-//!   [streamer's own](Hub::join_on_host) does not count.
+//! * **common lag**: [all viewers lag](super::lag) → what their paths carry, for a few seconds. The
+//!   [streamer's own tab](Hub::join_on_host) does not count.
 //!
-//! The last tab that is served never waits. So an uplink that does not carry even one stream is reported as an overload.
+//! Neither seated players nor the last tab that is served ever wait. So an uplink that does not carry even these is reported as an overload.
 
 use super::{
     Hub, STANDING, Session,
+    lag::{CommonLag, Players, Tabs},
     uplink::{Load, PLANNED},
 };
 use crate::{
@@ -33,11 +34,8 @@ const CROWD: usize = 3;
 /// The budget of a home's uplink in bytes per second, and by how much any uplink is taken to exceed what it has carried.
 const HOME: f64 = 2e6;
 const UNTRIED: f64 = 1.5;
-/// How long a lone tab's lag counts; and how long it has to last at a lowered rate, since one lost packet halves a reading.
-const LONE_LAG: Duration = Duration::from_secs(10);
-const LONE_LAG_LASTS: Duration = Duration::from_secs(1);
-/// The share of its peak rate that is kept at each further lag, since a burst can read far too high.
-const LONE_PEAK_KEPT: f64 = 0.9;
+/// How long a common lag has to last at a lowered rate, since one lost packet halves a reading.
+const LAG_LASTS: Duration = Duration::from_secs(1);
 /// A queue comes and goes with the keyframes, which a lowered rate has this often.
 const QUEUE_LASTS: Duration = Duration::from_secs(1);
 /// The uplink is overloaded if it carries less than this share of one stream for this long. A pause of the line is shorter.
@@ -46,14 +44,6 @@ const OVERLOAD_LASTS: Duration = Duration::from_millis(1500);
 /// Newcomers wait this long at most for a rate that is about to fall.
 const FALLS_WITHIN: Duration = Duration::from_secs(3);
 
-/// When the only tab first and last lagged, and the fading peak of what was carried while it did.
-#[derive(Clone, Copy)]
-struct LoneLag {
-    first: Time,
-    last: Time,
-    carried: f64,
-}
-
 /// What a hub keeps for the rate control.
 #[derive(Default)]
 pub(super) struct Adapting {
@@ -61,8 +51,8 @@ pub(super) struct Adapting {
     loading: BTreeMap<u64, Time>,
     /// Until when the uplink counts as having a queue.
     queues_until: Time,
-    lone_lag: Option<LoneLag>,
-    /// Since when the uplink has not carried even one stream.
+    lag: CommonLag,
+    /// Since when the uplink has been overloaded.
     overloaded_since: Option<Time>,
     falls_until: Time,
     /// Until when an overload is put down to the last step up.
@@ -70,30 +60,25 @@ pub(super) struct Adapting {
 }
 
 impl Adapting {
-    /// Takes what the paths show, and whether that is of a single tab at a public address.
-    pub fn measure(&mut self, now: Time, load: &Load, is_lone: bool) {
+    /// Takes what the paths show.
+    pub fn measure(&mut self, now: Time, load: &Load, tabs: Tabs, is_lowered: bool) {
         if load.has_bottleneck(|it| it.queue > STANDING) {
             self.queues_until = now + QUEUE_LASTS;
         }
-        self.lone_lag.take_if(|it| it.last + LONE_LAG <= now);
-        // While a queue drains, a reading shows what is sent now, which is less than the path carries.
-        if is_lone && load.paths.iter().any(|it| it.lags && !it.drains) {
-            let (first, peak) = (self.lone_lag).map_or((now, 0.0), |it| (it.first, it.carried));
-            self.lone_lag = Some(LoneLag {
-                first,
-                last: now,
-                carried: load.carried.max(LONE_PEAK_KEPT * peak),
-            });
-        }
+        self.lag.measure(now, tabs, is_lowered);
     }
 
     /// Takes the rate of one stream, what all paths carry, and the capacity if that is measured.
     pub fn note_stream(&mut self, now: Time, stream: f64, carried: f64, capacity: Option<f64>) {
         let exceeds = capacity
-            .or(self.lone(Duration::ZERO))
+            .or(self.lag.for_tabs(now, 1.0, Duration::ZERO))
             .is_some_and(|it| it < stream);
-        let is_overloaded = exceeds && carried < KEEPS_UP * stream;
+        let is_overloaded =
+            exceeds && (carried < KEEPS_UP * stream || self.lag.is_any_player_behind());
         self.overloaded_since = (self.overloaded_since.or(Some(now))).filter(|_| is_overloaded);
+        if self.is_overloaded(now) {
+            self.lag.note_overload();
+        }
     }
 
     pub fn is_overloaded(&self, now: Time) -> bool {
@@ -129,12 +114,6 @@ impl Adapting {
         recent.map(|(address, _)| *address)
     }
 
-    /// What the path to the only tab carries, if it has lagged for this long.
-    pub fn lone(&self, lasted: Duration) -> Option<f64> {
-        let lag = self.lone_lag.filter(|it| it.first + lasted <= it.last)?;
-        Some(lag.carried)
-    }
-
     /// The budget that a crowd is taken to find at an uplink that has carried this much.
     fn guess_for_crowd(&self, now: Time, carried: f64) -> Option<f64> {
         (self.loading(now).count() >= CROWD).then(|| HOME.max(UNTRIED * carried))
@@ -161,6 +140,12 @@ impl<K: Copy + Ord> Hub<K> {
         }
     }
 
+    /// Tells it how the players behind the node's uplink fare, and the upload that is planned for them.
+    pub fn note_players(&mut self, players: Players, planned_bits_per_s: u64) {
+        let lag = &mut self.adapting.lag;
+        (lag.players, lag.for_players) = (players, planned_bits_per_s as f64 / 8.0);
+    }
+
     /// The adaptive quality is about to leave the stream's own rate.
     pub fn expect_lower_rate(&mut self, now: Time) {
         self.adapting.falls_until = now + FALLS_WITHIN;
@@ -185,15 +170,15 @@ impl<K: Copy + Ord> Hub<K> {
         }
     }
 
-    /// What the path to a lone tab leaves, if no capacity is measured and no limit is lower.
-    fn lone_budget(&self) -> Option<f64> {
+    /// What a common lag leaves for tabs, if no capacity is measured and no limit is lower.
+    fn budget_by_lag(&self, now: Time) -> Option<f64> {
         let lasted = match self.budget.is_lowered() {
-            true => LONE_LAG_LASTS,
+            true => LAG_LASTS,
             false => Duration::ZERO,
         };
-        let lone = PLANNED * self.adapting.lone(lasted)?;
-        let is_least = self.budget.proven_for_tabs().is_none_or(|it| lone < it);
-        (is_least && self.budget.measured().is_none()).then_some(lone)
+        let budget = self.adapting.lag.for_tabs(now, PLANNED, lasted)?;
+        let is_least = self.budget.proven_for_tabs().is_none_or(|it| budget < it);
+        (is_least && self.budget.measured().is_none()).then_some(budget)
     }
 
     /// What the tabs of the adaptive quality need, and what there is for them.
@@ -230,14 +215,14 @@ impl<K: Copy + Ord> Hub<K> {
             }
         }
         let loading = self.adapting.loading(now);
-        let (proven, lone) = (self.budget.proven_for_tabs(), self.lone_budget());
+        let (proven, by_lag) = (self.budget.proven_for_tabs(), self.budget_by_lag(now));
         let budget =
-            (lone.or(proven)).or_else(|| self.adapting.guess_for_crowd(now, self.budget.carried));
+            (by_lag.or(proven)).or_else(|| self.adapting.guess_for_crowd(now, self.budget.carried));
         let adaptive = self.audiences.values().filter(|it| it.stream.is_adaptive());
         let relayed = adaptive.map(|it| it.planner.supply_streams(now) * it.rate.bytes_per_s());
         let mut supply = Supply {
-            budget: budget.map(|it| 8.0 * (it - for_others).max(0.0)),
-            is_of_one_path: lone.is_some(),
+            budget: budget.map(|it| 8.0 * (it - for_others)),
+            is_by_lag: by_lag.is_some(),
             carried: (8.0 * (PLANNED * self.budget.carried - for_others)) as u64,
             // Tabs that reject their relays fill the uplink until congestion shows its capacity.
             queues: now < self.adapting.queues_until && !(are_few && rejecting > 0),

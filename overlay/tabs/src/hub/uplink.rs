@@ -28,9 +28,9 @@ const LONGEST_REST: Duration = Duration::from_secs(16);
 /// After each second of probing, the capacity grows faster by this share a second.
 const ACCELERATION: f64 = 0.02;
 /// How long a capacity is trusted that keeps the stream's rate low, at first and at most; and its growth in a second after that.
-const TRUST: Duration = Duration::from_secs(30);
+pub(super) const TRUST: Duration = Duration::from_secs(30);
 const LONGEST_TRUST: Duration = Duration::from_secs(480);
-const AGEING: f64 = 0.01;
+pub(super) const AGEING: f64 = 0.01;
 const EXPIRY: Duration = Duration::from_secs(900);
 
 /// What the paths show at one time.

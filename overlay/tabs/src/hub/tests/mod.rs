@@ -1,6 +1,6 @@
 //! A hub whose tabs are behind one uplink and a downlink each, and pair only if told to. Rates are multiples of the stream.
 
-mod single_viewer;
+mod few_viewers;
 
 use super::{
     Bottleneck, Hub,
@@ -636,24 +636,6 @@ fn a_low_capacity_is_an_overload_only_once_the_paths_have_fallen_behind_for_a_wh
         let shown = adapting.is_overloaded(at(250 * plans));
         assert_eq!(shown, is_overloaded, "{carried} for {plans} plans");
     }
-}
-
-#[test]
-fn a_burst_does_not_hide_that_a_lone_tab_lags() {
-    let mut adapting = Adapting::default();
-    let lagging = Reading {
-        lags: true,
-        ..Reading::default()
-    };
-    for (plan, carried) in (0..).zip([9e5].into_iter().chain([5e5; 8])) {
-        let load = Load {
-            paths: vec![lagging],
-            fluent: Vec::new(),
-            carried,
-        };
-        adapting.measure(at(250 * plan), &load, true);
-    }
-    assert_eq!(adapting.lone(Duration::ZERO), Some(5e5));
 }
 
 #[test]

@@ -1,9 +1,9 @@
-//! The hub and the rate control together, for one viewer on the Internet. Rates are in kbit/s.
+//! The hub and the rate control together, for viewers that are too few to show congestion. Rates are in kbit/s.
 
 use super::{SEEDS, SEGMENT_BYTES, SEGMENT_MS, Viewer, World};
 use crate::{
     adaptive::{FLOOR_BITS_PER_S, RateControl},
-    hub::Bottleneck,
+    hub::{Bottleneck, Players},
     message::{ToNode, VERSION},
     stream::ADAPTIVE,
     tests::at,
@@ -19,6 +19,13 @@ struct Show {
     control: RateControl,
     chosen: VecDeque<u64>,
     sent: u64,
+    players: Vec<Player>,
+}
+
+/// One of HLS. Its path is its downlink, or its share of the uplink.
+struct Player {
+    path: u64,
+    behind_s: f64,
 }
 
 fn in_streams(rate: u64) -> f64 {
@@ -40,6 +47,7 @@ impl Show {
             control: RateControl::new(FLOOR_BITS_PER_S),
             chosen: VecDeque::from([OWN; ENCODER_SEGMENTS]),
             sent: OWN,
+            players: Vec::new(),
         }
     }
 
@@ -74,9 +82,40 @@ impl Show {
         segments.map(|_| self.send_segment()).collect()
     }
 
+    fn seat(&mut self, paths: &[u64]) {
+        let player = |&path| Player {
+            path,
+            behind_s: 0.0,
+        };
+        self.players = paths.iter().map(player).collect();
+    }
+
+    fn measure_players(&mut self) -> Players {
+        for player in &mut self.players {
+            let lost = 1.0 - player.path as f64 / self.sent as f64;
+            player.behind_s = (player.behind_s + lost * SEGMENT_MS as f64 / 1000.0).clamp(0.0, 3.0);
+        }
+        let paths = self.players.iter().map(|it| it.path);
+        match paths.clone().max() {
+            None => Players::Absent,
+            Some(widest) if 10 * widest >= 11 * self.sent => Players::KeepUp,
+            Some(_) => Players::Saturated {
+                addresses: self.players.len(),
+                carried_bits_per_s: 1000 * paths.sum::<u64>(),
+                is_any_behind: self.players.iter().any(|it| it.behind_s >= 2.5),
+            },
+        }
+    }
+
     fn send_segment(&mut self) -> u64 {
+        let seated = self.players.len();
+        let planned = 1000 * self.sent * seated as u64;
+        let players = self.measure_players();
         let (now, world) = (at(self.world.now_ms), &mut self.world);
-        let chosen = (self.control).update(now, &world.hub.supply(now), 1000 * OWN);
+        world.hub.set_other_traffic(planned);
+        world.hub.note_players(players, planned);
+        let supply = world.hub.supply(now).and_players(seated, planned, 0);
+        let chosen = (self.control).update(now, &supply, 1000 * OWN);
         self.chosen.push_back(chosen.map_or(OWN, |it| it / 1000));
         let rate = self.chosen.pop_front().unwrap();
         if std::mem::replace(&mut self.sent, rate) != rate {
@@ -153,6 +192,118 @@ fn a_slow_downlink_lowers_the_rate_of_nobody_but_the_streamer() {
             let lowest = show.run(30).into_iter().min();
             assert_eq!(lowest < Some(OWN), is_lowered, "beside {others:?}");
         }
+    }
+}
+
+#[test]
+fn one_slow_downlink_among_a_tab_and_players_lowers_nothing() {
+    let (slow, fast) = (3000, 30_000);
+    for seed in SEEDS {
+        for (tab, players, limit) in [
+            (Some(slow), &[fast, fast][..], None),
+            (Some(slow), &[fast], Some(30_000_000)),
+            (Some(fast), &[slow], None),
+            (None, &[slow, fast], None),
+        ] {
+            let mut show = Show::empty(seed);
+            show.world.hub.set_limit(limit);
+            if let Some(downlink) = tab {
+                show.join_visitor();
+                show.run(5);
+                show.world.viewers[0].downlink = in_streams(downlink);
+            }
+            show.seat(players);
+            let lowest = show.run(30).into_iter().min();
+            assert_eq!(lowest, Some(OWN), "{tab:?} beside {players:?}");
+        }
+    }
+}
+
+#[test]
+fn the_rate_of_a_slow_single_viewer_returns_when_a_player_comes() {
+    let mut show = Show::new(0);
+    show.world.viewers[0].downlink = in_streams(3000);
+    let before = show.run(30).pop();
+    assert!(before < Some(OWN));
+    show.seat(&[30_000]);
+    let rates = show.run(35);
+    assert!(rates.is_sorted() && rates.last() == Some(&OWN), "{rates:?}");
+}
+
+#[test]
+fn a_brief_lag_of_a_tab_beside_a_slow_player_lowers_nothing() {
+    for seed in SEEDS {
+        let mut show = Show::new(seed);
+        show.run(5);
+        show.seat(&[3000]);
+        show.run(10);
+        show.world.viewers[0].downlink = in_streams(3500);
+        let mut rates: Vec<u64> = (0..3).map(|_| show.send_segment()).collect();
+        show.world.viewers[0].downlink = in_streams(30_000);
+        rates.extend(show.run(15));
+        assert!(show.world.hub.sessions[&0].lagged_at.is_some());
+        assert_eq!(rates.into_iter().min(), Some(OWN));
+    }
+}
+
+#[test]
+fn the_rate_fits_an_uplink_that_players_saturate_and_returns_with_it() {
+    // The shares of the uplink: a tab that gets nearly all that it plays is no overload by itself.
+    for seed in SEEDS {
+        for (tab, players) in [
+            (None, &[3000][..]),
+            (None, &[4000, 4000, 4000]),
+            (Some(5500), &[4000]),
+            (Some(3000), &[6200]),
+        ] {
+            let mut show = Show::empty(seed);
+            if let Some(share) = tab {
+                show.join_visitor();
+                show.run(5);
+                show.world.uplink = in_streams(share);
+            }
+            show.seat(players);
+            let shares = players.iter().copied().chain(tab);
+            let fitting = shares.clone().sum::<u64>() / shares.count() as u64;
+            let first = show.run(15).into_iter().find(|it| *it < OWN).unwrap_or(OWN);
+            assert!(
+                (fitting / 3..fitting).contains(&first),
+                "{first} for {tab:?} beside {players:?}"
+            );
+            // Players show a failed step too late, so a capacity that several have shown holds for a while.
+            let highest = show.run(25).into_iter().max();
+            assert!(
+                highest < Some(fitting) || players.len() == 1 && tab.is_none(),
+                "{highest:?}"
+            );
+            show.world.uplink = in_streams(40_000);
+            show.players.iter_mut().for_each(|it| it.path = 30_000);
+            assert_eq!(show.run(120).last(), Some(&OWN));
+        }
+    }
+}
+
+#[test]
+fn a_lag_is_the_budget_only_below_a_limit_and_while_no_capacity_is_measured() {
+    for (limit, has_measured, is_by_lag) in [
+        (20_000_000, false, true),
+        (1_000_000, false, false),
+        (20_000_000, true, false),
+    ] {
+        let mut show = Show::new(0);
+        show.control = RateControl::new(1000 * OWN);
+        if has_measured {
+            show.join_visitor();
+            show.world.uplink = in_streams(10_000);
+            show.run(10);
+            show.world.hub.leave(at(show.world.now_ms), 1);
+            show.world.viewers.pop();
+        }
+        show.world.hub.set_limit(Some(limit));
+        show.world.viewers[0].downlink = in_streams(3000);
+        show.run(10);
+        let supply = show.world.hub.supply(at(show.world.now_ms));
+        assert_eq!(supply.is_by_lag, is_by_lag, "{limit}, {has_measured}");
     }
 }
 
