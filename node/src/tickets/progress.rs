@@ -107,7 +107,9 @@ pub(super) fn of_all<'a>(
     let mut keeps_up: BTreeMap<Option<IpAddr>, bool> = BTreeMap::new();
     let (mut all_planned, mut carried_bits_per_s, mut is_any_behind) = (0, 0, false);
     for (from, planned, progress) in players.filter(|(.., it)| !it.is_on_host) {
-        let path = from.and(progress.saturated(now));
+        // After a step down, pacing holds back the segments of the former rate.
+        let is_narrow = |it: &Saturated| (it.bits_per_s as f64) < HEADROOM * planned as f64;
+        let path = from.and(progress.saturated(now)).filter(is_narrow);
         let planned = from.map_or(0, |_| planned);
         *keeps_up.entry(from).or_default() |= path.is_none();
         all_planned += planned;
@@ -232,6 +234,18 @@ mod tests {
             let players = players.iter_mut().map(|(from, it)| (*from, 10, it));
             assert_eq!(of_all(now, players), expected, "{slow:?} beside {fast:?}");
         }
+    }
+
+    #[test]
+    fn a_path_that_carries_the_present_rate_keeps_up_whatever_it_still_fetches() {
+        let (mut progress, begun) = (Progress::default(), Instant::now());
+        progress.begin(begun);
+        progress.count(begun + LEAST, 150, LEAST / 2);
+        let keeps_up = [1000, 1100].map(|planned| {
+            let player = (Some([203, 0, 113, 1].into()), planned, &mut progress);
+            of_all(begun + LEAST, [player].into_iter()).0 == Players::KeepUp
+        });
+        assert_eq!(keeps_up, [true, false]);
     }
 
     #[test]

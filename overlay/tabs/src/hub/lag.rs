@@ -97,6 +97,7 @@ impl CommonLag {
         });
         seen.carried = carried.max(PEAK_KEPT * seen.carried);
         (seen.last, seen.is_of_several) = (now, viewers > 1);
+        seen.is_confirmed &= seen.is_of_several;
     }
 
     /// The uplink has not carried those that lag.
@@ -157,6 +158,11 @@ mod tests {
             lag.measure(at(20_000), Tabs::Absent, is_lowered);
             let capacity = lag.for_tabs(at(20_000), 1.0, Duration::from_secs(1));
             assert_eq!(capacity, counts.then_some(1e6), "{addresses}, {is_lowered}");
+            // What a single viewer carries afterwards may be its downlink.
+            lag.players = Players::Absent;
+            lag.measure(at(21_000), Tabs::OneLags(1e5), true);
+            lag.measure(at(31_000), Tabs::OneIsFluent, true);
+            assert_eq!(lag.for_tabs(at(31_000), 1.0, Duration::ZERO), None);
         }
     }
 }
