@@ -7,6 +7,7 @@ mod access;
 mod audience;
 mod budget;
 mod capacity;
+mod download;
 mod files;
 pub(crate) mod links;
 #[allow(clippy::disallowed_methods)]
@@ -20,7 +21,7 @@ pub(crate) use access::Denial;
 pub(crate) use capacity::Spare;
 #[cfg(feature = "app")]
 pub(crate) use capacity::most_viewers;
-pub(crate) use progress::Download;
+pub(crate) use download::Download;
 pub use seats::{Room, Viewer};
 
 use crate::{

@@ -1,11 +1,9 @@
 //! Whether a player of HLS keeps up: the time that its downloads take, against the time that they play.
 
-use super::{Tickets, Viewer};
 use hamlet_tabs::hub::Players;
 use std::{
     collections::BTreeMap,
     net::IpAddr,
-    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -39,7 +37,7 @@ struct Sums {
 #[derive(Default)]
 pub(super) struct Progress {
     /// Whether the player is on the node's own host.
-    is_on_host: bool,
+    pub is_on_host: bool,
     downloads: usize,
     updated_at: Option<Instant>,
     /// For how long they have been blocked.
@@ -48,12 +46,12 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    fn begin(&mut self, now: Instant) {
+    pub fn begin(&mut self, now: Instant) {
         self.advance(now);
         self.downloads += 1;
     }
 
-    fn count(&mut self, now: Instant, bytes: usize, plays: Duration) {
+    pub fn count(&mut self, now: Instant, bytes: usize, plays: Duration) {
         self.advance(now);
         self.blocked = Duration::ZERO;
         self.sums.plays_s += plays.as_secs_f64();
@@ -61,10 +59,14 @@ impl Progress {
         self.sums.behind = self.sums.behind.saturating_sub(plays);
     }
 
-    fn end(&mut self, now: Instant) {
+    pub fn end(&mut self, now: Instant) {
         self.advance(now);
         // A download can outlast the seat at which it began.
         self.downloads = self.downloads.saturating_sub(1);
+    }
+
+    pub fn is_behind(&self) -> bool {
+        self.sums.behind >= BEHIND
     }
 
     fn saturated(&mut self, now: Instant) -> Option<Saturated> {
@@ -74,7 +76,7 @@ impl Progress {
             sums.took_s >= LEAST.as_secs_f64() && sums.plays_s < HEADROOM * sums.took_s;
         is_saturated.then(|| Saturated {
             bits_per_s: (sums.bits / sums.took_s) as u64,
-            is_behind: sums.behind >= BEHIND,
+            is_behind: self.is_behind(),
         })
     }
 
@@ -127,41 +129,6 @@ pub(super) fn of_all<'a>(
         },
     };
     (players, all_planned)
-}
-
-/// A media segment on its way to a seated player, until this is dropped.
-pub(crate) struct Download {
-    tickets: Arc<Tickets>,
-    viewer: Viewer,
-}
-
-impl Download {
-    pub fn begin(tickets: Arc<Tickets>, viewer: Viewer, is_on_host: bool) -> Download {
-        let download = Download { tickets, viewer };
-        download.with(|it, now| {
-            it.is_on_host = is_on_host;
-            it.begin(now);
-        });
-        download
-    }
-
-    /// Counts the next bytes, which play for this long. Returns when they are due, if the player is paced.
-    pub fn send(&self, bytes: usize, plays: Duration) -> Option<Instant> {
-        self.with(|it, now| it.count(now, bytes, plays));
-        self.tickets.pace(self.viewer, bytes, Instant::now())
-    }
-
-    fn with(&self, work: impl FnOnce(&mut Progress, Instant)) {
-        if let Some(progress) = self.tickets.state().seats.progress(self.viewer) {
-            work(progress, Instant::now());
-        }
-    }
-}
-
-impl Drop for Download {
-    fn drop(&mut self) {
-        self.with(Progress::end);
-    }
 }
 
 #[cfg(test)]

@@ -193,8 +193,11 @@ impl Seats {
         self.0.values().filter(|it| it.share.planned > 0).count()
     }
 
-    pub fn progress(&mut self, viewer: Viewer) -> Option<&mut Progress> {
-        Some(&mut self.0.get_mut(&viewer)?.progress)
+    /// Keeps the seat of a player whose download goes on: that can take longer than a seat is kept without a request.
+    pub fn keep(&mut self, viewer: Viewer, now: Instant) -> Option<&mut Progress> {
+        let seat = self.0.get_mut(&viewer)?;
+        seat.kept_until = now + KEPT;
+        Some(&mut seat.progress)
     }
 
     /// How the players fare, and the upload that is planned for those at public addresses.
@@ -388,6 +391,16 @@ mod tests {
             seats.withdraw_since(start + Duration::from_secs(2), upload);
             assert!(seats.0.keys().map(|it| it.1).eq(0..left), "{upload}");
         }
+    }
+
+    #[test]
+    fn a_long_download_keeps_its_seat() {
+        let (mut seats, begun, viewer) = (Seats::default(), Instant::now(), ((0, 0), 0));
+        seats
+            .take(viewer, 1, share(1_000), Room::default(), begun)
+            .unwrap();
+        seats.keep(viewer, begun + KEPT / 2);
+        assert_eq!([KEPT, 2 * KEPT].map(|it| seats.count(begun + it)), [1, 0]);
     }
 
     #[test]

@@ -37,7 +37,6 @@ use axum::{
     response::{IntoResponse, Redirect, Response},
     routing::get,
 };
-use bytes::Bytes;
 use futures::{StreamExt, stream};
 use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
 use serde::{Deserialize, Serialize};
@@ -46,11 +45,10 @@ use std::{
     sync::Arc,
     time::{Duration, UNIX_EPOCH},
 };
-use tokio::time::{sleep_until, timeout};
+use tokio::time::timeout;
 
 /// How long a request waits for a stream that has not begun; then the client has to ask again.
 const TIMEOUT: Duration = Duration::from_secs(20);
-const PIECE_BYTES: usize = 16 << 10;
 const PLAYLIST_FILE: &str = "live.m3u8";
 
 /// The routes of players. All of them are about one peer, so they can be nested under any path.
@@ -446,44 +444,25 @@ async fn media(
 ) -> Result<Response, Refused> {
     let hls = chosen.hls(&service).await?;
     let sequence = name.strip_suffix(".ts").and_then(|name| name.parse().ok());
-    let (bytes, plays) = sequence
+    let (parts, plays) = sequence
         .and_then(|sequence| hls.media_in(sequence, chosen.quality))
         .ok_or_else(|| {
             let error =
                 "this part of the stream is no longer available; ask for /hls/live.m3u8 again";
             Failure::new(Kind::Refused, error)
         })?;
-    chosen.charge(&service, bytes.iter().map(|bytes| bytes.len()).sum())?;
-    let seat = chosen
-        .admitted
-        .and_then(|it| it.seat)
-        .zip(service.tickets().cloned());
-    let download =
-        seat.map(|(viewer, tickets)| Download::begin(tickets, viewer, on_host.is_some()));
-    let body = paced(bytes, plays, download);
-    Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
-}
-
-/// A media segment that goes out at the pace of its player's seat, if there is one. At the full rate of the uplink it would delay the
-/// shards of others.
-fn paced(parts: Vec<Bytes>, plays: Duration, download: Option<Download>) -> Body {
-    let bytes: usize = parts.iter().map(Bytes::len).sum();
-    let pieces = |part: Bytes| {
-        (0..part.len())
-            .step_by(PIECE_BYTES)
-            .map(move |at| part.slice(at..part.len().min(at + PIECE_BYTES)))
-    };
-    let pieces: Vec<Bytes> = parts.into_iter().flat_map(pieces).collect();
-    Body::from_stream(stream::iter(pieces).then(move |piece| {
-        let plays = plays.mul_f64(piece.len() as f64 / bytes as f64);
-        let due = download.as_ref().and_then(|it| it.send(piece.len(), plays));
-        async move {
-            if let Some(due) = due {
-                sleep_until(due.into()).await;
-            }
-            Ok::<_, Infallible>(piece)
+    let visit = (service.playback().visits(chosen.stream, chosen.player)).await?;
+    let seat = chosen.admitted.as_ref().and_then(|it| it.seat);
+    let pieces = match seat.zip(service.tickets().cloned()) {
+        Some((viewer, tickets)) => {
+            let download = Download::begin(tickets, viewer, on_host.is_some(), parts, plays);
+            chosen.charge(&service, download.bytes())?;
+            download.send().left_stream()
         }
-    }))
+        None => stream::iter(parts).right_stream(),
+    };
+    let body = Body::from_stream(pieces.inspect(move |_| visit()).map(Ok::<_, Infallible>));
+    Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
 }
 
 fn nothing_yet() -> Failure {

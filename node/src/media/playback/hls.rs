@@ -151,6 +151,7 @@ struct Media {
     /// When the first of our segments in it came.
     came: std::time::Instant,
     duration: Duration,
+    /// One part for each of our segments, so that a download can end between two.
     bytes: Vec<Bytes>,
     /// Whether clock, counters or codecs change before it.
     discontinuity: bool,
@@ -266,7 +267,7 @@ impl Window {
             }
         }
         if let Some(filling) = self.filling.as_mut().filter(|_| !jumps && !due) {
-            filling.bytes.extend(player::pieces(played));
+            filling.bytes.push(player::pieces(played).concat().into());
             if let Some(next) = times {
                 filling.times = filling.times.and(next);
             }
@@ -285,7 +286,7 @@ impl Window {
             self.filling = Some(Filling {
                 number: played.piece.number,
                 came: played.came,
-                bytes: player::pieces(played),
+                bytes: vec![player::pieces(played).concat().into()],
                 times,
                 streams: self.tables.streams().to_vec(),
             });

@@ -284,11 +284,22 @@ impl Playback {
         number: StreamNumber,
         player: Option<u64>,
     ) -> Result<Arc<Hls>, Stopped> {
-        let stream = self.stream(number).await?;
-        if let Some(player) = player {
-            stream.wanted.viewers.visit(player, Instant::now());
-        }
+        self.visits(number, player).await?();
         self.hls(number).await
+    }
+
+    /// What counts a player with a number as a viewer of this stream, for a while after each call.
+    pub(crate) async fn visits(
+        &self,
+        number: StreamNumber,
+        player: Option<u64>,
+    ) -> Result<impl Fn() + use<>, Stopped> {
+        let viewers = self.stream(number).await?.wanted.viewers.clone();
+        Ok(move || {
+            if let Some(player) = player {
+                viewers.visit(player, Instant::now());
+            }
+        })
     }
 
     /// This stream as a playlist.

@@ -122,44 +122,81 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
     );
 }
 
-/// Fetches the newest media segment as a player at a public address does, with a pause after each 16 KiB.
-fn fetch_newest(live: &Live, playlist: &str, host: u8, pause: Duration) {
-    let get = |path: &str| {
-        let mut socket = TcpStream::connect(live.at()).unwrap();
+/// A player of HLS at a public address, which pauses after each 16 KiB that it reads.
+struct Player<'a> {
+    live: &'a Live,
+    host: u8,
+    pause: Duration,
+}
+
+impl Player<'_> {
+    fn get(&self, path: &str) -> TcpStream {
+        let (mut socket, host) = (TcpStream::connect(self.live.at()).unwrap(), self.host);
         let from = format!("X-Forwarded-For: 203.0.113.{host}");
-        write!(socket, "GET /hls/{path} HTTP/1.0\r\n{from}\r\n\r\n").unwrap();
-        socket
-    };
-    let playlist = io::read_to_string(get(&format!("{playlist}&player={host}"))).unwrap();
-    let mut media = get(playlist.lines().rfind(|it| it.contains(".ts")).unwrap());
-    // A larger one would take a whole segment at once.
-    SockRef::from(&media)
-        .set_recv_buffer_size(32 << 10)
+        write!(
+            socket,
+            "GET /hls/{path}&player={host} HTTP/1.0\r\n{from}\r\n\r\n"
+        )
         .unwrap();
-    while media.read_exact(&mut [0; 16 << 10]).is_ok() {
-        std::thread::sleep(pause);
+        socket
+    }
+
+    /// The path of the newest media segment, for any player.
+    fn newest(&self, ticket: &str) -> String {
+        let playlist = io::read_to_string(self.get(&format!("live.m3u8?ticket={ticket}"))).unwrap();
+        let newest = playlist.lines().rfind(|it| it.contains(".ts")).unwrap();
+        newest.split_once("&player").unwrap().0.to_owned()
+    }
+
+    /// Returns how many packets of MPEG-TS it got.
+    fn fetch(&self, path: &str) -> usize {
+        let mut media = self.get(path);
+        // A larger buffer would take a whole segment at once.
+        SockRef::from(&media)
+            .set_recv_buffer_size(32 << 10)
+            .unwrap();
+        let mut answer = Vec::new();
+        while (&mut media)
+            .take(16 << 10)
+            .read_to_end(&mut answer)
+            .unwrap()
+            > 0
+        {
+            std::thread::sleep(self.pause);
+        }
+        let head = answer.windows(4).position(|it| it == b"\r\n\r\n").unwrap();
+        let (packets, rest) = answer[head + 4..].as_chunks::<188>();
+        assert!(rest.is_empty() && packets.iter().all(|it| it[0] == 0x47));
+        packets.len()
     }
 }
 
 #[test]
 #[ignore = "needs ffmpeg"]
-fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up() {
+fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up_and_then_skips_the_former_rate() {
     let mut live = Live::on(Host::this());
     live.start(&[&film(&live), "--loop", "--trusted-proxy", "127.0.0.1"]);
     let link = live.ask(&["link"])["link"].take();
     let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
-    let playlist = format!("live.m3u8?ticket={ticket}");
+    let [fast, slow] = [(1, 0), (2, 120)].map(|(host, ms)| Player {
+        live: &live,
+        host,
+        pause: Duration::from_millis(ms),
+    });
     let is_lowered = || live.process.as_ref().unwrap().log().contains(LOWERED);
-    let slow = || fetch_newest(&live, &playlist, 2, Duration::from_millis(120));
     for _ in 0..3 {
-        fetch_newest(&live, &playlist, 1, Duration::ZERO);
-        slow();
+        let path = fast.newest(ticket);
+        assert_eq!(fast.fetch(&path), slow.fetch(&path));
     }
     assert!(!is_lowered());
-    wait("a lower rate for the last player", || {
-        slow();
-        is_lowered().then_some(())
+    let former = wait("a lower rate for the last player", || {
+        let path = slow.newest(ticket);
+        slow.fetch(&path);
+        assert_eq!(live.ask(&["channel"])["audience"], 1);
+        is_lowered().then_some(path)
     });
+    let (whole, begun) = (fast.fetch(&former), slow.fetch(&former));
+    assert!(begun > 0 && begun < whole, "{begun} of {whole}");
 }
 
 /// A film for three nodes. With the source they have 5.4 Mbit/s for it.
