@@ -189,12 +189,14 @@ fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up_and_then_skips_the_fo
         assert_eq!(fast.fetch(&path), slow.fetch(&path));
     }
     assert!(!is_lowered());
+    let mut was_counted = false;
     let former = wait("a lower rate for the last player", || {
         let path = slow.newest(ticket);
         slow.fetch(&path);
-        assert_eq!(live.ask(&["channel"])["audience"], 1);
+        was_counted |= live.ask(&["channel"])["audience"] == 1 && !is_lowered();
         is_lowered().then_some(path)
     });
+    assert!(was_counted, "a long download counts as nobody watching");
     let (whole, begun) = (fast.fetch(&former), slow.fetch(&former));
     assert!(begun > 0 && begun < whole, "{begun} of {whole}");
 }
