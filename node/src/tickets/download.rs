@@ -26,7 +26,7 @@ pub(crate) struct Download {
 }
 
 impl Download {
-    /// One of these parts, which together play for this long.
+    /// Begins to download these parts, which together play for this long.
     pub fn begin(
         tickets: Arc<Tickets>,
         viewer: Viewer,
