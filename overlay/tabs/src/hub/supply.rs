@@ -142,6 +142,9 @@ impl<K: Copy + Ord> Hub<K> {
 
     /// Tells it how the players behind the node's uplink fare, and the upload that is planned for them.
     pub fn note_players(&mut self, players: Players, planned_bits_per_s: u64) {
+        if planned_bits_per_s > 0 {
+            self.note_visitor();
+        }
         let lag = &mut self.adapting.lag;
         (lag.players, lag.for_players) = (players, planned_bits_per_s as f64 / 8.0);
     }

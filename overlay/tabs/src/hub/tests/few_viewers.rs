@@ -284,6 +284,15 @@ fn the_rate_fits_an_uplink_that_players_saturate_and_returns_with_it() {
 }
 
 #[test]
+fn the_streamers_tab_does_not_hide_that_players_saturate_the_uplink() {
+    let mut show = Show::empty(0);
+    show.join_nearby(true, 0);
+    show.run(5);
+    show.seat(&[4000, 4000, 4000]);
+    assert!(show.run(15).last() < Some(&4000));
+}
+
+#[test]
 fn a_lag_is_the_budget_only_below_a_limit_and_while_no_capacity_is_measured() {
     for (limit, has_measured, is_by_lag) in [
         (20_000_000, false, true),
