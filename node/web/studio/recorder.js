@@ -81,7 +81,7 @@ export class Recorder {
     const socket = new WebSocket(url, ["hamlet.studio", key]);
     /** The slices that the node has not taken yet, and those that it has taken lately. @type {{ at: number, bytes: number }[][]} */
     const [waiting, taken] = [[], []];
-    let begun = 0;
+    let [begun, sentBytes] = [0, 0];
     this.#stop = () => {
       Object.assign(socket, { onopen: null, onmessage: null, onclose: null }).close();
       Object.assign(recorder, { ondataavailable: null }).stop();
@@ -93,6 +93,7 @@ export class Recorder {
     recorder.ondataavailable = ({ data }) => {
       const at = performance.now();
       socket.send(data);
+      sentBytes += data.size;
       waiting.push({ at, bytes: data.size });
       const queueMs = at - waiting[0].at;
       while (taken[0]?.at < at - QUEUE_MS) taken.shift();
@@ -109,7 +110,11 @@ export class Recorder {
       if (error) this.#stop();
       this.#say(error ? "failed" : "live", error);
       const wanted = Math.max(VIDEO_SHARE * most - AUDIO_BITS_PER_S, BITS_PER_S.least);
+      const tookMs = performance.now() - begun;
+      const sent = tookMs > STARTING_MS ? (8000 * sentBytes) / tookMs : 0;
+      const canDropFrames = this.#bitsPerS > FRAME_BITS * FRAMES_PER_S.least;
       if (most && wanted < this.#bitsPerS) this.#changeRate(wanted);
+      else if (most && sent > most && canDropFrames) this.#changeRate((this.#bitsPerS * wanted) / sent);
     };
     socket.onclose = () => {
       this.#stop();
