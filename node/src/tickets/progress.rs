@@ -2,7 +2,7 @@
 
 use hamlet_tabs::hub::Players;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     time::{Duration, Instant},
 };
@@ -15,6 +15,8 @@ const BEHIND: Duration = Duration::from_millis(2500);
 const MOST_BEHIND: Duration = Duration::from_secs(3);
 /// A player that reads nothing of a download for this long has paused, which says nothing of its path.
 const PAUSE: Duration = Duration::from_secs(2);
+/// The same for one that was already falling behind, since heavy loss blocks a connection for seconds.
+const PAUSE_IF_SLOW: Duration = Duration::from_secs(6);
 /// Rates are those of about this much time of downloading, and of that much at least.
 const SMOOTHING: Duration = Duration::from_secs(2);
 const LEAST: Duration = Duration::from_secs(1);
@@ -26,12 +28,22 @@ struct Saturated {
 }
 
 /// Fading sums over the time in which any download of a player runs.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Sums {
     took_s: f64,
     plays_s: f64,
     bits: f64,
-    behind: Duration,
+}
+
+impl Sums {
+    fn after(self, passed: Duration) -> Sums {
+        let kept = (-passed.div_duration_f64(SMOOTHING)).exp();
+        Sums {
+            took_s: kept * self.took_s + passed.as_secs_f64(),
+            plays_s: kept * self.plays_s,
+            bits: kept * self.bits,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -42,7 +54,12 @@ pub(super) struct Progress {
     updated_at: Option<Instant>,
     /// For how long they have been blocked.
     blocked: Duration,
+    behind: Duration,
+    /// Whether it was behind when it last read.
+    was_slow: bool,
     sums: Sums,
+    /// The same since it began to fall behind. Fast downloads before that would hide a slow path for seconds.
+    since_behind: Sums,
 }
 
 impl Progress {
@@ -54,9 +71,15 @@ impl Progress {
     pub fn count(&mut self, now: Instant, bytes: usize, plays: Duration) {
         self.advance(now);
         self.blocked = Duration::ZERO;
-        self.sums.plays_s += plays.as_secs_f64();
-        self.sums.bits += 8.0 * bytes as f64;
-        self.sums.behind = self.sums.behind.saturating_sub(plays);
+        for sums in [&mut self.sums, &mut self.since_behind] {
+            sums.plays_s += plays.as_secs_f64();
+            sums.bits += 8.0 * bytes as f64;
+        }
+        self.behind = self.behind.saturating_sub(plays);
+        self.was_slow = self.behind >= LEAST;
+        if self.behind.is_zero() {
+            self.since_behind = Sums::default();
+        }
     }
 
     pub fn end(&mut self, now: Instant) {
@@ -66,17 +89,21 @@ impl Progress {
     }
 
     pub fn is_behind(&self) -> bool {
-        self.sums.behind >= BEHIND
+        self.behind >= BEHIND
     }
 
     fn saturated(&mut self, now: Instant) -> Option<Saturated> {
         self.advance(now);
-        let sums = &self.sums;
+        let is_behind = self.is_behind();
+        let sums = match is_behind {
+            true => self.since_behind,
+            false => self.sums,
+        };
         let is_saturated =
             sums.took_s >= LEAST.as_secs_f64() && sums.plays_s < HEADROOM * sums.took_s;
         is_saturated.then(|| Saturated {
             bits_per_s: (sums.bits / sums.took_s) as u64,
-            is_behind: self.is_behind(),
+            is_behind,
         })
     }
 
@@ -86,15 +113,14 @@ impl Progress {
             return;
         }
         self.blocked += passed;
-        let (sums, kept) = (&self.sums, (-passed.div_duration_f64(SMOOTHING)).exp());
-        self.sums = match self.blocked < PAUSE {
-            true => Sums {
-                took_s: kept * sums.took_s + passed.as_secs_f64(),
-                plays_s: kept * sums.plays_s,
-                bits: kept * sums.bits,
-                behind: MOST_BEHIND.min(sums.behind + passed),
-            },
-            false => Sums::default(),
+        let pause = if self.was_slow { PAUSE_IF_SLOW } else { PAUSE };
+        (self.behind, self.sums, self.since_behind) = match self.blocked < pause {
+            true => (
+                MOST_BEHIND.min(self.behind + passed),
+                self.sums.after(passed),
+                self.since_behind.after(passed),
+            ),
+            false => Default::default(),
         };
     }
 }
@@ -107,7 +133,7 @@ pub(super) fn of_all<'a>(
     players: impl Iterator<Item = (Option<IpAddr>, u64, &'a mut Progress)>,
 ) -> (Players, u64) {
     let mut keeps_up: BTreeMap<Option<IpAddr>, bool> = BTreeMap::new();
-    let (mut all_planned, mut carried_bits_per_s, mut is_any_behind) = (0, 0, false);
+    let (mut all_planned, mut carried_bits_per_s, mut behind) = (0, 0, BTreeSet::new());
     for (from, planned, progress) in players.filter(|(.., it)| !it.is_on_host) {
         // After a step down, pacing holds back the segments of the former rate.
         let is_narrow = |it: &Saturated| (it.bits_per_s as f64) < HEADROOM * planned as f64;
@@ -116,7 +142,7 @@ pub(super) fn of_all<'a>(
         *keeps_up.entry(from).or_default() |= path.is_none();
         all_planned += planned;
         carried_bits_per_s += path.as_ref().map_or(planned, |it| it.bits_per_s);
-        is_any_behind |= path.is_some_and(|it| it.is_behind);
+        behind.extend(from.filter(|_| path.is_some_and(|it| it.is_behind)));
     }
     let keeping_up = keeps_up.values().filter(|it| **it).count();
     let players = match keeps_up.len() {
@@ -125,7 +151,7 @@ pub(super) fn of_all<'a>(
         all => Players::Saturated {
             addresses: all - keeping_up,
             carried_bits_per_s,
-            is_any_behind,
+            behind: behind.len(),
         },
     };
     (players, all_planned)
@@ -162,6 +188,10 @@ mod tests {
         assert_eq!(after(&[tight; 9]), Some((2000, false)));
         assert_eq!(after(&[slow]), Some((1000, false)));
         assert_eq!(after(&[slow, slow]), Some((1000, true)));
+        let fallen = [&[fast; 9][..], &[(0, 250)]].concat();
+        assert_eq!(after(&fallen), Some((800, true)));
+        let narrowed = [&[fast; 9][..], &[tight; 20]].concat();
+        assert_eq!(after(&narrowed), Some((2000, false)));
         assert!(matches!(
             after(&[slow, slow, slow, (0, 60), tight, tight, tight]),
             Some((_, false))
@@ -175,7 +205,7 @@ mod tests {
         let saturated = |addresses, carried_bits_per_s| Players::Saturated {
             addresses,
             carried_bits_per_s,
-            is_any_behind: false,
+            behind: 0,
         };
         for (slow, fast, expected) in [
             (&[1][..], &[][..], (saturated(1, 8), 10)),
@@ -204,6 +234,34 @@ mod tests {
     }
 
     #[test]
+    fn an_address_keeps_up_if_any_of_its_players_does_and_is_behind_if_any_is() {
+        let begun = Instant::now();
+        let of_one_address = |plays_ms: [u64; 2]| {
+            let mut players = plays_ms.map(|ms| {
+                let mut progress = Progress::default();
+                // The first of two parallel downloads ends at once.
+                (0..2).for_each(|_| progress.begin(begun));
+                progress.end(begun);
+                for second in 1..=4 {
+                    progress.count(begun + second * LEAST, 0, Duration::from_millis(ms));
+                }
+                progress
+            });
+            let from = Some([203, 0, 113, 1].into());
+            of_all(
+                begun + 4 * LEAST,
+                players.iter_mut().map(|it| (from, 10, it)),
+            )
+            .0
+        };
+        assert_eq!(of_one_address([2000, 100]), Players::KeepUp);
+        for plays_ms in [[100, 1000], [100, 100]] {
+            let players = of_one_address(plays_ms);
+            assert!(matches!(players, Players::Saturated { behind: 1, .. }));
+        }
+    }
+
+    #[test]
     fn a_path_that_carries_the_present_rate_keeps_up_whatever_it_still_fetches() {
         let (mut progress, begun) = (Progress::default(), Instant::now());
         progress.begin(begun);
@@ -224,5 +282,16 @@ mod tests {
             path.map(|it| it.is_behind)
         });
         assert_eq!(seen, [None, Some(false), None, None]);
+    }
+
+    #[test]
+    fn only_a_slow_path_may_be_blocked_for_longer() {
+        for (plays, expected) in [(PIECE.1, [true, false]), (2 * LEAST, [false; 2])] {
+            let (mut progress, begun) = (Progress::default(), Instant::now());
+            progress.begin(begun);
+            progress.count(begun + LEAST.mul_f64(1.5), PIECE.0, plays);
+            let seen = [5, 8].map(|seconds| progress.saturated(begun + seconds * LEAST).is_some());
+            assert_eq!(seen, expected);
+        }
     }
 }

@@ -28,8 +28,8 @@ pub enum Players {
         addresses: usize,
         /// What all players get together.
         carried_bits_per_s: u64,
-        /// Whether any has fallen so far behind that it will stall.
-        is_any_behind: bool,
+        /// At how many addresses one has fallen so far behind that it will stall.
+        behind: usize,
     },
 }
 
@@ -39,6 +39,8 @@ pub(super) enum Tabs {
     Absent,
     /// The only one that can be read lags, and carries this much.
     OneLags(f64),
+    /// The same for a long queue that does not grow. That counts only beside saturated players.
+    OneQueues(f64),
     /// One has no queue.
     OneIsFluent,
     Otherwise,
@@ -85,9 +87,11 @@ impl CommonLag {
         };
         let (viewers, carried) = match tabs {
             Tabs::OneLags(to_tab) => (players + 1, to_players + to_tab),
+            Tabs::OneQueues(to_tab) if players > 0 => (players + 1, to_players + to_tab),
             Tabs::Absent if players > 0 => (players, to_players),
             _ => return,
         };
+        let is_certain = matches!(tabs, Tabs::Absent) && self.are_all_players_behind();
         let seen = self.seen.get_or_insert(Seen {
             first: now,
             last: now,
@@ -95,7 +99,9 @@ impl CommonLag {
             is_of_several: false,
             is_confirmed: false,
         });
-        seen.carried = carried.max(PEAK_KEPT * seen.carried);
+        // Players that are behind have been measured for seconds.
+        let kept = if is_certain { 0.0 } else { PEAK_KEPT };
+        seen.carried = carried.max(kept * seen.carried);
         (seen.last, seen.is_of_several) = (now, viewers > 1);
         seen.is_confirmed &= seen.is_of_several;
     }
@@ -117,7 +123,11 @@ impl CommonLag {
     }
 
     pub fn is_any_player_behind(&self) -> bool {
-        matches!(self.players, Players::Saturated { is_any_behind, .. } if is_any_behind)
+        matches!(self.players, Players::Saturated { behind: 1.., .. })
+    }
+
+    pub fn are_all_players_behind(&self) -> bool {
+        matches!(self.players, Players::Saturated { addresses, behind, .. } if behind >= addresses)
     }
 }
 
@@ -139,6 +149,21 @@ mod tests {
     }
 
     #[test]
+    fn an_earlier_peak_counts_until_all_players_are_behind() {
+        let mut lag = CommonLag::default();
+        let capacities = [(8, 0), (4, 1), (4, 2)].map(|(mbits, behind)| {
+            lag.players = Players::Saturated {
+                addresses: 2,
+                carried_bits_per_s: mbits * 1_000_000,
+                behind,
+            };
+            lag.measure(at(0), Tabs::Absent, false);
+            lag.for_tabs(at(0), 1.0, Duration::ZERO)
+        });
+        assert_eq!(capacities, [1e6, 9e5, 5e5].map(Some));
+    }
+
+    #[test]
     fn only_an_overload_of_several_viewers_counts_while_the_rate_is_lowered() {
         for (addresses, is_lowered, counts) in
             [(2, true, true), (1, true, false), (2, false, false)]
@@ -146,7 +171,7 @@ mod tests {
             let players = Players::Saturated {
                 addresses,
                 carried_bits_per_s: 8_000_000,
-                is_any_behind: true,
+                behind: 1,
             };
             let mut lag = CommonLag {
                 players,

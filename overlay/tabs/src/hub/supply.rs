@@ -52,8 +52,8 @@ pub(super) struct Adapting {
     /// Until when the uplink counts as having a queue.
     queues_until: Time,
     lag: CommonLag,
-    /// Since when the uplink has been overloaded.
-    overloaded_since: Option<Time>,
+    /// From when the present overload of the uplink counts.
+    overloaded_at: Option<Time>,
     falls_until: Time,
     /// Until when an overload is put down to the last step up.
     trial_until: Time,
@@ -75,14 +75,19 @@ impl Adapting {
             .is_some_and(|it| it < stream);
         let is_overloaded =
             exceeds && (carried < KEEPS_UP * stream || self.lag.is_any_player_behind());
-        self.overloaded_since = (self.overloaded_since.or(Some(now))).filter(|_| is_overloaded);
+        // It takes longer than a pause of the line for players to fall behind.
+        let at = match stream == 0.0 && self.lag.are_all_players_behind() {
+            true => now,
+            false => self.overloaded_at.unwrap_or(now + OVERLOAD_LASTS),
+        };
+        self.overloaded_at = is_overloaded.then_some(at);
         if self.is_overloaded(now) {
             self.lag.note_overload();
         }
     }
 
     pub fn is_overloaded(&self, now: Time) -> bool {
-        (self.overloaded_since).is_some_and(|at| at + OVERLOAD_LASTS <= now)
+        self.overloaded_at.is_some_and(|at| at <= now)
     }
 
     /// Whether newcomers had better wait for the lower rate.

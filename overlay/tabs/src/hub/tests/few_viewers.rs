@@ -102,7 +102,7 @@ impl Show {
             Some(_) => Players::Saturated {
                 addresses: self.players.len(),
                 carried_bits_per_s: 1000 * paths.sum::<u64>(),
-                is_any_behind: self.players.iter().any(|it| it.behind_s >= 2.5),
+                behind: self.players.iter().filter(|it| it.behind_s >= 2.5).count(),
             },
         }
     }
@@ -247,13 +247,40 @@ fn a_brief_lag_of_a_tab_beside_a_slow_player_lowers_nothing() {
 }
 
 #[test]
+fn a_standing_queue_of_a_tab_counts_beside_a_slow_player_unless_the_tab_is_busy() {
+    for seed in SEEDS {
+        for (players, is_busy, is_by_lag) in [
+            (&[3000][..], false, true),
+            (&[3000], true, false),
+            (&[], false, false),
+        ] {
+            let mut show = Show::new(seed);
+            show.control = RateControl::new(1000 * OWN);
+            show.run(5);
+            // The queue has stopped growing by the time that the player comes.
+            show.world.foreign_queue_ms = 300;
+            show.run(3);
+            show.seat(players);
+            for _ in 0..3 {
+                if is_busy {
+                    show.world.hub.note_busy(at(show.world.now_ms), 0);
+                }
+                show.run(1);
+            }
+            let supply = show.world.hub.supply(at(show.world.now_ms));
+            assert_eq!(supply.is_by_lag, is_by_lag, "{players:?}, {is_busy}");
+        }
+    }
+}
+
+#[test]
 fn the_rate_fits_an_uplink_that_players_saturate_and_returns_with_it() {
     // The shares of the uplink: a tab that gets nearly all that it plays is no overload by itself.
     for seed in SEEDS {
         for (tab, players) in [
             (None, &[3000][..]),
             (None, &[4000, 4000, 4000]),
-            (Some(5500), &[4000]),
+            (Some(5700), &[4000]),
             (Some(3000), &[6200]),
         ] {
             let mut show = Show::empty(seed);
@@ -281,6 +308,21 @@ fn the_rate_fits_an_uplink_that_players_saturate_and_returns_with_it() {
             assert_eq!(show.run(120).last(), Some(&OWN));
         }
     }
+}
+
+#[test]
+fn players_that_are_all_behind_lower_the_rate_at_once_and_one_that_falters_does_not() {
+    let mut show = Show::empty(0);
+    show.seat(&[1500, 30_000]);
+    show.run(10);
+    show.players[1].path = 1500;
+    let mut rates = show.run(1);
+    show.players[1].path = 30_000;
+    rates.extend(show.run(10));
+    assert_eq!(rates.into_iter().min(), Some(OWN));
+    // They are behind after 3.3 s, and the encoder takes a second.
+    show.seat(&[1500, 1500]);
+    assert!(show.run(5).last() < Some(&1500));
 }
 
 #[test]
