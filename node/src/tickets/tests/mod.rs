@@ -1,3 +1,4 @@
+mod download;
 pub(crate) mod pair;
 
 use super::{notices::Notice, *};
