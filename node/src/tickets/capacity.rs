@@ -24,6 +24,8 @@ const MAX_PACE_PERCENT: u64 = 150;
 const REFUSAL_SHOWN: Duration = Duration::from_secs(60);
 /// A refused player counts as waiting for this long: it asks again after a segment or two.
 const PLAYER_WAITS: Duration = Duration::from_secs(4);
+/// One whose request is held for a lower rate is refused again within this time.
+const HELD_PLAYER_WAITS: Duration = Duration::from_millis(500);
 
 /// The room at a node.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -51,14 +53,19 @@ pub(super) struct Load {
     pace_percent: Option<u64>,
     /// When a player was last refused for lack of upload, or because its address had its share.
     pub refused_at: Option<Instant>,
-    /// The same for lack of upload alone.
-    pub lacked_upload_at: Option<Instant>,
+    /// Until when a player counts as waiting for upload.
+    waits_until: Option<Instant>,
     /// See [`Tickets::note_adapting`].
     pub adapts: bool,
     makes_room: bool,
 }
 
 impl Load {
+    /// A player is refused for lack of upload.
+    pub fn note_lack(&mut self, now: Instant) {
+        (self.refused_at, self.waits_until) = (Some(now), Some(now + PLAYER_WAITS));
+    }
+
     /// The present viewer limit at a node that takes this many at most.
     pub fn limit(&self, most: u16) -> u16 {
         match self.is_followed {
@@ -119,14 +126,22 @@ impl Tickets {
     /// The uplink does not carry the players that were admitted since this time. The newest lose their seats, until the others fit.
     pub(crate) fn end_probe(&self, begun: Instant) {
         if let Some(room) = self.room_for_players(true).bits_per_s {
-            self.state().seats.withdraw_since(begun, room);
+            self.state().seats.withdraw_since(begun, room, false);
+        }
+    }
+
+    /// Lends the [reserve](super::reserve) for peers, or takes it back. The newest borrowers then lose their seats, until the others fit.
+    pub(crate) fn note_peers(&self, has_peers: bool) {
+        let may_lend = self.state().load.adapts && !has_peers;
+        let due = self.state().reserve.update(Instant::now(), may_lend);
+        if let Some((begun, room)) = due.zip(self.room().bits_per_s) {
+            self.state().seats.withdraw_since(begun, room, true);
         }
     }
 
     /// Whether a player waits for upload.
     pub(crate) fn players_wait(&self) -> bool {
-        let refused_at = self.state().load.lacked_upload_at;
-        refused_at.is_some_and(|at| at.elapsed() < PLAYER_WAITS)
+        self.state().load.waits_until > Some(Instant::now())
     }
 
     /// Whether it has no room for another tab. One that others can feed, or that a lower rate makes room for, needs only a seat.
@@ -145,9 +160,11 @@ impl Tickets {
         refused_at.is_some_and(|at| at.elapsed() < REFUSAL_SHOWN) && !self.makes_room()
     }
 
-    /// A player that has waited for a lower rate is admitted.
+    /// A player that has waited for a lower rate is admitted, and must not count twice.
     pub(crate) fn forget_refusal(&self) {
-        self.state().load.refused_at = None;
+        let load = &mut self.state().load;
+        load.refused_at = None;
+        load.waits_until = (load.waits_until).min(Some(Instant::now() + HELD_PLAYER_WAITS));
     }
 
     /// What tabs leave to players of MP4, HLS and replays. The uplink's measured rate limits only visitors.

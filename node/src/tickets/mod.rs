@@ -14,6 +14,7 @@ pub(crate) mod links;
 mod notices;
 mod progress;
 mod rates;
+mod reserve;
 mod seats;
 mod talk;
 
@@ -45,6 +46,7 @@ use hamlet_overlay::{
 };
 use links::Link;
 use rates::{Rates, Share};
+use reserve::Reserve;
 use seats::{Limit, Seats};
 use std::{
     cmp::Reverse,
@@ -100,6 +102,7 @@ struct State {
     replays: Seats,
     audience: Audience,
     rates: Rates,
+    reserve: Reserve,
     /// Of linked nodes.
     offers: BTreeMap<PeerId, Offer>,
     /// The nodes that the streamer has chosen to serve its channel.
@@ -446,11 +449,13 @@ impl Tickets {
     /// What is left for viewers at the streams' present rates.
     pub(crate) fn room(&self) -> Room {
         let (room, state) = (self.setup.room, self.state());
+        let for_peers = match state.reserve.is_lent() {
+            true => 0,
+            false => state.rates.owed(),
+        };
         Room {
             viewers: room.viewers.map(|most| state.load.limit(most)),
-            bits_per_s: room
-                .bits_per_s
-                .map(|limit| limit.saturating_sub(state.rates.owed())),
+            bits_per_s: room.bits_per_s.map(|it| it.saturating_sub(for_peers)),
         }
     }
 
@@ -523,7 +528,7 @@ impl Tickets {
             };
             if !seats.evict_for(viewer, limit, from, most, lacks_upload, now) {
                 if lacks_upload {
-                    (load.refused_at, load.lacked_upload_at) = (Some(now), Some(now));
+                    load.note_lack(now);
                 }
                 return Err(full);
             }

@@ -175,10 +175,11 @@ impl Seats {
             .is_some_and(|it| self.0.remove(&it).is_some())
     }
 
-    /// Frees the newest seats that players at public addresses have got since this time, until the rest fit this upload.
-    pub fn withdraw_since(&mut self, since: Instant, bits_per_s: u64) {
+    /// Frees the newest seats that players have got since this time, until the rest fit this upload. Those at private addresses
+    /// lose theirs only to a hard limit.
+    pub fn withdraw_since(&mut self, since: Instant, bits_per_s: u64, is_hard: bool) {
         let is_on_trial =
-            |it: &Seat| it.since >= since && it.share.planned > 0 && it.from.is_some();
+            |it: &Seat| it.since >= since && it.share.planned > 0 && (is_hard || it.from.is_some());
         while self.upload() > bits_per_s
             && let Some((&newest, _)) = (self.0.iter())
                 .filter(|(_, it)| is_on_trial(it))
@@ -388,7 +389,7 @@ mod tests {
                 seats.take(viewer, 20, share(1_000), room, now).unwrap();
                 seats.limit_address(viewer, from, 20, room).unwrap();
             }
-            seats.withdraw_since(start + Duration::from_secs(2), upload);
+            seats.withdraw_since(start + Duration::from_secs(2), upload, false);
             assert!(seats.0.keys().map(|it| it.1).eq(0..left), "{upload}");
         }
     }

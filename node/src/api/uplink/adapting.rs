@@ -45,14 +45,14 @@ impl Adapting {
         tabs.note_players(players, planned);
         let own = tickets.own_rate(channel.stream());
         let (floor, of_tabs) = (adaptive.settings.floor_bits_per_s, tabs.supply());
-        // Players never get the peers' part of an upload limit. Nobody's rate falls for one that would not fit even so.
+        // Nobody's rate falls for a player that would not fit into an upload limit even so.
         let (room, seated) = (tickets.room().bits_per_s, tickets.players());
         let would_fit =
             room.is_none_or(|it| it / (of_tabs.audience() + seated + 1) as u64 >= floor);
         let waiting = usize::from(tickets.players_wait() && would_fit);
         let supply = of_tabs.and_players(seated, for_players, waiting);
-        let supply = match room.filter(|_| seated + waiting > 0) {
-            Some(room) => supply.within(room),
+        let supply = match room.filter(|_| seated + waiting > 0 || tickets.has_visitors()) {
+            Some(room) => supply.within(room, for_players + tabs.summary().load_bits_per_s),
             None => supply,
         };
         let new = || RateControl::new(floor);

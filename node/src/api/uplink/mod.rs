@@ -44,6 +44,7 @@ impl Uplink {
             may_wait: !waits,
             players_lag: self.expected.players_lag(now, for_players, to_players),
         };
+        tickets.note_peers(signs.has_peers);
         // A probe beyond the upload limit would admit nobody, and so prove nothing.
         let limit = tickets.upload_limit().unwrap_or(u64::MAX);
         signs.is_needed &= self.planned(&signs).is_some_and(|it| it < limit);

@@ -31,9 +31,9 @@ const PAUSES: &str = "window.seen = { longest: 0, last: 0, buffers: 0 };
         };
         video.requestVideoFrameCallback(frame);
     })";
-/// It carries the film to one viewer. What it leaves beside the peers' part carries that rate to four.
-const LIMIT: &str = "7Mbit";
-const FITTING_BITS_PER_S: f64 = 750e3;
+/// It carries the film to one viewer, and that rate to four.
+const LIMIT: &str = "3.6Mbit";
+const FITTING_BITS_PER_S: f64 = 900e3;
 /// What the log says at a step down.
 const LOWERED: &str = "since the upload is short";
 
@@ -120,6 +120,38 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
         Duration::from_secs_f64(longest / 1000.0),
         "the video stands",
     );
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn players_have_the_whole_upload_limit_until_a_node_needs_its_part() {
+    let mut live = Live::on(Host::this());
+    // The limit carries the film to three. Beside the peers' part it carries the lowest rate to two.
+    let limits = ["--upload-limit", "8.6Mbit", "--min-rate", "1800kbit"];
+    live.start(&[&[&film(&live), "--loop"][..], &limits].concat());
+    let source = live.process.as_ref().unwrap();
+    source.logs("key frames are");
+    let link = live.ask(&["link"])["link"].take();
+    let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
+    let paths = [1, 2, 3].map(|it| format!("/hls/live.m3u8?player={it}&ticket={ticket}"));
+    let statuses = || paths.each_ref().map(|it| ask(live.at(), "GET", it).0);
+    for _ in 0..3 {
+        assert_eq!(statuses(), [200; 3]);
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    assert!(!source.log().contains(LOWERED));
+    let join = ["node", "--join", live.address("join")];
+    let mut node = live.at_viewer("a", &join);
+    node.args(["--http", "127.0.0.1:0"]);
+    let _node = live.town.start("a", node);
+    wait("a lower rate", || {
+        assert_eq!(statuses(), [200; 3]);
+        source.log().contains(LOWERED).then_some(())
+    });
+    let left = wait("a refusal", || {
+        Some(statuses()).filter(|it| *it != [200; 3])
+    });
+    assert_eq!(left, [200, 200, 503]);
 }
 
 /// A player of HLS at a public address, which pauses after each 16 KiB that it reads.
@@ -315,10 +347,10 @@ fn a_player_that_never_asks_twice_starts_at_a_lower_rate_even_without_relaying()
         &film(&live),
         "--loop",
         "--upload-limit",
-        "5.5Mbit",
+        "2Mbit",
         "--server-only",
     ]);
-    // By then the node knows the film's rate, for which the limit leaves no room beside the peers' part.
+    // By then the node knows the film's rate, which exceeds the limit.
     live.process.as_ref().unwrap().logs("key frames are");
     let hls = format!("-i {} -t 1 -f framecrc -", live.address("playlist"));
     let (code, frames, error) = run(live.encoder(&hls));
@@ -328,4 +360,5 @@ fn a_player_that_never_asks_twice_starts_at_a_lower_rate_even_without_relaying()
     // Diagnoses are logged within this time.
     std::thread::sleep(Duration::from_secs(7));
     assert!(!source.log().contains("viewers are refused"));
+    assert_eq!(source.log().matches(LOWERED).count(), 1, "it counted twice");
 }

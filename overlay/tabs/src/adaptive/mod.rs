@@ -88,11 +88,12 @@ impl Supply {
         }
     }
 
-    /// If the node may send its viewers no more than this.
-    pub fn within(self, bits_per_s: u64) -> Supply {
+    /// If the node may send its viewers no more than this, and plans to send them that much.
+    pub fn within(self, bits_per_s: u64, planned_bits_per_s: u64) -> Supply {
         let most = bits_per_s as f64;
         Supply {
             budget: Some(self.budget.map_or(most, |it| it.min(most))),
+            is_overloaded: self.is_overloaded || planned_bits_per_s > bits_per_s,
             ..self
         }
     }
@@ -207,7 +208,7 @@ impl RateControl {
                 Some(_) => above.nth(1),
                 None => above
                     .next()
-                    .map(|it| it.max(supply.within(supply.carried).fitting(ROOM))),
+                    .map(|it| it.max(supply.within(supply.carried, 0).fitting(ROOM))),
             };
             let higher = steps.within(most.map_or(fits, |it| fits.min(it)));
             let has_room = !waits && !supply.queues && higher.is_none_or(|it| it as f64 > present);
@@ -416,7 +417,15 @@ mod tests {
         };
         let changes = Show::new(FLOOR_BITS_PER_S).run(1, |_| left.and_players(2, 2 * OWN, 1));
         assert_eq!(changes, [(0, 3800)]);
-        let limited = left.and_players(2, 2 * OWN, 1).within(8_000_000);
+        let limited = left.and_players(2, 2 * OWN, 1).within(8_000_000, 0);
         assert_eq!(Show::new(FLOOR_BITS_PER_S).run(1, |_| limited), [(0, 1700)]);
+    }
+
+    #[test]
+    fn a_viewer_that_never_waits_gets_a_rate_within_the_limit() {
+        for (limit, changes) in [(OWN, &[][..]), (OWN - 1, &[(0, 2900)])] {
+            let supply = Supply::default().and_players(1, OWN, 0).within(limit, OWN);
+            assert_eq!(Show::new(FLOOR_BITS_PER_S).run(1, |_| supply), changes);
+        }
     }
 }
