@@ -35,7 +35,7 @@ const PAGES_WITHIN_S: f64 = 3.0;
 const MOST_FOR_PAGES: f64 = 0.6;
 /// Newcomers, or those that wait, count once they are this share of the audience. Fewer soon have relays.
 pub(crate) const CROWD: f64 = 0.1;
-/// The first step down expects so many page requests for each newcomer: more come while it takes effect.
+/// The first step down expects so many page requests for each of several newcomers: more come while it takes effect.
 const CROWD_GROWS: f64 = 4.0;
 /// A change takes about this long to reach the viewers. Until then, those that wait say nothing of the new rate.
 const TAKES_EFFECT: Duration = Duration::from_secs(4);
@@ -172,12 +172,13 @@ impl RateControl {
             || supply.is_overloaded
             || supply.is_crowd(supply.loading + supply.unpaired);
         let is_short = is_pressing && supply.fitting(0.0) < present;
+        let newcomers = supply.loading + supply.unpaired;
         let expected = match self.rate {
-            None => Supply {
-                loading: (supply.loading + supply.unpaired) * CROWD_GROWS,
+            None if newcomers > 1.0 => Supply {
+                loading: newcomers * CROWD_GROWS,
                 ..*supply
             },
-            Some(_) => *supply,
+            _ => *supply,
         };
         // The limit of one path may be its downlink, where no newcomer needs room. The first step down keeps it to drain the queue.
         let is_alone = supply.is_by_lag && supply.audience() == 1;
@@ -302,6 +303,19 @@ mod tests {
         let mut show = Show::new(FLOOR_BITS_PER_S);
         assert_eq!(show.run(5, |_| loading(None)), []);
         assert_eq!(show.run(5, |_| loading(Some(16e6))), [(0, 400)]);
+    }
+
+    #[test]
+    fn no_crowd_is_expected_after_a_single_newcomer() {
+        let supply = Supply {
+            budget: Some(1e6),
+            viewers: 1.0,
+            unpaired: 1.0,
+            ..Supply::default()
+        };
+        let beside_a_player = |_| supply.and_players(1, OWN, 0);
+        let changes = Show::new(FLOOR_BITS_PER_S).run(5, beside_a_player);
+        assert_eq!(changes, [(0, 2200)]);
     }
 
     #[test]
