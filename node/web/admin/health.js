@@ -4,7 +4,7 @@ import { byId, fill, make, write } from "../channel/dom.js";
 
 /**
  * @typedef {import("./admin.js").Overview} Overview
- * @typedef {"bits_per_s" | "lowered_bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s" | "fitting_bits_per_s"} Measured
+ * @typedef {"bits_per_s" | "lowered_bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s" | "for_nodes_bits_per_s" | "fitting_bits_per_s"} Measured
  * @typedef {Record<Measured, number | null> & Record<"tabs" | "rebuffering" | "sent_bytes" | "saved_bytes", number>} Health
  */
 
@@ -17,9 +17,10 @@ const percent = (share) => (Number.isFinite(share) ? `${Math.round(100 * Math.ma
 export const size = (bytes) => (bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`);
 
 /** @param {Health} health */
-function bitrate({ bits_per_s: own, lowered_bits_per_s: lowered }) {
+function bitrate({ bits_per_s: own, lowered_bits_per_s: lowered, for_nodes_bits_per_s: kept }) {
   if (lowered === null) return [rate(own), "as published"];
-  return [rate(lowered), `lowered from ${rate(own)}, since the upload is short`];
+  const nodes = kept ? `; ${rate(kept)} of it are kept for viewers who run a node` : "";
+  return [rate(lowered), `lowered from ${rate(own)}, since the upload is short${nodes}`];
 }
 
 /** @param {Health} health */

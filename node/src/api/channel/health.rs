@@ -110,6 +110,8 @@ pub(crate) struct Health {
     pub upload_bits_per_s: Option<u64>,
     /// The upload limit, or the capacity that is assumed of the uplink.
     pub uplink_bits_per_s: Option<u64>,
+    /// What is kept of that for connected nodes, at the least.
+    pub for_nodes_bits_per_s: Option<u64>,
     /// While the uplink is short, the rate of a stream that would fit.
     pub fitting_bits_per_s: Option<u64>,
     #[serde(skip)]

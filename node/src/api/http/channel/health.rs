@@ -41,6 +41,8 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
         uplink_bits_per_s: (tickets.assumed_uplink().into_iter())
             .chain(tickets.upload_limit())
             .min(),
+        for_nodes_bits_per_s: (peer.links.iter().any(|it| it.connected))
+            .then(|| tickets.owed_to_peers()),
         fitting_bits_per_s,
         was_short,
         store_trouble: service.store_trouble(),
