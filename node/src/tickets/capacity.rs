@@ -3,7 +3,7 @@
 //! Unless a viewer limit is set, it is [`UNPROVEN`] above the number of tabs that the uplink carries now. So it grows with an
 //! audience that plays, and stops growing when tabs have to wait.
 
-use super::{Room, Tickets, Viewer};
+use super::{Room, Tickets, Viewer, pace::CommonPace};
 use crate::os::usage::raise_file_limit;
 use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
 use hamlet_tabs::{balance, hub::Players};
@@ -51,12 +51,13 @@ pub(super) struct Load {
     assumed_bits_per_s: Option<u64>,
     /// The pace of players. They all fetch a new segment at once, so they share what is left to them.
     pace_percent: Option<u64>,
+    common_pace: CommonPace,
     /// When a player was last refused for lack of upload, or because its address had its share.
     pub refused_at: Option<Instant>,
     /// Until when a player counts as waiting for upload.
     waits_until: Option<Instant>,
     /// See [`Tickets::note_adapting`].
-    pub adapts: bool,
+    adapts: bool,
     makes_room: bool,
 }
 
@@ -102,6 +103,20 @@ impl Tickets {
             .map(|it| (it.saturating_mul(100) / planned).clamp(MIN_PACE_PERCENT, MAX_PACE_PERCENT));
     }
 
+    /// Tabs and peers take this much of an upload limit. Players may send the rest, or else what is planned for them.
+    pub(crate) fn note_beside_players(&self, bits_per_s: u64) {
+        let planned = self.planned_for_players();
+        let left = (self.upload_limit()).map(|it| it.saturating_sub(bits_per_s).max(planned));
+        self.state().load.common_pace.bits_per_s = left;
+    }
+
+    /// Tabs have just come to take this much less of that budget.
+    pub(crate) fn note_freed_by_tabs(&self, bits_per_s: u64) {
+        let load = &mut self.state().load;
+        load.tabs_bits_per_s = load.tabs_bits_per_s.saturating_sub(bits_per_s);
+        load.players_bits_per_s = (load.players_bits_per_s).map(|it| it.saturating_add(bits_per_s));
+    }
+
     /// The budget of the uplink counts on this capacity.
     pub(crate) fn note_assumed_uplink(&self, bits_per_s: Option<u64>) {
         self.state().load.assumed_bits_per_s = bits_per_s;
@@ -111,6 +126,11 @@ impl Tickets {
     pub(crate) fn note_adapting(&self, adapts: bool, makes_room: bool) {
         let load = &mut self.state().load;
         (load.adapts, load.makes_room) = (adapts, makes_room);
+    }
+
+    /// Whether the bit rate follows the supply.
+    pub(crate) fn adapts(&self) -> bool {
+        self.state().load.adapts
     }
 
     /// Whether a player that has been refused is about to get room.
@@ -132,7 +152,7 @@ impl Tickets {
 
     /// Lends the [reserve](super::reserve) for peers, or takes it back. The newest borrowers then lose their seats, until the others fit.
     pub(crate) fn note_peers(&self, has_peers: bool) {
-        let may_lend = self.state().load.adapts && !has_peers;
+        let may_lend = self.adapts() && !has_peers;
         let due = self.state().reserve.update(Instant::now(), may_lend);
         if let Some((begun, room)) = due.zip(self.room().bits_per_s) {
             self.state().seats.withdraw_since(begun, room, true);
@@ -204,7 +224,9 @@ impl Tickets {
 
     /// Viewers get a stream at this rate from now on, or at its own.
     pub(crate) fn note_lowered(&self, stream: StreamNumber, bits_per_s: Option<u64>) {
-        self.state().rates.lower(stream, bits_per_s);
+        let mut state = self.state();
+        state.rates.lower(stream, bits_per_s);
+        state.seats.lower(stream, bits_per_s.unwrap_or(u64::MAX));
     }
 
     pub(crate) fn owed_to_peers(&self) -> u64 {
@@ -220,7 +242,8 @@ impl Tickets {
     pub(crate) fn pace(&self, viewer: Viewer, bytes: usize, now: Instant) -> Option<Instant> {
         let mut state = self.state();
         let percent = state.load.pace_percent?;
-        state.seats.pace(viewer, bytes, percent, now)
+        let due = state.seats.pace(viewer, bytes, percent, now)?;
+        Some(due.max(state.load.common_pace.take(bytes, now)))
     }
 
     /// Whether the limit has fallen below the audience. Then tabs that wait have to leave, since even they cost upload.

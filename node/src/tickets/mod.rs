@@ -12,6 +12,7 @@ mod files;
 pub(crate) mod links;
 #[allow(clippy::disallowed_methods)]
 mod notices;
+mod pace;
 mod progress;
 mod rates;
 mod reserve;
@@ -395,7 +396,7 @@ impl Tickets {
             .rates
             .share(wanted.stream, source.max_bits_per_s);
         // What a viewer costs is not known yet if others may feed it, or if the rate may fall.
-        let is_open = relays || self.state().load.adapts;
+        let is_open = relays || self.adapts();
         let own = Host::new(
             self.me(),
             room.seats(if is_open { share.of_tab() } else { share }.planned),

@@ -135,6 +135,14 @@ impl Seats {
         Ok(())
     }
 
+    /// Plans no more than this for the players of a stream, also for those that have paused or left, and so do not ask again.
+    pub fn lower(&mut self, stream: StreamNumber, bits_per_s: u64) {
+        let seats = self.0.iter_mut().filter(|(((it, _), _), _)| *it == stream);
+        for (_, seat) in seats {
+            seat.share.planned = seat.share.planned.min(bits_per_s);
+        }
+    }
+
     /// How many seats the ticket of a viewer has taken.
     pub fn of_ticket(&self, viewer: Viewer) -> usize {
         self.0.range((viewer.0, 0)..=(viewer.0, u64::MAX)).count()

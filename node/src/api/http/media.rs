@@ -151,6 +151,9 @@ impl Choice {
             let viewer =
                 viewer.ok_or_else(|| bad_request("with a link, name `player` and `after`"))?;
             let from = parts.extensions.get().copied();
+            if from.is_some() {
+                tickets.note_freed_by_tabs(service.tabs().expect_player());
+            }
             seat = Some(tickets.seat_from(&ticket, viewer, from).map_err(refused)?);
         }
         Ok(Some(Admitted { ticket, seat }))

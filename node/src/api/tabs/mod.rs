@@ -189,6 +189,11 @@ impl Tabs {
         self.with(|it, now| it.hub.note_rate(now, bits_per_s, is_lowered));
     }
 
+    /// A player at a public address asks for a seat. Returns the upload that the streamer's tab no longer takes.
+    pub fn expect_player(&self) -> u64 {
+        self.with(|it, now| it.hub.expect_player(now))
+    }
+
     pub fn note_players(&self, players: Players, planned_bits_per_s: u64) {
         self.with(|it, _| it.hub.note_players(players, planned_bits_per_s));
     }

@@ -61,7 +61,9 @@ impl Uplink {
         };
         let left = tabs.share_uplink(limits.min(), to_peers + for_players);
         let left = left.or(planned).map(|it| it.saturating_sub(to_peers));
-        tickets.note_uplink(left, tabs.summary().load_bits_per_s);
+        let for_tabs = tabs.summary().load_bits_per_s;
+        tickets.note_uplink(left, for_tabs);
+        tickets.note_beside_players(for_tabs + signs.to_peers);
         tickets
             .note_assumed_uplink((summary.capacity_bits_per_s).or(self.assumed.capacity(&signs)));
         if let Some(begun) = failed_probe {

@@ -18,6 +18,7 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::{sync::watch, time::sleep};
+use tokio_tungstenite::tungstenite;
 
 /// In a page: `seen.longest` is the longest time between two frames, in milliseconds, and `seen.buffers` counts the player's buffers.
 const PAUSES: &str = "window.seen = { longest: 0, last: 0, buffers: 0 };
@@ -231,6 +232,62 @@ fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up_and_then_skips_the_fo
     assert!(was_counted, "a long download counts as nobody watching");
     let (whole, begun) = (fast.fetch(&former), slow.fetch(&former));
     assert!(begun > 0 && begun < whole, "{begun} of {whole}");
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn players_that_fetch_at_once_keep_the_upload_limit_together() {
+    let mut live = Live::on(Host::this());
+    let options = ["--upload-limit", LIMIT, "--trusted-proxy", "127.0.0.1"];
+    live.start(&[&[&film(&live), "--loop"][..], &options].concat());
+    live.process.as_ref().unwrap().logs("key frames are");
+    let link = live.ask(&["link"])["link"].take();
+    let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
+    let players = [1, 2, 3].map(|host| Player {
+        live: &live,
+        host,
+        pause: Duration::ZERO,
+    });
+    // The others lower the rate while the first is silent, and then all fetch a segment of the former rate.
+    let former = players[0].newest(ticket);
+    players[1..].iter().for_each(|it| drop(it.newest(ticket)));
+    let begun = Instant::now();
+    let packets: usize = std::thread::scope(|scope| {
+        let fetches = players
+            .each_ref()
+            .map(|it| scope.spawn(|| it.fetch(&former)));
+        fetches.map(|it| it.join().unwrap()).iter().sum()
+    });
+    let (bits, seconds) = (8.0 * 188.0 * packets as f64, begun.elapsed().as_secs_f64());
+    assert!(bits <= 3.6e6 * (seconds + 1.2), "{bits} in {seconds} s");
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn the_streamers_tab_leaves_the_upload_limit_to_the_first_player_from_the_internet() {
+    let mut live = Live::on(Host::this());
+    let options = ["--upload-limit", LIMIT, "--trusted-proxy", "127.0.0.1"];
+    live.start(&[&[&film(&live), "--loop"][..], &options].concat());
+    let source = live.process.as_ref().unwrap();
+    source.logs("key frames are");
+    let link = live.ask(&["link"])["link"].take();
+    let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
+    let ticket = ticket.split_once('.').unwrap().0;
+    let address = format!("ws://{}/live.ws?ticket={ticket}", live.at());
+    let mut tab = tungstenite::connect(address).unwrap().0;
+    let player = Player {
+        live: &live,
+        host: 1,
+        pause: Duration::ZERO,
+    };
+    for _ in 0..2 {
+        let until = Instant::now() + Duration::from_secs(3);
+        while Instant::now() < until {
+            tab.read().unwrap();
+        }
+        assert!(player.fetch(&player.newest(ticket)) > 0);
+    }
+    assert!(!source.log().contains(LOWERED));
 }
 
 /// A film for three nodes. With the source they have 5.4 Mbit/s for it.

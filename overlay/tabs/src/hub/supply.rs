@@ -145,11 +145,18 @@ impl<K: Copy + Ord> Hub<K> {
         }
     }
 
+    /// A player at a public address asks for a seat. Returns the upload that this frees, since the streamer's tab no longer counts.
+    pub fn expect_player(&mut self, now: Time) -> u64 {
+        let before = self.budget.load;
+        if !self.has_had_visitors {
+            self.note_visitor();
+            self.admit(now);
+        }
+        (8.0 * (before - self.budget.load)) as u64
+    }
+
     /// Tells it how the players behind the node's uplink fare, and the upload that is planned for them.
     pub fn note_players(&mut self, players: Players, planned_bits_per_s: u64) {
-        if planned_bits_per_s > 0 {
-            self.note_visitor();
-        }
         let lag = &mut self.adapting.lag;
         (lag.players, lag.for_players) = (players, planned_bits_per_s as f64 / 8.0);
     }

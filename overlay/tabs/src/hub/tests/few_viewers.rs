@@ -88,6 +88,7 @@ impl Show {
             behind_s: 0.0,
         };
         self.players = paths.iter().map(player).collect();
+        self.world.hub.expect_player(at(self.world.now_ms));
     }
 
     fn measure_players(&mut self) -> Players {
