@@ -163,13 +163,13 @@ impl Service {
         Ok(())
     }
 
-    /// The rate of a stream that would fit the peer's uplink. It concerns nobody if all viewers get a lowered one.
+    /// The rate of a stream that would fit the peer's uplink. It concerns nobody while the rate adapts for all viewers.
     pub(crate) fn fitting_for_peers(&self, peer: &PeerStatus) -> Option<u64> {
-        let is_lowered = self.adaptive().is_some_and(|it| it.lowered().is_some());
+        let adapts = self.tickets().is_some_and(|it| it.adapts());
         let has_peers = peer.links.iter().any(|it| it.connected);
         peer.uplink
             .fitting_bits_per_s
-            .filter(|_| has_peers || !is_lowered)
+            .filter(|_| has_peers || !adapts)
     }
 
     /// The channel's stream for its viewers.
