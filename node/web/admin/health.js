@@ -19,7 +19,7 @@ export const size = (bytes) => (bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` :
 /** @param {Health} health */
 function bitrate({ bits_per_s: own, lowered_bits_per_s: lowered, for_nodes_bits_per_s: kept }) {
   if (lowered === null) return [rate(own), "as published"];
-  const nodes = kept ? `; ${rate(kept)} of it are kept for viewers who run a node` : "";
+  const nodes = kept ? ` and ${rate(kept)} are kept for viewers who run a node` : "";
   return [rate(lowered), `lowered from ${rate(own)}, since the upload is short${nodes}`];
 }
 
