@@ -243,7 +243,7 @@ impl Tickets {
         let mut state = self.state();
         let percent = state.load.pace_percent?;
         let due = state.seats.pace(viewer, bytes, percent, now)?;
-        Some(due.max(state.load.common_pace.take(bytes, now)))
+        Some(due).max(state.load.common_pace.take(bytes, now))
     }
 
     /// Whether the limit has fallen below the audience. Then tabs that wait have to leave, since even they cost upload.

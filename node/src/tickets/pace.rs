@@ -13,16 +13,14 @@ pub(super) struct CommonPace {
 }
 
 impl CommonPace {
-    /// When these bytes may be sent.
-    pub fn take(&mut self, bytes: usize, now: Instant) -> Instant {
-        let Some(bits_per_s) = self.bits_per_s.filter(|it| *it > 0) else {
-            return now;
-        };
+    /// Until when these bytes have to wait, if at all.
+    pub fn take(&mut self, bytes: usize, now: Instant) -> Option<Instant> {
+        let bits_per_s = self.bits_per_s.filter(|it| *it > 0)?;
         let earliest = now.checked_sub(SAVED).unwrap_or(now);
         let due = self.taken_until.map_or(earliest, |it| it.max(earliest));
         let takes = Duration::from_micros(8_000_000 * bytes as u64 / bits_per_s);
         self.taken_until = Some(due + takes.min(SAVED));
-        due.max(now)
+        (due > now).then_some(due)
     }
 }
 
@@ -33,11 +31,11 @@ mod tests {
     #[test]
     fn a_burst_gets_one_second_ahead_of_the_limit_however_long_the_pause_before() {
         let (mut pace, begun) = (CommonPace::default(), Instant::now() + SAVED);
-        assert_eq!([pace.take(1000, begun), pace.take(1000, begun)], [begun; 2]);
+        assert_eq!([pace.take(1000, begun), pace.take(1000, begun)], [None; 2]);
         pace.bits_per_s = Some(16_000);
         for now in [begun, begun + 60 * SAVED] {
-            let waits_ms = [(); 5].map(|()| (pace.take(1000, now) - now).as_millis());
-            assert_eq!(waits_ms, [0, 0, 0, 500, 1000]);
+            let waits_ms = [(); 5].map(|()| pace.take(1000, now).map(|it| (it - now).as_millis()));
+            assert_eq!(waits_ms, [None, None, None, Some(500), Some(1000)]);
         }
     }
 }
