@@ -162,11 +162,12 @@ fn the_rate_keeps_close_to_an_uplink_that_has_fallen_and_returns_with_it() {
 fn a_brief_lag_lowers_a_lowered_rate_no_further() {
     for seed in SEEDS {
         let mut show = Show::new(seed);
-        show.world.uplink = in_streams(4000);
+        show.world.uplink = in_streams(2200);
         show.run(8);
         show.world.uplink = in_streams(40_000);
         let before = show.run(16).pop();
-        assert!(before < Some(OWN));
+        // At a higher rate, the queue of the following second would last too long to be brief.
+        assert!(matches!(before, Some(1700..=2200)), "{before:?}");
         show.world.uplink = in_streams(1100);
         show.run(1);
         show.world.uplink = in_streams(40_000);
