@@ -176,6 +176,24 @@ fn tabs_get_seats_even_if_the_upload_limit_leaves_players_nothing() {
 }
 
 #[test]
+fn the_reserve_for_peers_is_lent_only_without_peers_and_while_the_rate_adapts() {
+    let folder = TempDir::new().unwrap();
+    let mut source = node(&folder, 0, Some(10));
+    source.setup.room.bits_per_s = Some(5_000);
+    source.state().rates.measure(0, 1_000);
+    for (adapts, has_peers, room) in [
+        (false, false, 3_500),
+        (true, true, 3_500),
+        (true, false, 5_000),
+        (false, false, 3_500),
+    ] {
+        source.note_adapting(adapts, false);
+        source.note_peers(has_peers);
+        assert_eq!(source.room().bits_per_s, Some(room), "{adapts} {has_peers}");
+    }
+}
+
+#[test]
 fn a_ticket_outlasts_the_removal_of_its_stream_but_not_its_revocation() {
     let folder = TempDir::new().unwrap();
     let [mut source, ..] = nodes(&folder);
