@@ -1,5 +1,6 @@
 //! The bit rate follows what the upload carries to all.
 
+use super::admin::{overview, switch};
 use crate::links::ask;
 use crate::support::{
     benchmark::{target, within},
@@ -153,6 +154,20 @@ fn players_have_the_whole_upload_limit_until_a_node_needs_its_part() {
         Some(statuses()).filter(|it| *it != [200; 3])
     });
     assert_eq!(left, [200, 200, 503]);
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn without_nodes_a_limit_below_the_stream_is_a_shortage_only_at_a_fixed_rate() {
+    let mut live = Live::on(Host::this());
+    live.start(&[&film(&live), "--loop", "--upload-limit", "2Mbit"]);
+    let health = || overview(&live, live.address("admin"))["health"].take();
+    for adapts in [false, true] {
+        switch(&live, "adaptive_rate", adapts);
+        wait("the advice to follow the switch", || {
+            (health()["fitting_bits_per_s"].is_null() == adapts).then_some(())
+        });
+    }
 }
 
 /// A player of HLS at a public address, which pauses after each 16 KiB that it reads.

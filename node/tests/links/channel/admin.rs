@@ -14,11 +14,11 @@ use crate::support::{
 use serde_json::{Value, json};
 use std::{fs, net::UdpSocket};
 
-fn overview(live: &Live, key: &str) -> Value {
+pub fn overview(live: &Live, key: &str) -> Value {
     serde_json::from_slice(&request(live.at(), "GET", "/admin.json", &key_of(key), b"").1).unwrap()
 }
 
-fn switch(live: &Live, name: &str, on: bool) {
+pub fn switch(live: &Live, name: &str, on: bool) {
     change(live, &json!({ "switch": { "name": name, "on": on } }));
 }
 
