@@ -21,22 +21,19 @@ jobs:
           - { runner: macos-15, parts: macos python }
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - name: The tag is the version
         if: github.ref_type == 'tag'
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      - if: runner.os == 'Linux'
-        uses: mamba-org/setup-micromamba@v2
+      - run: rustup toolchain install 1.100 --profile minimal --component rust-src --target aarch64-apple-darwin && rustup default 1.100
       - if: matrix.parts == 'arm'
         run: sudo apt-get update && sudo apt-get install -y qemu-user
       - if: matrix.parts == 'windows'
         run: sudo apt-get update && sudo apt-get install -y gcc-mingw-w64-x86-64-win32
-      - if: runner.os == 'macOS'
-        run: rustup default 1.96.0
       - run: node/deploy/release downloads ${{ matrix.parts }}
       - if: runner.os == 'macOS'
         run: target/cross/aarch64-apple-darwin/release/hamlet demo --peers 8 --seconds 5
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.parts }}
           path: downloads/hamlet*
@@ -44,16 +41,16 @@ jobs:
   advisories:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v5
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/checkout@v7
+      - uses: mamba-org/setup-micromamba@v3
       - run: .ci/advisories
 
   linux:
     needs: build
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/download-artifact@v5
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: linux python
       - run: tar -xf hamlet-[0-9]*-linux-*.tar.gz --strip-components 1 -C "$RUNNER_TEMP"
@@ -63,8 +60,8 @@ jobs:
     needs: build
     runs-on: ubuntu-24.04-arm
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/download-artifact@v5
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: arm
       - run: tar -xf hamlet-[0-9]*-linux-*.tar.gz --strip-components 1 -C "$RUNNER_TEMP"
@@ -76,7 +73,7 @@ jobs:
     needs: build
     runs-on: windows-2025
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: windows
       - run: pip install --no-index --find-links . hamlet-cli
@@ -89,7 +86,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - run: |

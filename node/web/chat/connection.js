@@ -23,7 +23,7 @@ const MOST_MESSAGES = 100;
  */
 export async function follow(find, onChange, onLost) {
   const backoff = new Backoff();
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     failures = (await read(await find(failures), onChange)) ? 0 : failures + 1;
     onLost();
     if (!failures) backoff.reset();

@@ -1,10 +1,12 @@
 // Gives the scripts what they expect of a page.
 
-import { register } from "node:module";
+import { registerHooks } from "node:module";
 
-register("./routes.js", import.meta.url);
+// A node serves the files of `player` at the root.
+registerHooks({
+  resolve: (specifier, context, next) => next(specifier.replace("../player-", "../player/player-"), context),
+});
 Object.assign(globalThis, {
   document: Object.assign(new EventTarget(), { hidden: false, baseURI: "https://tv.example/" }),
   location: new URL("https://tv.example/"),
 });
-if (!globalThis.navigator) Object.assign(globalThis, { navigator: {} });

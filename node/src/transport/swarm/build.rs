@@ -1,5 +1,10 @@
 //! Builds the libp2p swarm and opens its listeners.
 
+#![expect(
+    unreachable_code,
+    reason = "`derive(NetworkBehaviour)` wraps the events of behaviours that have none"
+)]
+
 pub use super::multiaddress::{address, ip_socket, ip_towards, kind};
 
 use super::{

@@ -127,7 +127,7 @@ pub(super) async fn follow(
     source: watch::Receiver<Option<Source>>,
 ) -> Infallible {
     let Some((program, channel)) = program.zip(service.channel()) else {
-        return pending().await;
+        pending().await
     };
     let (mut show, mut was_live) = (None::<Show>, false);
     loop {

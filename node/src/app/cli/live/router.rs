@@ -142,7 +142,7 @@ impl Router {
                 .link(is_secure)
                 .map(|it| it.trim_end_matches('/').to_owned());
             if mapping.changed().await.is_err() {
-                return pending().await;
+                pending().await
             }
         }
     }
