@@ -51,7 +51,7 @@ pub mod control {
                     // Writing into memory does not fail.
                     let _ = encoding::text::encode_registry(&mut all, registry);
                 }
-                Ok(all + &text(service, base).await?)
+                Ok(all + &text(service, base, true).await?)
             }
         }
     }

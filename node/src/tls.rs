@@ -7,13 +7,12 @@ use crate::{
 };
 use std::{
     fs, io,
-    net::SocketAddr,
     path::PathBuf,
     sync::Arc,
     time::{Duration, Instant, SystemTime},
 };
 use tokio::{
-    io::{AsyncRead, AsyncWrite, AsyncWriteExt},
+    io::{AsyncRead, AsyncWrite},
     net::TcpStream,
     sync::watch,
     time::timeout,
@@ -33,10 +32,6 @@ const LOOK: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_secs(60);
 /// The first byte of TLS.
 const HANDSHAKE: u8 = 0x16;
-/// The answer to a browser elsewhere that does not encrypt.
-const PLAIN: &[u8] =
-    b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n\
-    This node speaks HTTPS: write https:// before its address.\n";
 
 fn read(files: &CertificateFiles) -> Result<TlsAcceptor, Failure> {
     let wrong = |path: &PathBuf, error: &dyn std::fmt::Display| {
@@ -133,21 +128,15 @@ pub(crate) async fn begins_handshake(socket: &TcpStream) -> io::Result<bool> {
     Ok(first == [HANDSHAKE])
 }
 
-/// Performs the handshake of HTTPS. A client that does not begin one has to be on this machine: others are told so, and get `None`.
+/// Performs the handshake if the client begins one. Returns the connection, and whether it is encrypted.
 pub(crate) async fn handshake(
-    mut socket: TcpStream,
-    from: SocketAddr,
+    socket: TcpStream,
     acceptor: TlsAcceptor,
-) -> io::Result<Option<Box<dyn Stream>>> {
-    if begins_handshake(&socket).await? {
-        return Ok(Some(Box::new(acceptor.accept(socket).await?)));
+) -> io::Result<(Box<dyn Stream>, bool)> {
+    match begins_handshake(&socket).await? {
+        true => Ok((Box::new(acceptor.accept(socket).await?), true)),
+        false => Ok((Box::new(socket), false)),
     }
-    if from.ip().to_canonical().is_loopback() {
-        return Ok(Some(Box::new(socket)));
-    }
-    socket.write_all(PLAIN).await?;
-    socket.shutdown().await?;
-    Ok(None)
 }
 
 #[cfg(test)]

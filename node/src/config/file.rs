@@ -107,6 +107,8 @@ struct Table {
     address: Option<Vec<Spanned<String>>>,
     #[serde(default)]
     require_token: Switch,
+    #[serde(default)]
+    plain_http: Switch,
     allow_host: Option<Vec<Spanned<String>>>,
     allow_origin: Option<Vec<Spanned<String>>>,
     cluster: Option<u64>,
@@ -219,6 +221,7 @@ impl ConfigFile {
             http: table.http,
             visitors: Visitors {
                 require_token: table.require_token.0,
+                plain_http: table.plain_http.0,
                 hosts: all(table.allow_host, str::parse, at)?,
                 origins: all(table.allow_origin, str::parse, at)?,
             },

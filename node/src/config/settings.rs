@@ -54,9 +54,12 @@ pub struct Overrides {
     /// the file `token` of the data folder [default: 127.0.0.1:8420]
     #[arg(long, env = "HAMLET_HTTP", value_name = "ADDRESS", value_parser = parse_http)]
     pub http: Option<SocketAddr>,
-    /// Ask for that token on a loopback address too, for a node behind a reverse proxy on the same machine
+    /// Ask for that token on a loopback address too. Networks with invitations, topics and nodes behind a reverse proxy always do
     #[arg(long, env = "HAMLET_REQUIRE_TOKEN", value_parser = FalseyValueParser::new())]
     pub require_token: bool,
+    /// Accept tokens, the admin key and the links of a private channel over plain HTTP from the Internet, where others can read them
+    #[arg(long, env = "HAMLET_PLAIN_HTTP", value_parser = FalseyValueParser::new())]
+    pub plain_http: bool,
     /// Host name under which a reverse proxy serves the node, for example tv.example.org; may be repeated
     #[arg(
         long,
@@ -213,6 +216,7 @@ impl Settings {
             http: overrides.http.or(file.http).unwrap_or(DEFAULT_HTTP),
             visitors: Visitors {
                 require_token: overrides.require_token || file.visitors.require_token,
+                plain_http: overrides.plain_http || file.visitors.plain_http,
                 hosts: given(&overrides.allow_host).unwrap_or(file.visitors.hosts),
                 origins: given(&overrides.allow_origin).unwrap_or(file.visitors.origins),
             },

@@ -1,13 +1,20 @@
 //! Who may send requests to a node, besides programs on its machine and its own page.
 
+use crate::transport::swarm::is_local;
 use axum::http::{Uri, uri::Authority};
-use std::{fmt, net::IpAddr, str::FromStr};
+use std::{
+    fmt,
+    net::{IpAddr, Ipv4Addr},
+    str::FromStr,
+};
 
 /// Who may send requests to a node, besides programs on its machine and its own page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Visitors {
     /// Whether requests need the token on a loopback address too.
     pub require_token: bool,
+    /// Whether secrets are accepted that have crossed the Internet unencrypted.
+    pub plain_http: bool,
     /// Host names of the node, besides its address.
     pub hosts: Vec<HostName>,
     /// Sites whose pages may read streams.
@@ -89,9 +96,21 @@ impl Origin {
 
     /// Whether only its own machine reaches it.
     pub(crate) fn is_loopback(&self) -> bool {
-        let uri = self.0.parse::<Uri>().unwrap_or_default();
-        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+        self.ip().is_some_and(|ip| ip.is_loopback())
+    }
+
+    /// Whether requests to it may cross the Internet unencrypted.
+    pub(crate) fn is_exposed(&self) -> bool {
+        !self.is_secure() && !self.ip().is_some_and(is_local)
+    }
+
+    /// Its IP address, if that takes no DNS.
+    fn ip(&self) -> Option<IpAddr> {
+        let uri = self.0.parse::<Uri>().ok()?;
+        match uri.host()?.trim_matches(['[', ']']) {
+            "localhost" => Some(Ipv4Addr::LOCALHOST.into()),
+            host => host.parse().ok(),
+        }
     }
 
     /// Whether it speaks HTTPS.

@@ -122,8 +122,8 @@ pub struct DriverConfig {
     pub upload_bits_per_s: Option<u64>,
     /// The most that this peer forwards between others that cannot reach each other, in bits per second; `None` for nothing.
     pub relay_bits_per_s: Option<u64>,
-    /// Whether the router is asked to forward the ports.
-    pub asks_router: bool,
+    /// While this is true, the router is asked to forward the ports.
+    pub asks_router: Option<tokio::sync::watch::Receiver<bool>>,
     /// Which protocol is tried first.
     pub prefer: TransportKind,
     /// Makes this peer's links worse, for demonstrations.
@@ -218,7 +218,7 @@ impl DriverConfig {
             addresses: Vec::new(),
             upload_bits_per_s: None,
             relay_bits_per_s: Some(RELAY_BITS_PER_S),
-            asks_router: false,
+            asks_router: None,
             prefer: TransportKind::default(),
             shape: LinkShape::default(),
             fault: None,
@@ -255,7 +255,7 @@ impl DriverConfig {
             addresses,
             upload_bits_per_s: self.upload_bits_per_s,
             relay_bits_per_s: self.relay_bits_per_s.filter(|_| !self.watch_only),
-            asks_router: self.asks_router,
+            asks_router: self.asks_router.clone(),
             prefer: self.prefer,
             shape: self.shape,
             visitors: (self.network.genesis().admission != Admission::Closed)

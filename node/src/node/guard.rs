@@ -128,6 +128,10 @@ impl Guard {
         Some(&self.parts.as_ref()?.http.as_ref()?.0)
     }
 
+    pub fn token(&self) -> Option<&crate::api::http::Token> {
+        Some(self.parts.as_ref()?.http.as_ref()?.1.token())
+    }
+
     /// Stops the parts in a task of their own, which goes on if nobody waits for it.
     pub fn stop(&mut self) -> Option<tokio::task::JoinHandle<()>> {
         let (parts, stopping) = (self.parts.take()?, STOPPING.subscribe());

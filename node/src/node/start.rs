@@ -35,19 +35,23 @@ use futures::future::BoxFuture;
 use hamlet_overlay::{base::identity::Ed25519Signer, network::admission::Admission};
 use prometheus_client::registry::Registry;
 use std::{
-    fs, io,
+    fs,
+    io::{self, IsTerminal},
     net::{Ipv4Addr, SocketAddr},
     sync::Arc,
 };
-use tokio::{net::TcpListener, time::sleep};
+use tokio::{net::TcpListener, sync::watch, time::sleep};
 use tracing::{info, warn};
 
 /// Whether a node serves HTTP, at the address in its settings.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(crate) enum Http {
     Served,
-    /// The same, while viewers are served at this other address.
-    ForCommands(SocketAddr),
+    /// The same beside a channel, which serves its viewers at another address, and has ports forwarded only with consent.
+    ForCommands {
+        of_viewers: SocketAddr,
+        forwards_ports: watch::Receiver<bool>,
+    },
     Off,
 }
 
@@ -94,7 +98,7 @@ impl Node {
         let trouble = store.trouble();
         let numbers = Reservation::begin(store, network.id(), fresh)?;
         let listener = match http {
-            Http::Served | Http::ForCommands(_) => Some(listen(settings.http)?),
+            Http::Served | Http::ForCommands { .. } => Some(listen(settings.http)?),
             Http::Off => None,
         };
 
@@ -108,7 +112,10 @@ impl Node {
         config.prefer = settings.prefer;
         config.upload_bits_per_s = settings.upload_limit.map(|rate| rate.bits_per_s);
         config.relay_bits_per_s = settings.relay.rate.map(|rate| rate.bits_per_s);
-        config.asks_router = settings.upnp;
+        config.asks_router = settings.upnp.then(|| match &http {
+            Http::ForCommands { forwards_ports, .. } => forwards_ports.clone(),
+            _ => watch::channel(true).1,
+        });
         config.publish_from = numbers.next();
         config.cluster = settings.cluster;
         config.watch_only = settings.watch_only;
@@ -150,7 +157,7 @@ impl Node {
         guard.parts().publisher = Arc::downgrade(&publisher);
         let service = Service::new(network.clone(), handle.clone(), registry, Some(publisher));
         let stun = match http {
-            Http::ForCommands(of_viewers) => Some(of_viewers),
+            Http::ForCommands { of_viewers, .. } => Some(of_viewers),
             _ => listener.as_ref().and_then(|it| stun_address(settings, it)),
         };
         let service = service.with_stun(testbed.map(|it| it.stun).or(stun));
@@ -186,7 +193,11 @@ impl Node {
         }
         let mut http_address = None;
         if let Some(listener) = listener {
-            let token = http::Token::of(folder, settings)?;
+            if settings.visitors.plain_http {
+                warn!("--plain-http: secrets and private shows may cross the Internet unencrypted");
+            }
+            let admission = &network.genesis().admission;
+            let token = http::Token::of(folder, settings, admission, is_private)?;
             let failed = |error| Failure::new(Kind::Failed, error);
             // Before the server opens: a command that reaches it needs the token.
             let access = Access::new(listener.local_addr().map_err(failed)?, token.clone());
@@ -216,6 +227,8 @@ impl Node {
         let network = &*self.service.handle().network();
         let server = self.guard.server();
         let parameters = network.parameters();
+        // A log that is kept gets no token.
+        let token = self.guard.token().filter(|_| io::stderr().is_terminal());
         info!(
             name = network.genesis().name,
             network = %network.id(),
@@ -228,11 +241,22 @@ impl Node {
         for stream in uri::certified(network) {
             if let Some(uri) = StreamUri::of(network, stream) {
                 let address = uri.address(network);
-                info!(%uri, address, player = server.map(|server| server.player(&uri)), "stream");
+                let player = server.map(|server| server.player(&uri));
+                let player =
+                    player.map(|it| token.map_or(it.clone(), |token| token.open_stream(&it)));
+                info!(%uri, address, player, "stream");
             }
         }
+        let page = server.map(|server| format!("{}/", server.url()));
+        let opened = page
+            .as_ref()
+            .zip(self.guard.token())
+            .map(|(page, token)| token.open_page(page));
+        if token.is_none() && opened != page {
+            info!("`hamlet status` prints these links with the token that they need");
+        }
         info!(
-            page = server.map(|server| format!("{}/", server.url())),
+            page = token.map_or(page, |_| opened),
             "press Ctrl-C to stop"
         );
     }

@@ -2,7 +2,7 @@
 //!
 //! An expired link stays in the list, since the clock may be wrong.
 
-use super::{audience_of, unix_s};
+use super::unix_s;
 use crate::{
     diagnosis::{Diagnoses, Raised},
     error::{Failure, Kind},
@@ -114,12 +114,6 @@ impl Links {
     pub fn tickets_named(&self, name: &str) -> Vec<Ticket> {
         let named = self.all().filter(|it| it.has_name(name));
         named.map(|it| it.ticket.clone()).collect()
-    }
-
-    /// The audience in which the tabs of its links relay to each other.
-    pub fn audience(&self) -> Option<u64> {
-        let newest = self.links.iter().rfind(|it| !it.server_only)?;
-        Some(audience_of(newest.ticket.terms.id))
     }
 
     /// Adds a link, and returns it. Without a name it gets a number.

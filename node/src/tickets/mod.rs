@@ -108,6 +108,8 @@ struct State {
     offers: BTreeMap<PeerId, Offer>,
     /// The nodes that the streamer has chosen to serve its channel.
     chosen: Vec<PeerId>,
+    /// Whether its links must not lead to a node by plain HTTP across the Internet.
+    needs_https: bool,
     /// What they have last reported.
     spares: BTreeMap<PeerId, Spare>,
     load: Load,
@@ -172,15 +174,25 @@ impl Wanted {
     }
 }
 
-/// The tabs of tickets whose ids agree in the upper half relay to each other.
+/// The audience that links join if the streamer lets their viewers relay across links.
+pub(crate) const COMMON_AUDIENCE: u64 = 0;
+
+/// Tabs relay to each other only within an audience. Each ticket has its own, unless the upper half of its id is 0.
 pub(crate) fn audience_of(ticket_id: u64) -> u64 {
-    ticket_id >> 32
+    match ticket_id >> 32 {
+        0 => COMMON_AUDIENCE,
+        _ => ticket_id,
+    }
 }
 
-/// A random id for a ticket of this audience.
-pub(crate) fn id_in_audience(audience: u64) -> Result<u64, Failure> {
-    let lower = getrandom::u32().map_err(|error| Failure::new(Kind::Failed, error))?;
-    Ok(audience << 32 | u64::from(lower))
+/// A random id for a ticket of the common audience, or of its own.
+pub(crate) fn random_id(is_common: bool) -> Result<u64, Failure> {
+    let random = getrandom::u64().map_err(|error| Failure::new(Kind::Failed, error))?;
+    Ok(if is_common {
+        random >> 32
+    } else {
+        random | 1 << 32
+    })
 }
 
 /// Why somebody may not watch.
@@ -243,9 +255,10 @@ impl Tickets {
             .ok_or_else(|| Failure::new(Kind::Configuration, text))
     }
 
-    /// Sets the nodes that serve this node's channel.
-    pub(crate) fn choose(&self, nodes: Vec<PeerId>) {
-        self.state().chosen = nodes;
+    /// Sets the nodes that serve this node's channel, and whether those on the Internet have to speak HTTPS.
+    pub(crate) fn choose(&self, nodes: Vec<PeerId>, needs_https: bool) {
+        let state = &mut *self.state();
+        (state.chosen, state.needs_https) = (nodes, needs_https);
     }
 
     /// Each of them, with the site at which it serves now, or why it does not.
@@ -255,6 +268,9 @@ impl Tickets {
             None => Err("it is not connected, or runs without --viewers and --site"),
             Some((offer, page)) if !offer.is_usable_from(page) => {
                 Err("this page has HTTPS, and its --site has not")
+            }
+            Some((offer, _)) if state.needs_https && offer.site.is_exposed() => {
+                Err("this channel is private, and its --site has no HTTPS")
             }
             Some((offer, page)) if offer.site.is_loopback() && !page.is_loopback() => {
                 Err("only its own machine reaches it; it needs --http 0.0.0.0:8420 and --site")
@@ -301,8 +317,7 @@ impl Tickets {
 
     /// The same for tabs that may relay. The upload limit does not bound their number. A private channel has yet to list the ticket.
     pub(crate) fn write_for(&self, wanted: Wanted, relays: bool) -> Result<Ticket, Failure> {
-        let id = getrandom::u64().map_err(|error| Failure::new(Kind::Failed, error))?;
-        self.write_as(id, wanted, relays)
+        self.write_as(random_id(false)?, wanted, relays)
     }
 
     /// The same with this id. Tickets with one id share their viewer limit, and are revoked together.
@@ -354,6 +369,15 @@ impl Tickets {
         Ok(self.with_hosts(ticket, self.hosts(&wanted, relays)?))
     }
 
+    /// The same ticket, if it expires by then, or else one that does.
+    pub(crate) fn shortened(&self, ticket: &Ticket, until_unix_s: u32) -> Ticket {
+        let terms = Terms {
+            until_unix_s: ticket.terms.until_unix_s.min(until_unix_s),
+            ..ticket.terms.clone()
+        };
+        Ticket::sign(self.setup.network, &self.setup.signer, terms)
+    }
+
     /// The same for all nodes that the streamer has chosen. Revoking it tells each of them, also one that is away.
     fn with_chosen_nodes(&self, ticket: &Ticket) -> Ticket {
         let chosen = self
@@ -403,6 +427,9 @@ impl Tickets {
             site.to_string(),
         );
         let mut offers = self.state().offers.clone();
+        if self.state().needs_https {
+            offers.retain(|_, offer| !offer.site.is_exposed());
+        }
         offers.retain(|_, offer| source.stream == self.me() && offer.is_usable_from(site));
         if let Some(with) = &wanted.with {
             if let Some(node) = with.iter().find(|node| !offers.contains_key(node)) {

@@ -54,7 +54,7 @@ fn config(
             .collect::<BTreeMap<_, _>>(),
         upload_bits_per_s: None,
         relay_bits_per_s: None,
-        asks_router: false,
+        asks_router: None,
         prefer,
         shape: LinkShape::default(),
         visitors: None,

@@ -12,6 +12,7 @@ import { mountSharing, showSharing } from "./sharing.js";
 import { showVideo } from "./video.js";
 
 const ASK_EVERY_MS = 1500;
+const ONCE = "once-";
 
 /**
  * @typedef {object} Private
@@ -26,8 +27,12 @@ const ASK_EVERY_MS = 1500;
  * @property {number | null} free_bytes
  * @property {boolean} reached_from_outside
  * @property {string} outside
+ * @property {string | null} caution What limits a link without HTTPS.
+ * @property {boolean} asks_to_forward Whether there is a router that could forward the ports.
+ * @property {boolean | null} forwards_ports Null until the streamer has answered.
  * @property {import("./sharing.js").Link[] | null} links Null unless the channel is private.
  * @property {string | null} own_fragment That of the streamer's own link to a private channel.
+ * @property {string | null} page_fragment That under which the streamer opens its page.
  * @property {string | null} moderator_key
  *
  * @typedef {import("../channel/channel.js").About & import("./moderation.js").Chat & Private} Overview The content of `admin.json`.
@@ -37,6 +42,13 @@ const ASK_EVERY_MS = 1500;
 
 const headers = { "x-hamlet-key": location.hash.slice(1).replace(/[.,!)]+$/, "") };
 let asked = 0;
+
+/** Trades the token with which `--open` has started the browser for the key, which a reload needs too. */
+async function redeem() {
+  headers["x-hamlet-key"] = headers["x-hamlet-key"].slice(ONCE.length);
+  headers["x-hamlet-key"] = await (await request("admin.key", { headers })).text();
+  history.replaceState(null, "", `#${headers["x-hamlet-key"]}`);
+}
 
 /** @type {Change} */
 async function change(wanted, onDone) {
@@ -90,7 +102,9 @@ for (const [id, name, says] of [
   byId(id).onchange = () => report(byId(says), switched);
 }
 mountCopying();
-setTimeout(async function poll() {
+async function poll() {
   if (!document.hidden) await refresh(false);
   setTimeout(poll, ASK_EVERY_MS);
-});
+}
+if (headers["x-hamlet-key"].startsWith(ONCE)) report(byId("trouble"), () => redeem().then(() => void setTimeout(poll)));
+else setTimeout(poll);

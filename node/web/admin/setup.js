@@ -1,4 +1,4 @@
-// What it takes to go live: the stream key, a preview, and whether outsiders can connect.
+// What it takes to go live: the stream key, a preview, the consent to forward ports, and whether outsiders can connect.
 
 import { byId, field, make, report, write } from "../channel/dom.js";
 import { ownAddressOf } from "./sharing.js";
@@ -27,11 +27,25 @@ function togglePreview() {
 export function mountSetup(change) {
   byId("show-key").onclick = () => report(byId("key-says"), () => toggleKey(change));
   byId("show-preview").onclick = togglePreview;
+  const answer = (/** @type {string} */ says, /** @type {boolean} */ isAllowed) =>
+    report(byId(says), async () => void (await change({ forward_ports: isAllowed })));
+  byId("consent-yes").onclick = () => answer("consent-says", true);
+  byId("consent-no").onclick = () => answer("consent-says", false);
+  byId("forward-ports").onchange = () => answer("forward-says", field("forward-ports").checked);
 }
 
 /** @param {import("./admin.js").Overview} overview */
 export function showSetup(overview) {
   const { reached_from_outside: isReached, outside } = overview;
+  const { asks_to_forward: hasRouter, forwards_ports: forwards } = overview;
+  byId("consent").hidden = !hasRouter || forwards !== null;
+  const who = overview.private
+    ? "Viewers still need a link or an invitation."
+    : "Anybody with its address could then watch.";
+  write(byId("consent-who"), who);
+  byId("forwarding").hidden = !hasRouter;
+  field("forward-ports").checked = Boolean(forwards);
+  write(byId("caution"), overview.caution ?? "");
   const before = embed;
   embed = ownAddressOf(overview, "embed");
   if (embed !== before) byId("preview").querySelector("iframe")?.setAttribute("src", embed);

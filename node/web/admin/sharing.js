@@ -5,7 +5,7 @@ import { byId, dateAndTime, field, fill, make, onSubmit, report, write } from ".
 /**
  * @typedef {import("./admin.js").Overview} Overview
  * @typedef {import("./admin.js").Change} Change
- * @typedef {{ name: string, link: string, until_unix_s: number, server_only: boolean }} Link
+ * @typedef {{ name: string, link: string, until_unix_s: number, server_only: boolean, across_links: boolean }} Link
  */
 
 /** The name of the link whose addresses are shown. */
@@ -40,7 +40,7 @@ export function mountSharing(change) {
   onSubmit("link-form", async () => {
     const name = field("link-name").value.trim().replace(/\s+/g, " ");
     const [seconds, server_only] = [Number(field("link-lasts").value), field("link-server-only").checked];
-    await change({ link: { name, seconds, server_only } }, () => {
+    await change({ link: { name, seconds, server_only, across_links: field("link-across").checked } }, () => {
       [chosen, field("link-name").value] = [name, ""];
     });
     return "Created. Its addresses are above.";
@@ -79,7 +79,7 @@ export function showSharing(overview, change) {
     moderators: key ? `${site}/admin#${key}` : "",
   };
   for (const [id, value] of Object.entries(values)) if (field(id).value !== value) field(id).value = value;
-  byId("page").setAttribute("href", ownAddressOf(overview, "./"));
+  byId("page").setAttribute("href", overview.page_fragment ? `./#${overview.page_fragment}` : "./");
   write(byId("shared"), links ? (link?.name ?? "no link works") : "anybody can watch");
   write(byId("stored-link"), link ? `A title links to its recording, for those who have "${link.name}".` : "");
   byId("private").hidden = !links;
@@ -87,8 +87,9 @@ export function showSharing(overview, change) {
   byId("with-moderators").hidden = !key;
 
   const create = (/** @type {Link} */ listed) => {
-    const { name, until_unix_s: until, server_only: isDirect } = listed;
-    const facts = make("small", {}, `expires ${dateAndTime(1000 * until)}${isDirect ? " · server only" : ""}`);
+    const { name, until_unix_s: until, server_only: isDirect, across_links: isAcross } = listed;
+    const relays = isDirect ? " · server only" : isAcross ? " · relays across links" : "";
+    const facts = make("small", {}, `expires ${dateAndTime(1000 * until)}${relays}`);
     const show = make("button", { type: "button", ariaLabel: `Show ${name}` }, "Show");
     const onclick = () => report(byId("links-says"), () => revoke(listed, change));
     const remove = make("button", { type: "button", ariaLabel: `Revoke ${name}`, onclick }, "Revoke");

@@ -3,12 +3,15 @@
 import { t, translate } from "../lang/language.js";
 import { Backoff, retryAfterMs } from "../player-backoff.js";
 import { Clock } from "../player-clock.js";
+import { fetchWithTicket, setPlaylistTicket } from "../player-ticket.js";
 import { byId, dateAndTime, duration, fill, make, request, write } from "./dom.js";
 import { readLink } from "./link.js";
 
 /** How often it asks, and how much later for each viewer. */
 const ASK_EVERY_MS = 30_000;
 const PER_VIEWER_MS = 100;
+/** How often a private channel's page gets a new ticket for playlists. */
+const RENEW_EVERY_MS = 3_600_000;
 /** The time of the next show is shown until this long after it. */
 const LATE_MS = 3_600_000;
 
@@ -53,13 +56,14 @@ function withTicket(file) {
 /**
  * The fragment of a link to the channel, and its other nodes. It asks until the node answers, and never returns if that refuses the link.
  * @param {HTMLElement} says
- * @returns {Promise<{ fragment: string, other_nodes: string[], first_node: string | null }>}
+ * @returns {Promise<{ fragment: string, other_nodes: string[], first_node: string | null, may_share: boolean }>}
  */
 export async function enter(says) {
   const backoff = new Backoff();
   for (;;) {
-    const answer = await fetch(withTicket("channel.json"), { cache: "no-store" }).catch(() => null);
+    const answer = await fetchWithTicket(withTicket("channel.json"), { cache: "no-store" }).catch(() => null);
     const entry = await answer?.json().catch(() => null);
+    if (entry?.playlist_ticket) setPlaylistTicket(entry.playlist_ticket);
     if (entry?.fragment) return entry;
     write(says, translate(entry?.error) || t("Connecting to the node."));
     if (answer?.status === 403 && entry?.error) await new Promise(() => {});
@@ -81,7 +85,10 @@ export const titleOf = ({ number, title }) => title || (number ? t("Show {number
 export class Channel {
   /** @type {About | null} */
   about = null;
+  /** The address of its picture in this page; empty if it has none. */
+  picture = "";
   #play;
+  #renewedAt = Date.now();
   #clock = new Clock();
   #everyMs = ASK_EVERY_MS;
   /** @type {string | undefined} */
@@ -108,11 +115,6 @@ export class Channel {
     const at = this.about?.profile.next_show_unix_ms ?? 0;
     if (!at || this.#clock.now() > at + LATE_MS || (this.about?.ended_unix_ms ?? 0) > at) return "";
     return t("Next show: {time}.", { time: dateAndTime(at) });
-  }
-
-  /** The address of its picture; empty if it has none. */
-  get picture() {
-    return this.about?.picture ? withTicket(this.about.picture) : "";
   }
 
   /**
@@ -142,8 +144,26 @@ export class Channel {
     const { show } = readLink(location.href);
     const answer = await request(withTicket(show ? `about.json?show=${show}` : "about.json")).catch(() => null);
     if (answer) this.#clock.observe(askedAt, answer.headers);
+    const before = this.about?.picture;
     this.about = (await answer?.json().catch(() => null)) ?? this.about;
-    if (this.about) this.#show(this.about);
+    if (!this.about) return;
+    this.#show(this.about);
+    if (this.about.picture !== before || !this.picture) await this.#showPicture(this.about);
+    if (!this.about.private || Date.now() < this.#renewedAt + RENEW_EVERY_MS) return;
+    this.#renewedAt = Date.now();
+    await enter(make("p", {}));
+  }
+
+  /**
+   * A style sheet cannot show a ticket in a header, so the picture of a private channel is fetched here.
+   * @param {About} about
+   */
+  async #showPicture({ picture, private: isPrivate }) {
+    const answer = picture && isPrivate ? await request(withTicket(picture)).catch(() => null) : null;
+    const blob = await answer?.blob().catch(() => null);
+    URL.revokeObjectURL(this.picture);
+    this.picture = blob ? URL.createObjectURL(blob) : picture && !isPrivate ? new URL(picture, location.href).href : "";
+    document.body.style.setProperty("--picture", this.picture ? `url("${this.picture}")` : "none");
   }
 
   /** @param {About} about */
@@ -159,7 +179,6 @@ export class Channel {
       );
     fill(byId("links"), [...new Set(links)], String, link);
     byId("profile").hidden = !(description || links.length || this.nextShow);
-    document.body.style.setProperty("--picture", picture ? `url("${this.picture}")` : "none");
     byId("avatar").hidden = !picture;
     write(byId("channel"), name);
     // They are shown before the video has loaded.

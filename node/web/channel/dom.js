@@ -1,6 +1,7 @@
 // Builds pages from text. Nothing here parses HTML.
 
 import { dateLocales } from "../lang/language.js";
+import { fetchWithTicket } from "../player-ticket.js";
 
 /** @param {string} id */
 export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
@@ -91,7 +92,7 @@ export async function report(says, act) {
  * @param {RequestInit} [options]
  */
 export async function request(url, options) {
-  const answer = await fetch(url, { signal: AbortSignal.timeout?.(20_000), ...options }).catch(() => null);
+  const answer = await fetchWithTicket(url, { signal: AbortSignal.timeout?.(20_000), ...options }).catch(() => null);
   if (answer?.ok) return answer;
   throw new Error((await answer?.json().catch(() => null))?.error ?? "The channel's node does not answer.");
 }

@@ -1,6 +1,7 @@
 // Reads a chat from a node's WebSocket, and connects again whenever that ends.
 
 import { Backoff } from "../player-backoff.js";
+import { socketWithTicket } from "../player-ticket.js";
 
 /** A node says something every 25 s. */
 const SILENCE_MS = 60_000;
@@ -41,7 +42,7 @@ export async function follow(find, onChange, onLost) {
 function read({ url, isGenuine }, onChange) {
   const address = new URL(`chat.ws${new URL(url).search}`, url.replace(/^http/, "ws"));
   return new Promise((resolve) => {
-    const socket = new WebSocket(address);
+    const socket = socketWithTicket(address);
     /** @type {Message[] | null} */
     let messages = null;
     const end = () => {

@@ -16,12 +16,6 @@ export function keepToken(text) {
   sessionStorage.setItem(STORE, text.trim());
 }
 
-/** Adds the token to a URL, for elements that cannot send a header. */
-export function withToken(url) {
-  const own = token();
-  return own ? url + (url.includes('?') ? '&' : '?') + 'token=' + encodeURIComponent(own) : url;
-}
-
 function headers() {
   const own = token();
   return own ? { Authorization: `Bearer ${own}` } : {};

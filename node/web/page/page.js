@@ -41,6 +41,9 @@ function warn(text) {
   byId('alert').hidden = !text;
 }
 
+// A link with a new token may be opened in the same tab.
+addEventListener('hashchange', () => location.reload());
+
 async function begin() {
   token();
   try {
@@ -199,8 +202,12 @@ async function found() {
 }
 
 function play() {
-  const base = page.network.me === null ? `peers/${page.focus}/` : '';
-  page.picture.play(base, page.network.streams[page.stream].key).catch(() => {
+  const demo = page.network.me === null;
+  // A node's status has the token of players. The page's own stays out of addresses.
+  const player = page.status?.streams[page.stream]?.player;
+  if (!demo && !player) return;
+  const query = demo ? `?stream=${page.network.streams[page.stream].key}` : new URL(player).search;
+  page.picture.play(demo ? `peers/${page.focus}/` : '', query).catch(() => {
     page.picture.says('Cannot load the player; open live.ts in VLC or mpv instead.', false);
   });
 }
@@ -220,6 +227,7 @@ function takeStatus(status) {
   const { network, focus, stream } = page;
   const demo = network.me === null;
   page.status = status;
+  if (!demo) play();
   if (!demo) history(focus).add(sample(status, stream));
   page.panel.show(status, stream, history(focus));
   const { says, state, own, address, diagnosis } = status.streams[stream];

@@ -1,6 +1,5 @@
 // The player, its sound, how far it is behind live, and what it is waiting for.
 
-import { withToken } from './feed.js';
 import { html } from './svg.js';
 import { time } from './text.js';
 
@@ -47,17 +46,17 @@ export class Picture {
     this.mute.textContent = this.video.muted ? 'Turn sound on' : 'Turn sound off';
   }
 
-  /** Plays the stream with this key from the node at `base`. */
-  async play(base, key) {
-    const url = `${base}live.mp4?stream=${key}`;
+  /** Plays the stream that this query names, with the players' token if they need one, from the node at `base`. */
+  async play(base, query) {
+    const url = `${base}live.mp4${query}`;
     if (url === this.#url) return;
     this.stop();
     this.#url = url;
-    const link = (path, text) => html('a', { href: withToken(`${base}${path}?stream=${key}`) }, text);
+    const link = (path, text) => html('a', { href: `${base}${path}${query}` }, text);
     this.players.replaceChildren('Other players: ', link('live.ts', 'live.ts'), ' for VLC and mpv, ', link('hls/live.m3u8', 'live.m3u8'), ' for Safari and phones');
     const { mountPlayer } = await import('../player.js');
     if (this.#url !== url) return;
-    this.#player = mountPlayer(this.video, { url: withToken(url), onState: state => this.#heard(url, state) });
+    this.#player = mountPlayer(this.video, { url: url, onState: state => this.#heard(url, state) });
   }
 
   /** Plays nothing, and says why. */

@@ -42,6 +42,10 @@ export function followTopics(card) {
   };
   const again = async () => {
     const failure = document.hidden ? null : await look().catch(error => error);
+    if (failure?.status === 401) {
+      card.hidden = false;
+      return card.replaceChildren(html('h2', {}, 'Topics'), html('p', {}, 'To see topics, open the link that `hamlet status` prints: it contains the token.'));
+    }
     // Only closed networks have topics.
     if (failure?.status !== 404 || drawn) setTimeout(again, EVERY);
   };

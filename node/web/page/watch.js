@@ -35,7 +35,7 @@ await translatePage();
 if (document.title === 'Live · Hamlet') document.title = `${t('Live')} · Hamlet`;
 let timeline, controls, recordings, lockScreen;
 const channel = location.pathname.endsWith('/w') ? null : new Channel(show => recordings?.play(show));
-const { fragment, other_nodes: others, first_node: first } = channel ? await enter(says) : { fragment: location.hash.slice(1) };
+const { fragment, other_nodes: others, first_node: first, may_share: mayShare = true } = channel ? await enter(says) : { fragment: location.hash.slice(1) };
 const [ticket, suffix] = fragment.split('.');
 const sharing = new Sharing(suffix, byId('mark'), byId('sharing'), byId('mode'), byId('relay'));
 const about = new Show(sharing.feed, { header: byId('show'), title: byId('title'), audience: byId('audience'), quality: byId('quality') });
@@ -79,7 +79,7 @@ function show(state) {
   controls.show(state);
   if (sharing.feed) sharing.feed.qualities.isMuted = video.muted;
   sharing.show(state, video.readyState > 0);
-  byId('checks').hidden = !state.verified;
+  byId('checks').hidden = !state.verified || !isSecureContext;
   const recording = state.replay && !timeline.isRewound && timeline.kept;
   about.update(state, channel?.about, recording && titleOf(recording));
   lockScreen.show(byId('title').textContent, channel);
@@ -91,8 +91,10 @@ function show(state) {
   map.replaceChildren(way(state.nodes));
 }
 
+// The link of the streamer's own tools is not listed, so it is not to be passed on.
+if (!mayShare) byId('share').remove();
 // Whoever has paused or rewound a running show still means the live one.
-byId('share').addEventListener('click', () => share(timeline.isRewound ? '' : location.search));
+document.getElementById('share')?.addEventListener('click', () => share(timeline.isRewound ? '' : location.search));
 byId('mark').parentElement.addEventListener('toggle', ({ target }) => target.scrollIntoView({ block: 'nearest' }));
 byId('quality').addEventListener('change', () => timeline.state().replay && timeline.step(0));
 

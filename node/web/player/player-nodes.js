@@ -2,6 +2,7 @@
 // The nodes at which a player can get its stream: the one that it was given, and the others in its ticket.
 
 import { Backoff, retryAfterMs } from "./player-backoff.js";
+import { fetchWithTicket } from "./player-ticket.js";
 
 // How long a node may take to say how the stream is.
 const ABOUT_MS = 1500;
@@ -78,7 +79,7 @@ export class Nodes {
     if (!backoff.isDue) return null;
     try {
       const askedAt = performance.now();
-      const response = await fetch(this.address("live.json", place), { cache: "no-store", signal: AbortSignal.timeout?.(ABOUT_MS) });
+      const response = await fetchWithTicket(this.address("live.json", place), { cache: "no-store", signal: AbortSignal.timeout?.(ABOUT_MS) });
       const leastMs = retryAfterMs(response);
       if (leastMs === null) backoff.reset();
       else backoff.fail(leastMs);

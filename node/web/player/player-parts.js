@@ -1,6 +1,7 @@
 // Requests one part of a stream. Each error has the state that the player is to show.
 
 import { retryAfterMs } from "./player-backoff.js";
+import { fetchWithTicket } from "./player-ticket.js";
 
 /** @type {Record<number, string>} */
 const STATES = { 415: "unsupported", 429: "waiting", 503: "waiting" };
@@ -43,7 +44,7 @@ export async function withIdleTimeout(closing, timeoutMs, run) {
  * @param {() => void} heard
  */
 export async function fetchPart(address, signal, heard) {
-  const response = await fetch(address, { cache: "no-store", signal });
+  const response = await fetchWithTicket(address, { cache: "no-store", signal });
   if (response.status === 204) return null;
   if (!response.ok || !response.body) {
     const { error } = await response.json().catch(() => ({}));

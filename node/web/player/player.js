@@ -18,6 +18,7 @@ import { Clock } from "./player-clock.js";
 import { Nodes } from "./player-nodes.js";
 import { failure, fetchPart, lost, withIdleTimeout } from "./player-parts.js";
 import { Playout } from "./player-playout.js";
+import { forPlayers } from "./player-ticket.js";
 
 // After this time without data the source is silent, not the network slow.
 const SILENT_S = 3;
@@ -176,7 +177,7 @@ class Player {
     this.progress = { at: 0, since: now() };
     const playlist = this.nodes.address("hls/live.m3u8");
     playlist.searchParams.set("player", this.number);
-    video.src = playlist;
+    video.src = forPlayers(playlist);
     this.begin();
   }
 

@@ -102,7 +102,7 @@ function obstacle() {
   return navigator.mediaDevices && globalThis.MediaRecorder ? null : "This browser cannot record video.";
 }
 
-/** A private channel's page opens with the streamer's own link. */
+/** A private channel's page opens only with a link. */
 async function linkToChannel() {
   const answer = await fetch("studio.ws", { headers: { "x-hamlet-key": key } });
   const fragment = answer.headers.get("x-hamlet-fragment");
@@ -118,7 +118,7 @@ addEventListener("beforeunload", (event) => recorder && event.preventDefault());
 addEventListener("pagehide", () => stream && endCapture());
 addEventListener("hashchange", () => location.reload());
 screen.hidden = !navigator.mediaDevices?.getDisplayMedia;
-if (key) linkToChannel().catch(() => {});
+if (key && isSecureContext) linkToChannel().catch(() => {});
 const why = obstacle();
 camera.disabled = screen.disabled = Boolean(why);
 if (why) says.textContent = why;

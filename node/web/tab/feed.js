@@ -1,6 +1,7 @@
 // The verified stream for a player: it comes from a node's WebSocket and from other tabs, and leaves as parts of MP4.
 
 import { retryAfterMs } from "../player-backoff.js";
+import { fetchWithTicket } from "../player-ticket.js";
 import { Channels } from "./channels.js";
 import { Load } from "./load.js";
 import { Qualities } from "./qualities.js";
@@ -239,7 +240,10 @@ export class Feed {
    * @param {AbortSignal} signal
    */
   async #explain(address, signal) {
-    const response = await fetch(new URL(`live.json${address.search}`, address), { cache: "no-store", signal });
+    const response = await fetchWithTicket(new URL(`live.json${address.search}`, address), {
+      cache: "no-store",
+      signal,
+    });
     if (!response.ok) {
       const { error } = await response.json().catch(() => ({}));
       return refusal(response, error);

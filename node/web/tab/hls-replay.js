@@ -3,6 +3,7 @@
 import { Backoff, retryAfterMs } from "../player-backoff.js";
 import { detach } from "../player-buffer.js";
 import { Nodes } from "../player-nodes.js";
+import { forPlayers } from "../player-ticket.js";
 
 const TICK_MS = 200;
 const ABOUT_MS = 2000;
@@ -29,7 +30,7 @@ export function playlistOf(url) {
   const show = url.searchParams.get("show");
   const playlist = new URL(`${show ? `hls/shows/${show}/index` : "hls/live"}.m3u8${url.search}`, url);
   playlist.searchParams.delete("show");
-  return playlist.href;
+  return forPlayers(playlist);
 }
 
 export class HlsReplay {

@@ -4,6 +4,7 @@ import { Backoff, retryAfterMs } from "../player-backoff.js";
 import { Boxes, detach, MediaBuffer } from "../player-buffer.js";
 import { Nodes } from "../player-nodes.js";
 import { failure } from "../player-parts.js";
+import { fetchWithTicket } from "../player-ticket.js";
 import { Input, Verifier } from "./verifier.js";
 
 /** How much is loaded ahead, and how much is kept of what was played. */
@@ -174,7 +175,7 @@ export class Replay {
   async #request(query) {
     try {
       const address = `${this.#nodes.address("replay")}${query}`;
-      const answer = await fetch(address, { cache: "no-store", signal: this.#closing.signal });
+      const answer = await fetchWithTicket(address, { cache: "no-store", signal: this.#closing.signal });
       if (answer.status === 200) {
         this.#stop = null;
         const bytes = new Uint8Array(await answer.arrayBuffer());

@@ -137,9 +137,11 @@ export class Sharing {
     const how = isReplay
       ? t("Stored video. It is verified against the source's signature, which covers the time shown.")
       : `${t("Verified against the source's signature.")} `;
-    const verified = hasMedia ? how : "";
+    // Whoever is on the path of a page without HTTPS can replace the check.
+    const plain = `${t("Not verified: this page came without HTTPS, so others may have changed it on the way.")} `;
+    const verified = isSecureContext ? (hasMedia ? how : "") : plain;
     write(this.#says, unverified ? UNVERIFIED[unverified]() : verified + (isReplay ? "" : this.#figures()));
-    const checked = hasMedia ? `✓ ${t("Verified")}` : t("How it works");
+    const checked = isSecureContext ? (hasMedia ? `✓ ${t("Verified")}` : t("How it works")) : t("Not encrypted");
     const exposed = isReplay || !feed ? "" : EXPOSED[feed.mode === "phone" ? "relay" : feed.mode]();
     write(this.#mark, unverified ? t("Not verified") : checked + exposed);
     this.#mark.classList.toggle("warn", Boolean(unverified));

@@ -1,6 +1,8 @@
 // The WebSockets to a node, as one ordered row of messages. Where one TCP connection is too slow, the node grants extra ones for
 // shards, and says `{"via": …}` on the first in place of each.
 
+import { socketWithTicket } from "../player-ticket.js";
+
 /** The most extra sockets, and the most messages that wait on one socket for those of another. */
 const EXTRAS = 12;
 const WAITING = 4096;
@@ -65,7 +67,7 @@ export class Sockets {
    * @returns {Promise<boolean>}
    */
   #open(url) {
-    const socket = new WebSocket(url);
+    const socket = socketWithTicket(url);
     /** @type {Message[]} */
     const waiting = [];
     this.#all.push({ socket, waiting });

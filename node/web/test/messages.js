@@ -27,6 +27,7 @@ const SENTENCES = [
   ["api/http/chat.rs", "Open the channel's own page"],
   ["api/http/downloads.rs", "too many downloads"],
   ["api/http/people.rs", "There is no page"],
+  ["api/http/plain.rs", "This channel is private"],
   ["api/http/recordings.rs", "this recording is hidden"],
   ["api/http/replay.rs", "the streamer's uplink is short"],
 ];

@@ -8,5 +8,6 @@ registerHooks({
 });
 Object.assign(globalThis, {
   document: Object.assign(new EventTarget(), { hidden: false, baseURI: "https://tv.example/" }),
+  isSecureContext: true,
   location: new URL("https://tv.example/"),
 });

@@ -1,5 +1,6 @@
 //! The channel of `hamlet live`: what it keeps from one show to the next, and the sources that may begin a show.
 
+pub(crate) mod addresses;
 pub(crate) mod health;
 pub(crate) mod profile;
 mod stored;
@@ -19,7 +20,6 @@ use crate::{
     storage::data::{Folder, write_private},
     tasks::blocking,
     text::one_line,
-    tickets::audience_of,
     transport::swarm::is_local,
 };
 use hamlet_overlay::{base::hash::Domain, network::view::StreamNumber};
@@ -34,11 +34,11 @@ use std::{
     time::{Duration, Instant},
 };
 use stored::{Stored, random_key};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tracing::{info, warn};
 
-/// How long a download may take to begin.
-const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a token that works once may wait for that.
+const PASS_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What `hamlet live` was started with.
 #[derive(Clone, Copy, Default)]
@@ -51,6 +51,17 @@ pub(crate) struct Options {
     pub fixed_rate: bool,
     /// Whether its keys are to be replaced.
     pub new_keys: bool,
+    /// Whether the streamer has agreed in advance that the router forwards its ports.
+    pub forward_ports: bool,
+}
+
+/// What a token that works once opens.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pass {
+    /// The recording of this show.
+    Download(u64),
+    /// The admin page.
+    Admin,
 }
 
 /// A switch of the admin page. It overrides its option until the two agree.
@@ -66,6 +77,13 @@ pub(crate) enum Switch {
 #[derive(Clone, Default)]
 pub(crate) struct Setup {
     pub sources: Sources,
+    /// The address for viewers who run a node, and the site at which the streamer opens pages.
+    pub join: String,
+    pub own_site: String,
+    /// What limits its link, if that has no HTTPS.
+    pub caution: Option<&'static str>,
+    /// Whether there is a router that could be asked to forward its ports.
+    pub asks_to_forward: bool,
     /// The port of its pages, unless `--web-listen` leaves out `localhost`.
     pub localhost_port: Option<u16>,
     /// What to do so that others reach the channel, and its site on the Internet if the router forwards one.
@@ -75,7 +93,7 @@ pub(crate) struct Setup {
 }
 
 /// The secrets with which an encoder and a browser publish.
-#[derive(Clone, Default, Serialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Sources {
     /// What OBS calls server and stream key; the first is the whole address unless it is one of RTMP.
     pub encoder_server: Option<String>,
@@ -124,6 +142,8 @@ pub(crate) struct Channel {
     samples: Mutex<Samples>,
     chat: Mutex<Room>,
     setup: Mutex<Setup>,
+    /// Whether the router may forward its ports.
+    forwarding: watch::Sender<bool>,
     options: Options,
     /// When it was opened, also in milliseconds since 1970.
     opened: (Instant, u64),
@@ -140,8 +160,8 @@ struct State {
     reached_from_outside: bool,
     /// The id of the tickets that its page gives out.
     ticket_id: u64,
-    /// The downloads that have not begun: token, show, and when each was allowed.
-    downloads: Vec<(String, u64, Instant)>,
+    /// The tokens that work once and are unused, with what they open and when they were made.
+    passes: Vec<(String, Pass, Instant)>,
 }
 
 /// A title as it is shown: one line without control characters.
@@ -171,6 +191,7 @@ impl Channel {
         folder: &Folder,
         stream: StreamNumber,
         options: Options,
+        forwarding: watch::Sender<bool>,
         mut chat: Room,
         diagnoses: &Diagnoses,
     ) -> Result<(Channel, mpsc::Receiver<Recording>), Failure> {
@@ -191,6 +212,7 @@ impl Channel {
             is_saved &= switch.take_if(|it| *it == option).is_none();
         }
         chat.set_open(stored.chat.unwrap_or(options.chat));
+        forwarding.send_replace(options.forward_ports || stored.forwards_ports == Some(true));
         let state = State {
             ticket_id: stored.derive_id("ticket id"),
             stored,
@@ -199,7 +221,7 @@ impl Channel {
             live: false,
             audience: 0,
             reached_from_outside: false,
-            downloads: Vec::new(),
+            passes: Vec::new(),
         };
         let (recordings, published) = mpsc::channel(1);
         let channel = Channel {
@@ -212,11 +234,14 @@ impl Channel {
             samples: Mutex::default(),
             chat: chat.into(),
             setup: Mutex::default(),
+            forwarding,
             options,
             opened: (Instant::now(), clock::now_unix_ms()),
         };
-        // A full disk prevents no show. This is tried again, and reported then.
-        let _ = channel.save();
+        // A full disk prevents no show: this is tried again, and reported then. But a restart must not bring old keys back.
+        if let (Err(failure), true) = (channel.save(), options.new_keys) {
+            return Err(failure);
+        }
         Ok((channel, published))
     }
 
@@ -302,8 +327,8 @@ impl Channel {
 
     /// Whether tabs with this ticket may not relay, whatever their page was told before a restart.
     pub fn forbids_relaying(&self, ticket_id: u64) -> bool {
-        !self.relays
-            && (self.is_private() || audience_of(ticket_id) == audience_of(self.ticket_id()))
+        // Those that its page has given out differ by the number of revocations.
+        !self.relays && (self.is_private() || ticket_id.abs_diff(self.ticket_id()) >> 32 == 0)
     }
 
     /// The id of the link of the streamer's own tools. New keys replace it.
@@ -356,21 +381,39 @@ impl Channel {
         self.save_change()
     }
 
-    /// A token with which a show can be downloaded once.
-    pub fn allow_download(&self, show: u64) -> Result<String, Failure> {
-        let (token, downloads) = (random_key::<16>()?, &mut self.state().downloads);
-        downloads.retain(|(_, other, at)| *other != show && at.elapsed() < DOWNLOAD_TIMEOUT);
-        downloads.push((token.clone(), show, Instant::now()));
+    /// A token that opens this once.
+    pub fn allow_once(&self, pass: Pass) -> Result<String, Failure> {
+        let (token, passes) = (random_key::<16>()?, &mut self.state().passes);
+        passes.retain(|(_, other, at)| *other != pass && at.elapsed() < PASS_TIMEOUT);
+        passes.push((token.clone(), pass, Instant::now()));
         Ok(token)
     }
 
-    /// The show of such a token.
-    pub fn redeem_download(&self, token: &str) -> Option<u64> {
-        let downloads = &mut self.state().downloads;
-        let (_, show, at) = downloads
+    /// What such a token opens.
+    pub fn redeem(&self, token: &str) -> Option<Pass> {
+        let passes = &mut self.state().passes;
+        let (_, pass, at) = passes
             .extract_if(.., |it| is_same_key(token, &it.0))
             .next()?;
-        (at.elapsed() < DOWNLOAD_TIMEOUT).then_some(show)
+        (at.elapsed() < PASS_TIMEOUT).then_some(pass)
+    }
+
+    /// Whether the router may forward the channel's ports; `None` until the streamer has answered.
+    pub fn forwards_ports(&self) -> Option<bool> {
+        let is_answered = self.state().stored.forwards_ports.is_some();
+        Some(*self.forwarding.borrow()).filter(|it| *it || is_answered)
+    }
+
+    /// Signals each answer.
+    pub fn answers(&self) -> watch::Receiver<bool> {
+        self.forwarding.subscribe()
+    }
+
+    /// Remembers whether the router may forward the channel's ports. It takes effect at once, and then blocks.
+    pub fn answer(&self, is_allowed: bool) -> Result<(), Failure> {
+        self.change(|stored| stored.forwards_ports = Some(is_allowed));
+        self.forwarding.send_replace(is_allowed);
+        self.save_change()
     }
 
     pub fn is_on(&self, switch: Switch) -> bool {
@@ -496,9 +539,16 @@ mod tests {
         let folder = Folder::at(path);
         folder.create().unwrap();
         let (chat, _) = crate::chat::tests::open(folder.path());
-        Channel::open(&folder, 0, options, chat, &Diagnoses::default())
-            .unwrap()
-            .0
+        Channel::open(
+            &folder,
+            0,
+            options,
+            watch::Sender::default(),
+            chat,
+            &Diagnoses::default(),
+        )
+        .unwrap()
+        .0
     }
 
     #[test]
@@ -534,8 +584,7 @@ mod tests {
         let id = before.ticket_id();
         assert_eq!(after.ticket_id(), id);
         assert!(after.forbids_relaying(id) && !before.forbids_relaying(id));
-        let of_link = crate::tickets::id_in_audience(audience_of(id)).unwrap();
-        assert!(after.forbids_relaying(of_link));
+        assert!(after.forbids_relaying(id.wrapping_add(1)));
         assert!(!after.forbids_relaying(other.ticket_id()));
     }
 

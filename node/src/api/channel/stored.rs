@@ -32,6 +32,9 @@ pub(super) struct Stored {
     pub recording: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adaptive_rate: Option<bool>,
+    /// The streamer's answer whether the router may forward the channel's ports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forwards_ports: Option<bool>,
     pub ended_unix_ms: Option<u64>,
 }
 
@@ -70,6 +73,7 @@ impl Stored {
                     chat: None,
                     recording: None,
                     adaptive_rate: None,
+                    forwards_ports: None,
                     ended_unix_ms: None,
                 });
             }

@@ -45,7 +45,14 @@ struct Weeks {
 
 fn open(nodes: &Pair, options: Options) -> Channel {
     let (chat, _) = chat::tests::open(nodes.folders[0].path());
-    let opened = Channel::open(&nodes.folders[0], 0, options, chat, &nodes.diagnoses);
+    let opened = Channel::open(
+        &nodes.folders[0],
+        0,
+        options,
+        Default::default(),
+        chat,
+        &nodes.diagnoses,
+    );
     let (channel, _) = opened.unwrap();
     nodes.source.set_own_link(0, channel.own_link_id());
     channel

@@ -191,6 +191,11 @@ impl Client {
     }
 
     #[cfg(feature = "app")]
+    pub(crate) async fn addresses(&self) -> Result<super::channel::addresses::Addresses, Failure> {
+        self.get("/api/v1/channel/addresses").await
+    }
+
+    #[cfg(feature = "app")]
     pub(crate) async fn change_show(
         &self,
         change: &super::http::replay::Change,

@@ -10,7 +10,10 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use hamlet_overlay::base::hash::hex;
+use hamlet_overlay::{
+    base::hash::{Domain, hex},
+    network::admission::Admission,
+};
 use serde::{Deserialize, Serialize};
 use std::{
     fmt, fs, io,
@@ -21,37 +24,70 @@ use std::{
 /// The shortest token that a person may choose.
 const TOKEN_MIN: usize = 16;
 
-/// The secret that changes to a node need, and all requests on an address other than loopback. Usually new at every start; never printed.
+/// The secrets that open a node. Only the one in the folder's file `token` outlasts the node, and it is never printed.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Token {
     secret: String,
+    /// The one in the file, which opens the node too.
     #[serde(skip)]
-    pub(super) visitors: Arc<Visitors>,
+    kept: Option<String>,
+    #[serde(skip)]
+    pub(super) guarded: Arc<Guarded>,
+}
+
+/// What a node keeps from those without a token.
+#[derive(Default)]
+pub(super) struct Guarded {
+    pub visitors: Visitors,
+    /// Whether reading needs the token on the node's own machine too.
+    pub is_all: bool,
+    pub has_topics: bool,
+    /// Whether its tickets are those of a private channel.
+    pub is_private_channel: bool,
 }
 
 impl Token {
     fn new(secret: String) -> Token {
         Token {
             secret,
-            visitors: Arc::default(),
+            kept: None,
+            guarded: Arc::default(),
         }
     }
 
-    /// The token of a node with these settings: one that stays the same if people need it too.
+    /// A new token for a node with these settings, in a network with this admission.
     ///
     /// # Errors
-    /// As those of [`Token::generate`] and [`Token::kept`].
-    pub fn of(folder: &Folder, settings: &Settings) -> Result<Token, Failure> {
-        let visitors = &settings.visitors;
-        let only_writes = settings.http.ip().is_loopback() && !visitors.require_token;
-        let token = match only_writes {
-            true => Token::generate()?,
-            false => Token::kept(folder)?,
+    /// As those of [`Token::generate`] and [`Token::kept`]. On a full disk it does without the file.
+    pub(crate) fn of(
+        folder: &Folder,
+        settings: &Settings,
+        admission: &Admission,
+        is_private_channel: bool,
+    ) -> Result<Token, Failure> {
+        let kept = match Token::kept(folder) {
+            Err(failure) if !folder.token().exists() => {
+                tracing::warn!("only commands and their links open this node: {failure}");
+                None
+            }
+            kept => Some(kept?.secret),
+        };
+        let visitors = settings.visitors.clone();
+        let guarded = Guarded {
+            is_all: visitors.require_token
+                || !settings.http.ip().is_loopback()
+                // Not every reverse proxy says that it has forwarded a request.
+                || !visitors.hosts.is_empty()
+                || matches!(admission, Admission::Invitation { .. } | Admission::Listed { .. }),
+            has_topics: *admission == Admission::Closed,
+            is_private_channel,
+            visitors,
         };
         Ok(Token {
-            visitors: Arc::new(visitors.clone()),
-            ..token
+            kept,
+            guarded: guarded.into(),
+            ..Token::generate()?
         })
     }
 
@@ -103,23 +139,55 @@ impl Token {
         format!("token={}", self.secret)
     }
 
-    /// Whether a request carries the token; never if there is no token.
-    pub fn is_carried(token: Option<&Token>, headers: &HeaderMap) -> bool {
-        let header = headers.get(header::AUTHORIZATION);
-        token
-            .zip(header)
-            .is_some_and(|(token, header)| token.is_in(header.as_bytes()))
+    /// The secret for the addresses of players. It plays streams, and opens nothing else.
+    fn for_players(&self) -> String {
+        let hash = Domain::Payload.hash_one(format!("players {}", self.secret).as_bytes());
+        hex(&hash.0[..16])
     }
 
-    /// Whether a header carries it, compared in constant time.
-    pub(super) fn is_in(&self, header: &[u8]) -> bool {
-        let expected = self.header();
-        let differences = expected
-            .bytes()
-            .zip(header)
-            .fold(0, |differences, (a, b)| differences | (a ^ b));
-        expected.len() == header.len() && differences == 0
+    /// The address of the node's page, with this token if the page needs one.
+    pub(crate) fn open_page(&self, address: &str) -> String {
+        match self.guarded.is_all || self.guarded.has_topics {
+            true => format!("{address}#{}", self.fragment()),
+            false => address.to_owned(),
+        }
     }
+
+    /// The address of a stream, with the players' token if they need one.
+    pub(crate) fn open_stream(&self, address: &str) -> String {
+        match self.guarded.is_all {
+            true => format!("{address}&token={}", self.for_players()),
+            false => address.to_owned(),
+        }
+    }
+
+    /// Whether a request carries the token; never if there is no token.
+    pub fn is_carried(token: Option<&Token>, headers: &HeaderMap) -> bool {
+        token
+            .zip(bearer(headers))
+            .is_some_and(|(token, secret)| token.is(secret))
+    }
+
+    /// Whether a request carries the players' token.
+    pub(super) fn admits_player(&self, headers: &HeaderMap) -> bool {
+        bearer(headers).is_some_and(|it| is_same(it, &self.for_players()))
+    }
+
+    /// Whether this secret opens the node.
+    pub(crate) fn is(&self, secret: &[u8]) -> bool {
+        is_same(secret, &self.secret) || self.kept.as_ref().is_some_and(|it| is_same(secret, it))
+    }
+}
+
+/// The secret in a request's header `Authorization`.
+pub(super) fn bearer(headers: &HeaderMap) -> Option<&[u8]> {
+    let value = headers.get(header::AUTHORIZATION)?;
+    value.as_bytes().strip_prefix(b"Bearer ")
+}
+
+/// The time that it takes to compare hashes tells nothing of a secret.
+fn is_same(shown: &[u8], secret: &str) -> bool {
+    Domain::Payload.hash_one(shown) == Domain::Payload.hash_one(secret.as_bytes())
 }
 
 /// The answer to a request without the token; `why` says what needs it, and where it is.
@@ -153,6 +221,10 @@ impl Access {
             });
         }
         Access { address, token }
+    }
+
+    pub(crate) fn token(&self) -> &Token {
+        &self.token
     }
 
     /// Writes it to the file where commands look for it.
@@ -202,8 +274,9 @@ mod tests {
     #[test]
     fn a_token_is_private_new_every_time_and_never_printed() {
         let (one, other) = (Token::generate().unwrap(), Token::generate().unwrap());
-        assert!(one.is_in(one.header().as_bytes()) && !one.is_in(other.header().as_bytes()));
-        assert!(!one.is_in(b"") && !one.is_in(&one.header().as_bytes()[..70]));
+        assert!(one.is(one.secret.as_bytes()) && !one.is(other.secret.as_bytes()));
+        assert!(!one.is(b"") && !one.is(&one.secret.as_bytes()[..63]));
+        assert!(!one.is(one.for_players().as_bytes()));
         let temporary = tempfile::tempdir().unwrap();
         let folder = Folder::at(temporary.path());
         assert!(Access::read(&folder).unwrap().is_none());
@@ -213,7 +286,7 @@ mod tests {
         let mode = fs::metadata(folder.control()).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
         let read = Access::read(&folder).unwrap().unwrap();
-        assert!(one.is_in(read.token.header().as_bytes()));
+        assert!(one.is(read.token.secret.as_bytes()));
         assert!(!format!("{access:?}").contains(&one.secret));
         access.remove(&folder);
         assert!(Access::read(&folder).unwrap().is_none());

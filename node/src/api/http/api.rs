@@ -131,7 +131,8 @@ pub(super) fn require_token(
     match Token::is_carried(state.token.as_ref(), headers) {
         true => Ok(()),
         false => {
-            let why = format!("{what} needs the token in control.json in the node's data folder");
+            let why =
+                format!("{what} needs the token in the file `token` of the node's data folder");
             Err(Refused::with(unauthorized(&why)))
         }
     }
@@ -145,12 +146,39 @@ pub(super) fn read<T: DeserializeOwned>(body: Body) -> Result<T, Refused> {
     serde_json::from_slice(&body.map_err(bad_request)?).map_err(bad_request)
 }
 
-pub(super) async fn status(State(state): State<ApiState>) -> Result<Json<Status>, Failure> {
-    Ok(Json(Status::of(&state.service, &state.base).await?))
+impl ApiState {
+    /// The token, if a request carries it.
+    fn token_of(&self, headers: &HeaderMap) -> Option<&Token> {
+        let token = self.token.as_ref();
+        token.filter(|_| Token::is_carried(token, headers))
+    }
+
+    /// The node's status. For a request with the token, its links have what they need.
+    pub(super) async fn status(&self, headers: &HeaderMap) -> Result<Status, Failure> {
+        let mut status = Status::of(&self.service, &self.base).await?;
+        if let Some(token) = self.token_of(headers) {
+            status.page = token.open_page(&status.page);
+            for stream in &mut status.streams {
+                stream.player = token.open_stream(&stream.player);
+            }
+        }
+        Ok(status)
+    }
 }
 
-pub(super) async fn metrics(State(state): State<ApiState>) -> Result<Response, Failure> {
-    let text = metrics::text(&state.service, &state.base).await?;
+pub(super) async fn status(
+    State(state): State<ApiState>,
+    headers: HeaderMap,
+) -> Result<Json<Status>, Failure> {
+    Ok(Json(state.status(&headers).await?))
+}
+
+pub(super) async fn metrics(
+    State(state): State<ApiState>,
+    headers: HeaderMap,
+) -> Result<Response, Failure> {
+    let shows_topics = state.token_of(&headers).is_some();
+    let text = metrics::text(&state.service, &state.base, shows_topics).await?;
     Ok(([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response())
 }
 
@@ -197,11 +225,14 @@ pub(super) async fn network(State(state): State<ApiState>) -> Result<Json<Networ
     Ok(Json(NetworkMap::of(service.numbers(), me, [&status])))
 }
 
-pub(super) async fn events(State(state): State<ApiState>) -> Result<Response, Failure> {
+pub(super) async fn events(
+    State(state): State<ApiState>,
+    headers: HeaderMap,
+) -> Result<Response, Failure> {
     let (channel, response) = state.readers.admit()?;
     tokio::spawn(async move {
         // The page may be closed at any time.
-        let _ = events::follow(&state.service, &state.base, channel).await;
+        let _ = events::follow(&state, &headers, channel).await;
     });
     Ok(response)
 }

@@ -6,16 +6,16 @@
 //! | `trace` | the way of one segment, shard by shard ([`Trace`](super::trace::Trace)) |
 
 use super::{
-    status::Status,
+    api::ApiState,
     trace::{Tracer, Watch},
 };
-use crate::{
-    api::service::Service,
-    error::{Failure, Kind},
-};
-use axum::response::{
-    IntoResponse, Response, Sse,
-    sse::{Event, KeepAlive},
+use crate::error::{Failure, Kind};
+use axum::{
+    http::HeaderMap,
+    response::{
+        IntoResponse, Response, Sse,
+        sse::{Event, KeepAlive},
+    },
 };
 use futures::stream;
 use serde::Serialize;
@@ -92,7 +92,12 @@ pub fn ticks() -> tokio::time::Interval {
 }
 
 /// Sends events until the node stops or the page is closed.
-pub(super) async fn follow(service: &Service, base: &str, channel: Channel) -> Result<(), Gone> {
+pub(super) async fn follow(
+    state: &ApiState,
+    headers: &HeaderMap,
+    channel: Channel,
+) -> Result<(), Gone> {
+    let service = &state.service;
     let (numbers, handle) = (service.numbers().clone(), service.handle().clone());
     numbers.meet([handle.id()]);
     let me = numbers.number(handle.id()).unwrap_or_default();
@@ -104,7 +109,7 @@ pub(super) async fn follow(service: &Service, base: &str, channel: Channel) -> R
         tokio::select! {
             (by, seen) = watch.next() => tracer.saw(by, seen),
             _ = ticks.tick() => {
-                let Ok(status) = Status::of(service, base).await else {
+                let Ok(status) = state.status(headers).await else {
                     return Ok(());
                 };
                 channel.send("status", &status).await?;

@@ -4,15 +4,18 @@
 //! this node (a stranger's name may point to 127.0.0.1), and `Origin` and `Sec-Fetch-Site`, which only browsers send, must name the node's
 //! own page.
 //!
-//! On any other address everybody can reach the node, and it does not know its own names. There every request needs the token, except for
-//! the page's own files. Players cannot send headers, so a `GET` may have the token in its address: `?token=…`. With a ticket there,
+//! A loopback address is not the owner: other accounts and reverse proxies reach it too. So without the token only a stream that is no secret
+//! and the node's figures can be read there, and no topic. On any other address the node does not know its own names, and every request needs
+//! the token. The page's own files and the health checks never do. Players cannot send headers, so a `GET` may have the token in its address: `?token=…`. With a ticket there,
 //! `?ticket=…`, a request gets as far as the stream, where the ticket is [checked](super::media), and nowhere else. It may come from any
 //! page, as may one for the page of a link: people click links elsewhere, and go on watching at other nodes.
 
 use super::{
-    access::{Token, unauthorized},
+    access::{Guarded, Token, bearer, unauthorized},
     page,
     people::NoRoute,
+    plain::{self, Exposed},
+    proxy::is_forwarded,
     recordings,
 };
 use crate::{
@@ -71,27 +74,27 @@ pub(super) struct Guard {
 pub struct TokenInAddress(pub String);
 
 pub(super) async fn guard(State(guard): State<Guard>, request: Request, next: Next) -> Response {
-    let visitors = guard.token.as_ref().map(|token| token.visitors.clone());
-    let visitors = visitors.unwrap_or_default();
+    let guarded = guard.token.as_ref().map(|token| token.guarded.clone());
+    let guarded = guarded.unwrap_or_default();
     let path = request.uri().path();
-    if has_ticket(request.uri()) && is_preflight(&request) {
+    if is_preflight(&request) && (has_ticket(request.uri()) || announces_ticket(&request)) {
         return preflight(&request);
     }
     if path == "/w" || has_ticket(request.uri()) && takes_tickets(request.method(), path) {
-        return guard.admit_viewer(&visitors, request, next).await;
+        return guard.admit_viewer(&guarded, request, next).await;
     }
-    let from = match sender(request.headers(), guard.address, &visitors) {
+    let from = match sender(request.headers(), guard.address, &guarded.visitors) {
         Ok(from) => from,
         Err(error) => return refused(error),
     };
     let Some(site) = from else {
-        return guard.admit(&visitors, request, next).await;
+        return guard.admit(&guarded, request, next).await;
     };
     if !is_for_sites(request.uri().path()) {
         return refused(format!("pages of {site} may only play streams"));
     }
     let mut response = match *request.method() {
-        Method::GET | Method::HEAD => guard.admit(&visitors, request, next).await,
+        Method::GET | Method::HEAD => guard.admit(&guarded, request, next).await,
         // A browser's preflight request.
         Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
         _ => return refused(format!("pages of {site} may only read")),
@@ -127,7 +130,10 @@ pub(super) async fn for_viewers(
     };
     let is_open = page::is_file(path)
         || CHANNEL_DOWNLOADS.contains(&path)
-        || matches!(path, "/admin.json" | "/download" | "/studio.ws");
+        || matches!(
+            path,
+            "/admin.json" | "/admin.key" | "/download" | "/studio.ws"
+        );
     let is_playlist = path == PLAYLIST || recordings::is_playlist(path);
     let is_stream =
         (has_ticket(request.uri()) || is_playlist) && takes_tickets(request.method(), path);
@@ -152,9 +158,18 @@ pub(super) async fn for_viewers(
     response
 }
 
-/// Whether a browser, such as that of a television set, asks if a page may fetch HLS.
+/// Whether a browser asks if another site's page may fetch what a ticket opens.
 fn is_preflight(request: &Request) -> bool {
-    request.method() == Method::OPTIONS && request.uri().path().starts_with("/hls/")
+    let path = request.uri().path();
+    request.method() == Method::OPTIONS && (takes_tickets(&Method::GET, path) || path == "/chat")
+}
+
+/// Whether a preflight request says that a ticket is to come in a header.
+fn announces_ticket(request: &Request) -> bool {
+    let names = request
+        .headers()
+        .get(header::ACCESS_CONTROL_REQUEST_HEADERS);
+    names.is_some_and(|it| it.to_str().is_ok_and(|it| it.contains("x-hamlet-ticket")))
 }
 
 /// Any site may: the ticket is checked with the request itself.
@@ -191,37 +206,60 @@ fn open_to_sites(headers: &mut HeaderMap, embedding: Option<String>, site: Optio
 
 impl Guard {
     /// Lets in a request for the page of a link, or with a ticket, wherever it comes from.
-    async fn admit_viewer(&self, visitors: &Visitors, request: Request, next: Next) -> Response {
+    async fn admit_viewer(&self, guarded: &Guarded, request: Request, next: Next) -> Response {
         let (site, is_page) = (origin(&request), request.uri().path() == "/w");
-        let mut response = self.admit(visitors, request, next).await;
+        let mut response = self.admit(guarded, request, next).await;
         open_to_sites(
             response.headers_mut(),
-            is_page.then(|| ancestors(&visitors.origins)),
+            is_page.then(|| ancestors(&guarded.visitors.origins)),
             site,
         );
         response
     }
 
     /// Lets a request in if it has the token where it needs one, and its body is not too long.
-    async fn admit(&self, visitors: &Visitors, mut request: Request, next: Next) -> Response {
+    async fn admit(&self, guarded: &Guarded, mut request: Request, next: Next) -> Response {
         take_token(&mut request);
-        let open = self.address.ip().is_loopback() && !visitors.require_token;
-        let open = open || page::is_file(request.uri().path());
+        let (path, headers) = (request.uri().path(), request.headers());
         let has_ticket = has_ticket(request.uri());
-        if has_ticket && !takes_tickets(request.method(), request.uri().path()) {
+        if has_ticket && !takes_tickets(request.method(), path) {
             return refused("a link to watch opens its stream and nothing else".to_owned());
         }
-        let open = open || has_ticket;
-        if !open && !Token::is_carried(self.token.as_ref(), request.headers()) {
-            return unauthorized(
-                "this node needs a token: the one in the file `token` of its data folder",
-            );
+        let token = self.token.as_ref();
+        let is_player = is_for_sites(path) && token.is_some_and(|it| it.admits_player(headers));
+        if request.extensions().get::<Exposed>().is_some() {
+            if guarded.is_private_channel && (has_ticket || is_player) {
+                return plain::refusal_of_link().into_response();
+            }
+            if bearer(headers).is_some() && !is_player {
+                return plain::refusal("the node's token").into_response();
+            }
         }
-        match bounded(request).await {
-            Ok(request) => next.run(request).await,
-            Err(refusal) => refusal,
+        let is_open = self.address.ip().is_loopback()
+            && !is_forwarded(headers)
+            && !guarded.is_all
+            && !(guarded.has_topics && is_of_topics(path));
+        let has_secret = has_ticket || is_player || Token::is_carried(token, headers);
+        if is_open || has_secret || page::is_file(path) {
+            return match bounded(request).await {
+                Ok(request) => next.run(request).await,
+                Err(refusal) => refusal,
+            };
         }
+        if matches!(path, "/healthz" | "/readyz") {
+            // The text names peers and streams.
+            return next.run(request).await.status().into_response();
+        }
+        unauthorized(
+            "this node needs a token: open a link that `hamlet status` prints, or send the one in the file `token` of its data folder",
+        )
     }
+}
+
+fn is_of_topics(path: &str) -> bool {
+    ["/api/v1/topics", "/api/v1/pipes", "/v1/stream"]
+        .iter()
+        .any(|part| path.starts_with(part))
 }
 
 fn refused(error: String) -> Response {
@@ -247,7 +285,7 @@ fn share_with(site: Origin, headers: &mut HeaderMap) {
     headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, fixed("GET, HEAD"));
     headers.insert(
         header::ACCESS_CONTROL_ALLOW_HEADERS,
-        fixed("authorization, content-type, range"),
+        fixed("authorization, content-type, range, x-hamlet-ticket"),
     );
     let exposed = headers.entry(header::ACCESS_CONTROL_EXPOSE_HEADERS);
     exposed.or_insert(fixed("*"));
@@ -431,6 +469,7 @@ mod tests {
         storage::data::Folder,
     };
     use axum::{Router, middleware, routing::any};
+    use hamlet_overlay::network::admission::Admission;
     use std::path::Path;
     use tower::ServiceExt;
 
@@ -509,6 +548,11 @@ mod tests {
 
     /// A router with a page, a stream, figures and something to write.
     async fn ask(visitors: &str, request: &str) -> Response {
+        ask_in(&Admission::Open, visitors, request).await
+    }
+
+    /// In the request, `PLAYERS` stands for the players' token.
+    async fn ask_in(admission: &Admission, visitors: &str, request: &str) -> Response {
         let file = ConfigFile::parse(Path::new("f"), visitors).unwrap();
         let settings = Settings::resolve(&Overrides::default(), file);
         let folder = tempfile::tempdir().unwrap();
@@ -518,7 +562,8 @@ mod tests {
             true,
         )
         .unwrap();
-        let token = Token::of(&Folder::at(folder.path()), &settings).unwrap();
+        let token = Token::of(&Folder::at(folder.path()), &settings, admission, false).unwrap();
+        let request = request.replace("&PLAYERS", &token.open_stream(""));
         let guard = Guard {
             address: settings.http,
             token: Some(token),
@@ -526,6 +571,8 @@ mod tests {
         let routes = Router::new()
             .route("/", any(|| async { "page" }))
             .route("/live.mp4", any(|| async { "stream" }))
+            .route("/healthz", any(|| async { "why" }))
+            .route("/api/v1/topics", any(|| async { "topics" }))
             .route("/api/v1/status", any(|| async { "figures" }))
             .layer(middleware::from_fn_with_state(guard, super::guard));
         let mut lines = request.lines();
@@ -579,22 +626,58 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn behind_a_proxy_requests_need_the_token_if_that_is_set() {
+    async fn behind_a_proxy_requests_need_the_token() {
         let status = async |visitors: &str, request: &str| ask(visitors, request).await.status();
         let figures = "GET /api/v1/status\nHost: 127.0.0.1:8420";
-        let token = format!("{figures}\nAuthorization: Bearer secretsecretsecret");
+        let token = "\nAuthorization: Bearer secretsecretsecret";
         let page = "GET /\nHost: 127.0.0.1:8420";
-        let set = "require_token = true";
+        let (set, allowed) = ("require_token = true", "allow_host = [\"tv.example.org\"]");
         assert_eq!(status("", figures).await, 200);
-        assert_eq!(status(set, figures).await, 401);
-        assert_eq!(status(set, &token).await, 200);
-        assert_eq!(status(set, page).await, 200);
-        let allowed = "allow_host = [\"tv.example.org\"]";
-        let named = "GET /api/v1/status\nHost: tv.example.org\nOrigin: https://tv.example.org";
-        assert_eq!(status("", named).await, 403);
-        assert_eq!(status(allowed, named).await, 200);
+        let forwarded = format!("{figures}\nX-Forwarded-For: 203.0.113.9");
+        for (visitors, request) in [(set, figures), (allowed, figures), ("", &forwarded)] {
+            assert_eq!(status(visitors, request).await, 401, "{visitors}");
+            assert_eq!(status(visitors, &format!("{request}{token}")).await, 200);
+            assert_eq!(status(visitors, page).await, 200);
+        }
+        let named = format!(
+            "GET /api/v1/status\nHost: tv.example.org\nOrigin: https://tv.example.org{token}"
+        );
+        assert_eq!(status("", &named).await, 403);
+        assert_eq!(status(allowed, &named).await, 200);
         // Some proxies name the node's own address instead.
         let renamed = named.replace("Host: tv.example.org", "Host: 127.0.0.1:8420");
         assert_eq!(status(allowed, &renamed).await, 200);
+    }
+
+    #[tokio::test]
+    async fn at_a_loopback_address_what_is_private_needs_a_secret() {
+        let invited = Admission::Invitation { by: Vec::new() };
+        for (admission, path, status, body) in [
+            (&invited, "/live.mp4", 401, None),
+            (&invited, "/api/v1/status", 401, None),
+            (&invited, "/", 200, Some("page")),
+            (&invited, "/healthz", 200, Some("")),
+            (
+                &invited,
+                "/healthz?token=secretsecretsecret",
+                200,
+                Some("why"),
+            ),
+            (&invited, "/live.mp4?stream=1&PLAYERS", 200, Some("stream")),
+            (&invited, "/api/v1/status?stream=1&PLAYERS", 401, None),
+            (&Admission::Closed, "/api/v1/topics", 401, None),
+            (
+                &Admission::Closed,
+                "/api/v1/topics?token=secretsecretsecret",
+                200,
+                None,
+            ),
+            (&Admission::Closed, "/live.mp4", 200, None),
+        ] {
+            let answer = ask_in(admission, "", &format!("GET {path}\nHost: 127.0.0.1:8420")).await;
+            assert_eq!(answer.status(), status, "{path}");
+            let bytes = answer.into_body().collect().await.unwrap().to_bytes();
+            assert!(body.is_none_or(|it| bytes == it), "{path}");
+        }
     }
 }

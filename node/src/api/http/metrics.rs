@@ -33,16 +33,18 @@ struct Facts {
     topics: Overview,
 }
 
-/// All metrics of a node with this URL.
+/// All metrics of a node with this URL, perhaps without those that name topics.
 ///
 /// # Errors
 /// If its peer has stopped.
-pub async fn text(service: &Service, base: &str) -> Result<String, Stopped> {
+pub async fn text(service: &Service, base: &str, shows_topics: bool) -> Result<String, Stopped> {
     let agreement = service.handle().agreement().await?;
     let facts = Facts {
         topics: service
             .topics()
             .view()
+            .ok()
+            .filter(|_| shows_topics)
             .map(|view| Overview::of(&view))
             .unwrap_or_default(),
         transport: service.handle().status().await?.transport,

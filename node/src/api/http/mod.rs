@@ -1,7 +1,7 @@
 //! The HTTP API of a node: the page, players, figures and commands. `docs/reference/http.md` lists the routes.
 //!
 //! [`guard`] refuses requests from other web pages. Changes need the token, which is in a
-//! file that only the node's owner can read; on an address other than loopback, everything needs it.
+//! file that only the node's owner can read. So does reading, unless a stream that is no secret is read on the node's own machine.
 
 #[expect(
     clippy::disallowed_methods,
@@ -30,6 +30,7 @@ pub mod page;
 pub mod peers;
 mod people;
 pub mod pipes;
+pub(crate) mod plain;
 pub(crate) mod proxy;
 mod publish;
 mod recordings;
@@ -38,6 +39,7 @@ pub mod segments;
 mod server;
 pub mod status;
 mod tabs;
+mod ticket_header;
 mod topics;
 pub mod trace;
 
@@ -73,6 +75,7 @@ pub fn routes(service: Arc<Service>, base: String, token: Option<Token>) -> Rout
         .route("/api/v1/amendments", post(amendments::amend))
         .route("/api/v1/leave", post(cluster::leave))
         .route("/api/v1/channel", get(channel::show).post(channel::change))
+        .route("/api/v1/channel/addresses", get(channel::addresses))
         .route("/api/v1/shows", post(replay::change))
         .route("/api/v1/cluster", get(cluster::show))
         .route("/api/v1/cluster/log", get(cluster::log))

@@ -110,6 +110,7 @@ const PLAYER: &[(&str, &str)] = assets!["web/player":
     "/player-nodes.js",
     "/player-parts.js",
     "/player-playout.js",
+    "/player-ticket.js",
 ];
 
 /// The module with which tabs verify and remux; `web/verifier/build` makes it.
@@ -135,7 +136,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'u
 /// The same for the page of a link, which goes on at other nodes, and may stand in pages of these sites.
 pub(super) fn watch_policy(sites: &str) -> String {
     format!(
-        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' data:; media-src http: https: blob:; \
+        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' data: blob:; media-src http: https: blob:; \
          connect-src http: https: ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'self'{sites}"
     )
 }

@@ -52,17 +52,21 @@ impl TrustedProxies {
         }
     }
 
+    pub(super) fn trusts(&self, ip: IpAddr) -> bool {
+        let ip = ip.to_canonical();
+        self.networks.iter().any(|it| it.contains(&ip))
+    }
+
     /// The last address on a request's way that is not a trusted proxy's. Those before it are the client's own words.
     pub(super) fn client(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
-        let is_trusted = |ip: &IpAddr| self.networks.iter().any(|it| it.contains(ip));
         let mut client = peer.to_canonical();
-        if !is_trusted(&client) && headers.contains_key(FORWARDED_FOR) {
+        if !self.trusts(client) && headers.contains_key(FORWARDED_FOR) {
             self.warned.call_once(|| warn!("X-Forwarded-For from {client} is ignored; if that is your reverse proxy, name it with --trusted-proxy, so that viewers count by their own addresses"));
         }
         let lines = headers.get_all(FORWARDED_FOR).iter().rev();
         let hops = lines.flat_map(|line| line.as_bytes().rsplit(|it| *it == b','));
         let mut hops = hops.map_while(|hop| address(str::from_utf8(hop).ok()?));
-        while is_trusted(&client)
+        while self.trusts(client)
             && let Some(hop) = hops.next()
         {
             client = hop;

@@ -39,7 +39,7 @@ pub(super) async fn publish(
 ) -> Result<Json<Published>, Refused> {
     if !Token::is_carried(state.token.as_ref(), &headers) {
         return Err(Refused::with(unauthorized(
-            "publishing needs the token in control.json in the node's data folder",
+            "publishing needs the token in the file `token` of the node's data folder",
         )));
     }
     let Query(Publishing { format, rate }) = query.map_err(bad_request)?;

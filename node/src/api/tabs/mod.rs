@@ -1,6 +1,6 @@
 //! The browser tabs that watch at this node: their [hub](hamlet_tabs::hub), their sockets, and a STUN server.
 //!
-//! Tabs are paired only with those of the same link, or of the same private channel, so nobody else learns their addresses.
+//! Tabs are paired only with those of the same link, or of links for which the streamer allows it, so nobody else learns their addresses.
 
 mod sockets;
 mod stun;

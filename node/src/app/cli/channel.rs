@@ -1,6 +1,6 @@
 //! `hamlet channel`
 
-use super::{folder::NodeArguments, output};
+use super::{addresses, folder::NodeArguments, output};
 use crate::{
     api::channel::{ChannelStatus, parse_title},
     config::LogSettings,
@@ -9,12 +9,15 @@ use crate::{
 };
 use clap::Args;
 
-/// Show the state of the channel that `hamlet live` runs, or change its title
+/// Show the state of the channel that `hamlet live` runs, print its addresses, or change its title
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
     /// Change the title; viewers see it at once
     #[arg(long, value_name = "TEXT", value_parser = parse_title, allow_hyphen_values = true)]
     title: Option<String>,
+    /// Print its link, stream key and admin page, with the secrets that its log leaves out
+    #[arg(long, conflicts_with = "title")]
+    addresses: bool,
     #[command(flatten)]
     node: NodeArguments,
 }
@@ -26,6 +29,13 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             failure.error.replace("`hamlet node ", "`hamlet live "),
         )
     })?;
+    if arguments.addresses {
+        let addresses = node.addresses().await?;
+        return match &arguments.node.json {
+            Some(path) => output::private_json(path, &addresses),
+            None => addresses::print(&addresses),
+        };
+    }
     let status = node.channel(arguments.title.clone()).await?;
     arguments.node.write(&status, || text(&status))
 }

@@ -8,7 +8,8 @@ use crate::{
     api::{
         client::Client,
         http::links::{
-            Changed, LinkRequest, NewLink, TakeBack, TakenBack, Written, private::Listed,
+            Changed, LinkRequest, NewLink, TakeBack, TakenBack, Written,
+            private::{Listed, Relaying},
         },
     },
     config::{LogSettings, Origin, parse_time, uri::StreamUri},
@@ -78,6 +79,9 @@ struct Offer {
     /// Keep the link's tabs from relaying to each other, so that viewers do not learn each other's IP addresses
     #[arg(long)]
     server_only: bool,
+    /// Let the link's tabs relay with those of a private channel's other links that have this option. That spares your uplink, and these viewers learn each other's IP addresses
+    #[arg(long, conflicts_with = "server_only")]
+    across_links: bool,
 }
 
 pub(super) const LASTS: &str = "3h";
@@ -104,7 +108,10 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     };
     let request = LinkRequest {
         wish,
-        server_only: offer.server_only,
+        relaying: Relaying {
+            server_only: offer.server_only,
+            across_links: offer.across_links,
+        },
         name: offer.name.clone(),
     };
     let written = give(&node, request).await?;
@@ -130,7 +137,7 @@ pub(super) async fn share(
     };
     let request = LinkRequest {
         wish,
-        server_only: false,
+        relaying: Relaying::default(),
         name: None,
     };
     let link = give(node, request).await?.link;
@@ -202,7 +209,11 @@ fn print(link: &str) -> Result<(), Failure> {
 fn table(links: &[Listed]) -> String {
     let entry = |it: &Listed| {
         let until = output::utc(u64::from(it.until_unix_s) * 1000);
-        let mode = if it.server_only { ", server only" } else { "" };
+        let mode = match (it.server_only, it.across_links) {
+            (true, _) => ", server only",
+            (_, true) => ", relays across links",
+            _ => "",
+        };
         format!(
             "{}: expires {until}{mode}\n  {}\n",
             printable(&it.name),

@@ -1,5 +1,6 @@
 //! The command line.
 
+mod addresses;
 mod bench;
 mod channel;
 mod cluster;

@@ -76,7 +76,7 @@ impl Pair {
         self.source = open(&self.folders[0], 0, &self.diagnoses);
         self.talks[0] = Talk::default();
         self.source
-            .choose(Vec::from_iter(has_friend.then(|| self.friend.me())));
+            .choose(Vec::from_iter(has_friend.then(|| self.friend.me())), false);
     }
 
     pub fn restart_friend(&mut self) {

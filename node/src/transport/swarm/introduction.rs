@@ -84,7 +84,7 @@ async fn fetch(secret: [u8; 32], peer: PeerId, address: &str) -> io::Result<Stri
         addresses: BTreeMap::new(),
         upload_bits_per_s: None,
         relay_bits_per_s: None,
-        asks_router: false,
+        asks_router: None,
         prefer: build::kind(&address),
         shape: LinkShape::default(),
         visitors: Some("".into()),

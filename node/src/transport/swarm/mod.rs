@@ -117,8 +117,8 @@ pub struct SwarmConfig {
     pub upload_bits_per_s: Option<u64>,
     /// The most that is forwarded between peers that cannot reach each other, in bits per second; `None` for nothing.
     pub relay_bits_per_s: Option<u64>,
-    /// Whether the router is asked to forward the ports.
-    pub asks_router: bool,
+    /// While this is true, the router is asked to forward the ports.
+    pub asks_router: Option<tokio::sync::watch::Receiver<bool>>,
     /// Which protocol is tried first.
     pub prefer: TransportKind,
     /// Makes every link worse.

@@ -219,12 +219,12 @@ impl Task {
         });
         let sockets: Vec<(TransportKind, SocketAddr)> = sockets.collect();
         let (forwarded_sender, forwarded) = mpsc::channel(1);
-        let port_mappings = config.asks_router.then(|| {
+        let port_mappings = config.asks_router.clone().map(|allowed| {
             let open = sockets
                 .iter()
                 .filter(|(_, at)| at.is_ipv4() && !at.ip().is_loopback());
             let ports = open.filter_map(|(kind, at)| Some((*kind, at.port().try_into().ok()?)));
-            PortMappings::start(ports.collect(), Some(forwarded_sender))
+            PortMappings::start(ports.collect(), allowed, Some(forwarded_sender))
         });
         let (report_sender, reports) = mpsc::channel(REPORTS);
         let (found_sender, found) = mpsc::channel(REPORTS);

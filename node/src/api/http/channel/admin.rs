@@ -4,13 +4,16 @@ use super::{about, health::health, qr_code};
 use crate::{
     api::{
         channel::{
-            Channel, Switch,
+            Channel, Pass, Switch,
             profile::{MAX_PICTURE_BYTES, Profile},
         },
         http::{
             api::{self, NO_STORE, Refused, with_status},
             diagnoses,
-            links::{self, private},
+            links::{
+                self,
+                private::{self, Relaying},
+            },
             proxy::is_forwarded,
             replay,
         },
@@ -72,7 +75,7 @@ impl FromRequestParts<Arc<Service>> for Role {
         service: &Arc<Service>,
     ) -> Result<Role, Refused> {
         role(service.own_channel()?, &parts.headers).ok_or_else(|| {
-            forbidden("This address lacks the right key. Open the whole one that `hamlet live` prints after \"admin\", or ask the streamer for a new link.")
+            forbidden("This address lacks the right key. Open the whole one that `hamlet channel --addresses` prints after \"admin\", or ask the streamer for a new link.")
         })
     }
 }
@@ -91,14 +94,16 @@ enum Change {
         name: Switch,
         on: bool,
     },
+    /// Answers whether the router may forward the channel's ports.
+    ForwardPorts(bool),
     /// Creates or replaces the moderators' link, or revokes it.
     Moderators(bool),
     Link {
         #[serde(default)]
         name: String,
         seconds: u64,
-        #[serde(default)]
-        server_only: bool,
+        #[serde(flatten)]
+        relaying: Relaying,
     },
     /// By the link itself, or by its name.
     Revoke(String),
@@ -108,6 +113,21 @@ enum Change {
     StreamKey {},
     /// Asks for the QR code of a text.
     QrCode(String),
+}
+
+/// Gives the streamer's key to the browser that `--open` has started with a token that works once.
+pub(super) async fn key(
+    State(service): State<Arc<Service>>,
+    headers: HeaderMap,
+) -> Result<Response, Refused> {
+    let channel = service.own_channel()?;
+    let token = headers.get("x-hamlet-key").and_then(|it| it.to_str().ok());
+    match token.and_then(|it| channel.redeem(it)) {
+        Some(Pass::Admin) => Ok(([NO_STORE], channel.admin_key()).into_response()),
+        _ => Err(forbidden(
+            "This address works only once, and only for a minute. Open the one that `hamlet channel --addresses` prints after \"admin\".",
+        )),
+    }
 }
 
 pub(super) async fn show(
@@ -161,10 +181,14 @@ async fn overview(service: &Service, channel: &Channel) -> Result<Value, Failure
     all["audiences"] = json!(channel.samples().audience);
     all["shows"] = json!(archive.map(|it| it.shows()));
     all["reached_from_outside"] = status.reached_from_outside.into();
-    all["outside"] = setup.outside.into();
+    all["outside"] = setup.outside.replace('\n', " ").into();
+    all["caution"] = setup.caution.into();
+    all["asks_to_forward"] = setup.asks_to_forward.into();
+    all["forwards_ports"] = channel.forwards_ports().into();
     all["free_bytes"] = setup.free_bytes.into();
     all["links"] = json!(private::list(service).ok());
     all["own_fragment"] = private::own_fragment(service).into();
+    all["page_fragment"] = private::page_fragment(service).into();
     all["moderator_key"] = channel.moderator_key().into();
     Ok(all)
 }
@@ -220,21 +244,22 @@ pub(super) async fn change(
             }
             blocking(move || channel.switch(name, on)).await?;
         }
+        Change::ForwardPorts(is_allowed) => blocking(move || channel.answer(is_allowed)).await?,
         Change::Moderators(exist) => blocking(move || channel.set_moderators(exist)).await?,
         Change::Link {
             name,
             seconds,
-            server_only,
+            relaying,
         } => {
             let wanted = Wanted::for_all(stream, Duration::from_secs(seconds));
-            private::create(&service, name, wanted, server_only)?;
+            private::create(&service, name, wanted, relaying)?;
             if let Some(why) = links::store(&service).await {
                 return answer(json!({ "not_stored": why }));
             }
         }
         Change::Revoke(name) => return answer(json!(links::revoke(&service, &name).await?)),
         Change::Download(number) => {
-            let token = channel.allow_download(number)?;
+            let token = channel.allow_once(Pass::Download(number))?;
             return answer(json!({ "address": format!("download?token={token}") }));
         }
         Change::QrCode(text) => {
@@ -249,7 +274,7 @@ pub(super) async fn change(
                 format!("open this page at http://localhost:{port}/admin with the same key, or ")
             });
             return Err(forbidden(&format!(
-                "The stream key is shown only on the node's own machine, and not through a proxy. There, {}read what `hamlet live` has printed.",
+                "The stream key is shown only on the node's own machine, and not through a proxy. There, {}run `hamlet channel --addresses`.",
                 page.unwrap_or_default()
             )));
         }

@@ -1,6 +1,7 @@
 //! Recordings as files. A browser cannot send a header with a download, so the admin page first gets a token for one request.
 
 use crate::{
+    api::channel::Pass,
     api::{
         http::{
             api::{NO_STORE, Refused, bad_request, with_status},
@@ -50,11 +51,10 @@ pub(super) async fn send(
     request: Result<Query<Request>, QueryRejection>,
 ) -> Result<Response, Refused> {
     let channel = service.own_channel()?;
-    let number = channel.redeem_download(&request.map_err(bad_request)?.token);
-    let number = number.ok_or_else(|| {
+    let Some(Pass::Download(number)) = channel.redeem(&request.map_err(bad_request)?.token) else {
         let text = "This download has expired. Start it again on the admin page.";
-        with_status(StatusCode::FORBIDDEN, Kind::Refused, text)
-    })?;
+        return Err(with_status(StatusCode::FORBIDDEN, Kind::Refused, text));
+    };
     let archive = service
         .archive(channel.stream())
         .ok_or_else(stores_nothing)?;

@@ -1,4 +1,4 @@
-//! The gate of a private channel's port.
+//! The gate of a channel's port: it keeps secrets off plain HTTP, and strangers out of a private channel.
 
 use super::admin::{Role, role};
 use crate::{
@@ -6,6 +6,7 @@ use crate::{
         http::{
             api::{Refused, refused, with_status},
             links, page,
+            plain::{self, Exposed},
         },
         service::Service,
     },
@@ -24,7 +25,7 @@ use std::sync::Arc;
 /// Pages that are the same for every channel.
 const PAGES: [&str; 4] = ["/admin", "/chat", "/embed", "/studio"];
 /// Routes that check a key of their own.
-const WITH_KEY: [&str; 3] = ["/admin.json", "/download", "/studio.ws"];
+const WITH_KEY: [&str; 4] = ["/admin.json", "/admin.key", "/download", "/studio.ws"];
 
 #[derive(Deserialize)]
 struct Shown {
@@ -39,10 +40,20 @@ pub(super) async fn admit(
     next: Next,
 ) -> Result<Response, Refused> {
     let (channel, path) = (service.own_channel()?, request.uri().path());
+    let shown = role(channel, request.headers());
+    if request.extensions().get::<Exposed>().is_some() {
+        if shown == Some(Role::Streamer) || matches!(path, "/admin.key" | "/studio.ws") {
+            return Err(plain::refusal("The streamer's key"));
+        }
+        // Without its page a browser sends no ticket. The page that says so needs its scripts.
+        let is_script = page::is_file(path) && !matches!(path, "/" | "/w");
+        if channel.is_private() && !is_script {
+            return Err(plain::refusal_of_link());
+        }
+    }
     let is_static = matches!(*request.method(), Method::GET | Method::HEAD)
         && (page::is_file(path) || PAGES.contains(&path));
-    let is_streamer =
-        path == "/picture" && role(channel, request.headers()) == Some(Role::Streamer);
+    let is_streamer = path == "/picture" && shown == Some(Role::Streamer);
     if !channel.is_private() || is_static || WITH_KEY.contains(&path) || is_streamer {
         return Ok(next.run(request).await);
     }
@@ -57,7 +68,11 @@ pub(super) async fn admit(
     }
     let listed = tickets.links(|it| it.of(&ticket).cloned())?;
     // The streamer's own link is not listed.
-    let link = listed.unwrap_or_else(|| Link::new(ticket, true));
+    let mut link = listed.unwrap_or_else(|| Link::new(ticket.clone(), true));
+    if ticket.terms.until_unix_s < link.ticket.terms.until_unix_s {
+        // A brief ticket gets none that lasts longer.
+        link.ticket = tickets.shortened(&link.ticket, ticket.terms.until_unix_s);
+    }
     request.extensions_mut().insert(link);
     Ok(next.run(request).await)
 }

@@ -15,14 +15,22 @@ use super::{
     api::{ApiState, Body, NO_STORE, Refused, bad_request, read, require_token},
     chat, downloads,
     guard::{PLAYLIST, has_ticket},
-    links, media, page, recordings,
+    links::{self, private::Listed},
+    media, page, recordings,
 };
 use crate::{
-    api::{channel::ChannelStatus, service::Service},
+    api::{
+        channel::{ChannelStatus, addresses::Addresses},
+        service::Service,
+    },
     error::{Failure, Kind},
     storage::data::Ticket,
     tasks::blocking,
-    tickets::{LONGEST, Refusal, Wanted, links::Link},
+    tickets::{
+        LONGEST, Refusal, Wanted,
+        links::{Link, MAIN_LINK},
+        unix_s,
+    },
 };
 use axum::{
     Extension, Json, Router,
@@ -38,6 +46,9 @@ use std::{net::SocketAddr, sync::Arc};
 
 /// How mpv, VLC and ffmpeg name themselves.
 const PLAYERS: [&str; 3] = ["mpv", "VLC", "Lavf"];
+
+/// How long the ticket lasts that a private channel's page puts into the address of a playlist, where proxies log it.
+const PLAYLIST_TICKET_S: u32 = 6 * 3600;
 
 /// A change to a channel.
 #[derive(Serialize, Deserialize)]
@@ -57,6 +68,7 @@ pub(crate) fn routes(service: Arc<Service>) -> Router {
         .route("/chat", get(page::chat).post(chat::post))
         .route("/admin", get(page::admin))
         .route("/admin.json", get(admin::show).post(admin::change))
+        .route("/admin.key", get(admin::key))
         .route("/download", get(download::send))
         .route("/studio", get(page::studio))
         .route("/studio.ws", get(studio::connect))
@@ -166,10 +178,14 @@ async fn ticket(
     State(service): State<Arc<Service>>,
     link: Option<Extension<Link>>,
 ) -> Result<Response, Failure> {
+    let is_private = link.is_some();
+    let is_unlisted = link.as_ref().is_some_and(|it| it.name.is_empty());
     let ((ticket, fragment), tickets) = (issue(&service, link)?, links::tickets(&service)?);
     let first = tickets.balance(ticket.terms.stream, &tickets.serving());
     let answer = json!({
         "fragment": fragment,
+        "playlist_ticket": is_private.then(|| tickets.shortened(&ticket, unix_s() + PLAYLIST_TICKET_S).to_string()),
+        "may_share": !is_unlisted,
         "other_nodes": ticket.terms.hosts[1..].iter().map(|it| &it.site).collect::<Vec<_>>(),
         "first_node": first.and_then(|it| ticket.host(it)).map(|it| &it.site),
     });
@@ -178,6 +194,28 @@ async fn ticket(
 
 pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<ChannelStatus>, Failure> {
     Ok(Json(state.service.own_channel()?.status()))
+}
+
+pub(super) async fn addresses(
+    State(state): State<ApiState>,
+    headers: HeaderMap,
+) -> Result<Json<Addresses>, Refused> {
+    require_token(&state, &headers, "showing the channel's secrets")?;
+    Ok(Json(current_addresses(&state.service)?))
+}
+
+/// The channel's addresses with their secrets, as they are now.
+pub(crate) fn current_addresses(service: &Service) -> Result<Addresses, Failure> {
+    let (channel, tickets) = (service.own_channel()?, links::tickets(service)?);
+    let main = tickets
+        .links(|it| it.named(MAIN_LINK).cloned())
+        .ok()
+        .flatten();
+    let main = main.map(|it| Listed::of(service, &it)).transpose()?;
+    let link = main
+        .as_ref()
+        .and_then(|it| Some((it.link.split_once('#')?.1, it.until_unix_s)));
+    Ok(Addresses::of(channel, tickets.site()?, link))
 }
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]

@@ -4,7 +4,7 @@
 //! from which the page learns how long its uplink's queue is. That has `most_bits_per_s` while viewers need a lower rate
 //! that ffmpeg fails to give them. It answers with `{"error": …}` if it ends the session. Scripts
 //! cannot read why a WebSocket is refused, so a plain request says whether its ticket holds. At a private channel the answer has
-//! the fragment of the streamer's own link, in the header `X-Hamlet-Fragment`.
+//! the fragment of a link to its page, in the header `X-Hamlet-Fragment`.
 //!
 //! Proxies log addresses, so the ticket comes in a header. A script can set only one of a WebSocket: its list of subprotocols.
 
@@ -13,7 +13,7 @@ use crate::{
         channel::{Recording, Switch},
         http::{
             api::{NO_STORE, Refused, bad_request, with_status},
-            links::private::own_fragment,
+            links::private::page_fragment,
         },
         service::Service,
     },
@@ -67,7 +67,7 @@ pub(super) async fn connect(
     let studio =
         studio.ok_or_else(|| with_status(StatusCode::FORBIDDEN, Kind::Refused, NO_TICKET))?;
     let Ok(upgrade) = upgrade else {
-        let fragment = own_fragment(&service).map(|it| [("x-hamlet-fragment", it)]);
+        let fragment = page_fragment(&service).map(|it| [("x-hamlet-fragment", it)]);
         return Ok((StatusCode::NO_CONTENT, [NO_STORE], fragment, ()).into_response());
     };
     let upgrade = upgrade

@@ -15,7 +15,7 @@ use crate::{
 use axum::{Json, extract::State, http::HeaderMap};
 use data_encoding::BASE64URL_NOPAD;
 use hamlet_overlay::base::identity::PeerId;
-use private::Listed;
+use private::{Listed, Relaying};
 use serde::{Deserialize, Serialize};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
@@ -47,13 +47,13 @@ pub struct NewLink {
 #[deprecated(note = "use `NewLink`")]
 pub type Wish = NewLink;
 
-/// A new link, and whether the link's tabs are kept from relaying.
+/// A new link, and whom its tabs relay to.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LinkRequest {
     #[serde(flatten)]
     pub wish: NewLink,
-    #[serde(default)]
-    pub server_only: bool,
+    #[serde(flatten)]
+    pub relaying: Relaying,
     /// For a private channel.
     #[serde(default)]
     pub name: Option<String>,
@@ -160,7 +160,7 @@ pub(super) async fn write(
     require_token(&state, &headers, "giving out a link")?;
     let LinkRequest {
         wish,
-        server_only,
+        relaying,
         name,
     } = read(body)?;
     let network = state.service.network();
@@ -187,18 +187,13 @@ pub(super) async fn write(
     };
     let is_private = tickets(&state.service)?.is_private(stream);
     let (ticket, link) = if is_private {
-        let link = private::create(
-            &state.service,
-            name.unwrap_or_default(),
-            wanted,
-            server_only,
-        )?;
+        let link = private::create(&state.service, name.unwrap_or_default(), wanted, relaying)?;
         (link.ticket.clone(), Listed::of(&state.service, &link)?.link)
-    } else if name.is_some() {
-        let text = "only the links of a private channel (`hamlet live --private`) have names";
+    } else if name.is_some() || relaying.across_links {
+        let text = "only the links of a private channel (`hamlet live --private`) have names, and can relay to each other";
         return Err(Failure::new(Kind::Input, text).into());
     } else {
-        issue(&state.service, wanted, !server_only)?
+        issue(&state.service, wanted, !relaying.server_only)?
     };
     // The first viewer need not wait for it.
     state.service.playback().browser(stream).await?;

@@ -2,10 +2,11 @@
 
 use crate::{
     api::service::Service,
-    error::{Failure, Kind},
+    error::Failure,
     tickets::{
-        LONGEST, Wanted, id_in_audience,
+        COMMON_AUDIENCE, LONGEST, Wanted, audience_of,
         links::{Link, MAIN_LINK},
+        random_id,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,19 @@ pub(crate) struct Listed {
     pub link: String,
     pub until_unix_s: u32,
     pub server_only: bool,
+    #[serde(default)]
+    pub across_links: bool,
+}
+
+/// Whom a link's tabs relay to, and so show their IP addresses.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct Relaying {
+    /// To nobody, instead of to those of the same link.
+    #[serde(default)]
+    pub server_only: bool,
+    /// Also to those of all other links that have this.
+    #[serde(default)]
+    pub across_links: bool,
 }
 
 impl Listed {
@@ -35,6 +49,7 @@ impl Listed {
             link: format!("{page}#{fragment}"),
             until_unix_s: link.ticket.terms.until_unix_s,
             server_only: !relays,
+            across_links: relays && audience_of(link.ticket.terms.id) == COMMON_AUDIENCE,
         })
     }
 }
@@ -55,11 +70,24 @@ pub(crate) fn own_fragment(service: &Service) -> Option<String> {
     super::fragment(service, &service.tickets()?.own_ticket()?, false).ok()
 }
 
+/// The fragment under which the streamer opens the channel's page: that of a listed link, which may be passed on, if there is any.
+pub(crate) fn page_fragment(service: &Service) -> Option<String> {
+    let longest = list(service)
+        .ok()?
+        .into_iter()
+        .max_by_key(|it| it.until_unix_s);
+    let listed = longest.and_then(|it| Some(it.link.split_once('#')?.1.to_owned()));
+    listed.or_else(|| own_fragment(service))
+}
+
 /// The link that `hamlet live` prints, which is created if it is missing or has expired.
 pub(crate) fn main_link(service: &Service) -> Result<Link, Failure> {
     let known = super::tickets(service)?.links(|it| it.named(MAIN_LINK).cloned())?;
     let wanted = Wanted::for_all(service.own_channel()?.stream(), LONGEST);
-    known.map_or_else(|| create(service, MAIN_LINK.to_owned(), wanted, false), Ok)
+    known.map_or_else(
+        || create(service, MAIN_LINK.to_owned(), wanted, Relaying::default()),
+        Ok,
+    )
 }
 
 /// The channel's page; for a private channel with the secret of its main link, unless that is revoked.
@@ -75,7 +103,7 @@ pub(crate) fn create(
     service: &Service,
     name: String,
     mut wanted: Wanted,
-    server_only: bool,
+    relaying: Relaying,
 ) -> Result<Link, Failure> {
     let tickets = super::tickets(service)?;
     let follows_nodes = wanted.viewers.is_none() && wanted.site.is_none() && wanted.with.is_none();
@@ -84,11 +112,8 @@ pub(crate) fn create(
         true => Vec::new(),
         false => tickets.serving(),
     });
-    let random = getrandom::u64().map_err(|error| Failure::new(Kind::Failed, error))?;
-    let id = match tickets.links(|it| it.audience())? {
-        Some(audience) if !server_only => id_in_audience(audience)?,
-        _ => random,
-    };
+    let server_only = relaying.server_only;
+    let id = random_id(relaying.across_links && !server_only)?;
     let ticket = tickets.write_as(id, wanted, relays(service) && !server_only)?;
     tickets.add_link(Link {
         name,

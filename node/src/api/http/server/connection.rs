@@ -4,7 +4,10 @@
 
 use super::{admission::Permit, limits::Limits};
 use crate::{
-    api::http::proxy::{OnHost, TrustedProxies, is_forwarded},
+    api::http::{
+        plain::{self, Encrypted, Route},
+        proxy::{OnHost, is_forwarded},
+    },
     os::sockets,
     tickets::Visitor,
     tls::{self, Stream},
@@ -55,24 +58,32 @@ impl Connection {
         let peer = self.from.ip();
         let is_on_host = peer.to_canonical().is_loopback() || peer == socket.local_addr()?.ip();
         let Some(acceptor) = tls else {
-            return self.answer(Box::new(socket), is_on_host).await;
+            return self.answer(Box::new(socket), is_on_host, false).await;
         };
-        let handshake = tls::handshake(socket, self.from, acceptor);
-        let stream = tokio::select! {
+        let handshake = tls::handshake(socket, acceptor);
+        let (stream, is_encrypted) = tokio::select! {
             stream = timeout(self.limits.handshake_timeout, handshake) => stream??,
-            _ = self.stopped.changed() => None,
+            _ = self.stopped.changed() => return Ok(()),
         };
-        match stream {
-            Some(stream) => self.answer(stream, is_on_host).await,
-            None => Ok(()),
+        if !is_encrypted && !peer.to_canonical().is_loopback() {
+            self.routes = Router::new().fallback(plain::redirect);
         }
+        self.answer(stream, is_on_host, is_encrypted).await
     }
 
-    async fn answer(mut self, stream: Box<dyn Stream>, is_on_host: bool) -> io::Result<()> {
+    async fn answer(
+        mut self,
+        stream: Box<dyn Stream>,
+        is_on_host: bool,
+        is_encrypted: bool,
+    ) -> io::Result<()> {
         let stream = sockets::with_write_timeout(stream, self.limits.stall_timeout);
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(ConnectInfo(self.from));
             request.extensions_mut().insert(self.permit.clone());
+            if is_encrypted {
+                request.extensions_mut().insert(Encrypted);
+            }
             if is_on_host && !is_forwarded(request.headers()) {
                 request.extensions_mut().insert(OnHost);
             }
@@ -112,11 +123,11 @@ pub(super) async fn mark_busy(
 
 /// Middleware that names a request's client, past trusted proxies. One in this machine's own network is no visitor.
 pub(super) async fn mark_visitor(
-    State(proxies): State<Arc<TrustedProxies>>,
+    State(route): State<Arc<Route>>,
     ConnectInfo(mut from): ConnectInfo<SocketAddr>,
     mut request: Request,
 ) -> Request {
-    from.set_ip(proxies.client(from.ip(), request.headers()));
+    from.set_ip(route.proxies.client(from.ip(), request.headers()));
     request.extensions_mut().insert(ConnectInfo(from));
     if !is_local(from.ip()) {
         request.extensions_mut().insert(Visitor::at(from.ip()));

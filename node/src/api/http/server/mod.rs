@@ -6,7 +6,12 @@ mod limits;
 #[cfg(test)]
 mod tests;
 
-use super::{Token, guard, people, proxy::TrustedProxies};
+use super::{
+    Token, guard, people,
+    plain::{self, Route},
+    proxy::TrustedProxies,
+    ticket_header,
+};
 use crate::{
     config::{CertificateFiles, HostName, Origin, uri::StreamUri},
     error::{Failure, Kind},
@@ -73,23 +78,26 @@ impl Server {
         listener: TcpListener,
         files: Option<CertificateFiles>,
         sites: &[Origin],
-        proxies: TrustedProxies,
+        route: Route,
         routes: Router,
     ) -> Result<Server, Failure> {
         let certificate = files.map(Certificate::read).transpose()?;
         let address = listener
             .local_addr()
             .map_err(|error| Failure::new(Kind::Failed, error))?;
+        let route = Arc::new(route);
         let routes = routes
             .layer(middleware::from_fn(connection::mark_busy))
             .layer(middleware::map_request_with_state(
-                Arc::new(proxies),
+                route.clone(),
                 connection::mark_visitor,
             ))
             .layer(middleware::from_fn_with_state(
                 Arc::from(sites),
                 guard::for_viewers,
             ))
+            .layer(middleware::map_request_with_state(route, plain::mark))
+            .layer(middleware::from_fn(ticket_header::take))
             .layer(middleware::from_fn(people::answer));
         let (limits, url) = (Limits::of_process(), format!("http://{address}"));
         Ok(Server::spawn(
@@ -123,7 +131,13 @@ impl Server {
         let address = listener.local_addr()?;
         // Programs on this machine can use it with a certificate too.
         let plain = format!("http://{address}");
-        let name = token.as_ref().and_then(|it| it.visitors.hosts.first());
+        let visitors = token.as_ref().map(|it| &it.guarded.visitors);
+        let name = visitors.and_then(|it| it.hosts.first());
+        let route = Arc::new(Route {
+            proxies: TrustedProxies::new(Vec::new()),
+            proxy_encrypts: true,
+            allows_plain_http: visitors.is_some_and(|it| it.plain_http),
+        });
         let url = match certificate {
             Some(_) => https_url(address, name),
             None => plain.clone(),
@@ -136,6 +150,8 @@ impl Server {
             // Inside the guard: a request that is refused, or whose body is still awaited, does not protect its connection.
             .layer(middleware::from_fn(connection::mark_busy))
             .layer(middleware::from_fn_with_state(guard, guard::guard))
+            .layer(middleware::map_request_with_state(route, plain::mark))
+            .layer(middleware::from_fn(ticket_header::take))
             .layer(middleware::from_fn(people::answer));
         Ok(Server::spawn(
             listener,

@@ -1,9 +1,11 @@
 //! The addresses of a channel.
 
-use super::{Arguments, host::Host, router::Router};
+use super::{Arguments, host::Host};
 use crate::{
-    api::{channel::Sources, http::links::private::Listed, service::Service},
-    app::cli::output,
+    api::{
+        channel::{Channel, Pass, Sources},
+        service::Service,
+    },
     config::Settings,
     error::{Failure, Kind},
     media::ingest::live::{Address, Protocol},
@@ -12,7 +14,6 @@ use crate::{
 };
 use hamlet_overlay::network::view::StreamNumber;
 use libp2p::{Multiaddr, multiaddr};
-use serde::Serialize;
 use std::net::{IpAddr, Ipv4Addr};
 use tracing::warn;
 
@@ -76,138 +77,58 @@ fn encoder_server(listening: &Address, host: &Host, has_certificate: bool) -> St
     }
 }
 
-/// What `hamlet live` prints.
-#[derive(Serialize)]
-pub(super) struct Addresses {
-    watch: String,
-    playlist: String,
-    join: String,
-    #[serde(flatten)]
-    pub sources: Sources,
-    /// The streamer's page.
-    admin: String,
-    /// The page's address on the Internet, if the router forwards one.
-    forwarded: Option<String>,
-    /// What to do so that others reach the channel.
-    outside: String,
-    /// When the link of a private channel expires.
-    link_until_unix_s: Option<u32>,
-    #[serde(skip)]
-    is_private: bool,
-}
-
-impl Addresses {
-    /// `link` is the main one of a private channel.
-    pub fn of(
-        arguments: &Arguments,
+impl Arguments {
+    /// Tells the channel its addresses, for the admin page and for commands.
+    pub(super) fn note_addresses(
+        &self,
         service: &Service,
         settings: &Settings,
-        router: &Router,
+        web_port: u16,
         encoder: Option<&Address>,
-        link: Option<Listed>,
-    ) -> Result<Addresses, Failure> {
-        let (host, port) = (
-            arguments.host(),
-            peer_port(&arguments.folder.folder(), None)?,
-        );
-        let [address, _] = host.multiaddresses(port);
+    ) -> Result<(), Failure> {
+        let (host, channel) = (self.host(), service.own_channel()?);
+        let [address, _] = host.multiaddresses(peer_port(&self.folder.folder(), None)?);
         let join = Contact {
             network: Some(service.network().id()),
             peer: service.handle().id(),
             address,
         };
-        let site = settings.site.as_ref();
         // Browsers give the camera only to pages of HTTPS or of their own machine, and keys are safe only there.
-        let studio = site.filter(|it| it.is_secure()).map(ToString::to_string);
-        let own = arguments
+        let secure = settings.site.as_ref().filter(|it| it.is_secure());
+        let own = self
             .web_ip()
             .filter(|it| *it != IpAddr::from(Ipv4Addr::LOCALHOST));
         let own = own.map_or("localhost".to_owned(), |it| Host::Ip(it).to_string());
-        let studio = studio.unwrap_or_else(|| format!("http://{own}:{}", router.web_port));
-        let channel = service.own_channel()?;
+        let own_site = secure.map_or(format!("http://{own}:{web_port}"), ToString::to_string);
         let key = encoder
             .filter(|it| it.protocol == Protocol::Rtmp)
             .and_then(Address::secret);
-        let is_secure = settings.tls_cert.is_some();
-        let server = |address| encoder_server(address, &host, is_secure);
-        let secret = link
-            .as_ref()
-            .and_then(|it| it.link.split_once('#'))
-            .map(|it| it.1);
-        let fragment = secret.map(|it| format!("#{it}")).unwrap_or_default();
-        let ticket = secret.and_then(|it| it.split('.').next());
-        let query = ticket.map(|it| format!("?ticket={it}")).unwrap_or_default();
-        Ok(Addresses {
-            watch: site
-                .map(|site| format!("{site}/{fragment}"))
-                .unwrap_or_default(),
-            playlist: site
-                .map(|site| format!("{site}/hls/live.m3u8{query}"))
-                .unwrap_or_default(),
-            join: join.to_string(),
-            sources: Sources {
-                encoder_server: encoder.map(server),
-                encoder_key: key.map(str::to_owned),
-                studio: format!("{studio}/studio#{}", channel.studio_ticket()),
-            },
-            link_until_unix_s: link.as_ref().map(|it| it.until_unix_s),
-            is_private: channel.is_private(),
-            admin: format!("{studio}/admin#{}", channel.admin_key()),
-            forwarded: router.link(is_secure).map(|it| it + &fragment),
-            outside: router.advice(port, is_secure),
-        })
-    }
-
-    pub fn open_admin_page(&self) {
-        if let Err(error) = open::that_detached(&self.admin) {
-            warn!("cannot start a browser ({error}); open the address after \"admin\" yourself");
-        }
-    }
-
-    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
-    pub fn print(&self) -> Result<(), Failure> {
-        let Addresses {
-            watch,
-            playlist,
-            join,
-            sources:
-                Sources {
-                    encoder_server,
-                    encoder_key,
-                    studio,
-                },
-            admin,
-            outside,
-            ..
-        } = self;
-        let outside = outside.replace('\n', "\n          ");
-        let encoder = match (encoder_server, encoder_key) {
-            (Some(server), Some(key)) => {
-                format!("OBS       Settings, Stream, Custom: server {server}, stream key {key}\n")
-            }
-            (Some(server), None) => format!("encoder   {server}\n"),
-            (None, _) => String::new(),
+        let server = |address| encoder_server(address, &host, settings.tls_cert.is_some());
+        let sources = Sources {
+            encoder_server: encoder.map(server),
+            encoder_key: key.map(str::to_owned),
+            studio: format!("{own_site}/studio#{}", channel.studio_ticket()),
         };
-        output::print(&format!("watch     {watch}\n"))?;
-        output::qr_code(watch)?;
-        output::print(&match self.link_until_unix_s {
-            Some(until) => format!(
-                "private   Whoever has this link can watch until {}. Create and revoke\n          links on the admin page, or with `hamlet link`.\n",
-                output::utc(u64::from(until) * 1000)
-            ),
-            None if self.is_private => "private   This address lacks its secret, since no link could be created. The admin\n          page says why; links that you have given out still work.\n".to_owned(),
-            None => "public    Anybody who reaches this address can watch.\n".to_owned(),
-        })?;
-        let invitation = match self.is_private {
-            true => {
-                "\n          A node needs an invitation: hamlet invite KEY, with this channel's --folder"
-            }
-            false => "",
+        let caution = match self.is_kept_local(settings, channel.is_private()) {
+            true => Some("this network only, not encrypted"),
+            false => secure.is_none().then_some("not encrypted"),
         };
-        output::print(&format!(
-            "HLS       {playlist}\njoin      hamlet node --join {join}{invitation}\n{encoder}camera    {studio} (keep it secret)\nadmin     {admin} (keep it secret)\noutside   not confirmed. {outside}\n"
-        ))
+        let is_on_localhost = self.web_ip().is_none_or(|it| it.is_loopback());
+        let mut setup = channel.setup();
+        (setup.sources, setup.join, setup.own_site) = (sources, join.to_string(), own_site);
+        (setup.caution, setup.localhost_port) = (caution, is_on_localhost.then_some(web_port));
+        Ok(())
     }
+}
+
+/// Every account can read a browser's command line, so it gets a token that works once.
+pub(super) fn open_admin_page(channel: &Channel) -> Result<(), Failure> {
+    let token = channel.allow_once(Pass::Admin)?;
+    let address = format!("{}/admin#once-{token}", channel.setup().own_site);
+    if let Err(error) = open::that_detached(address) {
+        warn!("cannot start a browser ({error}); open the address after \"admin\" yourself");
+    }
+    Ok(())
 }
 
 #[cfg(test)]

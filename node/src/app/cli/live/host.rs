@@ -3,7 +3,7 @@
 use crate::{
     config::Origin,
     error::{Failure, Kind},
-    transport::swarm::outbound_ips,
+    transport::swarm::{is_local, outbound_ips},
 };
 use libp2p::Multiaddr;
 use std::{
@@ -54,6 +54,20 @@ impl Host {
     pub fn this() -> Host {
         let [v4, v6] = outbound_ips();
         Host::Ip(v4.or(v6).unwrap_or(Ipv4Addr::LOCALHOST.into()))
+    }
+
+    pub async fn is_local(&self) -> bool {
+        self.ip().await.is_ok_and(is_local)
+    }
+
+    /// The same if it is in the LAN, or else this machine's address there, or its loopback address.
+    pub async fn within_lan(self) -> Host {
+        for host in [self, Host::this()] {
+            if host.is_local().await {
+                return host;
+            }
+        }
+        Host::Ip(Ipv4Addr::LOCALHOST.into())
     }
 
     pub async fn ip(&self) -> Result<IpAddr, Failure> {

@@ -1,10 +1,7 @@
 //! Keeps a private channel supplied with its main link.
 
 use crate::{
-    api::{
-        http::links::private::{Listed, main_link},
-        service::Service,
-    },
+    api::{http::links::private::main_link, service::Service},
     diagnosis::{Diagnosis, Raised, Reason},
     tickets::{links::Link, unix_s},
 };
@@ -28,10 +25,6 @@ impl MainLink {
                 service.diagnoses().raise(why)
             })
         }))
-    }
-
-    pub fn listed(&self, service: &Service) -> Option<Listed> {
-        Listed::of(service, self.0.as_ref()?.as_ref().ok()?).ok()
     }
 
     /// Creates another when it has expired, or could not be created. Revoking it creates none.

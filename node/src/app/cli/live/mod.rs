@@ -3,6 +3,7 @@
 mod acme;
 mod addresses;
 mod checkup;
+mod consent;
 #[allow(clippy::disallowed_methods)]
 pub(super) mod file;
 mod host;
@@ -13,7 +14,12 @@ mod router;
 mod shows;
 
 use super::{
-    diagnoses, folder::FolderArguments, logs, node::ServingArguments, output,
+    addresses::{print, print_for_log},
+    diagnoses,
+    folder::FolderArguments,
+    logs,
+    node::ServingArguments,
+    output,
     source::SourceArguments,
 };
 use crate::{
@@ -21,6 +27,7 @@ use crate::{
         channel::{Channel, Options, Switch, parse_title},
         http::{
             Server, channel,
+            plain::Route,
             proxy::{TrustedProxies, parse_network},
             status::{Status, StreamStatus},
         },
@@ -39,9 +46,8 @@ use crate::{
     transport::swarm::explain,
 };
 use acme::Acme;
-use addresses::Addresses;
 use axum::http::Uri;
-use clap::{Arg, Args};
+use clap::{Arg, Args, builder::FalseyValueParser};
 use hamlet_overlay::base::identity::{Ed25519Signer, PeerId};
 use hamlet_tabs::adaptive::FLOOR_BITS_PER_S;
 use host::Host;
@@ -53,11 +59,11 @@ use shows::Shows;
 use std::{
     collections::BTreeMap,
     future::pending,
-    io,
+    io::{self, IsTerminal},
     net::{Ipv4Addr, SocketAddr, UdpSocket},
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, sync::watch};
 use tracing::{info, warn};
 
 /// A lower upload limit or rate, in bits per second, has most likely lost its unit.
@@ -73,7 +79,7 @@ Examples:
   hamlet live --host tv.example.org --acme --rtmp 0.0.0.0:1935     on a server";
 
 /// What `-h` shows.
-const FOR_STREAMERS: [&str; 12] = [
+const FOR_STREAMERS: [&str; 13] = [
     "input",
     "private",
     "clip",
@@ -81,6 +87,7 @@ const FOR_STREAMERS: [&str; 12] = [
     "title",
     "chat",
     "keep_shows",
+    "forward_ports",
     "host",
     "acme",
     "rtmp",
@@ -97,7 +104,8 @@ fn shorten_help(option: Arg) -> Arg {
 ///
 /// The first time, this creates a network that anybody may join, unless it is --private. It runs the node until Ctrl-C, serves the channel's page, and
 /// publishes the input. It also takes an encoder such as OBS, and a browser with a camera: whoever begins to send takes over until it stops. Between
-/// shows the page says when the last one ended. The same command always gives the same addresses.
+/// shows the page says when the last one ended. The same command always gives the same addresses. Their secrets are printed only to a terminal;
+/// `hamlet channel --addresses` shows them too. Behind a router, it asks once whether to open the channel to the Internet.
 ///
 /// Inputs are those of `hamlet publish`. The admin page that it prints has the show's health, your profile and moderation. Options can also stand in
 /// hamlet.toml, below `[live]`: see `hamlet config example`.
@@ -118,6 +126,9 @@ pub(super) struct Arguments {
     /// Open the admin page in a browser
     #[arg(long)]
     open: bool,
+    /// Open the channel to the Internet without the question: ask the router to forward its ports
+    #[arg(long, env = "HAMLET_FORWARD_PORTS", value_parser = FalseyValueParser::new())]
+    forward_ports: bool,
     /// Let viewers chat; you moderate on the admin page
     #[arg(long)]
     chat: bool,
@@ -188,16 +199,22 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     }
     let acme = arguments.acme()?;
     let (listener, address) = arguments.listen()?;
-    let router = Router::ask(
+    let forwarding = watch::Sender::new(false);
+    let router = Router::of(
         &arguments,
         address.port(),
         is_private,
-        &arguments.settings()?,
+        forwarding.subscribe(),
     )
-    .await;
+    .await?;
+    let http = Http::ForCommands {
+        of_viewers: address,
+        forwards_ports: forwarding.subscribe(),
+    };
     let mut running = None;
     let channel = async {
-        let (node, settings) = running.insert(arguments.start(address, acme.as_ref()).await?);
+        let (node, settings) =
+            running.insert(arguments.start(http, address.port(), acme.as_ref()).await?);
         let renewal = async {
             match &acme {
                 Some(acme) => acme.renew(node.service().diagnoses()).await,
@@ -205,7 +222,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
             }
         };
         tokio::select! {
-            ended = arguments.serve(node, settings, listener, &router) => ended,
+            ended = arguments.serve(node, settings, listener, &router, forwarding) => ended,
             never = renewal => match never {},
             () = node.service().ended() => Ok(()),
         }
@@ -226,6 +243,11 @@ impl Arguments {
         self.host.clone().unwrap_or_else(Host::this)
     }
 
+    /// The port for peers, if the network is still to be created.
+    fn new_peer_port(&self) -> u16 {
+        self.port.unwrap_or(4711)
+    }
+
     /// Whether the folder's channel is private, or the new one is to be.
     #[expect(clippy::disallowed_methods, reason = "only at the start")]
     fn is_private(&self) -> Result<bool, Failure> {
@@ -242,6 +264,13 @@ impl Arguments {
             return Err(Failure::new(Kind::Configuration, text));
         }
         Ok(is_private)
+    }
+
+    /// Whether the page is kept from the Internet: a private channel leaves its own network only encrypted.
+    fn is_kept_local(&self, settings: &Settings, is_private: bool) -> bool {
+        let is_secure = settings.site.as_ref().is_some_and(|it| it.is_secure());
+        let has_https = is_secure || self.acme || settings.tls_cert.is_some();
+        is_private && !has_https && !settings.visitors.plain_http
     }
 
     fn settings(&self) -> Result<Settings, Failure> {
@@ -300,11 +329,12 @@ impl Arguments {
         Err(Failure::new(Kind::Configuration, problem))
     }
 
-    /// Creates the network if the folder has none, and starts its node. Tabs find STUN at this address, which has the page's port.
+    /// Creates the network if the folder has none, and starts its node.
     #[expect(clippy::disallowed_methods, reason = "only at the start")]
     async fn start(
         &self,
-        address: SocketAddr,
+        http: Http,
+        web_port: u16,
         acme: Option<&Acme>,
     ) -> Result<(Node, Settings), Failure> {
         let (folder, host) = (self.folder.folder(), self.host());
@@ -314,7 +344,7 @@ impl Arguments {
             None => None,
         };
         if !folder.genesis().exists() {
-            let port = self.port.unwrap_or(4711);
+            let port = self.new_peer_port();
             // The network keeps it for good.
             let any = (Ipv4Addr::UNSPECIFIED, port);
             let free = UdpSocket::bind(any).and_then(|_| std::net::TcpListener::bind(any));
@@ -358,17 +388,16 @@ impl Arguments {
         self.warn_of_bypass(&settings);
         if settings.site.is_none() {
             let bound = self.web_ip().filter(|_| self.host.is_none()).map(Host::Ip);
-            settings.site = Some(
-                bound
-                    .as_ref()
-                    .unwrap_or(&host)
-                    .site(address.port(), settings.tls_cert.is_some())?,
-            );
+            let mut named = bound.unwrap_or(host.clone());
+            if self.is_kept_local(&settings, self.is_private()?) {
+                named = named.within_lan().await;
+            }
+            settings.site = Some(named.site(web_port, settings.tls_cert.is_some())?);
         }
         if settings.addresses.is_empty() && self.host.is_some() {
             settings.addresses = host.multiaddresses(port).into();
         }
-        let node = Node::start(&folder, &settings, Http::ForCommands(address)).await?;
+        let node = Node::start(&folder, &settings, http).await?;
         if let Some(tickets) = node.service().tickets().filter(|_| !is_limited) {
             tickets.follow_load();
         }
@@ -409,6 +438,7 @@ impl Arguments {
         settings: &Settings,
         listener: TcpListener,
         router: &Router,
+        forwarding: watch::Sender<bool>,
     ) -> Result<(), Failure> {
         let (folder, service) = (self.folder.folder(), node.service());
         let stream = addresses::own_stream(service)?;
@@ -432,17 +462,20 @@ impl Arguments {
             recording: self.serving.retention().is_set(),
             fixed_rate: self.fixed_rate,
             new_keys: self.new_keys,
+            forward_ports: self.forward_ports,
         };
         let (channel, recordings) = Channel::open(
             &folder,
             stream,
             options,
+            forwarding,
             self.chat(service, settings)?,
             service.diagnoses(),
         )?;
         let channel = service.open_channel(channel);
         if let Some(tickets) = service.tickets() {
-            tickets.choose(self.with.clone());
+            let needs_https = channel.is_private() && !settings.visitors.plain_http;
+            tickets.choose(self.with.clone(), needs_https);
             if channel.is_private() {
                 tickets.set_own_link(stream, channel.own_link_id());
             }
@@ -463,36 +496,43 @@ impl Arguments {
         let certificate = settings.certificate()?.map(Certificate::read).transpose()?;
         let shows = Shows::open(self, node, channel, recordings, certificate).await?;
         let (routes, sites) = (channel::routes(service.clone()), &settings.visitors.origins);
-        let proxies = TrustedProxies::new(self.trusted_proxy.clone());
+        let route = Route {
+            proxies: TrustedProxies::new(self.trusted_proxy.clone()),
+            proxy_encrypts: settings.site.as_ref().is_some_and(|it| it.is_secure()),
+            allows_plain_http: settings.visitors.plain_http,
+        };
         let _server =
-            Server::open_for_viewers(listener, settings.certificate()?, sites, proxies, routes)?;
+            Server::open_for_viewers(listener, settings.certificate()?, sites, route, routes)?;
         let main_link = MainLink::of(service);
-        let link = main_link.listed(service);
-        let addresses = Addresses::of(self, service, settings, router, shows.encoder(), link)?;
-        channel.setup().sources = addresses.sources.clone();
-        let is_on_localhost = self.web_ip().is_none_or(|it| it.is_loopback());
-        channel.setup().localhost_port = is_on_localhost.then_some(router.web_port);
+        self.note_addresses(service, settings, router.web_port, shows.encoder())?;
+        router.begin(channel).await;
         if self.open {
-            addresses.open_admin_page();
+            addresses::open_admin_page(channel)?;
         }
         let (json, tickets) = (self.json.clone(), service.tickets().cloned());
+        let (addresses, named) = (channel::current_addresses(service)?, folder.clone());
         // A terminal that is paused holds up no show.
         let printed = blocking(move || {
             // The link is to outlast a crash from when it is printed. A failure has become a diagnosis.
             let _ = tickets.map(|it| it.save());
             match json {
                 Some(path) => output::private_json(&path, &addresses),
-                None => addresses.print(),
+                None if io::stdout().is_terminal() => print(&addresses),
+                None => print_for_log(addresses, &named),
             }
         });
-        let port = addresses::peer_port(&folder, None)?;
+        let asked = async {
+            printed.await?;
+            let may_read = self.source.input.as_deref() != Some(Path::new("-"));
+            Ok(consent::ask(channel, router, may_read).await)
+        };
         let status = async || Status::of(service, "").await.ok();
         let on_air = shows.on_air();
         tokio::select! {
-            Err(failure) = printed => Err(failure),
+            Err(failure) = asked => Err(failure),
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => match never {},
-            never = router.follow(channel, port, settings.tls_cert.is_some()) => match never {},
+            never = router.follow(channel) => match never {},
             never = on_show::follow(self.on_show.as_deref(), service, on_air) => match never {},
             never = main_link.renew(service) => match never {},
             never = checkup::run(service, channel) => match never {},

@@ -1,9 +1,9 @@
 //! A channel behind NAT: the mappings of its web port, and what the streamer has to do to be reached.
 
-use super::{Arguments, acme::CHALLENGE_PORT, host::Host};
+use super::{Arguments, acme::CHALLENGE_PORT, addresses::peer_port, host::Host};
 use crate::{
     api::channel::Channel,
-    config::Settings,
+    error::Failure,
     transport::{
         TransportKind::{Quic, Tcp},
         swarm::{PortMappings, is_carrier_grade, is_local},
@@ -15,7 +15,7 @@ use std::{
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
-use tokio::time::timeout;
+use tokio::{sync::watch, time::timeout};
 use tracing::info;
 
 /// How long the first answer is waited for. A later one is logged.
@@ -26,49 +26,70 @@ const ELSEWHERE: &str = "Ask your provider for a public IPv4 address, or send OB
 
 pub(super) struct Router {
     mappings: PortMappings,
+    /// The streamer's consent to all mappings.
+    allowed: watch::Receiver<bool>,
+    /// Whether there may be a router to ask, and whether it is asked for the web port too.
+    is_there: bool,
+    maps_web_port: bool,
     pub web_port: u16,
+    peer_port: u16,
     host: Host,
     has_proxy: bool,
+    has_certificate: bool,
     is_private: bool,
+    is_kept_local: bool,
     /// Whether the page is served only to this machine.
     is_on_loopback: bool,
 }
 
 impl Router {
-    /// Maps the ports, if that is allowed. A `--host` within the LAN, a reverse proxy or a tunnel keeps them closed.
-    pub async fn ask(
+    /// Maps the ports while that is `allowed`. A `--host` within the LAN, a reverse proxy, a tunnel, or a private channel's lack of HTTPS keeps them closed.
+    pub async fn of(
         arguments: &Arguments,
         web_port: u16,
         is_private: bool,
-        settings: &Settings,
-    ) -> Router {
+        allowed: watch::Receiver<bool>,
+    ) -> Result<Router, Failure> {
+        let (settings, folder) = (arguments.settings()?, arguments.folder.folder());
         let is_on_loopback = arguments.web_ip().is_some_and(|it| it.is_loopback());
         let has_proxy = !arguments.trusted_proxy.is_empty();
-        let is_wanted = settings.upnp
-            && !has_proxy
-            && !is_on_loopback
-            && settings.site.is_none()
-            && match &arguments.host {
-                Some(host) => host.ip().await.is_ok_and(|ip| !is_local(ip)),
-                None => true,
-            };
+        let is_kept_local = arguments.is_kept_local(&settings, is_private);
+        let is_for_lan = match &arguments.host {
+            Some(host) => host.is_local().await,
+            None => false,
+        };
+        let may_ask = settings.upnp && !is_for_lan;
+        let maps_web_port =
+            may_ask && !has_proxy && !is_on_loopback && !is_kept_local && settings.site.is_none();
         let ports = [(Tcp, web_port), (Quic, web_port)]
             .into_iter()
             .chain(arguments.acme.then_some((Tcp, CHALLENGE_PORT)));
         let ports = ports
-            .filter(|_| is_wanted)
+            .filter(|_| maps_web_port)
             .filter_map(|(kind, port)| Some((kind, port.try_into().ok()?)));
-        let mappings = PortMappings::start(ports.collect(), None);
-        if matches!(Host::this(), Host::Ip(ip) if is_local(ip) && !ip.is_loopback()) {
-            let _ = timeout(ANSWER_TIMEOUT, mappings.first().wait_for(Option::is_some)).await;
-        }
-        Router {
-            mappings,
+        let is_behind_nat =
+            matches!(Host::this(), Host::Ip(ip) if is_local(ip) && !ip.is_loopback());
+        Ok(Router {
+            mappings: PortMappings::start(ports.collect(), allowed.clone(), None),
+            allowed,
+            is_there: may_ask && is_behind_nat,
+            maps_web_port,
             web_port,
+            peer_port: peer_port(&folder, None).unwrap_or(arguments.new_peer_port()),
             host: arguments.host(),
             has_proxy,
+            has_certificate: arguments.acme || settings.tls_cert.is_some(),
             is_private,
+            is_kept_local,
             is_on_loopback,
+        })
+    }
+
+    /// Those that the streamer is asked about.
+    pub fn ports_to_forward(&self) -> String {
+        match self.maps_web_port {
+            true => format!("ports {} and {}", self.web_port, self.peer_port),
+            false => format!("port {}, for viewers who run a node", self.peer_port),
         }
     }
 
@@ -81,17 +102,31 @@ impl Router {
     }
 
     /// The page's address on the Internet, if the router forwards one.
-    pub fn link(&self, is_secure: bool) -> Option<String> {
+    fn link(&self) -> Option<String> {
         let external = self.external().filter(|it| !is_local(it.ip()))?;
         let host = match &self.host {
             Host::Name(_) => &self.host,
             Host::Ip(_) => &Host::Ip(external.ip()),
         };
-        Some(format!("{}/", host.site(external.port(), is_secure).ok()?))
+        Some(format!(
+            "{}/",
+            host.site(external.port(), self.has_certificate).ok()?
+        ))
     }
 
     /// What to do so that others reach the channel, in a few lines.
-    pub fn advice(&self, peer_port: u16, is_secure: bool) -> String {
+    fn advice(&self) -> String {
+        let offer = match self.is_there && self.maps_web_port && !*self.allowed.borrow() {
+            true => {
+                "\nHamlet can ask your router for that: agree on the admin page, or add --forward-ports."
+            }
+            false => "",
+        };
+        self.advice_by_hand() + offer
+    }
+
+    fn advice_by_hand(&self) -> String {
+        let peer_port = self.peer_port;
         let ports = format!("ports {} and {peer_port}, both TCP and UDP", self.web_port);
         let own = match self.host {
             Host::Ip(ip) => Some(ip).filter(|ip| is_local(*ip)),
@@ -102,7 +137,8 @@ impl Router {
                 "{ip} is behind carrier-grade NAT, so forwarding ports will not help.\n{ELSEWHERE}"
             )
         };
-        match (self.link(is_secure), self.external().map(|it| it.ip()), own) {
+        match (self.link(), self.external().map(|it| it.ip()), own) {
+            _ if self.is_kept_local => "Only your own network can watch, since a private channel crosses the Internet\nonly by HTTPS. Add --host NAME --acme, or name a reverse proxy with an https --site.".to_owned(),
             _ if self.has_proxy => format!(
                 "Point your reverse proxy at port {}. Tabs that relay need that port\nfor UDP, and viewers who run a node need --host and port {peer_port}.",
                 self.web_port
@@ -129,20 +165,37 @@ impl Router {
         }
     }
 
-    /// Keeps the advice on the admin page up to date, and logs it whenever it changes.
-    pub async fn follow(&self, channel: &Channel, peer_port: u16, is_secure: bool) -> Infallible {
-        let mut mapping = self.mappings.first();
+    /// Tells the channel how it is reached, after a moment for the router's first answer.
+    pub async fn begin(&self, channel: &Channel) {
+        channel.setup().asks_to_forward = self.is_there;
+        if self.is_there && *self.allowed.borrow() {
+            let _ = timeout(
+                ANSWER_TIMEOUT,
+                self.mappings.first().wait_for(Option::is_some),
+            )
+            .await;
+        }
+        self.note(channel);
+    }
+
+    /// Returns the advice if it has changed.
+    fn note(&self, channel: &Channel) -> Option<String> {
+        let (advice, mut setup) = (self.advice(), channel.setup());
+        setup.forwarded = self.link().map(|it| it.trim_end_matches('/').to_owned());
+        (std::mem::replace(&mut setup.outside, advice.clone()) != advice).then_some(advice)
+    }
+
+    /// Keeps the advice on the admin page up to date, and logs it whenever a mapping changes it.
+    pub async fn follow(&self, channel: &Channel) -> Infallible {
+        let (mut mapping, mut allowed) = (self.mappings.first(), self.allowed.clone());
+        mapping.mark_changed();
         loop {
-            let advice = self.advice(peer_port, is_secure).replace('\n', " ");
-            let before = std::mem::replace(&mut channel.setup().outside, advice.clone());
-            if !before.is_empty() && before != advice {
-                info!("{advice}");
-            }
-            channel.setup().forwarded = self
-                .link(is_secure)
-                .map(|it| it.trim_end_matches('/').to_owned());
-            if mapping.changed().await.is_err() {
-                pending().await
+            tokio::select! {
+                Ok(()) = mapping.changed() => if let Some(advice) = self.note(channel) {
+                    info!("{}", advice.replace('\n', " "));
+                },
+                Ok(()) = allowed.changed() => drop(self.note(channel)),
+                else => pending().await,
             }
         }
     }

@@ -63,16 +63,18 @@ pub(crate) struct PortMappings {
 }
 
 impl PortMappings {
-    /// Maps the ports. `outside` receives all their public addresses whenever these change; an empty list withdraws them.
+    /// Maps the ports while that is `allowed`. `outside` receives all their public addresses whenever these change; an empty list withdraws them.
     pub(crate) fn start(
         ports: Vec<Port>,
+        allowed: watch::Receiver<bool>,
         outside: Option<mpsc::Sender<Addresses>>,
     ) -> PortMappings {
-        PortMappings::start_with(ports, outside, Route::current, TIMING)
+        PortMappings::start_with(ports, allowed, outside, Route::current, TIMING)
     }
 
     fn start_with<F: Future<Output = Option<Route>> + Send>(
         ports: Vec<Port>,
+        allowed: watch::Receiver<bool>,
         outside: Option<mpsc::Sender<Addresses>>,
         find_route: impl Fn() -> F + Send + Sync + 'static,
         timing: Timing,
@@ -90,10 +92,10 @@ impl PortMappings {
             };
             task.spawn(crate::tasks::vital("port mapping", async move {
                 tokio::select! {
-                    () = mapper.follow_route(&ports, find_route) => {}
+                    () = mapper.follow_consent(&ports, allowed, find_route) => {}
                     Ok(()) = stopped => {}
                 }
-                join_all(mapper.entries.into_iter().map(Entry::delete)).await;
+                mapper.delete().await;
             }));
         }
         PortMappings { stop, task, first }
@@ -123,6 +125,28 @@ struct Mapper {
 }
 
 impl Mapper {
+    /// Asks the gateway for nothing until that is allowed, and deletes the mappings when it no longer is. Never returns.
+    async fn follow_consent<F: Future<Output = Option<Route>>>(
+        &mut self,
+        ports: &[Port],
+        mut allowed: watch::Receiver<bool>,
+        find_route: impl Fn() -> F,
+    ) {
+        loop {
+            until(&mut allowed, true).await;
+            tokio::select! {
+                () = self.follow_route(ports, &find_route) => {}
+                () = until(&mut allowed, false) => {}
+            }
+            self.delete().await;
+            self.announce().await;
+        }
+    }
+
+    async fn delete(&mut self) {
+        join_all(self.entries.drain(..).map(Entry::delete)).await;
+    }
+
     /// Starts over whenever the route changes. Never returns.
     async fn follow_route<F: Future<Output = Option<Route>>>(
         &mut self,
@@ -202,6 +226,13 @@ impl Mapper {
         if addresses != self.announced && outside.send(addresses.clone()).await.is_ok() {
             self.announced = addresses;
         }
+    }
+}
+
+/// Waits for this value. Without a sender the last one stays.
+async fn until(allowed: &mut watch::Receiver<bool>, wanted: bool) {
+    if allowed.wait_for(|it| *it == wanted).await.is_err() {
+        pending().await
     }
 }
 

@@ -32,7 +32,13 @@ impl Host {
         let ports = kinds.iter().map(|&kind| (kind, PORT.try_into().unwrap()));
         let find = move || ready(*current.borrow());
         Host {
-            mappings: PortMappings::start_with(ports.collect(), Some(sender), find, QUICK),
+            mappings: PortMappings::start_with(
+                ports.collect(),
+                watch::channel(true).1,
+                Some(sender),
+                find,
+                QUICK,
+            ),
             outside,
             route,
         }
