@@ -19,7 +19,7 @@ mod tabs;
 mod trial;
 mod warning;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use hamlet_learning_lab::{graph, learn, live, predict, report, sweep};
 use hamlet_runner::{Outcome, interrupt, json, parallel, process, seeds};
 use hamlet_simulator::{behaviour::Custom, units};
@@ -80,14 +80,14 @@ enum Command {
 
 /// Runs the command that the process was started with.
 pub fn run() -> ExitCode {
-    execute(Lab::parse().command)
+    execute(parse())
 }
 
 /// The same, where all Byzantine peers of streaming worlds also have the behaviour of this adversary. It takes `simulate`, `grid`,
 /// `hunt`, `soak` and `shrink`. Call it once.
 pub fn run_with(adversary: Custom) -> ExitCode {
     use Command::{Grid, Hunt, Shrink, Simulate, Soak};
-    let command = Lab::parse().command;
+    let command = parse();
     if !matches!(
         command,
         Simulate(_) | Grid(_) | Hunt(_) | Soak(_) | Shrink(_)
@@ -100,6 +100,19 @@ pub fn run_with(adversary: Custom) -> ExitCode {
     }
     scenario::custom::set(adversary);
     execute(command)
+}
+
+/// Ends the process if the command line is wrong, or one of its outputs would replace what has to stay.
+fn parse() -> Command {
+    let mut command = Lab::command();
+    let matches = command.get_matches_mut();
+    if let Err(problem) = hamlet_outputs::command_line(&command, &matches) {
+        eprintln!("hamlet-lab: {problem}");
+        std::process::exit(2);
+    }
+    let lab = Lab::from_arg_matches(&matches);
+    lab.unwrap_or_else(|error| error.format(&mut command).exit())
+        .command
 }
 
 fn execute(command: Command) -> ExitCode {
@@ -132,8 +145,5 @@ fn execute(command: Command) -> ExitCode {
 
 #[test]
 fn the_help_names_every_command_and_wraps() {
-    assert_eq!(
-        hamlet_help::flaws(&mut <Lab as clap::CommandFactory>::command()),
-        [""; 0]
-    );
+    assert_eq!(hamlet_help::flaws(&mut Lab::command()), [""; 0]);
 }

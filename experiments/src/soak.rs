@@ -84,12 +84,13 @@ pub fn run(arguments: Arguments) -> Outcome {
     })
 }
 
-/// Keeps a world that broke; its file's name.
+/// Keeps a world that broke, beside those of earlier runs; its file's name.
 fn keep(folder: &Path, seed: u64, scenario: &str, figures: &str) -> Result<String, String> {
-    let path = folder.join(format!("seed-{seed}.toml"));
+    let path = hamlet_outputs::unused(&folder.join(format!("seed-{seed}.toml")));
+    let beside = hamlet_outputs::unused(&path.with_extension("json"));
     fs::create_dir_all(folder)
         .and_then(|()| fs::write(&path, scenario))
-        .and_then(|()| fs::write(path.with_extension("json"), figures))
+        .and_then(|()| fs::write(beside, figures))
         .map_err(|problem| format!("cannot keep what broke in {}: {problem}", folder.display()))?;
     Ok(path.display().to_string())
 }
@@ -103,6 +104,11 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let inner = folder.path().join("a/b");
         let name = keep(&inner, 7, "peers = 9", "{}").unwrap();
+        assert!(
+            keep(&inner, 7, "peers = 8", "[]")
+                .unwrap()
+                .ends_with("seed-7.1.toml")
+        );
         assert_eq!(fs::read_to_string(name).unwrap(), "peers = 9");
         assert_eq!(fs::read_to_string(inner.join("seed-7.json")).unwrap(), "{}");
     }

@@ -37,7 +37,7 @@ pub struct Arguments {
     /// disagrees
     #[arg(long, conflicts_with_all = ["Worlds", "report", "plot", "keep"])]
     published: bool,
-    /// Where to write a page of plots and tables; without --json, the JSON goes beside it
+    /// Where to write a page of plots and tables; without --json, the JSON goes into a new file beside it
     #[arg(long, value_name = "PATH")]
     report: Option<PathBuf>,
     /// Where to write two of the report's plots as SVG: missed segments and mean upload by the share of Byzantine peers,
@@ -88,46 +88,40 @@ impl Arguments {
         }
     }
 
-    fn json(&self) -> Option<PathBuf> {
-        let beside = self
-            .report
-            .as_ref()
-            .map(|report| report.with_extension("json"));
-        self.json.clone().or(beside)
+    fn json(&self) -> Result<Option<PathBuf>, String> {
+        let (None, Some(report)) = (&self.json, &self.report) else {
+            return Ok(self.json.clone());
+        };
+        let beside = hamlet_outputs::unused(&report.with_extension("json"));
+        hamlet_outputs::output("the report's JSON", &beside)
+            .map_err(|problem| format!("{problem}, as in compare.html, plot.svg and kept.jsonl"))?;
+        Ok(Some(beside))
     }
 
     /// Refuses before the runs what would fail after them.
     fn check_paths(&self) -> Result<(), String> {
-        let json = self.json().filter(|path| path != Path::new("-"));
+        let json = self.json.clone().filter(|path| path != Path::new("-"));
         let outputs = [
             ("--report", &self.report),
             ("--plot", &self.plot),
             ("--keep", &self.keep),
-            ("the JSON", &json),
+            ("--json", &json),
         ];
-        let mut files: Vec<(&str, PathBuf)> = Vec::new();
-        if let Some(Ok(input)) = self.worlds.scenario.as_ref().map(fs::canonicalize) {
-            files.push(("the scenario", input));
-        }
         for (option, path) in outputs {
             let Some(path) = path else { continue };
-            let name = path.file_name().filter(|name| *name != "-");
-            let name = name.filter(|_| !path.is_dir());
-            let name = name.ok_or_else(|| {
-                format!("{option} needs the name of a file, not {}", path.display())
-            })?;
-            let folder = path.parent().filter(|folder| *folder != Path::new(""));
-            let folder = folder.unwrap_or(Path::new("."));
-            let file = folder
-                .canonicalize()
-                .map_err(|_| format!("there is no folder {}: create it first", folder.display()))?
-                .join(name);
-            if let Some((other, _)) = files.iter().find(|(_, known)| *known == file) {
+            if path.file_name().is_none_or(|name| name == "-") || path.is_dir() {
                 return Err(format!(
-                    "{option} would replace the file of {other}: name them as in compare.html, plot.svg and kept.jsonl"
+                    "{option} needs the name of a file, not {}",
+                    path.display()
                 ));
             }
-            files.push((option, file));
+            let folder = hamlet_runner::record::folder(Some(path));
+            if !folder.is_dir() {
+                return Err(format!(
+                    "there is no folder {}: create it first",
+                    folder.display()
+                ));
+            }
         }
         Ok(())
     }
@@ -140,7 +134,7 @@ pub fn run(arguments: Arguments) -> Outcome {
         .threads
         .unwrap_or_else(parallel::processors)
         .max(1);
-    let json = arguments.json();
+    let json = arguments.json()?;
     arguments.check_paths()?;
     interrupt::listen()?;
     if arguments.published {
@@ -158,6 +152,9 @@ pub fn run(arguments: Arguments) -> Outcome {
     }
     if let Some(path) = &json {
         json::write(path, &comparison)?;
+        if arguments.json.is_none() {
+            eprintln!("wrote the JSON to {}", path.display());
+        }
     }
     if let Some(path) = &arguments.report {
         write(path, &report::html(&comparison, &contenders))?;

@@ -116,11 +116,8 @@ impl Kept {
         let Some((path, _)) = self.file else {
             return Ok(Kept::default());
         };
-        let mut names = (1..u32::MAX).map(|number| path.with_added_extension(number.to_string()));
-        let aside = names.find(|name| !name.exists()).unwrap_or_default();
+        let aside = hamlet_outputs::set_aside(&path)?;
         let (from, to) = (path.display(), aside.display());
-        fs::rename(&path, &aside)
-            .map_err(|problem| format!("cannot move {from} to {to}: {problem}"))?;
         eprintln!(
             "{from} had the results of another build; they are now in {to}, and all worlds run again"
         );

@@ -1,6 +1,6 @@
 //! The arguments of `hamlet-lab simulate`.
 
-use super::learning::Learning;
+use super::{learning::Learning, tables};
 use crate::{
     parallel,
     scenario::{Overrides, custom},
@@ -70,6 +70,7 @@ impl Arguments {
             made.map_err(|problem| {
                 format!("cannot make the folder {}: {problem}", folder.display())
             })?;
+            tables::claim(folder)?;
         }
         let Some(report) = &self.report else {
             return Ok(());
@@ -82,15 +83,10 @@ impl Arguments {
                 "there is no folder {}: create it first",
                 folder.display()
             )),
-            None if report.is_dir()
-                || report == Path::new("-")
-                || self.json.as_ref() == Some(report) =>
-            {
-                Err(format!(
-                    "--report needs a file of its own, not {}",
-                    report.display()
-                ))
-            }
+            None if report.is_dir() || report == Path::new("-") => Err(format!(
+                "--report needs a file of its own, not {}",
+                report.display()
+            )),
             None => Ok(()),
         }
     }

@@ -87,7 +87,9 @@ fn the_page_and_the_json_of_a_comparison_keep_its_warnings() {
         ("--attack overstate --byzantine 0", "--attack has no effect"),
     ] {
         let compare = "compare --peers 4 --seconds 35 --protocols rotor --report page.html";
-        let (_, printed) = lab.run(&format!("{compare} {options} --plot plot.png"));
+        let (_, printed) = lab.run(&format!(
+            "{compare} {options} --plot plot.png --json page.json"
+        ));
         assert!(printed.contains("plot.png holds SVG"), "{printed}");
         for text in [printed, lab.read("page.html"), lab.read("page.json")] {
             assert!(text.contains(warning), "{options}: {text}");

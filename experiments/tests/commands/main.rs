@@ -9,6 +9,7 @@ mod lab;
 mod learn;
 mod limits;
 mod manual;
+mod outputs;
 mod packets;
 mod readme;
 mod records;

@@ -22,6 +22,7 @@ pub fn read(path: &Path) -> Result<Box<dyn Read>, Box<dyn Error>> {
 }
 
 fn unpacked(path: &Path) -> io::Result<Box<dyn Read>> {
+    hamlet_outputs::input("an input", path).map_err(io::Error::other)?;
     let mut file = BufReader::new(File::open(path)?);
     Ok(match file.fill_buf()? {
         start if start.starts_with(GZIP) => Box::new(MultiGzDecoder::new(file)),

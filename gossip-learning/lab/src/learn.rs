@@ -99,6 +99,12 @@ pub fn run(arguments: Arguments) -> Ended {
         let json = arguments.json.as_deref();
         return reconstruct::run((&stage.data, &options), &learner, &hiding, seeds[0], json);
     }
+    for path in seeds
+        .iter()
+        .filter_map(|seed| state(&arguments, *seed, seeds.len()))
+    {
+        hamlet_outputs::output("the run's state", &path)?;
+    }
     let runs = all((&options, &timing), &seeds, &arguments)?;
     let outcomes: Vec<Outcome> = runs.iter().map(Outcome::of).collect();
     if arguments.json.as_deref() != Some(Path::new("-")) {
@@ -162,7 +168,8 @@ fn state(arguments: &Arguments, seed: u64, seeds: usize) -> Option<PathBuf> {
         ..
     } = arguments;
     let mut outputs = [save, json, csv, report].into_iter().flatten();
-    let beside = outputs.find(|path| *path != Path::new("-"))?;
+    let beside =
+        outputs.find(|path| *path != Path::new("-") && (path.is_file() || !path.exists()))?;
     Some(beside.with_added_extension(match seeds {
         1 => "state".to_owned(),
         _ => format!("{seed}.state"),

@@ -192,7 +192,7 @@ class Run:
         if self._checkpoint is not None and not any(self._checkpoint.memories):
             arrays |= {RESUME + name: array for name, array in self._checkpoint.arrays().items()}
         # A crash leaves the old file or the new one.
-        beside = to.with_name(to.name + ".new")
+        beside = to.with_name(to.name + ".hamlet-draft")
         with beside.open("wb") as file:
             np.savez(file, allow_pickle=False, **arrays)
         beside.replace(to)

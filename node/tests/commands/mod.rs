@@ -10,6 +10,7 @@ mod everyday;
 mod join;
 mod learning;
 mod members;
+mod outputs;
 mod page;
 mod playback;
 mod processes;

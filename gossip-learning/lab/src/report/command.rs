@@ -27,17 +27,19 @@ pub struct Arguments {
     /// Files that `learn --save` wrote
     #[arg(required = true)]
     runs: Vec<PathBuf>,
-    /// Where to write the report
-    #[arg(short, long, default_value = "report.html")]
-    output: PathBuf,
+    /// Where to write the report [default: report.html, or report.1.html and so on if that is there]
+    #[arg(short, long)]
+    output: Option<PathBuf>,
 }
 
 /// Runs the command.
 pub fn run(arguments: Arguments) -> Outcome {
     let runs: Result<Vec<Run>, _> = arguments.runs.iter().map(|path| open(path)).collect();
     let html = learning::html(&runs?)?;
-    files::write(&arguments.output, &html)?;
-    println!("open {} in a browser", arguments.output.display());
+    let output =
+        (arguments.output).unwrap_or_else(|| hamlet_outputs::unused(Path::new("report.html")));
+    files::write(&output, &html)?;
+    println!("open {} in a browser", output.display());
     Ok(ExitCode::SUCCESS)
 }
 

@@ -93,6 +93,14 @@ impl Run {
     }
 }
 
+/// Keeps what an earlier run has left at the place of this one's state, since `--resume` may have been forgotten.
+pub(crate) fn set_aside(state: &Path) -> Result<(), String> {
+    let aside = hamlet_outputs::set_aside(state)?;
+    let (from, to) = (state.display(), aside.display());
+    eprintln!("starting anew: {from} is now {to}; move it back to continue it with --resume");
+    Ok(())
+}
+
 /// Runs all rounds, or those until Ctrl-C. `state` is where the run is saved every few seconds and in the end,
 /// and gone on from if `resume` is set and it is there.
 ///
@@ -174,6 +182,9 @@ pub(crate) fn run_timed(
         },
     };
     stage.prepare(&mut saved.experiment.arena, &options)?;
+    if let Some(path) = state.filter(|path| !resume && path.exists()) {
+        set_aside(path)?;
+    }
     let before = saved.seconds.0;
     tell(News::Rounds(saved.experiment.arena.round().min(rounds)));
 

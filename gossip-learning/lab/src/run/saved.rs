@@ -53,7 +53,7 @@ impl Saved {
     /// Writes it so that a crash leaves either the old file or the new one.
     pub fn write(&self, path: &Path) -> Result<(), Box<dyn Error>> {
         let place = path.display();
-        let beside = path.with_added_extension("new");
+        let beside = path.with_added_extension("hamlet-draft");
         let written = File::create(&beside)
             .map_err(Box::<dyn Error>::from)
             .and_then(|file| {

@@ -1,7 +1,7 @@
 //! Files of a sweep that is under way: the lines of finished runs, and the state of the others.
 
 use super::{Job, line::Line};
-use crate::run::{options::Options, saved::Saved, stage::Stage};
+use crate::run::{options::Options, saved::Saved, set_aside, stage::Stage};
 use serde::{Deserialize, Serialize};
 use std::{
     error::Error,
@@ -26,7 +26,7 @@ struct Finished {
 }
 
 impl Kept {
-    /// Makes the folder. Files in it count only if `resume` is set.
+    /// Makes the folder. One that holds files is set aside, unless `resume` is set.
     ///
     /// # Errors
     /// When it cannot be made.
@@ -35,6 +35,9 @@ impl Kept {
             .filter(|path| *path != Path::new("-"))
             .map(|path| path.with_added_extension("state"));
         if let Some(folder) = &folder {
+            if !resume && fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some()) {
+                set_aside(folder)?;
+            }
             fs::create_dir_all(folder).map_err(|e| cannot("make", folder, &e))?;
         } else if resume {
             return Err("--resume needs --json with the file of the sweep to continue".into());

@@ -232,10 +232,23 @@ impl New {
             return Err(Failure::new(Kind::Configuration, mistake));
         }
         check(&self.address)?;
+        let is_known = folder.network().is_ok_and(|it| it.id() == network.id());
+        let in_the_way = [Some(folder.config()), (!is_known).then(|| folder.genesis())];
+        if !folder.key().exists()
+            && let Some(path) = in_the_way.iter().flatten().find(|it| it.exists())
+        {
+            let text = format!(
+                "{} is there already; move it away, or name another folder with --folder",
+                path.display()
+            );
+            return Err(Failure::new(Kind::Configuration, text));
+        }
         // First, since it is never replaced.
         SecretKey::generate()?.write(&folder.key())?;
         write(&folder.config(), &text)?;
-        write(&folder.genesis(), &genesis::to_text(&network))?;
+        if !is_known {
+            write(&folder.genesis(), &genesis::to_text(&network))?;
+        }
         print_card(&folder, self.address.clone())
     }
 }

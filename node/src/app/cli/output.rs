@@ -45,6 +45,9 @@ fn write_more(bytes: &[u8]) -> Result<ControlFlow<()>, Failure> {
 
 /// Writes a result as JSON to a file, or to standard output if the path is `-`.
 pub(super) fn json(path: &Path, value: &impl Serialize) -> Result<(), Failure> {
+    // Again, since the command may have made the file meanwhile.
+    hamlet_outputs::spare_stored("the result", path)
+        .map_err(|problem| Failure::new(Kind::Configuration, problem))?;
     let mut text =
         serde_json::to_string_pretty(value).map_err(|error| Failure::new(Kind::Failed, error))?;
     text.push('\n');

@@ -191,10 +191,14 @@ fn import(from: &Path, folder: &Folder) -> Result<(), Failure> {
         );
         return Err(Failure::new(Kind::Configuration, text));
     }
-    unpack(archive, folder).map_err(|error| {
+    let mut made = Vec::new();
+    unpack(archive, folder, &mut made).map_err(|error| {
         // Without a key there is no peer, and the file can be tried again.
-        let _ = fs::remove_file(folder.path().join(UNNAMED_KEY));
+        if !folder.key().exists() {
+            made.iter().for_each(|path| drop(fs::remove_file(path)));
+        }
         match error.kind() {
+            ErrorKind::AlreadyExists => Failure::new(Kind::Configuration, error),
             ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::Other => {
                 let text = format!(
                     "{} was not written by `hamlet folder export`: {error}",
@@ -217,7 +221,8 @@ fn import(from: &Path, folder: &Folder) -> Result<(), Failure> {
     output::print(&format!("peer     {peer}\nrun      {}\n", folder.command()))
 }
 
-fn unpack(archive: File, folder: &Folder) -> io::Result<()> {
+/// Replaces no file, and lists those that it has `made`.
+fn unpack(archive: File, folder: &Folder, made: &mut Vec<PathBuf>) -> io::Result<()> {
     let wrong = |what: &str| io::Error::new(ErrorKind::InvalidData, what);
     let (bytes, mut told) = (archive.metadata()?.len(), Instant::now());
     let mut archive = Archive::new(archive);
@@ -242,10 +247,18 @@ fn unpack(archive: File, folder: &Folder) -> io::Result<()> {
             &name
         });
         path.parent().map_or(Ok(()), create_private_folder)?;
-        let mut file = open_private(
-            OpenOptions::new().write(true).create(true).truncate(true),
-            &path,
-        )?;
+        let file = open_private(OpenOptions::new().write(true).create_new(true), &path);
+        let mut file = file.map_err(|error| match error.kind() {
+            ErrorKind::AlreadyExists => {
+                let text = format!(
+                    "{} is there already; move it away, or name an empty folder with --folder",
+                    path.display()
+                );
+                io::Error::new(ErrorKind::AlreadyExists, text)
+            }
+            _ => error,
+        })?;
+        made.push(path.clone());
         io::copy(&mut entry, &mut file)?;
         // The age of a recording is that of its files.
         if let Some(time) = UNIX_EPOCH.checked_add(Duration::from_secs(entry.header().mtime()?)) {

@@ -75,7 +75,10 @@ impl SecretKey {
         let text = Zeroizing::new(format!("{PREFIX}{}\n", secret.as_str()));
         write_private(path, &text, false)?;
         let sign = "The key beside this file has never been used. The node removes this when it begins to.\n";
-        Ok(write_private(&unused(path), sign, true)?)
+        if !unused(path).exists() {
+            write_private(&unused(path), sign, false)?;
+        }
+        Ok(())
     }
 
     /// The public key: who this is.

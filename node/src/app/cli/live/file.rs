@@ -55,11 +55,26 @@ impl CommandLine {
         let given = Arguments::from_arg_matches(&self.0)
             .map_err(|error| Failure::new(Kind::Failed, error))?;
         let path = given.folder.config_path();
-        match read_text(&path) {
-            Ok(text) => Ok(merge(Some(&self.0), &path, &text).map_err(ConfigError::from)?),
+        let arguments = match read_text(&path) {
+            Ok(text) => merge(Some(&self.0), &path, &text).map_err(ConfigError::from)?,
             // Reading the node's settings says so, if there has to be a file.
-            Err(_) => Ok(given),
-        }
+            Err(_) => given,
+        };
+        // The file may have named either.
+        let input = arguments
+            .source
+            .input
+            .iter()
+            .map(|it| hamlet_outputs::input("the input", it));
+        let json = arguments
+            .json
+            .iter()
+            .map(|it| hamlet_outputs::output("--json", it));
+        input
+            .chain(json)
+            .collect::<Result<(), _>>()
+            .map_err(|problem| Failure::new(Kind::Configuration, problem))?;
+        Ok(arguments)
     }
 }
 

@@ -125,6 +125,7 @@ impl New {
         let mut folders = Vec::new();
         for (number, peer) in peers.iter().enumerate() {
             let folder = Folder::at(top.path().join(format!("peer-{number:0digits$}")));
+            refuse_existing(&folder)?;
             peer.write(&folder, number, &genesis)?;
             folders.push(folder.path().to_owned());
         }
