@@ -8,6 +8,7 @@ fn a_released_grid_opens_and_goes_on_with_each_build_apart() {
     // By `hamlet-lab grid --peers 12 --seconds 0.5 --seeds 1..2 --vary byzantine=0.2 --keep kept.jsonl`; the second is of 50a57a4.
     opens_and_goes_on(include_str!("../saved/grid-6464ab9.jsonl"));
     opens_and_goes_on(include_str!("../saved/released-grid.jsonl"));
+    opens_and_goes_on(include_str!("../saved/6d23ded/grid.jsonl"));
 }
 
 fn opens_and_goes_on(released: &str) {

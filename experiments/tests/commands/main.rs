@@ -14,6 +14,7 @@ mod packets;
 mod readme;
 mod records;
 mod research;
+mod saved;
 mod scenario;
 mod sizes;
 mod worlds;
