@@ -222,7 +222,7 @@ fn tokens(mut text: &str) -> Vec<&str> {
                 ':' if text.starts_with("::") => 2,
                 _ => first.len_utf8(),
             };
-            tokens.extend(Some(&text[..length]).filter(|_| !first.is_whitespace()));
+            tokens.extend((!first.is_whitespace()).then_some(&text[..length]));
             length
         };
         text = &text[length..];

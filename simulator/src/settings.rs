@@ -356,13 +356,9 @@ impl Settings {
                 return Err(Wrong::new(field(&at, "among"), remedy).into());
             }
         }
-        for (what, share) in [(
-            "the share of Byzantine peers, of all kinds together,",
-            self.byzantine(),
-        )] {
-            if !(0.0..=1.0).contains(&share) {
-                return Err(SettingsError::Share { what });
-            }
+        if !(0.0..=1.0).contains(&self.byzantine()) {
+            let what = "the share of Byzantine peers, of all kinds together,";
+            return Err(SettingsError::Share { what });
         }
         self.links.check("links", self.peers)?;
         self.churn.check("churn", self.peers)?;

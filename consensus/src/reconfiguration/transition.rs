@@ -159,7 +159,7 @@ mod tests {
     use crate::{hash::unhex, storage::Framing};
 
     fn bytes(digits: &str) -> Vec<u8> {
-        let pairs = digits.as_bytes().chunks_exact(2);
+        let pairs = digits.as_bytes().chunks(2);
         let pair = |pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap();
         pairs.map(pair).collect()
     }

@@ -189,7 +189,7 @@ impl<A: Application> Replica<A> {
                 return;
             };
             self.record(&Record::Block(block.block().clone()));
-            let certificate = Some(certificate.clone()).filter(|_| at == last);
+            let certificate = (at == last).then(|| certificate.clone());
             if let Some(certificate) = &certificate {
                 self.record(&Record::Certificate(certificate.clone()));
             }

@@ -202,8 +202,8 @@ fn print_course(to: &mut impl Write, runs: &[Run]) -> io::Result<()> {
         write!(to, "{head:>12}")?;
     }
     writeln!(to)?;
-    for number in 0..periods {
-        write!(to, "{:<12}", runs[0].figures.course[number].from_s)?;
+    for (number, period) in runs[0].figures.course[..periods].iter().enumerate() {
+        write!(to, "{:<12}", period.from_s)?;
         for &(_, digits, of) in &columns {
             match mean(number, of) {
                 Some(value) => write!(to, "{value:>12.digits$}")?,

@@ -202,7 +202,7 @@ fn among_carriers(
 ) -> usize {
     let (own, received) = models.split_at(models.len() - gaps.len());
     let (mut column, mut carried) = (Vec::with_capacity(models.len()), 0);
-    for (place, entry) in out.chunks_exact_mut(1).enumerate() {
+    for (place, entry) in out.chunks_mut(1).enumerate() {
         let carriers = received.iter().zip(gaps).filter(|(_, gaps)| !gaps[place]);
         let carriers = own.iter().chain(carriers.map(|(model, _)| model));
         column.clear();

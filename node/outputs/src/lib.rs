@@ -3,6 +3,11 @@
 //! A program passes its [`command_line`] before it begins, and each further [`input`] and [`output`] before it opens that.
 //! Where nobody has named a file, it takes an [`unused`] name.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "commands call it before and after their work"
+)]
+
 use clap::{ArgMatches, Command};
 use std::{
     fs::{self, File},

@@ -66,7 +66,7 @@ pub(crate) fn from_hex(digits: &str) -> Option<Vec<u8>> {
     let digit = |digit: u8| char::from(digit).to_digit(16);
     let pair = |pair: &[u8]| Some((digit(pair[0])? * 16 + digit(pair[1])?) as u8);
     let whole = digits.len().is_multiple_of(2);
-    whole.then(|| digits.chunks_exact(2).map(pair).collect())?
+    whole.then(|| digits.chunks(2).map(pair).collect())?
 }
 
 #[cfg(test)]

@@ -212,8 +212,10 @@ impl Tree {
         let mut levels = vec![level];
         while let Some(last) = levels.last().filter(|last| last.len() > 1) {
             levels.push(
-                last.chunks_exact(2)
-                    .map(|pair| parent(&pair[0], &pair[1]))
+                last.as_chunks()
+                    .0
+                    .iter()
+                    .map(|[left, right]| parent(left, right))
                     .collect(),
             );
         }

@@ -68,7 +68,7 @@ impl Contacts {
     /// When contacts need attention.
     pub fn due(&self) -> Time {
         let rested = self.resting.values().copied();
-        let turn_at = Some(self.turn_at).filter(|_| self.asks && self.known.len() > MAX_CONTACTS);
+        let turn_at = (self.asks && self.known.len() > MAX_CONTACTS).then_some(self.turn_at);
         rested.chain(turn_at).min().unwrap_or(Time::NEVER)
     }
 

@@ -80,8 +80,8 @@ proptest! {
         }
         world.publish(6, 8_000);
         world.run_for(Duration::from_secs(3));
-        for number in 0..13 {
-            prop_assert_eq!(world.course.delivered[number].len(), 12, "peer {}", number);
+        for (number, delivered) in world.course.delivered[..13].iter().enumerate() {
+            prop_assert_eq!(delivered.len(), 12, "peer {}", number);
         }
     }
 }
@@ -234,11 +234,8 @@ fn relays_drop_what_exceeds_the_rate_of_the_certificate() {
     world.run_for(Duration::from_millis(500));
     world.publish(40, 300_000);
     world.run_for(Duration::from_secs(3));
-    for number in 1..16 {
-        let bytes: usize = world.course.delivered[number]
-            .iter()
-            .map(|segment| segment.len())
-            .sum();
+    for (number, delivered) in world.course.delivered[..16].iter().enumerate().skip(1) {
+        let bytes: usize = delivered.iter().map(|segment| segment.len()).sum();
         // The rate over the whole time passes, and one burst of the window's length.
         assert!(
             bytes as f64 <= 2.2e6 / 8.0 * 13.5 + 2.5e6,

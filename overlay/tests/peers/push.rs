@@ -13,8 +13,8 @@ fn everybody_gets_the_stream_whole_and_in_order_and_sends_little_more_than_it() 
     let mut world = World::settled(32);
     let payloads = world.publish(40, 31_250);
     world.run_for(Duration::from_secs(3));
-    for number in 0..32 {
-        let got: Vec<Vec<u8>> = world.course.delivered[number].iter().map(whole).collect();
+    for (number, delivered) in world.course.delivered[..32].iter().enumerate() {
+        let got: Vec<Vec<u8>> = delivered.iter().map(whole).collect();
         assert_eq!(got.len(), payloads.len(), "peer {number}");
         assert!(
             got.iter()
@@ -148,14 +148,11 @@ fn a_source_that_comes_back_goes_on_under_the_same_key() {
     world.start(0, 256);
     world.publish(10, 20_000);
     world.run_for(Duration::from_secs(3));
-    for number in 1..24 {
-        let numbers: Vec<u64> = world.course.delivered[number]
-            .iter()
-            .map(|segment| segment.number)
-            .collect();
+    for (number, delivered) in world.course.delivered[..24].iter().enumerate().skip(1) {
+        let numbers: Vec<u64> = delivered.iter().map(|segment| segment.number).collect();
         let expected: Vec<u64> = (0..10).chain(256..266).collect();
         assert_eq!(numbers, expected, "peer {number}");
-        assert!(world.course.delivered[number][10].discontinuity);
+        assert!(delivered[10].discontinuity);
     }
 }
 
@@ -219,7 +216,7 @@ fn the_stream_plays_on_while_slots_are_dealt_anew_and_members_move() {
     begin_epoch(&mut world, 14, swapped);
     world.publish(20, 20_000);
     world.run_for(Duration::from_secs(3));
-    for number in 0..32 {
-        assert_eq!(world.course.delivered[number].len(), 30, "peer {number}");
+    for (number, delivered) in world.course.delivered[..32].iter().enumerate() {
+        assert_eq!(delivered.len(), 30, "peer {number}");
     }
 }

@@ -148,7 +148,7 @@ impl Show {
             credential: self.credential(id),
             watches: false,
         };
-        let papers = Some(papers).filter(|_| self.network.genesis().admission != Admission::Closed);
+        let papers = (self.network.genesis().admission != Admission::Closed).then_some(papers);
         if self.network.founder(id).is_none() {
             self.waits_at.insert(id, 0);
         }

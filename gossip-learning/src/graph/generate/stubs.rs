@@ -21,7 +21,7 @@ pub fn pair(
     rng: &mut ChaCha8Rng,
 ) -> Vec<(u32, u32)> {
     shuffle(rng, &mut ends);
-    let mut links: Vec<(u32, u32)> = ends.chunks_exact(2).map(|p| (p[0], p[1])).collect();
+    let mut links: Vec<(u32, u32)> = ends.as_chunks().0.iter().map(|&[a, b]| (a, b)).collect();
     let fits = |(a, b): (u32, u32)| a != b && allowed(a.min(b), a.max(b));
     for _ in 0..REPAIRS {
         let unfit = unfit(&links, fits);
