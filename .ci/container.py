@@ -177,6 +177,12 @@ class Container:
     def printed(self, pattern: str) -> str:
         return str(wait(pattern, lambda: re.search(pattern, self.log.read_text(), re.MULTILINE))[1])
 
+    def address(self, pattern: str) -> str:
+        """From the command that the log names, since that has no secret."""
+        found = re.search(pattern, self.exec(self.printed(r"^secrets .*: (hamlet .*)$")), re.MULTILINE)
+        assert found and found[1] not in self.log.read_text(), pattern
+        return found[1]
+
 
 @contextmanager
 def run(image: Image, service: Service, volume: Path, number: int) -> Iterator[Container]:
@@ -228,7 +234,7 @@ def get(machine: str, url: str, options: str = "") -> str:
 
 
 def encoder(container: Container) -> str:
-    server, key = container.printed(r"^OBS .* server (\S+),"), container.printed(r"stream key (\S+)$")
+    server, key = container.printed(r"^OBS .* server (\S+),"), container.address(r"stream key (\S+)$")
     return (
         "ffmpeg -nostdin -v fatal -re -f lavfi -i testsrc2=s=320x180:r=20,noise=alls=60:allf=t -c:v libx264 "
         f"-preset ultrafast -g 20 -b:v 1500k -maxrate 1500k -bufsize 500k -f flv {server}/{key}"
@@ -245,7 +251,7 @@ def show(container: Container, until_stopped: ExitStack, site: str, stun_port: i
     until_stopped.enter_context(beside("outside", encoder(container)))
     plays("outside", container.printed(r"^HLS +(\S+)"))
 
-    page, key = container.printed(r"^admin +(\S+)").split("#")
+    page, key = container.address(r"^admin +(\S+)").split("#")
     get("host" if "localhost" in page else "outside", f"{page}.json", f"-H 'X-Hamlet-Key: {key}'")
 
     # The first tab starts the STUN server.
@@ -281,12 +287,12 @@ def main() -> None:
     channel, volume, site = Service.documented("docker"), image.new_volume(), f"http://{DOMAIN}:8480"
     with ExitStack() as until_stopped, run(image, channel, volume, 2) as container:
         show(container, until_stopped, site, 8480)
-        addresses = container.printed(ADDRESSES)
+        addresses = container.address(ADDRESSES)
 
     print("== a new container has the same addresses, and its ffmpeg lowers the bit rate", flush=True)
     limited = replace(channel, command=[*channel.command, "--upload-limit", "4Mbit"])
     with run(image, limited, volume, 3) as container, beside("outside", encoder(container)):
-        assert container.printed(ADDRESSES) == addresses
+        assert container.address(ADDRESSES) == addresses
         lower_rate(container, site)
 
     print("== without a command, it runs the volume's peer", flush=True)

@@ -142,7 +142,11 @@ pub(crate) async fn handshake(
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use tokio::{io::AsyncReadExt, net::TcpListener};
+    use std::net::SocketAddr;
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
     use tokio_rustls::{
         TlsConnector,
         rustls::{ClientConfig, RootCertStore},
@@ -195,9 +199,9 @@ pub(crate) mod tests {
         let mut secured = Certificate::read(files.clone()).unwrap();
         let at = listener.local_addr().unwrap();
         let serve = async |secured: &mut Certificate| {
-            let (socket, from) = listener.accept().await.unwrap();
-            let stream = handshake(socket, from, secured.acceptor()).await;
-            let mut stream = stream.unwrap().unwrap();
+            let (socket, _) = listener.accept().await.unwrap();
+            let stream = handshake(socket, secured.acceptor()).await;
+            let (mut stream, _) = stream.unwrap();
             stream.write_all(b"hello").await.unwrap();
             stream.shutdown().await.unwrap();
         };

@@ -310,7 +310,7 @@ fn twelve_nodes() {
         everybody.iter().sum::<f64>() / 10.0
     );
     for peer in [1, 5] {
-        let (_, metrics) = learners.town.request(peer, "GET", "/metrics", &[]).unwrap();
+        let (_, metrics) = learners.town.read(peer, "/metrics").unwrap();
         let sent = metrics
             .lines()
             .filter(|line| line.starts_with("hamlet_sent_bytes_total"));

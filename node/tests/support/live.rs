@@ -53,15 +53,9 @@ impl Live {
         }
     }
 
-    /// Starts it, or starts it again. On a host of its own it has the default ports.
-    pub fn start(&mut self, words: &[&str]) {
-        self.stop();
-        let json = self.town.path("addresses.json");
-        let _ = fs::remove_file(&json);
-        let mut command = self.town.on(
-            0,
-            &[&["live", "--json", json.to_str().unwrap()], words].concat(),
-        );
+    /// The command that runs it. On a host of its own it has the default ports.
+    pub fn command(&self, words: &[&str]) -> Command {
+        let mut command = self.town.on(0, &[&["live"], words].concat());
         if self.host.is_this() {
             command.args(["--host", "127.0.0.1", "--http", "127.0.0.1:0"]);
             for (option, port) in ["--port", "--web-port", "--rtmp-port"]
@@ -73,7 +67,16 @@ impl Live {
         } else if self.maps_ports {
             command.env_remove("HAMLET_NO_UPNP");
         }
-        self.process = Some(self.town.start("live", self.host.runs(command)));
+        self.host.runs(command)
+    }
+
+    /// Starts it, or starts it again.
+    pub fn start(&mut self, words: &[&str]) {
+        self.stop();
+        let json = self.town.path("addresses.json");
+        let _ = fs::remove_file(&json);
+        let command = self.command(&[&["--json", json.to_str().unwrap()], words].concat());
+        self.process = Some(self.town.start("live", command));
         self.addresses = wait("its addresses", || {
             serde_json::from_slice(&fs::read(&json).ok()?).ok()
         });

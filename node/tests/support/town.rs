@@ -183,8 +183,15 @@ impl Town {
 
     /// The status of a peer's node, if it answers.
     pub fn status(&self, peer: usize) -> Option<Value> {
-        let (code, body) = self.request(peer, "GET", "/api/v1/status", &[])?;
+        let (code, body) = self.read(peer, "/api/v1/status")?;
         (code == 200).then(|| serde_json::from_str(&body).unwrap())
+    }
+
+    /// Gets a path from a peer's node as its owner does: with the token, if the node has stored one.
+    pub fn read(&self, peer: usize, path: &str) -> Option<(u16, String)> {
+        let token = fs::read_to_string(self.peer(peer).join("token")).unwrap_or_default();
+        let bearer = format!("Bearer {}", token.trim());
+        self.request(peer, "GET", path, &[("Authorization", &bearer)])
     }
 
     /// Waits until all links of a peer are connected that it wants, or all but some.

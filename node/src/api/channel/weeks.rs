@@ -193,6 +193,7 @@ impl Weeks {
             chat: self.shows.pick(&[true, true, false]),
             relays: self.shows.pick(&[true, false]),
             fixed_rate: false,
+            forward_ports: false,
             new_keys: self.shows.pick(&[true, false, false]),
         };
         self.nodes

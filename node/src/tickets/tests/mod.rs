@@ -302,3 +302,12 @@ fn a_full_list_has_room_for_the_main_link_and_stays_bounded() {
     assert_eq!(pair.source.links(counts).unwrap(), (201, 1_000));
     CLOCK_ERROR_S.set(0);
 }
+
+#[test]
+fn links_share_an_audience_only_if_they_were_made_for_that() {
+    let audience = |is_common| audience_of(random_id(is_common).unwrap());
+    assert_eq!(audience(true), audience(true));
+    assert_ne!(audience(false), audience(true));
+    // The links that a private channel has stored may agree in the upper half of their ids.
+    assert_ne!(audience_of(7 << 32 | 1), audience_of(7 << 32 | 2));
+}

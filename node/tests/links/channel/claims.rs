@@ -96,7 +96,7 @@ async fn a_page_that_was_left_is_not_counted_and_plays_on_when_it_returns() {
         });
     };
     let noting = "window.sockets = [];
-        WebSocket = class extends WebSocket { constructor(url) { super(url); sockets.push(this); } }";
+        WebSocket = class extends WebSocket { constructor(...all) { super(...all); sockets.push(this); } }";
     let mut viewer = Viewer::open(live.address("watch"), &format!("{SMALL}; {noting}")).await;
     viewer.until(PLAYS).await;
     submit(&mut viewer, &[("chat-name", "Ann"), ("chat-text", "Bye")]).await;

@@ -18,6 +18,7 @@ mod recipes;
 mod recordings;
 mod replay;
 mod rival;
+mod secrets;
 mod shows;
 mod studio;
 mod upgrade;

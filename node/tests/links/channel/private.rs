@@ -6,7 +6,6 @@ use crate::support::{
     town::{self, Process, free_ports, run, text, wait},
     viewer::{PLAYS, SMALL, TIMEOUT, Viewer},
 };
-use hamlet_node::data::Ticket;
 use serde_json::{Value, json};
 use std::{
     collections::BTreeSet,
@@ -233,7 +232,7 @@ impl Friend {
     }
 
     fn command(&self, live: &Live) -> Command {
-        let mut command = live.at_viewer("friend", &["node", "--viewers", "9", "--require-token"]);
+        let mut command = live.at_viewer("friend", &["node", "--viewers", "9"]);
         command.args(["--join", &self.join, "--http", &self.at]);
         command
     }
@@ -389,20 +388,19 @@ fn the_streamers_own_link_outlasts_all_others_until_it_is_revoked_or_the_keys_ar
     live.start(&["--new-keys"]);
     let links = [first, second, own(&live), main.clone()];
     assert_eq!(links.map(|it| opens(&live, &it)), [403, 403, 200, 200]);
-    // Tabs relay within the upper half of their ticket's id.
-    let audience = |link: &str| link.parse::<Ticket>().unwrap().terms.id >> 32;
-    assert_eq!(audience(&link(&live, &[])), audience(&main));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium"]
-async fn viewers_of_two_links_relay_until_one_is_revoked_on_the_admin_page() {
+async fn viewers_of_two_links_relay_if_the_streamer_allows_it_until_one_is_revoked() {
     let live = Live::new(&["--private", "--clip", "--chat", "--title", "Confidential"]);
     let mut admin = Viewer::open(live.address("admin"), "confirm = () => true").await;
+    admin.click("link-across").await;
     submit(&mut admin, &[("link-name", "Ann <b>")]).await;
     admin.says("shared", "Ann <b>").await;
     let address = admin.until("document.getElementById('link').value").await;
-    let mut stays = live.playing().await;
+    let mut stays = Viewer::open(&link(&live, &["--across-links"]), SMALL).await;
+    stays.until(PLAYS).await;
     // This tab ignores that the node has ended its session, and keeps its connections to other tabs.
     let stubborn = "WebSocket = class extends WebSocket {
         set onclose(_) {}
@@ -414,6 +412,15 @@ async fn viewers_of_two_links_relay_until_one_is_revoked_on_the_admin_page() {
     submit(&mut ann, &[("chat-name", "Ann"), ("chat-text", "Hello")]).await;
     stays.says("messages", "Ann: Hello").await;
     stays.until("player.state().sharing.receivers > 0").await;
+
+    // A viewer of another link is offered no connection, and so learns no address.
+    let counting = "RTCPeerConnection = class extends RTCPeerConnection {
+        constructor(...all) { super(...all); window.isPaired = true; }
+    };";
+    let mut apart = Viewer::open(live.address("watch"), &format!("{counting}{SMALL}")).await;
+    apart.until("player.state().frames > 120").await;
+    assert_eq!(apart.until("String(window.isPaired)").await, "undefined");
+    drop(apart);
 
     press(&mut admin, "Revoke Ann <b>").await;
     ann.until("window.told").await;

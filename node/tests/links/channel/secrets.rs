@@ -2,7 +2,6 @@
 
 use super::private::{key_of, opens, overview, request, ticket_of};
 use crate::support::{
-    hosts::Host,
     live::Live,
     tools::write_script,
     town::{run, text, wait},
@@ -32,8 +31,15 @@ fn neither_the_log_nor_the_browsers_command_line_has_a_secret_and_a_command_show
     command.stdout(log.try_clone().unwrap()).stderr(log);
     command.env("PATH", live.town.path(""));
     live.process = Some(live.town.start_as_it_is("live", command));
-    let whole = |path, end| wait(end, || fs::read_to_string(path).ok().filter(|it| it.contains(end)));
-    let (opened, log) = (whole(&opened, "\n"), whole(&printed, "hamlet channel --addresses"));
+    let whole = |path, end| {
+        wait(end, || {
+            fs::read_to_string(path).ok().filter(|it| it.contains(end))
+        })
+    };
+    let (opened, log) = (
+        whole(&opened, "\n"),
+        whole(&printed, "hamlet channel --addresses"),
+    );
 
     assert_eq!(live.ask(&["channel", "--addresses"]), live.addresses);
     let shown = run(live.town.on(0, &["channel", "--addresses"])).1;
@@ -54,14 +60,14 @@ fn secrets_are_refused_over_plain_http_from_outside_unless_that_is_allowed() {
     for (options, statuses) in [
         (&[][..], [200, 200, 403, 403, 403]),
         (&["--private"], [403, 403, 403, 403, 403]),
-        (&["--private", "--site", "https://tv.example"], [200, 200, 200, 204, 403]),
+        (
+            &["--private", "--site", "https://tv.example"],
+            [200, 200, 200, 204, 403],
+        ),
         (&["--private", "--plain-http"], [200, 200, 200, 204, 200]),
     ] {
-        let mut live = Live::on(Host::this());
-        live.start(options);
-        let at = live.address("admin").strip_prefix("http://localhost");
-        let port = at.map_or(live.town.port + 1, |it| it[1..].split('/').next().unwrap().parse().unwrap());
-        let at = format!("127.0.0.1:{port}");
+        let live = Live::new(options);
+        let at = format!("127.0.0.1:{}", live.town.port + 1);
         let ticket = match live.address("watch").split_once('#') {
             Some(_) => format!("X-Hamlet-Ticket: {}\r\n", ticket_of(live.address("watch"))),
             None => String::new(),
@@ -77,7 +83,8 @@ fn secrets_are_refused_over_plain_http_from_outside_unless_that_is_allowed() {
             (&at, "/studio.ws", key_of(live.address("studio"))),
             (node, "/api/v1/status", bearer),
         ];
-        let found = found.map(|(at, path, secret)| request(at, "GET", path, &(secret + FROM_OUTSIDE), b"").0);
+        let found = found
+            .map(|(at, path, secret)| request(at, "GET", path, &(secret + FROM_OUTSIDE), b"").0);
         assert_eq!(found, statuses, "{options:?}");
     }
 }
@@ -87,17 +94,24 @@ fn the_ticket_for_playlists_expires_within_hours_and_gets_no_other_that_lasts() 
     let live = Live::new(&["--private"]);
     let enter = |ticket: &str| {
         let header = format!("X-Hamlet-Ticket: {ticket}\r\n");
-        serde_json::from_slice::<Value>(&request(live.at(), "GET", "/channel.json", &header, b"").1).unwrap()
+        serde_json::from_slice::<Value>(&request(live.at(), "GET", "/channel.json", &header, b"").1)
+            .unwrap()
     };
     let until = |ticket: &Value| {
-        let ticket = ticket.as_str().unwrap().parse::<hamlet_node::data::Ticket>();
+        let ticket = ticket
+            .as_str()
+            .unwrap()
+            .parse::<hamlet_node::data::Ticket>();
         u64::from(ticket.unwrap().terms.until_unix_s)
     };
     let entry = enter(ticket_of(live.address("watch")));
     let brief = &entry["playlist_ticket"];
     assert!(until(brief) + 300 * 86_400 < until(&entry["fragment"]));
     let again = enter(brief.as_str().unwrap());
-    assert_eq!([&again["fragment"], &again["playlist_ticket"]].map(until), [until(brief); 2]);
+    assert_eq!(
+        [&again["fragment"], &again["playlist_ticket"]].map(until),
+        [until(brief); 2]
+    );
     live.ask(&["link", "--revoke", "Main link"]);
     assert_eq!(opens(&live, brief.as_str().unwrap()), 403);
 }
@@ -105,7 +119,10 @@ fn the_ticket_for_playlists_expires_within_hours_and_gets_no_other_that_lasts() 
 /// Passes connections on, as a reverse proxy does. Returns its address, and all that clients have sent.
 fn logging_proxy(to: String) -> (String, Arc<Mutex<Vec<u8>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (at, log) = (listener.local_addr().unwrap(), Arc::<Mutex<Vec<u8>>>::default());
+    let (at, log) = (
+        listener.local_addr().unwrap(),
+        Arc::<Mutex<Vec<u8>>>::default(),
+    );
     let shared = log.clone();
     thread::spawn(move || {
         for mut client in listener.incoming().flatten() {
@@ -121,7 +138,9 @@ fn logging_proxy(to: String) -> (String, Arc<Mutex<Vec<u8>>>) {
             thread::spawn(move || {
                 let mut buffer = [0; 8192];
                 while let Ok(length @ 1..) = client.read(&mut buffer) {
-                    log.lock().unwrap().extend([b"\n", &buffer[..length]].concat());
+                    log.lock()
+                        .unwrap()
+                        .extend([b"\n", &buffer[..length]].concat());
                     node.write_all(&buffer[..length])?;
                 }
                 node.shutdown(Shutdown::Both)
@@ -141,13 +160,22 @@ async fn a_private_page_requests_no_address_with_a_ticket_and_shares_only_listed
     let link = live.address("watch").replace(live.at(), &proxy);
     let mut viewer = Viewer::open(&link, SMALL).await;
     viewer.until(PLAYS).await;
-    viewer.until("document.body.style.getPropertyValue('--picture').includes('blob:')").await;
+    viewer
+        .until("document.body.style.getPropertyValue('--picture').includes('blob:')")
+        .await;
     super::chat::submit(&mut viewer, &[("chat-name", "Ann"), ("chat-text", "Hello")]).await;
     viewer.says("messages", "Ann: Hello").await;
     viewer.until("document.getElementById('share')?.id").await;
     let log = text(&log.lock().unwrap());
     let lines = Vec::from_iter(log.lines().filter(|it| it.ends_with(" HTTP/1.1")));
-    for route in ["/channel.json", "/about.json", "/picture", "/live.ws", "/chat.ws", "POST /chat"] {
+    for route in [
+        "/channel.json",
+        "/about.json",
+        "/picture",
+        "/live.ws",
+        "/chat.ws",
+        "POST /chat",
+    ] {
         assert!(lines.iter().any(|it| it.contains(route)), "{route}");
     }
     assert_eq!(lines.iter().find(|it| it.contains("ticket=")), None);
@@ -155,10 +183,16 @@ async fn a_private_page_requests_no_address_with_a_ticket_and_shares_only_listed
     let own = overview(&live)["own_fragment"].take();
     let own = format!("http://{}/#{}", live.at(), own.as_str().unwrap());
     viewer.page = viewer.browser.open(&own, SMALL).await.unwrap();
-    viewer.until(&format!("{PLAYS} && !document.getElementById('share')")).await;
+    viewer
+        .until(&format!("{PLAYS} && !document.getElementById('share')"))
+        .await;
     for page in ["admin", "studio"] {
         viewer.page = viewer.browser.open(live.address(page), "").await.unwrap();
         let main = ticket_of(live.address("watch"));
-        viewer.until(&format!("document.getElementById('page').href.includes('{main}')")).await;
+        viewer
+            .until(&format!(
+                "document.getElementById('page').href.includes('{main}')"
+            ))
+            .await;
     }
 }

@@ -51,7 +51,7 @@ async fn two_tabs_feed_each_other_until_one_pollutes_or_opts_out() {
     );
     assert!(state["verified"] == true && state["errors"] == 0, "{state}");
     assert!(show.tabs()["saved_bytes"].as_u64() > Some(0));
-    let metrics = show.town.request(0, "GET", "/metrics", &[]).unwrap().1;
+    let metrics = show.town.read(0, "/metrics").unwrap().1;
     assert!(metrics.contains("hamlet_tabs{state=\"watching\"} 2"));
 }
 

@@ -2,12 +2,12 @@
 
 use super::router::Router;
 use crate::{api::channel::Channel, os::terminal, tasks::blocking};
-use std::{convert::Infallible, future::pending, sync::Arc};
+use std::{future::pending, sync::Arc};
 use tracing::{info, warn};
 
 /// Asks in the terminal, if there is one that is not the channel's input. The show does not wait, and the admin page may answer instead.
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-pub(super) async fn ask(channel: &Arc<Channel>, router: &Router, may_read: bool) -> Infallible {
+pub(super) async fn ask(channel: &Arc<Channel>, router: &Router, may_read: bool) -> ! {
     let mut answers = channel.answers();
     if !channel.setup().asks_to_forward || channel.forwards_ports().is_some() {
         pending().await

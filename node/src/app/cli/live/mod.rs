@@ -522,14 +522,16 @@ impl Arguments {
             }
         });
         let asked = async {
-            printed.await?;
+            if let Err(failure) = printed.await {
+                return failure;
+            }
             let may_read = self.source.input.as_deref() != Some(Path::new("-"));
-            Ok(consent::ask(channel, router, may_read).await)
+            consent::ask(channel, router, may_read).await
         };
         let status = async || Status::of(service, "").await.ok();
         let on_air = shows.on_air();
         tokio::select! {
-            Err(failure) = asked => Err(failure),
+            failure = asked => Err(failure),
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => match never {},
             never = router.follow(channel) => match never {},
