@@ -7,8 +7,9 @@ use std::{
 };
 use tokio::process::{Child, ChildStdin, Command};
 
-/// Runs a program for as long as standard input is open.
-const UNTIL_EOF: &str = r#""$@" </dev/null & exec >&-; read -r _; kill -9 $! 2>/dev/null; wait $!"#;
+/// Runs a program for as long as standard input is open. The program reads `$INPUT`.
+const UNTIL_EOF: &str =
+    r#"printf %s "$INPUT" | "$@" & exec >&-; read -r _; kill -9 $! 2>/dev/null; wait $!"#;
 
 /// A child and all that it starts. They do not get Ctrl-C, and are killed when this is dropped.
 pub(crate) struct ProcessGroup {
@@ -49,13 +50,16 @@ impl ProcessGroup {
     }
 
     /// Starts a program that ends even if this process is killed. One that neither reads nor writes would not notice that.
+    /// On Unix it reads `input`, which other accounts cannot see, as they can its arguments.
     pub fn supervise(
         program: &Path,
+        input: &str,
         configure: impl FnOnce(&mut Command) -> &mut Command,
     ) -> io::Result<ProcessGroup> {
         let mut command = Command::new(if cfg!(unix) { "sh".as_ref() } else { program });
         if cfg!(unix) {
             command.args(["-c", UNTIL_EOF, "sh"]).arg(program);
+            command.env("INPUT", input);
         }
         let mut group = ProcessGroup::spawn(configure(&mut command).stdin(Stdio::piped()))?;
         group.lifeline = group.child.stdin.take();

@@ -92,12 +92,15 @@ fn an_input_that_is_not_mpeg_ts() {
     command.arg(&cut);
     let (code, stdout, _) = run(command);
     let result: serde_json::Value = serde_json::from_str(&stdout).unwrap();
-    assert_eq!((code, &result["source"]["truncated"]), (0, &true.into()));
+    assert_eq!((code, &result["source"]["truncated"]), (5, &true.into()));
     assert_eq!(result["source"]["bytes"], 188 * 100);
     node.logs("50 bytes into the packet at offset 18800");
     fails(town.on(0, &["publish", "missing.ts"]), 5, &["missing.ts"]);
     let status = town.status(0).unwrap();
     assert_eq!(status["streams"][0]["published"], result["segments"]);
+    let (before, after) = clip[..188 * 100].split_at(188 * 50);
+    fs::write(&other, [before, &[0; 99], after].concat()).unwrap();
+    fails(publish(), 5, &["is damaged", "the rest was published"]);
     node.stop();
 }
 

@@ -5,6 +5,8 @@ mod film;
 mod rtmp;
 mod rtmp_client;
 mod stage;
+#[cfg(target_os = "linux")]
+mod strangers;
 #[cfg(unix)]
 mod transcoding;
 

@@ -16,6 +16,7 @@ use hamlet_overlay::base::duration;
 use std::{
     convert::Infallible,
     future::{pending, ready},
+    io::{IsTerminal, stdout},
     path::PathBuf,
     time::Duration,
 };
@@ -38,17 +39,17 @@ Examples:
 /// the input ends.
 ///
 /// The input can be a file, standard input or a live encoder. MPEG-TS is read directly, and so is RTMP with H.264 and AAC. The rest needs ffmpeg: MP4, MOV,
-/// Matroska, WebM, FLV, AVI and SRT. An encoder may disconnect and return. Anybody who reaches the address can send by UDP; RTMP needs the
-/// last part of the address, SRT the passphrase.
+/// Matroska, WebM, FLV, AVI and SRT. An encoder may disconnect and return. RTMP needs the last part of the address, and SRT the
+/// passphrase. UDP is taken from the LAN, or from the addresses of `?sources=`. HAMLET_INPUT keeps a secret out of the command line.
 ///
 /// Browsers play H.264 video and AAC audio; --transcode converts everything else to these. Audio files and rotated videos are
 /// always converted.
 #[derive(Args, Debug)]
-#[command(after_help = EXAMPLES, mut_arg("input", |input| input.required_unless_present("clip")))]
+#[command(after_help = EXAMPLES, mut_arg("input", |input| input.required_unless_present("clip").env("HAMLET_INPUT").hide_env_values(true)))]
 pub(super) struct Arguments {
     #[command(flatten)]
     source: SourceArguments,
-    /// Print a link with which others watch in a browser, as `hamlet link` does
+    /// Let others watch in a browser. A terminal shows their link; elsewhere `hamlet link` prints one
     #[arg(long)]
     share: bool,
     /// How long that link lasts, for example 90m or 7d
@@ -145,6 +146,11 @@ impl Arguments {
         if !self.share {
             return Ok(());
         }
+        if !stdout().is_terminal() {
+            let path = folder.path().display();
+            info!("links stay out of logs; `hamlet link --folder {path}` prints one");
+            return Ok(());
+        }
         let stream = StreamUri {
             network: folder.network()?.id(),
             stream: SecretKey::read(&folder.key())?.id(),
@@ -232,16 +238,9 @@ fn finish(arguments: &Arguments, published: &Published) -> Result<(), Failure> {
     if let Some(path) = &arguments.json {
         output::json(path, published)?;
     }
-    if published.source.skipped_bytes > 0 || published.source.truncated {
-        warn!(
-            skipped_bytes = published.source.skipped_bytes,
-            truncated = published.source.truncated,
-            "parts of the input were damaged and left out"
-        );
-    }
     let (dropped, taken) = (published.over_rate_segments, published.segments);
     if dropped == 0 {
-        return Ok(());
+        return arguments.source.judge(published.source);
     }
     let rate = Rate {
         bits_per_s: published.max_bits_per_s,

@@ -5,7 +5,7 @@ use crate::{
     diagnosis::Diagnoses,
     error::{Failure, Kind},
     media::ingest::{
-        Format, Input,
+        Format, Input, Summary,
         ffmpeg::{Encoding, FrameRate},
         ladder::Ladder,
         source,
@@ -57,6 +57,18 @@ impl SourceArguments {
             ),
             None => (input, format),
         })
+    }
+
+    /// Fails if parts of the input were damaged. A live one may begin and end anywhere.
+    pub(super) fn judge(&self, read: Summary) -> Result<(), Failure> {
+        let damage = match read.skipped_bytes {
+            _ if self.format == Some(Format::LiveTs) => return Ok(()),
+            0 if read.truncated => "it ends within a packet".to_owned(),
+            0 => return Ok(()),
+            bytes => format!("{bytes} of its bytes are not MPEG-TS"),
+        };
+        let text = format!("the input is damaged: {damage}; the rest was published");
+        Err(Failure::new(Kind::Input, text))
     }
 
     pub(super) fn has_qualities(&self) -> bool {

@@ -1,5 +1,6 @@
 //! The addresses of live sources, which others send to this node.
 
+use crate::transport::swarm::is_local;
 use std::{fmt, net::IpAddr, ops::RangeInclusive, str::FromStr};
 
 /// The address that a live source sends to.
@@ -53,6 +54,16 @@ pub enum AddressError {
     /// A passphrase that SRT does not take.
     #[error("an SRT passphrase has between 10 and 79 characters, and this one has {0}")]
     Passphrase(usize),
+    /// RTMP that others reach, without a stream key.
+    #[error(
+        "{0} has no stream key, so anybody who reaches it could publish as you; end it with /live/KEY, and give the encoder that key"
+    )]
+    NoKey(Address),
+    /// SRT that the Internet may reach, without a passphrase.
+    #[error(
+        "{0} has no passphrase, so anybody who reaches it could publish as you; add ?passphrase=SECRET (10 to 79 characters), or listen on this machine's address in the LAN"
+    )]
+    NoPassphrase(Address),
 }
 
 /// How long an SRT passphrase is, in bytes.
@@ -97,6 +108,25 @@ impl Address {
             }
         }
         .filter(|secret| !secret.is_empty())
+    }
+
+    /// Refuses one at which strangers could publish. UDP has no secret, and chooses its senders itself.
+    pub(super) fn require_secret(&self) -> Result<(), AddressError> {
+        let is_at = |is_near: fn(IpAddr) -> bool| {
+            self.host.eq_ignore_ascii_case("localhost") || self.ip().is_some_and(is_near)
+        };
+        // In its other modes SRT names the other side.
+        let listens = !matches!(self.option("mode"), Some("caller" | "rendezvous"));
+        match self.protocol {
+            _ if self.secret().is_some() => Ok(()),
+            Protocol::Rtmp if !is_at(|ip| ip.is_loopback()) => {
+                Err(AddressError::NoKey(self.clone()))
+            }
+            Protocol::Srt if listens && !is_at(|ip| !ip.is_unspecified() && is_local(ip)) => {
+                Err(AddressError::NoPassphrase(self.clone()))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Hides the secret in a text about this address.
@@ -264,6 +294,33 @@ mod tests {
         ] {
             let address: Address = address.parse().unwrap();
             assert_eq!(address.to_string(), shown);
+        }
+    }
+
+    #[test]
+    fn an_address_that_strangers_reach_needs_a_secret() {
+        let is_taken = |text: &str| text.parse::<Address>().unwrap().require_secret().is_ok();
+        for open in [
+            "rtmp://0.0.0.0/live",
+            "rtmp://192.168.1.2/live/",
+            "rtmp://tv.example",
+            "srt://:9000",
+            "srt://0.0.0.0:9000",
+            "srt://[::]:9000?mode=listener",
+            "srt://203.0.113.7:9000",
+        ] {
+            assert!(!is_taken(open), "{open}");
+        }
+        for safe in [
+            "rtmp://0.0.0.0/live/KEY",
+            "rtmp://localhost/live",
+            "rtmp://[::1]/live",
+            "srt://:9000?passphrase=long-enough",
+            "srt://127.0.0.1:9000",
+            "srt://192.168.1.2:9000",
+            "srt://203.0.113.7:9000?mode=caller",
+        ] {
+            assert!(is_taken(safe), "{safe}");
         }
     }
 

@@ -159,7 +159,9 @@ impl Feed {
     fn run(program: &Path, arguments: Vec<OsString>, origin: Origin) -> io::Result<Feed> {
         let mut group = match origin {
             // It neither reads nor writes while it waits for a publisher.
-            Origin::Address(_) => ProcessGroup::supervise(program, |it| piped(it.args(arguments)))?,
+            Origin::Address(ref address) => {
+                ProcessGroup::supervise(program, &graph(address), |it| piped(it.args(arguments)))?
+            }
             Origin::Bytes(_) => ProcessGroup::spawn(
                 piped(Command::new(program).args(arguments)).stdin(Stdio::piped()),
             )?,
@@ -272,7 +274,8 @@ async fn listen_to(errors: ChildStderr, address: Option<Address>, log: watch::Se
             *complaint != Complaint::WrongKey || !open
         });
         let line = match &address {
-            Some(address) => address.mask(line),
+            // It may quote the graph, in which the passphrase is escaped.
+            Some(address) => address.mask(line.split("passphrase\\").next().unwrap_or(line)),
             None => line.to_owned(),
         };
         let line: String = line.chars().take(LINE_MAX).collect();
@@ -372,6 +375,11 @@ impl Job {
         if !matches!(self.origin, Origin::Bytes(_)) {
             words.add("-nostdin");
         }
+        if self.hides_address() {
+            words.add("-f lavfi -graph_file pipe:0 -protocol_whitelist pipe -i srt");
+            words.add("-c copy -f u8 -flush_packets 1 pipe:1");
+            return words.0;
+        }
         if self.is_passed_on() {
             // SRT brings MPEG-TS, which we read ourselves.
             words.add("-f data");
@@ -434,6 +442,12 @@ impl Job {
         self.is_srt() && self.encoding.is_none()
     }
 
+    /// Whether ffmpeg reads its address from a [`graph`]. On Unix all accounts see its arguments.
+    fn hides_address(&self) -> bool {
+        let has_secret = matches!(&self.origin, Origin::Address(it) if it.secret().is_some());
+        cfg!(unix) && has_secret && self.is_passed_on()
+    }
+
     fn is_srt(&self) -> bool {
         matches!(&self.origin, Origin::Address(address) if address.protocol == Protocol::Srt)
     }
@@ -466,6 +480,22 @@ fn url(address: &Address) -> String {
         url.push_str("mode=listener");
     }
     url
+}
+
+/// A filter graph with all that comes to an address. Only a graph lets ffmpeg read an address from a file and leave the bytes
+/// unchanged: it takes them for samples of 8-bit audio.
+fn graph(address: &Address) -> String {
+    let escape = |text: String| -> String {
+        let escaped = |it: char| {
+            (!it.is_alphanumeric())
+                .then_some('\\')
+                .into_iter()
+                .chain([it])
+        };
+        text.chars().flat_map(escaped).collect()
+    };
+    // Once for the filter's options, and once for the graph.
+    format!("amovie=f=u8:filename={}", escape(escape(url(address))))
 }
 
 #[derive(Default)]

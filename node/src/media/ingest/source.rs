@@ -157,6 +157,7 @@ impl Opening {
         certificate: Option<Certificate>,
         diagnoses: Diagnoses,
     ) -> Result<Input, SourceError> {
+        address.require_secret()?;
         let encoding = self.transcode.then_some(self.encoding);
         Ok(match address.protocol {
             Protocol::Udp => {

@@ -1,15 +1,17 @@
 //! MPEG-TS in datagrams, as it is or in RTP (RFC 2250).
 //!
 //! The first sender is the source. Datagrams of others are left out until it has been silent for a while, so that two
-//! senders do not mix.
+//! senders do not mix. UDP has no secret, so senders on the Internet have to be named, with `?sources=` as in ffmpeg.
 
 use super::Address;
 use crate::{
     media::{ingest::Input, ts::packet::PACKET_BYTES},
     os::sockets::bind_udp,
+    transport::swarm::is_local,
 };
 use bytes::{Bytes, BytesMut};
 use futures::stream;
+use ipnet::IpNet;
 use rtp_rs::RtpReader;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use std::{
@@ -29,6 +31,7 @@ const TAKEOVER: Duration = Duration::from_secs(2);
 
 /// Listens at an address; nobody has to send there yet.
 pub async fn listen(address: &Address) -> io::Result<Input> {
+    let sources = sources(address)?;
     let socket = match address.ip() {
         Some(group) if group.is_multicast() => join(group, address)?,
         Some(ip) => bind_udp((ip, address.port).into())?,
@@ -46,14 +49,31 @@ pub async fn listen(address: &Address) -> io::Result<Input> {
     let _ = SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BYTES);
     info!("waiting for MPEG-TS at udp://{}", socket.local_addr()?);
     let receiver = Receiver {
+        is_group: socket.local_addr()?.ip().is_multicast(),
         socket,
+        sources,
         sender: None,
         warned: false,
+        warned_of_stranger: false,
     };
     Ok(Box::pin(stream::try_unfold(
         receiver,
         |mut receiver| async { Ok(Some((receiver.next().await?, receiver))) },
     )))
+}
+
+/// The IP addresses and networks of `?sources=`.
+fn sources(address: &Address) -> io::Result<Option<Vec<IpNet>>> {
+    let parse = |text: &str| {
+        let network = text.parse().or(text.parse::<IpAddr>().map(IpNet::from));
+        network.map_err(|_| {
+            let text = format!("{text:?} of ?sources= is neither an IP address nor a network");
+            io::Error::new(io::ErrorKind::InvalidInput, text)
+        })
+    };
+    let list = address.option("sources");
+    list.map(|it| it.split(',').map(parse).collect())
+        .transpose()
 }
 
 /// A socket that receives what is sent to one group, beside others that receive other groups on the same port. On a host
@@ -84,7 +104,10 @@ fn join(group: IpAddr, address: &Address) -> io::Result<UdpSocket> {
         }
     }
     socket.set_nonblocking(true)?;
-    socket.bind(&any.into())?;
+    // That keeps unicast out. Windows refuses it, and so do others for a link-local group of IPv6.
+    socket
+        .bind(&SocketAddr::new(group, port).into())
+        .or_else(|_| socket.bind(&any.into()))?;
     UdpSocket::from_std(socket.into())
 }
 
@@ -105,16 +128,36 @@ fn packets(datagram: Bytes) -> Bytes {
 
 struct Receiver {
     socket: UdpSocket,
+    /// Whether it gets only multicast, which the Internet does not carry.
+    is_group: bool,
+    sources: Option<Vec<IpNet>>,
     /// The current sender, and when it last sent.
     sender: Option<(SocketAddr, Instant)>,
     warned: bool,
+    warned_of_stranger: bool,
 }
 
 impl Receiver {
+    fn admits(&self, ip: IpAddr) -> bool {
+        match &self.sources {
+            Some(sources) => sources.iter().any(|it| it.contains(&ip)),
+            None => self.is_group || is_local(ip),
+        }
+    }
+
     async fn next(&mut self) -> io::Result<Bytes> {
         let mut datagram = BytesMut::zeroed(DATAGRAM_BYTES);
         loop {
             let (length, from) = self.socket.recv_from(&mut datagram).await?;
+            let ip = from.ip().to_canonical();
+            if !self.admits(ip) {
+                if !std::mem::replace(&mut self.warned_of_stranger, true) {
+                    warn!(
+                        "datagrams from {ip} are left out; if that is your encoder, name it in the address: ?sources={ip}"
+                    );
+                }
+                continue;
+            }
             match self.sender {
                 Some((sender, heard)) if sender != from && heard.elapsed() < TAKEOVER => {
                     if !std::mem::replace(&mut self.warned, true) {
@@ -196,6 +239,8 @@ mod tests {
         let sender = socket();
         let local = SockRef::from(&sender);
         local.set_multicast_if_v4(&Ipv4Addr::LOCALHOST).unwrap();
+        #[cfg(unix)]
+        sender.send_to(b"unicast", ("127.0.0.1", port)).unwrap();
         for group in [groups[1], groups[0], groups[1]] {
             sender.send_to(group.as_bytes(), (group, port)).unwrap();
         }

@@ -48,7 +48,7 @@ pub(super) fn listen(
     let (address, key) = (address.clone(), address.secret().map(str::to_owned));
     if key.is_none() {
         warn!(
-            "{address} has no stream key, so anybody who reaches it can publish; end it with /live/KEY"
+            "{address} has no stream key, so any account on this machine can publish; end it with /live/KEY"
         );
     }
     info!("waiting for a publisher at {address}");
