@@ -187,6 +187,10 @@ fn an_amendment_that_cannot_be_names_cause_and_remedy() {
     );
     let remove = ["network", "publisher", "remove", &viewer.key()];
     assert_fails(show.at_source(&remove), 7, "not a publisher");
+    show.wait_for_members(2);
+    let key = viewer.key();
+    let mistyped = format!("{}{}", if key.starts_with('0') { 1 } else { 0 }, &key[1..]);
+    assert_fails(show.at_source(&["network", "ban", &mistyped]), 7, &key);
     assert_fails(
         show.at_source(&["network", "recover"]),
         7,

@@ -34,6 +34,9 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// A lower rate is a number whose unit was forgotten, and would end a running show.
 const LOWEST_BITS_PER_S: u64 = 8_000;
 
+/// A key that has this many of its 32 bytes in common with another is a mistyped copy: nobody can find such a pair.
+const ALIKE_BYTES: usize = 24;
+
 /// A change that the owner's operator wants. Keys are in hexadecimal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
@@ -87,7 +90,11 @@ pub(super) async fn amend(
 ) -> Result<Json<Amended>, Refused> {
     require_token(&state, &headers, "amending the network")?;
     let handle = state.service.handle();
-    let key = |text: String| text.parse::<PeerId>().map_err(bad_request);
+    let known = known_keys(handle).await?;
+    let key = |text: String| {
+        let key = text.parse().map_err(bad_request)?;
+        Ok::<_, Refused>(unless_mistyped(key, &known)?)
+    };
     let certify = |stream, max_bits_per_s| {
         Amendment::Certify(Publisher {
             stream,
@@ -113,6 +120,32 @@ pub(super) async fn amend(
         return Err(Failure::new(Kind::Refused, text).into());
     }
     Ok(Json(carry_out(handle, amendment).await?))
+}
+
+/// The keys of the members, the publishers, the banned and the peers that are connected.
+async fn known_keys(handle: &PeerHandle) -> Result<Vec<PeerId>, Failure> {
+    let (status, network) = (handle.status().await?, handle.network());
+    let mut keys = banned(&network).to_vec();
+    keys.extend(network.roster().into_iter().flat_map(|it| it.members()));
+    keys.extend(network.publishers().iter().map(|it| it.stream));
+    keys.extend(status.links.iter().map(|it| it.peer));
+    keys.extend(status.met.iter().map(|(peer, _)| *peer));
+    Ok(keys)
+}
+
+/// Any other unknown key is taken: its peer may be away, or not have come yet.
+fn unless_mistyped(key: PeerId, known: &[PeerId]) -> Result<PeerId, Failure> {
+    let is_alike = |other: &&PeerId| {
+        let same = key.0.iter().zip(other.0).filter(|(a, b)| *a == b);
+        same.count() >= ALIKE_BYTES
+    };
+    match known.iter().find(is_alike) {
+        Some(meant) if !known.contains(&key) => Err(Failure::new(
+            Kind::Refused,
+            format!("{key} is mistyped, and nothing was changed; the peer's key is {meant}"),
+        )),
+        _ => Ok(key),
+    }
 }
 
 /// Amends the network, and waits until a term with the amendment has begun.
