@@ -1,9 +1,9 @@
 //! What people do with topics, and what they do wrong.
 
-use super::replicas::{ReplicaSet, lines};
+use super::replicas::{ReplicaSet, ballast, lines};
 use crate::support::town::{Town, run, wait};
 use serde_json::Value;
-use std::fs;
+use std::{fs, io::Write};
 
 #[test]
 fn records_are_read_from_any_offset_at_any_member() {
@@ -196,4 +196,26 @@ fn other_networks_say_why_they_have_no_topics() {
         let (code, _, error) = run(town.on(0, &["topic", "create", "a"]));
         assert!(code == 7 && error.contains(why), "{error}");
     }
+}
+
+#[test]
+fn a_producer_that_is_ended_before_the_answer_fails() {
+    let mut net = ReplicaSet::new(1, &["log"]);
+    let (input, mut writer) = std::io::pipe().unwrap();
+    let mut command = net.command(0, "topic produce log --wait 10m");
+    command.stdin(input);
+    let mut producer = net.town.start("producer", command);
+    writer.write_all(b"first\n").unwrap();
+    net.until(0, "topic consume log", |out| out == "first\n");
+    net.nodes[0] = None;
+    // This is more than a pipe holds, so the producer has read some of it.
+    writer.write_all(ballast(300).as_bytes()).unwrap();
+    let code = wait("its end", || {
+        producer.code().or_else(|| {
+            producer.terminate();
+            None
+        })
+    });
+    assert_eq!(code, 1);
+    producer.logs("may be in the topic or not");
 }

@@ -3,7 +3,7 @@
 use crate::{
     app::cli::output,
     error::{Failure, Kind, kind_of},
-    media::archive::{Archive, Mp4Export},
+    media::archive::{Archive, Hole, Mp4Export},
     os::{disk, signals},
 };
 use hamlet_media::export::Error;
@@ -18,7 +18,7 @@ use tracing::{info, warn};
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
-/// Leaves no file behind unless it is complete.
+/// Leaves no file behind unless it has all that is stored. If the show has gaps, the file stays and the command fails.
 pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<(), Failure> {
     let refuse = |why| {
         Err(Failure::new(
@@ -46,19 +46,28 @@ pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<
         written = spawn_blocking(move || write(&archive, number, mp4, file, &name)) => written.map_err(|error| Failure::new(Kind::Failed, error)).flatten(),
         _ = interrupted => Err(Failure::new(Kind::Failed, "interrupted; no file was written")),
     };
-    let renamed = written
-        .and_then(|()| disk::rename(&partial, &path).map_err(|error| cannot_write(&path, &error)));
-    renamed.inspect_err(|_| drop(fs::remove_file(&partial)))?;
+    let renamed = written.and_then(|is_whole| {
+        disk::rename(&partial, &path).map_err(|error| cannot_write(&path, &error))?;
+        Ok(is_whole)
+    });
+    if !renamed.inspect_err(|_| drop(fs::remove_file(&partial)))? {
+        let text = format!(
+            "parts of show {number} are missing; the rest is in {}",
+            path.display()
+        );
+        return Err(Failure::new(Kind::Failed, text));
+    }
     output::print(&format!("show {number} is in {}\n", path.display()))
 }
 
+/// Returns whether the file has the whole show. A beginning that a limit has deleted, or that was not to be recorded, is no loss.
 fn write(
     archive: &Archive,
     number: u64,
     mut mp4: Option<Mp4Export>,
     mut file: File,
     name: &Path,
-) -> Result<(), Failure> {
+) -> Result<bool, Failure> {
     let failed = |error| cannot_write(name, &error);
     let unfit = |error: Error| {
         Failure::new(
@@ -66,11 +75,8 @@ fn write(
             format!("show {number}: {error}; export it to a .ts file"),
         )
     };
-    let total = archive
-        .shows()
-        .iter()
-        .find(|it| it.number == number)
-        .map_or(1, |it| it.bytes);
+    let show = archive.shows().into_iter().find(|it| it.number == number);
+    let total = show.as_ref().map_or(1, |it| it.bytes);
     let (mut bytes, mut told) = (0, Instant::now());
     let holes = archive.read_show(number, |header, payload| {
         bytes += payload.len() as u64;
@@ -97,7 +103,9 @@ fn write(
             .and_then(|()| file.write_all(&head))
             .map_err(failed)?;
     }
-    file.sync_all().map_err(failed)
+    file.sync_all().map_err(failed)?;
+    let is_trimmed = show.is_some_and(|it| it.trimmed && it.missing_ms == 0);
+    Ok(holes.iter().all(|it| is_trimmed && *it == Hole::Beginning))
 }
 
 fn cannot_write(path: &Path, error: &io::Error) -> Failure {

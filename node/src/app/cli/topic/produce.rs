@@ -104,8 +104,8 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             result = &mut reading => read = Some(result),
             sent = &mut sending => break sent?,
             _ = signals::interrupted(), if read.is_some() => {
-                tracing::warn!("records whose offsets were not printed may be in the topic or not");
-                return Ok(());
+                let text = "interrupted; records whose offsets were not printed may be in the topic or not, which `hamlet topic consume` shows";
+                return Err(Failure::new(Kind::Failed, text));
             }
         }
     };
