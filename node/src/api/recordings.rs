@@ -1,5 +1,6 @@
 //! The stored shows of a node's streams, and the tasks that record them.
 
+use super::channel::{Channel, Switch};
 use crate::{
     diagnosis::{Diagnoses, Diagnosis, Raised, Reason},
     driver::PeerHandle,
@@ -17,9 +18,36 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 use tokio::task::JoinSet;
+use tracing::warn;
 
 /// For an archive that cannot be opened, the diagnosis.
 type Archives = BTreeMap<StreamNumber, Result<Arc<Archive>, Raised>>;
+
+/// Whether a stream's shows are stored, and whether these become public by themselves.
+#[derive(Clone, Copy)]
+pub(crate) struct Switches {
+    pub records: bool,
+    pub offers: bool,
+}
+
+impl Switches {
+    pub fn of(channel: &Channel) -> Switches {
+        Switches {
+            records: channel.is_on(Switch::Recording),
+            offers: channel.is_on(Switch::OfferShows),
+        }
+    }
+
+    /// The same after a switch of the admin page, if that is one of these.
+    pub fn with(mut self, switch: Switch, is_on: bool) -> Option<Switches> {
+        match switch {
+            Switch::Recording => self.records = is_on,
+            Switch::OfferShows => self.offers = is_on,
+            _ => return None,
+        }
+        Some(self)
+    }
+}
 
 #[derive(Debug)]
 pub(crate) struct Recordings {
@@ -59,39 +87,46 @@ impl Recordings {
 
     /// Opens the stored shows of a stream, and starts or stops recording it. Without its archive a stream is live all the same.
     /// The archive of the node's own stream follows the shows that it does not store, too.
+    #[expect(clippy::disallowed_methods, reason = "off the runtime")]
     pub async fn switch(
         &self,
         playback: &Playback,
         stream: StreamNumber,
-        is_on: bool,
+        Switches { records, offers }: Switches,
     ) -> Result<(), Failure> {
         let (recorded, tasks) = &mut *self.recorders.lock().await;
         if self.archive(stream).is_none() {
-            self.open(stream, is_on).await;
+            self.open(stream, records).await;
         }
         let Some(archive) = self.archive(stream) else {
             return Ok(());
         };
-        archive.set_recording(is_on);
+        archive.set_recording(records);
         let network = self.handle.network();
         let source = network.publishers().get(usize::from(stream));
         let is_own = source.is_some_and(|it| it.stream == self.handle.id());
-        if (is_on || is_own) && recorded.insert(stream) {
-            let recorder = archive.record(
+        if (records || is_own) && recorded.insert(stream) {
+            let recorder = archive.clone().record(
                 playback.record(stream).await?,
                 self.handle.clone(),
                 self.diagnoses.clone(),
             );
             tasks.spawn(vital("recording", recorder));
         }
+        if let Err(failure) = blocking(move || archive.set_offering(offers)).await {
+            warn!("{failure}");
+        }
         Ok(())
     }
 
     #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-    async fn open(&self, stream: StreamNumber, creates: bool) {
+    async fn open(&self, stream: StreamNumber, records: bool) {
         let path = self.folder.video(self.handle.network().id(), stream);
         let retention = self.retention.clone();
-        let open = move || (creates || path.exists()).then(|| Archive::open(path, retention));
+        let open = move || {
+            let open = || Archive::open(path.clone(), retention).inspect(|it| it.settle(records));
+            (records || path.exists()).then(open)
+        };
         let opened = blocking(open).await.map(|opened| {
             opened.map(Arc::new).map_err(|error| {
                 self.diagnoses.raise(Diagnosis::new(

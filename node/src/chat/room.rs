@@ -60,6 +60,9 @@ pub(crate) enum Moderation {
     Mute(u64),
     /// It also deletes the messages from the author's browser.
     Ban(u64),
+    /// These two spare the others at the author's address.
+    MuteBrowser(u64),
+    BanBrowser(u64),
     /// Lifts the mute or the ban from the others at the author's address.
     Spare(u64),
     /// Ends the mute or the ban.
@@ -127,6 +130,11 @@ struct Ban {
 impl Ban {
     fn holds(&self, now_unix_ms: u64) -> bool {
         now_unix_ms < self.end()
+    }
+
+    /// Has it hold only for the author's browser.
+    fn spare(&mut self) {
+        self.author.keys = Vec::from_iter(self.author.token());
     }
 
     fn end(&self) -> u64 {
@@ -362,6 +370,10 @@ impl Room {
         moderation: Moderation,
     ) -> Result<(), Failure> {
         self.is_saved &= matches!(moderation, Moderation::Say(_) | Moderation::Delete(_));
+        let spares = matches!(
+            moderation,
+            Moderation::MuteBrowser(_) | Moderation::BanBrowser(_)
+        );
         match moderation {
             Moderation::Say(text) => self.say(now, streamer, &text)?,
             Moderation::Delete(id) => {
@@ -378,9 +390,11 @@ impl Room {
                     format!("Slow mode waits {MAX_SLOW_S} s at most."),
                 ));
             }
-            Moderation::Mute(id) => drop(self.ban(now, id, Some(now + MUTE_MS))?),
-            Moderation::Ban(id) => {
-                let banned = self.ban(now, id, None)?;
+            Moderation::Mute(id) | Moderation::MuteBrowser(id) => {
+                self.ban(now, id, Some(now + MUTE_MS), spares)?;
+            }
+            Moderation::Ban(id) | Moderation::BanBrowser(id) => {
+                let banned = self.ban(now, id, None, spares)?;
                 let stays = |id: &u64| {
                     self.authors
                         .get(id)
@@ -391,7 +405,7 @@ impl Room {
             }
             Moderation::Spare(id) => {
                 if let Some(ban) = self.stored.bans.get_mut(&id) {
-                    ban.author.keys = Vec::from_iter(ban.author.token());
+                    ban.spare();
                 }
             }
             Moderation::Unban(id) => drop(self.stored.bans.remove(&id)),
@@ -427,15 +441,24 @@ impl Room {
         Ok(())
     }
 
-    /// Adds a sanction. It replaces only those that it covers.
-    fn ban(&mut self, now: u64, id: u64, until_unix_ms: Option<u64>) -> Result<Author, Failure> {
+    /// Adds a sanction, which may spare the others at the address. It replaces only those that it covers.
+    fn ban(
+        &mut self,
+        now: u64,
+        id: u64,
+        until_unix_ms: Option<u64>,
+        spares: bool,
+    ) -> Result<Author, Failure> {
         let author = self.authors.get(&id).ok_or_else(|| {
             Failure::new(Kind::Input, "This message is too old; choose a newer one.")
         })?;
-        let ban = Ban {
+        let mut ban = Ban {
             author: author.clone(),
             until_unix_ms,
         };
+        if spares {
+            ban.spare();
+        }
         let bans = &mut self.stored.bans;
         if bans.values().any(|it| it.covers(&ban)) {
             return Ok(ban.author);
@@ -465,15 +488,14 @@ impl Room {
         })
     }
 
-    /// For each of these messages, how many others a ban of its author would hit, if any.
+    /// For each of these messages, how many others a ban of its author would hit, if that is known.
     pub fn neighbours(
         &self,
         messages: impl Iterator<Item = u64>,
         readers: impl Fn(IpAddr) -> usize,
     ) -> BTreeMap<u64, usize> {
-        let counts =
-            messages.filter_map(|id| Some((id, self.others(self.authors.get(&id)?, &readers))));
-        counts.filter(|(_, others)| *others > 0).collect()
+        let count = |id| Some((id, self.others(self.authors.get(&id)?, &readers)));
+        messages.filter_map(count).collect()
     }
 
     /// What moderators see of those who are muted or banned.

@@ -10,7 +10,7 @@ use super::ts::{
 };
 use mpeg2ts_reader::StreamType;
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Longer than any segment.
 pub(crate) const SILENT: Duration = Duration::from_secs(3);
@@ -127,6 +127,30 @@ impl Marks {
             && codecs.all(|(last, next)| last.zip(next).is_none_or(|(last, next)| last == next))
             && !(has_returned
                 && (self.title != next.title || Phase::after(wall_pause) == Phase::Over))
+    }
+}
+
+/// Follows a stream from one show to the next.
+#[derive(Debug, Default)]
+pub(crate) struct Succession {
+    marks: Marks,
+    /// When the last segment came, and when it was cut.
+    last: Option<(Instant, u64)>,
+}
+
+impl Succession {
+    /// Takes the next segment. Returns whether another show begins with it.
+    pub fn next(&mut self, marks: Marks, cut_unix_ms: u64, came: Instant) -> bool {
+        let last = self.last.replace((came, cut_unix_ms));
+        let begins = last.is_some_and(|(last, last_unix_ms)| {
+            let wall_pause = Duration::from_millis(cut_unix_ms.saturating_sub(last_unix_ms));
+            !self.marks.go_on_with(&marks, came - last, wall_pause)
+        });
+        match begins {
+            true => self.marks = marks,
+            false => self.marks.update(marks),
+        }
+        begins
     }
 }
 

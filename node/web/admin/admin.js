@@ -23,6 +23,7 @@ const ONCE = "once-";
  * @property {Record<string, string | null>} advice
  * @property {{ reason: string, says: string, remedy: string }[]} diagnoses
  * @property {boolean} recording
+ * @property {boolean} offer_shows
  * @property {boolean | null} adaptive_rate
  * @property {number | null} free_bytes
  * @property {boolean} reached_from_outside
@@ -96,6 +97,7 @@ for (const mount of [mountSetup, mountSharing, mountQrCode, mountProfile, mountC
 for (const [id, name, says] of [
   ["chat-on", "chat", "chat-says"],
   ["recording", "recording", "stored-says"],
+  ["offer-shows", "offer_shows", "stored-says"],
   ["adaptive-rate", "adaptive_rate", "rate-says"],
 ]) {
   const switched = async () => void (await change({ switch: { name, on: field(id).checked } }));

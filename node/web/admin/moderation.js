@@ -17,7 +17,7 @@ import { messageRow } from "../chat/messages.js";
  * @property {boolean} chat
  * @property {import("../chat/connection.js").Update} history
  * @property {Ban[]} bans
- * @property {Record<number, number>} neighbours By message, how many others share its author's address.
+ * @property {Record<number, number>} neighbours By message, how many others share its author's address. A row may outlast its entry.
  */
 
 /** The list stands still for this long after a finger has left it. */
@@ -37,13 +37,14 @@ const others = (count) => (count === 1 ? "1 other viewer" : `${count} other view
  * Asks whether a ban or a mute is to hold for a shared address.
  * @param {string} label
  * @param {string} name
- * @param {number} count
+ * @param {number | undefined} count
  * @returns {Promise<string>} "address" or "browser"; anything else cancels.
  */
 function askScope(label, name, count) {
   const dialog = /** @type {HTMLDialogElement} */ (byId("scope"));
   write(byId("scope-title"), `${label} ${name}?`);
-  write(byId("scope-says"), `This IP address is shared with ${others(count)}, as in an office or a school.`);
+  const shared = count ? `is shared with ${others(count)}` : "may be shared with other viewers";
+  write(byId("scope-says"), `This IP address ${shared}, as in an office or a school.`);
   dialog.returnValue = "";
   dialog.showModal();
   return new Promise((resolve) => {
@@ -58,10 +59,9 @@ function askScope(label, name, count) {
  */
 async function moderate(label, { id, name }, change) {
   const count = label === "Delete" ? 0 : neighbours[id];
-  const scope = count ? await askScope(label, name, count) : "address";
+  const scope = count === 0 ? "address" : await askScope(label, name, count);
   if (scope !== "address" && scope !== "browser") return;
-  await change({ chat: { [label.toLowerCase()]: id } });
-  if (scope === "browser") await change({ chat: { spare: id } });
+  await change({ chat: { [label.toLowerCase() + (scope === "browser" ? "_browser" : "")]: id } });
 }
 
 /**

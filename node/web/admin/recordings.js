@@ -1,4 +1,4 @@
-// The recordings, with a row of buttons for each, and the switch for recording.
+// The recordings, with a row of buttons for each, and the switches for recording and offering.
 
 import { byId, dateAndTime, duration, field, fill, make, report, write } from "../channel/dom.js";
 import { copyButton } from "./copying.js";
@@ -8,15 +8,25 @@ import { addressOf } from "./sharing.js";
 /**
  * @typedef {import("./admin.js").Overview} Overview
  * @typedef {import("./admin.js").Change} Change
+ * @typedef {import("../channel/channel.js").Recording} Recording
  */
 
-/** @param {import("../channel/channel.js").Recording} show */
+/**
+ * What viewers get of a show.
+ * @param {Recording} show
+ */
+function access(show) {
+  if (show.public) return "viewers can replay it";
+  return show.until_over ? "viewers can rewind it until it is over" : "hidden from viewers";
+}
+
+/** @param {Recording} show */
 function describe(show) {
   const facts = [
     dateAndTime(show.from_unix_ms),
     duration(show.to_unix_ms - show.from_unix_ms),
     size(show.bytes),
-    show.public ? "visible" : "hidden",
+    access(show),
     show.pinned && "pinned",
     show.sound_check && !show.looped && "sound check",
     show.looped && "looped file",
@@ -47,11 +57,14 @@ async function act(action, number, change) {
 export function showRecordings(overview, change) {
   const { shows, recording, free_bytes: free } = overview;
   field("recording").checked = recording;
+  field("offer-shows").checked = overview.offer_shows;
   write(byId("free"), free === null ? "" : `${size(free)} free on the disk`);
-  const on = "Viewers can replay a show until you hide it.";
-  const off = shows?.length ? "While recording is off, viewers get only shows that you have pinned or unhidden." : "";
-  write(byId("stored-hint"), recording ? on : off);
-  const buttons = () => make("span", {}, ...[0, 1, 2, 3].map(() => make("button", { type: "button" })));
+  const finished = overview.offer_shows
+    ? "Viewers can replay each new show that lasts a minute or more, until you hide it."
+    : "A finished show is hidden until you offer it.";
+  const hints = [recording && finished, shows?.length && "Pinning only keeps a show from being deleted."];
+  write(byId("stored-hint"), hints.filter(Boolean).join(" "));
+  const buttons = () => make("span", {}, ...[0, 1, 2, 3, 4].map(() => make("button", { type: "button" })));
   const create = (/** @type {{ number: number }} */ { number }) => {
     const [title, actions] = [make("a", { target: "_blank" }), buttons()];
     actions.append(copyButton(`link to show ${number}`, () => title.href));
@@ -59,15 +72,17 @@ export function showRecordings(overview, change) {
   };
   for (const [row, show] of fill(byId("stored"), shows ?? [], ({ number }) => number, create)) {
     const [title, facts] = /** @type {HTMLElement[]} */ ([...row.children[0].children]);
-    const address = show.public && addressOf(overview, `?show=${show.number}`);
+    const address = (show.public || show.until_over) && addressOf(overview, `?show=${show.number}`);
     write(title, `${show.number}. ${show.title || "Untitled"}`);
     write(facts, describe(show));
     if (address) title.setAttribute("href", address);
     else title.removeAttribute("href");
-    const labels = ["Download", show.pinned ? "Unpin" : "Pin", show.public ? "Hide" : "Unhide", "Remove"];
+    const labels = ["Offer", "Hide", "Download", show.pinned ? "Unpin" : "Pin", "Remove"];
+    const areHidden = [show.public, !show.public && !show.until_over];
     row.querySelector(".copy")?.toggleAttribute("hidden", !address);
     for (const [at, button] of [...row.querySelectorAll("button")].slice(0, labels.length).entries()) {
       write(button, labels[at]);
+      button.hidden = areHidden[at] ?? false;
       button.ariaLabel = `${labels[at]} show ${show.number}`;
       button.onclick = () => report(byId("stored-says"), () => act(labels[at].toLowerCase(), show.number, change));
     }

@@ -24,7 +24,8 @@ const LATE_MS = 3_600_000;
  * @property {number} from_unix_ms
  * @property {number} to_unix_ms
  * @property {number} bytes
- * @property {boolean} public
+ * @property {boolean} public Whether viewers get it after its end.
+ * @property {boolean} until_over Whether viewers get it, but only until it is over.
  * @property {boolean} pinned
  * @property {boolean} sound_check
  * @property {boolean} looped

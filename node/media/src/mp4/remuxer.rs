@@ -105,6 +105,12 @@ impl Remuxer {
         fragments
     }
 
+    /// Drops all video and audio that it still holds, so that no later fragment has any of it.
+    pub fn forget(&mut self) {
+        self.skip();
+        self.drop_waiting();
+    }
+
     /// Goes on after a hole.
     fn skip(&mut self) {
         if let Some(track) = &mut self.pictures {

@@ -47,6 +47,7 @@ pub(crate) struct Options {
     pub relays: bool,
     pub chat: bool,
     pub recording: bool,
+    pub offer_shows: bool,
     /// Whether viewers get the stream's own rate even if some then have to wait.
     pub fixed_rate: bool,
     /// Whether its keys are to be replaced.
@@ -70,6 +71,7 @@ pub(crate) enum Pass {
 pub(crate) enum Switch {
     Chat,
     Recording,
+    OfferShows,
     AdaptiveRate,
 }
 
@@ -207,6 +209,7 @@ impl Channel {
         for (switch, option) in [
             (&mut stored.chat, options.chat),
             (&mut stored.recording, options.recording),
+            (&mut stored.offer_shows, options.offer_shows),
             (&mut stored.adaptive_rate, !options.fixed_rate),
         ] {
             is_saved &= switch.take_if(|it| *it == option).is_none();
@@ -421,6 +424,7 @@ impl Channel {
         match switch {
             Switch::Chat => stored.chat.unwrap_or(self.options.chat),
             Switch::Recording => stored.recording.unwrap_or(self.options.recording),
+            Switch::OfferShows => stored.offer_shows.unwrap_or(self.options.offer_shows),
             Switch::AdaptiveRate => stored.adaptive_rate.unwrap_or(!self.options.fixed_rate),
         }
     }
@@ -431,6 +435,7 @@ impl Channel {
         self.change(|stored| match switch {
             Switch::Chat => stored.chat = unless(self.options.chat),
             Switch::Recording => stored.recording = unless(self.options.recording),
+            Switch::OfferShows => stored.offer_shows = unless(self.options.offer_shows),
             Switch::AdaptiveRate => stored.adaptive_rate = unless(!self.options.fixed_rate),
         });
         lock(&self.chat).set_open(self.is_on(Switch::Chat));

@@ -31,6 +31,8 @@ pub(super) struct Stored {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recording: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offer_shows: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adaptive_rate: Option<bool>,
     /// The streamer's answer whether the router may forward the channel's ports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -72,6 +74,7 @@ impl Stored {
                     moderator_key: None,
                     chat: None,
                     recording: None,
+                    offer_shows: None,
                     adaptive_rate: None,
                     forwards_ports: None,
                     ended_unix_ms: None,

@@ -116,7 +116,9 @@ impl Weeks {
             2 => self.revoke(),
             3 => self.moderate(),
             4 => {
-                let switch = self.shows.pick(&[Switch::Chat, Switch::Recording]);
+                let switch =
+                    self.shows
+                        .pick(&[Switch::Chat, Switch::Recording, Switch::OfferShows]);
                 let is_stored = self.channel.switch(switch, is_on).is_ok();
                 assert!(is_stored || self.is_full, "seed {}", self.seed);
                 assert_eq!(self.channel.is_on(switch), is_on, "seed {}", self.seed);
@@ -142,6 +144,8 @@ impl Weeks {
         }
         self.shows
             .set_recording(self.channel.is_on(Switch::Recording));
+        self.shows
+            .set_offering(self.channel.is_on(Switch::OfferShows));
     }
 
     fn give_link(&mut self) {
@@ -190,6 +194,7 @@ impl Weeks {
         let options = Options {
             is_private: true,
             recording: self.shows.restart(),
+            offer_shows: self.shows.pick(&[true, false]),
             chat: self.shows.pick(&[true, true, false]),
             relays: self.shows.pick(&[true, false]),
             fixed_rate: false,

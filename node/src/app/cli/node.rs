@@ -3,8 +3,8 @@
 use super::{diagnoses, folder::FolderArguments, logs};
 use crate::{
     api::{
-        channel::Switch,
         http::status::{Reason, Status, StreamStatus},
+        recordings::Switches,
         service::Service,
         tabs::StunAddress,
     },
@@ -19,7 +19,7 @@ use crate::{
     os::signals,
     storage::data::Folder,
 };
-use clap::Args;
+use clap::{Args, builder::FalseyValueParser};
 use std::pin::pin;
 use tracing::info;
 
@@ -46,12 +46,15 @@ pub(super) struct Arguments {
 // What `node` and `live` offer to viewers.
 #[derive(Args, Debug)]
 pub(super) struct ServingArguments {
-    /// Store this much of each stream, so that viewers can rewind and replay it: for example 2h, 10GB or 2h,10GB
+    /// Store this much of each stream, so that viewers can rewind a running show: for example 2h, 10GB or 2h,10GB
     #[arg(long, env = "HAMLET_KEEP", value_name = "TIME|SIZE", value_delimiter = ',', value_parser = parse_keep)]
     keep: Vec<Keep>,
     /// Store this many whole shows; a sound check of under a minute does not count. See `hamlet shows`
     #[arg(long, env = "HAMLET_KEEP_SHOWS", value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     keep_shows: Option<u16>,
+    /// Let viewers replay each show that is recorded from now on, but no sound check. Otherwise a finished show is hidden until you offer it
+    #[arg(long, env = "HAMLET_OFFER_SHOWS", value_parser = FalseyValueParser::new())]
+    pub offer_shows: bool,
     /// STUN server for tabs that relay, if the page's host forwards no UDP: this node at its own address, or any other [default: the page's host, at this node's web port]
     #[arg(long, env = "HAMLET_STUN", value_name = "HOST:PORT")]
     stun: Option<StunAddress>,
@@ -69,31 +72,38 @@ impl ServingArguments {
         if let Some(stun) = &self.stun {
             service.tabs().announce_stun(stun);
         }
-        let has_option = self.retention().is_set();
+        let options = Switches {
+            records: self.retention().is_set(),
+            offers: self.offer_shows,
+        };
         let recordings = service.open_recordings(folder.clone(), self.retention());
-        let channel = service
-            .channel()
-            .map(|it| (it.stream(), it.is_on(Switch::Recording)));
+        let channel = service.channel().map(|it| (it.stream(), Switches::of(it)));
         for stream in uri::certified(&service.handle().network()) {
             let own = channel.filter(|(own, _)| *own == stream);
-            let is_on = own.map_or(has_option, |(_, is_on)| is_on);
-            recordings.switch(service.playback(), stream, is_on).await?;
+            let switches = own.map_or(options, |(_, it)| it);
+            recordings
+                .switch(service.playback(), stream, switches)
+                .await?;
         }
         let mut diagnoses = service.diagnoses().list().into_iter();
         if diagnoses.any(|it| it.reason == Reason::NotRecording) {
             return Ok(());
         }
-        match (channel.map(|(_, is_on)| is_on), has_option) {
-            (Some(true), _) | (None, true) => {
-                info!("recording is on; `hamlet shows` lists the recordings")
-            }
-            (Some(false), true) => {
+        let Switches { records, offers } = channel.map_or(options, |(_, it)| it);
+        match (records, offers) {
+            (true, true) => info!(
+                "recording is on, and viewers can replay new shows; `hamlet shows` lists them"
+            ),
+            (true, false) => info!(
+                "recording is on, and a finished show is hidden until you offer it; see `hamlet shows`"
+            ),
+            _ if options.records => {
                 info!("recording is off, since it was switched off on the admin page")
             }
-            (Some(false), false) => info!(
-                "recording is off; --keep-shows 5 or the admin page turns it on. Of stored shows, viewers get only those that you have pinned or unhidden"
-            ),
-            (None, false) => {}
+            _ if channel.is_some() => {
+                info!("recording is off; --keep-shows 5 or the admin page turns it on")
+            }
+            _ => {}
         }
         Ok(())
     }

@@ -1,14 +1,17 @@
 //! The shows of an archive. `shows.json` says where each begins; the names of the chunks say the rest.
 //!
 //! Releases up to 0.1.0 do not write that file, and list only their last show. So their earlier shows are hidden. If the file of a later
-//! release is lost, all are.
+//! release is lost, all are. What viewers got of an earlier release stays offered: see [`Format`].
 
 use super::{
     chunk::Chunk,
     machine::Moment,
-    show::{Kept, SPLIT_MS, Show},
+    show::{SPLIT_MS, Show},
 };
-use crate::{media::show::Marks, text::read_text};
+use crate::{
+    media::show::{Marks, Phase},
+    text::read_text,
+};
 use hamlet_overlay::base::digest::{Header, SegmentNumber};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -20,8 +23,22 @@ use std::{
 pub(super) const FILE: &str = "shows.json";
 const SPLIT: Duration = Duration::from_millis(SPLIT_MS);
 
+/// How the file says which shows are offered. Earlier releases offered all that nobody had hidden, but while they did not record only pinned ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Format {
+    /// An earlier release has written it.
+    #[default]
+    OfferedUnlessHidden,
+    /// What that offered while it recorded is [offered](Show::offered), until a node [settles](Index::settle) whether it records.
+    OfferedIfRecording,
+    HiddenUnlessOffered,
+}
+
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Index {
+    #[serde(default)]
+    format: Format,
     /// How many shows there have been: no number is used twice.
     count: u64,
     /// The oldest first.
@@ -61,7 +78,33 @@ impl Index {
                 show.public = Some(false);
             }
         }
+        if index.format == Format::OfferedUnlessHidden {
+            index.migrate();
+        }
         Ok(index)
+    }
+
+    /// Offers what an earlier release would: no sound check, unless it is the newest and all that there is.
+    fn migrate(&mut self) {
+        let is_listed = |show: &Show| show.public.unwrap_or(!show.is_sound_check());
+        let stand_in = (!self.shows.iter().any(is_listed)).then_some(self.count);
+        for show in self.shows.iter_mut().filter(|it| it.public.is_none()) {
+            show.offered = is_listed(show) || stand_in == Some(show.number);
+            show.public = (show.offered && show.pinned).then_some(true);
+        }
+        self.format = Format::OfferedIfRecording;
+    }
+
+    /// Ends the migration, since a node starts that records or does not. Returns whether the file has to be written.
+    pub fn settle(&mut self, is_recording: bool) -> bool {
+        if self.format == Format::HiddenUnlessOffered {
+            return false;
+        }
+        self.format = Format::HiddenUnlessOffered;
+        for show in &mut self.shows {
+            show.offered &= is_recording;
+        }
+        !self.shows.is_empty()
     }
 
     /// Gives each of these ascending chunks to its show, and forgets the shows that get none.
@@ -120,6 +163,10 @@ impl Index {
                 show.split_from(earlier);
             }
         }
+        // A migrated sound check stands in only until there is another show.
+        if let Some(last) = self.shows.last_mut() {
+            last.offered &= !last.is_sound_check();
+        }
         // A show without video is needed for as long as another can inherit from it.
         let is_done = |it: &mut Show| {
             it.chunks.is_empty() && (it.idle(now) >= SPLIT || it.marks.is_loop() == marks.is_loop())
@@ -133,30 +180,11 @@ impl Index {
         self.is_saved = false;
     }
 
-    /// The shows, the oldest first, and whether each is public. Unless somebody has decided otherwise, a sound check is public only if it is the
-    /// newest, and may still become a show or is all that there is.
-    pub fn visibility(&self, now: Moment) -> impl DoubleEndedIterator<Item = (&Show, bool)> {
-        let is_listed = |show: &Show| show.public.unwrap_or(!show.is_sound_check());
-        let stand_in = self.shows.last().filter(|it| {
-            it.public.is_none()
-                && it.number == self.count
-                && (it.idle(now) < SPLIT
-                    || !self
-                        .shows
-                        .iter()
-                        .any(|it| is_listed(it) && !it.chunks.is_empty()))
-        });
-        self.shows.iter().map(move |show| {
-            (
-                show,
-                is_listed(show) || stand_in.is_some_and(|it| it.number == show.number),
-            )
-        })
-    }
-
-    /// The shows that have video, the oldest first.
-    pub fn kept(&self, now: Moment) -> impl DoubleEndedIterator<Item = (Kept, &Show)> {
-        self.visibility(now)
-            .filter_map(|(show, is_public)| Some((show.kept(is_public)?, show)))
+    /// The number of the show that is not over. After a restart there is none until video comes.
+    pub fn running(&self, now: Moment) -> Option<u64> {
+        let last = self.shows.last()?;
+        let is_running = last.came.is_some() && Phase::after(last.idle(now)) != Phase::Over;
+        // The show before a removed one does not run again.
+        (is_running && last.came > self.withdrawn).then_some(last.number)
     }
 }

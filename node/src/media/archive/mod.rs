@@ -1,6 +1,7 @@
 //! The stored shows of a stream: their segments, with their signed headers.
 //!
-//! Video is deleted only when a segment is stored, so a show stays until the next one. Viewers read only public shows.
+//! Video is deleted only when a segment is stored, so a show stays until the next one. Viewers read only public shows, and a running one that
+//! nobody has hidden. Pinning has no part in that.
 //! Methods that say so block; all others use only memory.
 
 #[allow(clippy::disallowed_methods)]
@@ -72,7 +73,8 @@ pub(crate) enum Action {
     Pin,
     Unpin,
     Hide,
-    Unhide,
+    #[serde(alias = "unhide")]
+    Offer,
     Remove,
 }
 
@@ -84,7 +86,10 @@ pub(crate) struct Archive {
     /// Held during every change.
     writer: Mutex<Writer>,
     retention: Retention,
-    is_recording: AtomicBool,
+    /// Since when it records, if it does.
+    recording_since: Mutex<Option<Instant>>,
+    /// Whether what it records becomes public by itself.
+    is_offering: AtomicBool,
     /// Whether the list on the disk lacks a change that somebody has made.
     lacks_decision: AtomicBool,
     machine: Box<dyn Machine>,
@@ -143,7 +148,8 @@ impl Archive {
             index: index.map_err(|error| failed(&folder, &error))?.into(),
             writer: Mutex::default(),
             folder,
-            is_recording: retention.is_set().into(),
+            recording_since: retention.is_set().then(|| machine.now().steady).into(),
+            is_offering: false.into(),
             lacks_decision: false.into(),
             retention: retention.or_unlimited(),
             machine,
@@ -152,20 +158,42 @@ impl Archive {
     }
 
     pub fn is_recording(&self) -> bool {
-        self.is_recording.load(Relaxed)
+        self.recording_since().is_some()
     }
 
     pub fn set_recording(&self, is_on: bool) {
-        self.is_recording.store(is_on, Relaxed);
+        let (mut since, now) = (self.recording_since(), self.machine.now().steady);
+        *since = since.or(Some(now)).filter(|_| is_on);
+    }
+
+    /// Has the shows that are recorded from now on become public, or not. Finished ones stay as they are. It blocks.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+    pub fn set_offering(&self, is_on: bool) -> Result<(), Failure> {
+        {
+            let (_writer, mut index) = (self.writer(), self.index());
+            self.is_offering.store(is_on, Relaxed);
+            // It may get no further segment.
+            let is_taken_back = !is_on
+                && index.running(self.machine.now()).is_some()
+                && std::mem::take(&mut index.current().offered);
+            self.lacks_decision.fetch_or(is_taken_back, Relaxed);
+        }
+        self.save_decisions()
+    }
+
+    /// Tells it that a node has opened it, which records or does not. What an earlier release offered depends on that. It blocks.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+    pub fn settle(&self, is_recording: bool) {
+        let has_changed = self.index().settle(is_recording);
+        self.lacks_decision.fetch_or(has_changed, Relaxed);
+        if let Err(failure) = self.save_decisions() {
+            warn!("{failure}");
+        }
     }
 
     /// All shows, the newest first.
     pub fn shows(&self) -> Vec<Kept> {
-        self.index()
-            .kept(self.machine.now())
-            .rev()
-            .map(|(kept, _)| kept)
-            .collect()
+        self.shows_in(&self.index()).map(|(kept, _)| kept).collect()
     }
 
     /// Those that viewers get.
@@ -175,14 +203,19 @@ impl Archive {
             .collect()
     }
 
-    /// A node that does not record offers only what somebody has chosen to keep or to publish.
-    fn offered_in<'a>(&'a self, index: &'a Index) -> impl Iterator<Item = (Kept, &'a Show)> {
-        let is_chosen =
-            |show: &Show| self.is_recording() || show.pinned || show.public == Some(true);
-        index
-            .kept(self.machine.now())
-            .rev()
-            .filter(move |(kept, show)| kept.public && is_chosen(show))
+    fn shows_in<'a>(&self, index: &'a Index) -> impl Iterator<Item = (Kept, &'a Show)> + use<'a> {
+        let running = index.running(self.machine.now());
+        let recorded = running.filter(|_| self.is_recording());
+        index.shows.iter().rev().filter_map(move |show| {
+            let is_undecided = show.public.is_none() && !show.offered;
+            let until_over = is_undecided && recorded == Some(show.number);
+            Some((show.kept(until_over)?, show))
+        })
+    }
+
+    fn offered_in<'a>(&self, index: &'a Index) -> impl Iterator<Item = (Kept, &'a Show)> + use<'a> {
+        let shows = self.shows_in(index);
+        shows.filter(|(kept, _)| kept.public || kept.until_over)
     }
 
     /// The newest show that viewers get, unless another one may be live.
@@ -198,16 +231,11 @@ impl Archive {
             .then_some(kept)
     }
 
-    /// Up to when segments are to be served no more: the end of the last show that is hidden or removed, and has stopped.
+    /// Up to when segments are to be served no more: the end of the last show that somebody has hidden or removed, and that has stopped.
     fn withheld(&self) -> Option<Instant> {
         let (index, now) = (self.index(), self.machine.now());
-        let hidden = index
-            .visibility(now)
-            .filter(|(show, is_public)| !is_public && !show.is_live(now));
-        hidden
-            .filter_map(|(show, _)| show.came)
-            .max()
-            .max(index.withdrawn)
+        let hidden = (index.shows.iter()).filter(|it| it.public == Some(false) && !it.is_live(now));
+        hidden.filter_map(|it| it.came).max().max(index.withdrawn)
     }
 
     /// The show that [`Archive::read`] would read.
@@ -215,7 +243,7 @@ impl Archive {
         Some(self.offered_at(&self.index(), position)?.0)
     }
 
-    /// The next few segments of a public show; none at its end. It blocks.
+    /// The next few segments of an offered show; none at its end. It blocks.
     pub fn read(&self, position: Position) -> Vec<(Claim, Bytes)> {
         let begins_before = |chunk: &Chunk| match position {
             Position::At { unix_ms } => chunk.cut_unix_ms <= unix_ms,
@@ -299,15 +327,7 @@ impl Archive {
         let (mut writer, mut index) = (self.writer(), self.index());
         let place = place(&index, number)?;
         let now = self.machine.now();
-        // A sound check that is hidden must not become the only public show.
-        let is_hidden = index
-            .visibility(now)
-            .next_back()
-            .is_some_and(|(_, is_public)| !is_public);
         let is_recorded = place + 1 == index.shows.len() && index.shows[place].is_live(now);
-        if let Some(last) = index.shows.last_mut().filter(|_| is_hidden) {
-            last.public = Some(false);
-        }
         let show = &mut index.shows[place];
         let refuse = |why| Err(Failure::new(Kind::Input, format!("show {number} {why}")));
         match action {
@@ -317,8 +337,8 @@ impl Archive {
             }
             Action::Pin | Action::Unpin => show.pinned = action == Action::Pin,
             // What a crash leaves of a removed show stays hidden.
-            Action::Hide | Action::Unhide | Action::Remove => {
-                show.public = Some(action == Action::Unhide)
+            Action::Hide | Action::Offer | Action::Remove => {
+                show.public = Some(action == Action::Offer)
             }
         }
         if action == Action::Remove {
@@ -390,6 +410,10 @@ impl Archive {
 
     fn index(&self) -> MutexGuard<'_, Index> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn recording_since(&self) -> MutexGuard<'_, Option<Instant>> {
+        (self.recording_since.lock()).unwrap_or_else(PoisonError::into_inner)
     }
 
     fn writer(&self) -> MutexGuard<'_, Writer> {

@@ -45,7 +45,8 @@ enum Task {
 type Waiting = (Task, OwnedSemaphorePermit);
 
 impl Archive {
-    /// Follows a stream until it ends and all of it is written. It is stored while the archive [is recording](Archive::is_recording).
+    /// Follows a stream until it ends and all of it is written. It is stored from the first keyframe after
+    /// [recording is switched on](Archive::set_recording), though the stream begins with older segments.
     pub async fn record(
         self: Arc<Self>,
         mut stream: Recording,
@@ -55,16 +56,20 @@ impl Archive {
         let (queue, waiting) = mpsc::unbounded_channel();
         let (room, live) = (Arc::new(Semaphore::new(WAITING_BYTES)), stream.live.clone());
         let take = async {
-            let (queue, mut is_off) = (queue, false);
+            let (queue, mut is_off, mut last) = (queue, false, None);
             let passes = Arc::new(Semaphore::new(WAITING_PASSES));
             while let Some(played) = stream.player.next().await {
                 let piece = &played.piece;
+                // A segment holds what has come since the one before it.
+                let before = last.replace(played.came);
+                let began = before.filter(|it| played.came - *it < SILENT);
+                let is_wanted =
+                    (*self.recording_since()).is_some_and(|it| it <= began.unwrap_or(played.came));
+                is_off = !is_wanted || is_off && !piece.random_access;
                 // The peer soon forgets it. A segment without one is reported with the next.
                 let Ok(Some(claim)) = handle.claim(piece.stream, piece.number).await else {
                     continue;
                 };
-                // It goes on at a keyframe.
-                is_off = !self.is_recording() || is_off && !piece.random_access;
                 if !is_off {
                     let bytes = (piece.len() + OVERHEAD_BYTES) as u32;
                     if let Ok(room) = room.clone().try_acquire_many_owned(bytes) {

@@ -41,7 +41,7 @@ impl fmt::Display for Report {
             } => write!(f, "show {show} begins"),
             Report::Began { show, .. } => write!(
                 f,
-                "show {show} begins, and is hidden like the one before it; `hamlet shows unhide {show}` makes it public"
+                "show {show} begins, and is hidden like the one before it; `hamlet shows offer {show}` makes it public"
             ),
             Report::Deleting { show, rule } => {
                 let why = match rule {

@@ -30,6 +30,9 @@ pub(super) struct Show {
     pub pinned: bool,
     /// `None` until somebody decides.
     pub public: Option<bool>,
+    /// Whether viewers get it until somebody decides: shows were being offered when its last segment was stored.
+    #[serde(default)]
+    pub offered: bool,
     /// The number of its first part, if it was split from another show.
     #[serde(default)]
     part_of: Option<u64>,
@@ -87,7 +90,10 @@ pub(crate) struct Kept {
     pub to_unix_ms: u64,
     pub bytes: u64,
     pub bits_per_s: u64,
+    /// Whether viewers get it after its end.
     pub public: bool,
+    /// Whether viewers get it, and will do so only until it is over.
+    pub until_over: bool,
     pub pinned: bool,
     pub sound_check: bool,
     pub looped: bool,
@@ -164,6 +170,10 @@ impl Show {
         self.came.is_some() && Phase::after(self.idle(now)) == Phase::Live
     }
 
+    pub fn is_public(&self) -> bool {
+        self.public.unwrap_or(self.offered)
+    }
+
     pub fn is_sound_check(&self) -> bool {
         self.lasted_ms < SOUND_CHECK_MS
     }
@@ -206,7 +216,7 @@ impl Show {
         header
     }
 
-    pub fn kept(&self, public: bool) -> Option<Kept> {
+    pub fn kept(&self, until_over: bool) -> Option<Kept> {
         let first = self.chunks.front()?;
         Some(Kept {
             number: self.number,
@@ -216,7 +226,8 @@ impl Show {
             bytes: self.bytes,
             bits_per_s: self.bytes.saturating_mul(8_000)
                 / self.to_unix_ms.abs_diff(first.cut_unix_ms).max(1_000),
-            public,
+            public: self.is_public(),
+            until_over,
             pinned: self.pinned,
             sound_check: self.is_sound_check(),
             looped: self.marks.is_loop(),

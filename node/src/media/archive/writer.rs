@@ -16,6 +16,7 @@ use std::{
     collections::BTreeSet,
     fs::File,
     io::{self, Write},
+    sync::atomic::Ordering::Relaxed,
     time::Instant,
 };
 
@@ -81,6 +82,7 @@ impl Archive {
                 is_hidden: show.public == Some(false),
             });
         }
+        self.note_offering();
         let stored = self.store(&mut writer, &header, &chunk::record(&claim, payload), now);
         let skipped_ms = std::mem::take(&mut writer.skipped_ms);
         let missing_ms = skipped_ms.max(if stored.is_ok() { 0 } else { lasts_ms.max(1) });
@@ -91,6 +93,15 @@ impl Archive {
             Err(_) => self.note_loss(&mut writer, &header, now),
         }
         stored.and(closed.map_err(Refusal::Io))
+    }
+
+    /// A show is offered if that is wanted at its last segment, unless it is a sound check.
+    fn note_offering(&self) {
+        let mut index = self.index();
+        let show = index.current();
+        let offered = self.is_offering.load(Relaxed) && !show.is_sound_check();
+        let has_changed = std::mem::replace(&mut show.offered, offered) != offered;
+        index.is_saved &= !has_changed;
     }
 
     /// Follows the show through a segment that is not to be stored, so that it stays one show. It blocks.

@@ -1,7 +1,10 @@
 //! The step between cutting and publishing in which the stream itself is lowered for nodes.
 
 use super::lowering::Lowering;
-use crate::media::ts::packet::PACKET_BYTES;
+use crate::media::{
+    show::{Marks, Succession},
+    ts::packet::PACKET_BYTES,
+};
 use hamlet_overlay::io::{Cut, Segment};
 use std::sync::Arc;
 use tokio::{sync::mpsc, time::Instant};
@@ -14,6 +17,7 @@ pub(super) async fn pass(
     lowered: mpsc::Sender<Cut>,
 ) -> Option<()> {
     let (mut run, mut came) = (lowering.map(Lowering::begin), Instant::now());
+    let mut shows = Succession::default();
     loop {
         // One that has waited in the queue waits no longer for ffmpeg.
         let has_waited = !cuts.is_empty();
@@ -23,6 +27,11 @@ pub(super) async fn pass(
             lowered.send(cut).await.ok()?;
             continue;
         };
+        // A pipe may pause for longer than a show lasts.
+        let marks = Marks::of(&cut.payload, cut.random_access);
+        if shows.next(marks, cut.cut_unix_ms, Instant::now().into_std()) {
+            run.forget();
+        }
         let segment = Segment {
             stream: 0,
             number: 0,

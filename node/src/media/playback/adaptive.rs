@@ -2,10 +2,7 @@
 //!
 //! Its segments have the numbers of the stream's. Peers, recordings and `/live.ts` never get them.
 
-use super::{
-    arrivals::Arrivals,
-    player::{Channel, Player, Window},
-};
+use super::player::{Channel, Player, Window};
 use crate::media::ingest::lowering::Lowering;
 use hamlet_overlay::{base::identity::Ed25519Signer, io::Segment};
 use std::{fmt, sync::Arc, time::Duration};
@@ -32,17 +29,13 @@ impl fmt::Debug for Adaptive {
 }
 
 impl Adaptive {
-    pub(super) fn begin(
-        stream: &Channel<Segment>,
-        arrivals: Arrivals,
-        settings: Settings,
-    ) -> Arc<Adaptive> {
+    pub(super) fn begin(stream: &Channel<Segment>, settings: Settings) -> Arc<Adaptive> {
         let adaptive = Arc::new(Adaptive {
             settings,
             segments: Channel::default(),
         });
         let player = Player::new(stream, Duration::MAX, None);
-        crate::tasks::spawn_vital("adaptive rate", adaptive.clone().run(player, arrivals));
+        crate::tasks::spawn_vital("adaptive rate", adaptive.clone().run(player));
         adaptive
     }
 
@@ -51,16 +44,16 @@ impl Adaptive {
         self.settings.lowering.lowered()
     }
 
-    async fn run(self: Arc<Self>, mut player: Player, arrivals: Arrivals) {
+    async fn run(self: Arc<Self>, mut player: Player) {
         let mut lowering = self.settings.lowering.begin();
         while let Some(played) = player.next().await {
+            if player.is_anew() {
+                lowering.forget();
+                self.segments.send_modify(Window::end_show);
+            }
             let segment = lowering.next(played.piece, played.came.into()).await;
-            self.segments.send_modify(|window| {
-                // It may have been withdrawn while it waited.
-                if arrivals.withdrawn() < Some(segment.number) {
-                    window.push(segment, played.came);
-                }
-            });
+            self.segments
+                .send_modify(|it| it.push(segment, played.came));
         }
         self.segments.send_modify(Window::end);
     }

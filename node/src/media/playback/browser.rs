@@ -391,6 +391,9 @@ async fn remux(
 ) {
     let (mut remuxer, mut excess) = (Remuxer::default(), Excess::default());
     while let Some(played) = player.next().await {
+        if player.is_anew() {
+            remuxer.forget();
+        }
         for fragment in remuxer.push(&played.piece, played.gap) {
             fragments.send_modify(|window| window.push(Arc::new(fragment), played.came));
         }

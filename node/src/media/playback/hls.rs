@@ -70,7 +70,8 @@ impl Hls {
         let (filled, mut player) = (hls.clone(), Player::new(segments, Duration::MAX, None));
         crate::tasks::spawn_vital("HLS", async move {
             while let Some(played) = player.next_decodable().await {
-                if filled.window().push(&played) {
+                let has_ended = player.is_anew() && filled.window().end_show();
+                if filled.window().push(&played) | has_ended {
                     filled.changes.send_replace(());
                 }
             }
@@ -229,11 +230,16 @@ impl Window {
     /// Ends the playlist if its show has ended by this time.
     fn expire(&mut self, now: std::time::Instant) {
         if self.came.take_if(|came| now > *came + OVER).is_some() {
-            if let Some(filling) = self.filling.take() {
-                self.complete(filling, None);
-            }
-            (self.has_ended, self.shown, self.discontinuity) = (true, true, true);
+            self.end_show();
+            (self.has_ended, self.shown) = (true, true);
         }
+    }
+
+    /// Lets no media segment have parts of two shows. Returns whether that completes one.
+    fn end_show(&mut self) -> bool {
+        let completed = self.filling.take().map(|it| self.complete(it, None));
+        self.discontinuity = true;
+        completed.is_some()
     }
 
     /// Drops what has segments that came up to this time.

@@ -3,7 +3,7 @@
 //! | module | for whom |
 //! | --- | --- |
 //! | `player` | the newest segments, and ordinary players: the transport stream as it was published |
-//! | `arrivals` | all of them: which segments are withdrawn |
+//! | `arrivals`, `expiry` | all of them: which segments are withdrawn, and when those of a finished show are |
 //! | `adaptive` | a source's own tabs, browsers and playlists: the video at a lower rate, while that is needed |
 //! | [`browser`], [`mp4`] | browsers: the same pictures and sound as fragmented MP4 |
 //! | `proven` | tabs that verify and relay: signed headers, and shards with their Merkle paths |
@@ -13,6 +13,7 @@
 pub(crate) mod adaptive;
 mod arrivals;
 pub mod browser;
+mod expiry;
 pub mod hls;
 pub(crate) mod master_playlist;
 mod meter;
@@ -33,11 +34,16 @@ pub mod ts_body {
 
 use crate::{
     driver::{PeerHandle, Stopped},
-    media::{quality::Quality, show::Phase, ts::trailer::About},
+    media::{
+        quality::Quality,
+        show::{Marks, Phase, Succession},
+        ts::trailer::About,
+    },
 };
 use adaptive::Adaptive;
 use arrivals::Arrivals;
 use browser::Browser;
+use expiry::Expiry;
 use hamlet_overlay::{base::digest::SegmentNumber, io::Segment, network::view::StreamNumber};
 use hamlet_tabs::stream::ADAPTIVE;
 use hls::Hls;
@@ -54,7 +60,7 @@ use tokio::{
         Mutex,
         broadcast::{self, error::RecvError},
     },
-    time::{MissedTickBehavior, interval},
+    time::{MissedTickBehavior, interval, sleep_until},
 };
 use tracing::debug;
 use wanted::Wanted;
@@ -112,6 +118,13 @@ impl Live {
         }
     }
 
+    fn withdraw_expired(&self) {
+        let expired = self.0.show().expiry.take(Instant::now());
+        if let Some(until) = expired {
+            self.withdraw(until);
+        }
+    }
+
     /// Withdraws all segments, unless the show is live.
     pub fn withdraw_if_stopped(&self) {
         let last = self.0.heard().last;
@@ -125,20 +138,30 @@ impl Live {
 #[derive(Debug, Default)]
 struct Show {
     about: Option<About>,
+    succession: Succession,
+    expiry: Expiry,
     qualities: Qualities,
     proven: BTreeMap<Option<Quality>, Channel<Proven>>,
 }
 
 impl Show {
-    fn note(&mut self, segment: &Segment) {
+    /// Takes the next segment. Returns whether another show begins with it; only a channel has shows.
+    fn note(&mut self, segment: &Segment, came: Instant) -> bool {
         let payload = segment.payload.concat();
         self.about = About::of(&payload);
+        let marks = Marks::of(&payload, segment.random_access);
+        let begins = self.succession.next(marks, segment.cut_unix_ms, came) && self.about.is_some();
+        match self.about {
+            Some(_) => self.expiry.note(came, begins),
+            None => self.expiry = Expiry::default(),
+        }
         let qualities = &mut self.qualities;
         qualities.note(segment.cut_unix_ms, &payload);
         self.proven.retain(|it, _| {
             let quality = it.filter(|it| *it != ADAPTIVE);
             qualities.choose(quality) == quality
         });
+        begins
     }
 }
 
@@ -219,7 +242,7 @@ impl Playback {
     ) -> Result<Arc<Adaptive>, Stopped> {
         let stream = self.stream(stream).await?;
         stream.wanted.always();
-        let begin = || Adaptive::begin(&stream.segments, stream.arrivals.clone(), settings);
+        let begin = || Adaptive::begin(&stream.segments, settings);
         Ok(stream.adaptive.get_or_init(begin).clone())
     }
 
@@ -350,19 +373,12 @@ impl Playback {
             show: Default::default(),
         });
         streams.insert(number, stream.clone());
-        let is_own = self
-            .handle
-            .network()
-            .publishers()
-            .get(usize::from(number))
-            .is_some_and(|it| it.stream == self.handle.id());
         let filling = fill(
             number,
             stream.clone(),
             segments,
             self.streams.clone(),
             self.unwatched,
-            is_own,
         );
         crate::tasks::spawn_vital("playback", filling);
         Ok(stream)
@@ -377,19 +393,24 @@ async fn fill(
     mut segments: broadcast::Receiver<Arc<Segment>>,
     streams: Arc<Streams>,
     unwatched: Duration,
-    is_own: bool,
 ) {
     let mut looks = interval(unwatched / 4);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let live = Live(stream.clone());
     loop {
+        let due = stream.show().expiry.due();
         tokio::select! {
+            () = sleep_until(due.unwrap_or_else(Instant::now).into()), if due.is_some() => live.withdraw_expired(),
             segment = segments.recv() => match segment {
                 Ok(segment) => {
                     let came = Instant::now();
                     if !stream.arrivals.admit(segment.number, came) {
                         continue;
                     }
-                    stream.show().note(&segment);
+                    if stream.show().note(&segment, came) {
+                        stream.segments.send_modify(Window::end_show);
+                        live.withdraw_expired();
+                    }
                     stream.heard().note(&segment);
                     stream.meter().note(segment.cut_unix_ms, segment.random_access, &segment.payload);
                     stream.segments.send_modify(|window| window.push(segment, came));
@@ -399,12 +420,6 @@ async fn fill(
                 Err(RecvError::Closed) => break,
             },
             _ = looks.tick() => {
-                // Only a channel's own node and its edges know whether its last show is hidden.
-                let last = stream.heard().last;
-                let is_channel = stream.show().about.is_some();
-                if is_channel && !is_own && last.is_some_and(|it| Phase::after(it.elapsed()) == Phase::Over) {
-                    Live(stream.clone()).withdraw(Instant::now());
-                }
                 // A request that comes now waits for the lock, and begins the stream anew.
                 let mut streams = streams.lock().await;
                 if stream.wanted.is_over(Instant::now(), unwatched) {

@@ -83,6 +83,10 @@ pub(super) struct Window<T> {
     bytes: usize,
     /// The newest piece that is no longer kept.
     dropped: Option<u64>,
+    /// The newest piece that is withdrawn, or of an earlier show.
+    past: Option<u64>,
+    /// No piece is kept that came up to this time.
+    withdrawn: Option<Instant>,
     ended: bool,
 }
 
@@ -110,16 +114,18 @@ impl<T> Default for Window<T> {
             pieces: VecDeque::new(),
             bytes: 0,
             dropped: None,
+            past: None,
+            withdrawn: None,
             ended: false,
         }
     }
 }
 
 impl<T: Piece> Window<T> {
-    /// Takes the next piece. One that does not come after the last one is left out.
+    /// Takes the next piece. One that does not come after the last one is left out, and so is one that was withdrawn on its way here.
     pub(super) fn push(&mut self, piece: Arc<T>, came: Instant) {
         let last = self.pieces.back().map(|kept| kept.piece.number());
-        if last.is_some_and(|last| piece.number() <= last) {
+        if last.is_some_and(|last| piece.number() <= last) || Some(came) <= self.withdrawn {
             return;
         }
         self.bytes += piece.len();
@@ -134,10 +140,19 @@ impl<T: Piece> Window<T> {
 
     /// Drops the pieces that came up to this time.
     pub(super) fn withdraw(&mut self, until: Instant) {
+        self.withdrawn = self.withdrawn.max(Some(until));
         while let Some(old) = self.pieces.pop_front_if(|it| it.came <= until) {
             self.bytes -= old.piece.len();
             self.dropped = Some(old.piece.number());
+            self.past = self.past.max(self.dropped);
         }
+    }
+
+    /// Says that the pieces so far are those of an earlier show.
+    pub(super) fn end_show(&mut self) {
+        self.past = self
+            .past
+            .max(self.pieces.back().map(|it| it.piece.number()));
     }
 
     /// Marks the end of the stream.
@@ -198,6 +213,7 @@ pub struct Player<T = Segment> {
     /// How far behind the newest piece it begins.
     behind: Duration,
     last: Option<u64>,
+    is_anew: bool,
     /// Counts the reader as a viewer, if it is one.
     _viewer: Option<Viewer>,
 }
@@ -219,6 +235,7 @@ impl<T: Piece> Player<T> {
             window: channel.subscribe(),
             behind,
             last: None,
+            is_anew: false,
             _viewer: viewer,
         }
     }
@@ -259,12 +276,18 @@ impl<T: Piece> Player<T> {
         }
     }
 
+    /// Whether what it got before its last piece is withdrawn, or of another show. Whatever still holds a part of that has to drop it.
+    pub(super) fn is_anew(&self) -> bool {
+        self.is_anew
+    }
+
     /// Like [`Player::next`], but after a gap it goes on where a decoder can start.
     pub(super) async fn next_decodable(&mut self) -> Option<Played<T>> {
         let mut played = self.next().await?;
         while played.gap && !played.piece.random_access() {
+            let was_anew = self.is_anew;
             played = self.next().await?;
-            played.gap = true;
+            (played.gap, self.is_anew) = (true, self.is_anew || was_anew);
         }
         Some(played)
     }
@@ -272,18 +295,20 @@ impl<T: Piece> Player<T> {
     /// The next piece, once it is there; `None` when the stream has ended.
     pub async fn next(&mut self) -> Option<Played<T>> {
         loop {
-            let found = {
+            let (found, past) = {
                 let window = self.window.borrow_and_update();
-                match self.last {
+                let found = match self.last {
                     None => window.start(self.behind),
                     Some(last) => window.after(last),
-                }
+                };
+                (found, window.past)
             };
             match found {
                 Found::Piece(piece, came) => {
                     let last = self.last.replace(piece.number());
                     let gap = last
                         .is_some_and(|last| piece.discontinuity() || piece.number() != last + 1);
+                    self.is_anew = last.is_some() && last <= past && past < self.last;
                     return Some(Played { piece, gap, came });
                 }
                 Found::End => return None,

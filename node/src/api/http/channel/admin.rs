@@ -17,6 +17,7 @@ use crate::{
             proxy::is_forwarded,
             replay,
         },
+        recordings::Switches,
         service::Service,
     },
     chat::{Cursor, Moderation},
@@ -171,6 +172,7 @@ async fn overview(service: &Service, channel: &Channel) -> Result<Value, Failure
     all["advice"] = json!(health.advice());
     all["diagnoses"] = json!(diagnoses::all(service).await?);
     all["recording"] = archive.as_ref().is_some_and(|it| it.is_recording()).into();
+    all["offer_shows"] = channel.is_on(Switch::OfferShows).into();
     all["adaptive_rate"] = json!(
         service
             .adaptive()
@@ -239,8 +241,12 @@ pub(super) async fn change(
         }
         Change::Chat(moderation) => blocking(move || channel.moderate(moderation)).await?,
         Change::Switch { name, on } => {
-            if let Some(recordings) = service.recordings().filter(|_| name == Switch::Recording) {
-                recordings.switch(service.playback(), stream, on).await?;
+            if let Some(recordings) = service.recordings()
+                && let Some(switches) = Switches::of(&channel).with(name, on)
+            {
+                recordings
+                    .switch(service.playback(), stream, switches)
+                    .await?;
             }
             blocking(move || channel.switch(name, on)).await?;
         }

@@ -460,6 +460,7 @@ impl Arguments {
             relays: !self.server_only,
             chat: self.chat,
             recording: self.serving.retention().is_set(),
+            offer_shows: self.serving.offer_shows,
             fixed_rate: self.fixed_rate,
             new_keys: self.new_keys,
             forward_ports: self.forward_ports,

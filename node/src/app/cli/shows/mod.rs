@@ -19,13 +19,15 @@ use std::path::PathBuf;
 
 const NONE: &str =
     "no show is stored yet; shows are recorded if `hamlet live` runs with --keep-shows";
+const HIDDEN: &str = "\n`hamlet shows offer NUMBER` makes a show public. Until a show is over viewers can rewind it, unless you run `hamlet shows hide NUMBER`.\n";
 
-/// List the recorded shows, or export, pin, hide or remove one
+/// List the recorded shows, or offer, hide, export, pin or remove one
 ///
-/// `hamlet live` and `hamlet node` record with --keep-shows or --keep. The node need not run for this command.
+/// `hamlet live` and `hamlet node` record with --keep-shows or --keep. A finished show is hidden until you offer it, unless they run with
+/// --offer-shows. The node need not run for this command.
 #[derive(Args, Debug)]
 #[command(
-    after_help = "Examples:\n  hamlet shows\n  hamlet shows export 3 -o friday.mp4",
+    after_help = "Examples:\n  hamlet shows\n  hamlet shows offer 3\n  hamlet shows export 3 -o friday.mp4",
     mut_arg("folder", |it| it.global(true)),
     mut_arg("config", |it| it.global(true))
 )]
@@ -57,14 +59,15 @@ enum Command {
         #[arg(long, short, value_name = "FILE")]
         output: PathBuf,
     },
-    /// Keep a show whatever the limits are
+    /// Keep a show whatever the limits are. This does not offer it
     Pin(Show),
     /// Let the limits apply to it again
     Unpin(Show),
-    /// Neither list nor serve a show to viewers
+    /// Make a show public: viewers can replay it
+    #[command(alias = "unhide")]
+    Offer(Show),
+    /// Neither list nor serve it to viewers, nor let them rewind it while it runs
     Hide(Show),
-    /// Make it public
-    Unhide(Show),
     /// Delete a show for good
     Remove(Show),
 }
@@ -104,7 +107,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         Some(Command::Pin(show)) => (show, Action::Pin, "pinned"),
         Some(Command::Unpin(show)) => (show, Action::Unpin, "not pinned"),
         Some(Command::Hide(show)) => (show, Action::Hide, "hidden"),
-        Some(Command::Unhide(show)) => (show, Action::Unhide, "public"),
+        Some(Command::Offer(show)) => (show, Action::Offer, "public"),
         Some(Command::Remove(show)) => (show, Action::Remove, "removed"),
     };
     apply(
@@ -178,5 +181,10 @@ fn table(shows: &[Kept]) -> String {
             format!("{}{remarks}", show.title).trim(),
         ])
     });
-    row(["show", "began", "length", "size", "state", "title"]) + &rows.collect::<String>()
+    let hint = if shows.iter().all(|it| it.public) {
+        ""
+    } else {
+        HIDDEN
+    };
+    row(["show", "began", "length", "size", "state", "title"]) + &rows.collect::<String>() + hint
 }

@@ -1,3 +1,4 @@
+mod offering;
 mod outline;
 mod rig;
 pub(crate) mod seeded;
@@ -60,7 +61,7 @@ fn a_time_leads_to_the_keyframe_before_it_and_the_last_show_is_named() {
     rig.send(2);
     perform(&mut rig, 10);
     for number in [1, 2] {
-        rig.archive.change(number, Action::Unhide).unwrap();
+        rig.archive.change(number, Action::Offer).unwrap();
     }
     assert_eq!(
         numbers(
@@ -108,6 +109,7 @@ fn a_disk_that_others_fill_deletes_nothing_and_leaves_a_hole_that_is_told() {
     ] {
         let mut rig = Rig::new(retention);
         rig.send(40);
+        rig.archive.change(1, Action::Offer).unwrap();
         for _ in 0..2 {
             rig.leave_free(free);
             assert_eq!(rig.send(8), 8);
@@ -152,6 +154,7 @@ fn damaged_segments_are_left_out() {
     bytes.pop();
     fs::write(path, bytes).unwrap();
     rig.restart();
+    rig.archive.change(1, Action::Offer).unwrap();
     assert!(
         everything(&rig.archive)
             .into_iter()
@@ -217,25 +220,6 @@ fn the_parts_of_a_show_count_once_and_a_looped_file_between_them_displaces_none(
     }
     let pinned = rig.archive.shows().into_iter().filter(|it| it.pinned);
     assert!(pinned.map(|it| it.number).eq([7, 5]));
-}
-
-#[test]
-fn without_a_recording_option_viewers_get_what_was_pinned_or_unhidden() {
-    let mut rig = Rig::new(shows(9));
-    (0..4).for_each(|_| perform(&mut rig, 61));
-    for (number, action) in [
-        (1, Action::Pin),
-        (2, Action::Unhide),
-        (3, Action::Pin),
-        (3, Action::Hide),
-    ] {
-        rig.archive.change(number, action).unwrap();
-    }
-    rig.retention = Retention::default();
-    rig.restart();
-    assert!(rig.archive.offered().iter().map(|it| it.number).eq([2, 1]));
-    assert_eq!(rig.archive.shows().len(), 4);
-    assert_eq!(numbers(&rig.archive, Position::After(3 * 244)), [0; 0]);
 }
 
 #[test]

@@ -93,6 +93,8 @@ pub struct Rig {
     pub archive: Archive,
     /// That of the next start.
     pub retention: Retention,
+    /// Whether new shows are offered, as they are at first.
+    offers: bool,
     /// The number and the length of the next segment.
     pub next: u64,
     pub segment_ms: u64,
@@ -122,7 +124,7 @@ impl Rig {
             disk_bytes: u64::MAX,
             reports: Vec::new(),
         }));
-        Rig {
+        let mut rig = Rig {
             archive: Archive::open_on(
                 Box::new(machine.clone()),
                 folder.path().into(),
@@ -130,6 +132,7 @@ impl Rig {
             )
             .unwrap(),
             retention,
+            offers: false,
             next: 0,
             segment_ms: 250,
             title: String::new(),
@@ -139,13 +142,24 @@ impl Rig {
             source: (Source::Encoder, 0),
             machine,
             _folder: folder,
-        }
+        };
+        rig.archive.settle(true);
+        rig.set_offering(true);
+        rig
     }
 
     /// As after a kill.
     pub fn restart(&mut self) {
         let (machine, folder) = (Box::new(self.machine.clone()), self.archive.folder.clone());
         self.archive = Archive::open_on(machine, folder, self.retention.clone()).unwrap();
+        self.archive.settle(self.retention.is_set());
+        self.set_offering(self.offers);
+    }
+
+    /// The list of shows may not be written.
+    pub fn set_offering(&mut self, is_on: bool) {
+        self.offers = is_on;
+        let _ = self.archive.set_offering(is_on);
     }
 
     pub fn go_on_air(&mut self, source: Source) {

@@ -1,4 +1,5 @@
-//! Random weeks of a channel's shows. Video goes only by a stated rule and with a report, and nothing hidden is served.
+//! Random weeks of a channel's shows. Video goes only by a stated rule and with a report, nothing hidden is served, and no finished show
+//! that nobody has offered.
 
 use super::{rig::*, *};
 use rand_chacha::ChaCha8Rng;
@@ -27,6 +28,8 @@ pub(crate) struct Weeks {
     /// Shows that nobody may get, and those of which nothing may go.
     hidden: BTreeSet<u64>,
     pinned: BTreeSet<u64>,
+    /// Shows that were offered by hand, or stored while shows were being offered.
+    offered: BTreeSet<u64>,
     run: usize,
     /// How many reports there were at the last start.
     reported: usize,
@@ -48,6 +51,7 @@ impl Weeks {
             sent: BTreeMap::new(),
             hidden: BTreeSet::new(),
             pinned: BTreeSet::new(),
+            offered: BTreeSet::new(),
             run: 0,
             reported: 0,
             unstored: BTreeSet::new(),
@@ -62,6 +66,10 @@ impl Weeks {
 
     pub fn set_recording(&self, is_on: bool) {
         self.rig.archive.set_recording(is_on);
+    }
+
+    pub fn set_offering(&mut self, is_on: bool) {
+        self.rig.set_offering(is_on);
     }
 
     pub fn step_clock(&self, seconds: i64) {
@@ -104,7 +112,7 @@ impl Weeks {
     }
 
     fn step(&mut self) {
-        match self.random.next_u32() % 15 {
+        match self.random.next_u32() % 16 {
             0..11 => self.perform(),
             11 => _ = self.restart(),
             12 => {
@@ -112,6 +120,10 @@ impl Weeks {
                 self.step_clock(seconds);
             }
             13 => self.set_recording(!self.rig.archive.is_recording()),
+            14 => {
+                let is_on = self.pick(&[true, false, false]);
+                self.set_offering(is_on);
+            }
             _ => {
                 let free = self.pick(&[
                     0,
@@ -180,11 +192,13 @@ impl Weeks {
         let action = self.pick(&[
             Action::Hide,
             Action::Hide,
-            Action::Unhide,
+            Action::Offer,
             Action::Pin,
             Action::Unpin,
             Action::Remove,
         ]);
+        self.offered
+            .extend((action == Action::Offer).then_some(number));
         let mut others = self.stored();
         match (self.rig.archive.change(number, action), action) {
             (Err(refused), _) if refused.kind == Kind::Input => {}
@@ -253,6 +267,9 @@ impl Weeks {
         // The number of a show that was never stored may be used again.
         if (free == 0 || !is_on) && shows.iter().all(|it| it.number != sent.show) {
             self.unstored.insert(sent.show);
+        }
+        if is_on && self.rig.archive.is_offering.load(Relaxed) {
+            self.offered.insert(sent.show);
         }
         self.sent.insert(self.rig.next - 1, sent);
     }
@@ -344,6 +361,18 @@ impl Weeks {
             served.is_disjoint(&self.hidden),
             "seed {seed}: {served:?} are served, {:?} hidden",
             self.hidden
+        );
+        let running = self
+            .sent
+            .values()
+            .next_back()
+            .filter(|it| it.run == self.run && (self.rig.now() - it.came).as_secs() < 30);
+        assert!(
+            served
+                .difference(&self.offered)
+                .all(|show| running.is_some_and(|it| it.show == *show)),
+            "seed {seed}: {served:?} are served, {:?} offered",
+            self.offered
         );
         let ends: BTreeMap<u64, Instant> = self
             .sent

@@ -135,6 +135,12 @@ pub(crate) struct Run {
 }
 
 impl Run {
+    /// Drops all video and audio that it holds, and ends its ffmpeg, so that no later segment has any of the earlier ones.
+    pub fn forget(&mut self) {
+        self.original.group.clear();
+        self.splicer.forget();
+    }
+
     /// The segment that stands for the stream's next one, which came at this time.
     pub async fn next(&mut self, segment: Arc<Segment>, came: Instant) -> Arc<Segment> {
         let payload = match &segment.payload[..] {

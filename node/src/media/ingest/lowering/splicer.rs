@@ -70,6 +70,12 @@ impl Splicer {
         (self.current, self.next) = (None, None);
     }
 
+    /// Ends the encoders, and drops the packets that have not left.
+    pub fn forget(&mut self) {
+        self.stop();
+        (self.queue, self.shown) = (VecDeque::new(), None);
+    }
+
     /// Gives the encoders the stream's next segment.
     pub fn feed(&self, payload: &[u8]) -> Result<(), Failure> {
         let mut encoders = self.current.iter().chain(&self.next);
