@@ -13,7 +13,7 @@ use crate::{
         },
     },
     config::{LogSettings, Origin, parse_time, uri::StreamUri},
-    error::Failure,
+    error::{Failure, Kind},
     text::printable,
     transport::swarm::is_local,
 };
@@ -90,8 +90,9 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let node = arguments.node.connect(log).await?;
     if let Some(link) = &arguments.revoke {
         let taken = node.revoke(&TakeBack { link: link.clone() }).await?;
-        taken.not_stored.iter().for_each(|why| warn!("{why}"));
-        return arguments.node.write(&taken, || taken_back(&taken.answer));
+        arguments.node.write(&taken, || taken_back(&taken))?;
+        let not_stored = |why| Err(Failure::new(Kind::Disk, why));
+        return taken.not_stored.map_or(Ok(()), not_stored);
     }
     if arguments.list {
         let links = node.links().await?;
@@ -226,12 +227,14 @@ fn table(links: &[Listed]) -> String {
     }
 }
 
-fn taken_back(taken: &TakenBack) -> String {
-    match taken.unconfirmed.is_empty() {
+fn taken_back(taken: &Changed<TakenBack>) -> String {
+    let unconfirmed = &taken.answer.unconfirmed;
+    match unconfirmed.is_empty() {
+        true if taken.not_stored.is_some() => "revoked, but not stored\n".to_owned(),
         true => "revoked: nobody can watch through it any more\n".to_owned(),
         false => format!(
             "revoked, but these nodes have not confirmed, and are told when they return:\n{}\n",
-            taken.unconfirmed.join("\n")
+            unconfirmed.join("\n")
         ),
     }
 }

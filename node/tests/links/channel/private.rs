@@ -326,7 +326,13 @@ fn changes_that_the_disk_refuses_take_effect_and_are_reported_and_stored_later()
     let drafts = ["links.json", "taken-back", "channel.json", "control.json"];
     let drafts = drafts.map(|it| live.town.peer(0).join(format!("{it}.new")));
     drafts.iter().for_each(|it| fs::create_dir(it).unwrap());
-    let revoked = live.ask(&["link", "--revoke", "Main link"]);
+    let revoke = ["link", "--revoke", "Main link", "--json", "-"];
+    let (code, revoked, error) = run(live.town.on(0, &revoke));
+    assert!(
+        code == 8 && error.contains("a restart would undo"),
+        "{error}"
+    );
+    let revoked: Value = serde_json::from_str(&revoked).unwrap();
     assert!(revoked["not_stored"].is_string(), "{revoked}");
     let new = link(&live, &[]);
     assert_eq!([&leaked, &new].map(|it| opens(&live, it)), [403, 200]);
