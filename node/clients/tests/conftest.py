@@ -1,8 +1,8 @@
 """Networks of real nodes for the tests of clients. HAMLET_PROGRAM names the program."""
 
 import itertools
-import json
 import os
+import secrets
 import subprocess
 import time
 from pathlib import Path
@@ -21,6 +21,11 @@ class Town:
         self.run(
             f"network new town --peers {peers} --epoch-ms {epoch_ms} --port {self.port} --http-port {self.port + 4}"
         )
+        for first in range(0, peers, 2):
+            token = secrets.token_hex()
+            for peer in (first, first + 1):
+                (self.peer(peer) / "token").touch(0o600)
+                (self.peer(peer) / "token").write_text(token)
         self.nodes = [self.node(peer) for peer in range(peers)]
 
     def peer(self, peer=0):
@@ -33,7 +38,10 @@ class Town:
         return f"127.0.0.1:{self.port + 8 + peer}"
 
     def token(self, peer=0):
-        return json.loads((self.peer(peer) / "control.json").read_text())["token"]
+        return (self.peer(peer) / "token").read_text().strip()
+
+    def headers(self, peer=0):
+        return {"Authorization": f"Bearer {self.token(peer)}"}
 
     def start(self, words, peer=0, **options):
         env = {**os.environ, "HAMLET_FOLDER": str(self.peer(peer)), "HAMLET_NO_UPNP": "1", "HAMLET_LOG": "warn"}
@@ -42,7 +50,7 @@ class Town:
         return self.processes[-1]
 
     def node(self, peer, options=""):
-        """Nodes stand in for each other in pairs."""
+        """Nodes stand in for each other in pairs, which share a token."""
         with (self.folder / f"node-{peer}.log").open("a") as log:
             words = f"node --kafka {self.broker(peer)} --kafka-brokers {self.broker(peer ^ 1)} {options}"
             return self.start(words, peer, stderr=log)

@@ -4,7 +4,8 @@ import os
 import subprocess
 from pathlib import Path
 
-from durable_streams import DurableStream, stream
+import pytest
+from durable_streams import DurableStream, DurableStreamError, stream
 
 # The suite makes thousands of appends, one after the other.
 EPOCH_MS = 200
@@ -16,11 +17,13 @@ def test_the_conformance_suite_passes(town):
 
 
 def test_the_python_client_writes_at_one_member_and_reads_at_another(town):
-    headers = {"Authorization": f"Bearer {town.token()}"}
     with DurableStream.create(
-        f"{town.url()}/v1/stream/notes", content_type="application/json", headers=headers
+        f"{town.url()}/v1/stream/notes", content_type="application/json", headers=town.headers()
     ) as notes:
         notes.append({"text": "grüß"})
     town.run("topic produce notes", ["[1]"], peer=1)
-    with stream(f"{town.url(1)}/v1/stream/notes", live=False) as answer:
+    with pytest.raises(DurableStreamError) as refused:
+        stream(f"{town.url(1)}/v1/stream/notes", live=False)
+    assert refused.value.status == 401
+    with stream(f"{town.url(1)}/v1/stream/notes", live=False, headers=town.headers(1)) as answer:
         assert answer.read_json() == [{"text": "grüß"}, [1]]

@@ -5,7 +5,11 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from urllib.error import HTTPError
+from urllib.parse import urljoin
 from urllib.request import urlopen
+
+import pytest
 
 EXAMPLES = Path(__file__).parent.parent / "examples"
 
@@ -52,10 +56,12 @@ def test_experience(town):
     events = ['{"kind": "error", "text": "cart is empty"}', '{"kind": "view", "text": "home"}', "[]"]
     for times in (1, 2):
         town.run("topic produce events", events)
-        words = [sys.executable, EXAMPLES / "experience.py", town.url(), "index.db", "0"]
+        words = [sys.executable, EXAMPLES / "experience.py", town.peer(), "index.db", "0"]
         indexer = town.start(words, stdout=subprocess.PIPE)
         page = indexer.stdout.readline().strip()
         counters = {"error": times, "view": times, "unreadable": times}
         expected = {"counters": counters, "found": [["error", "cart is empty"]] * times}
         town.until(lambda page=page: json.load(urlopen(f"{page}search?q=%22car")), expected)
+        with pytest.raises(HTTPError, match="404"):
+            urlopen(urljoin(page, "/search"))
         indexer.kill()

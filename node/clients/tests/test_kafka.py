@@ -6,7 +6,7 @@ import struct
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from threading import Event
 
@@ -20,9 +20,16 @@ def numbers(*bounds):
     return [str(number) for number in range(*bounds)]
 
 
+def librdkafka(town, peer=0, password=None):
+    """Its settings for a broker. An empty password means no SASL."""
+    password = town.token(peer) if password is None else password
+    sasl = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "me"}
+    return {"bootstrap.servers": town.broker(peer), **({**sasl, "sasl.password": password} if password else {})}
+
+
 class Confluent:
-    def __init__(self, brokers):
-        self.settings = {"bootstrap.servers": brokers, "log_level": 2, "message.max.bytes": 2_000_000}
+    def __init__(self, town, peer=0, password=None):
+        self.settings = {**librdkafka(town, peer, password), "log_level": 2, "message.max.bytes": 2_000_000}
 
     def produce(self, topic, values, codec):
         producer = confluent_kafka.Producer({**self.settings, "enable.idempotence": True, "compression.type": codec})
@@ -44,36 +51,61 @@ class Confluent:
 
 
 class KafkaPython:
-    def __init__(self, brokers):
-        self.brokers = brokers.split(",")
+    def __init__(self, town, peer=0, password=None):
+        names = {"sasl.username": "sasl_plain_username", "sasl.password": "sasl_plain_password"}
+        settings = librdkafka(town, peer, password).items()
+        self.settings = {names.get(name, name.replace(".", "_")): value for name, value in settings}
 
     def produce(self, topic, values, codec):
-        producer = kafka.KafkaProducer(bootstrap_servers=self.brokers, compression_type=codec)
+        producer = kafka.KafkaProducer(**self.settings, compression_type=codec)
         sent = [producer.send(topic, value.encode(), b"k", [("h", b"1")]) for value in values]
         producer.close(60)
         return [one.exception for one in sent if not one.succeeded()]
 
     def consume(self, topics, got, stop):
         group = {"group_id": "g", "auto_offset_reset": "earliest", "heartbeat_interval_ms": 200}
-        consumer = kafka.KafkaConsumer(*topics, bootstrap_servers=self.brokers, auto_commit_interval_ms=200, **group)
+        consumer = kafka.KafkaConsumer(*topics, **self.settings, auto_commit_interval_ms=200, **group)
         while not stop.is_set():
             got += [record.value.decode() for records in consumer.poll(1000).values() for record in records]
         consumer.close()
 
 
-def ask(broker, key, version, body=b""):
-    """The response of this very broker; a client would ask any that it knows."""
-    request = struct.pack(">hhih", key, version, 7, -1) + body
-    with socket.create_connection(tuple(broker.split(":")), 30) as connection:
-        connection.sendall(struct.pack(">i", len(request)) + request)
-        return connection.recv(1000)[4:]
+def connect(town, peer=0):
+    return socket.create_connection(tuple(town.broker(peer).split(":")), 30)
+
+
+def exchange(connection, frame):
+    """The frame that answers this one; None if the connection ends."""
+    with suppress(ConnectionError), connection.makefile("rb") as answers:
+        connection.sendall(struct.pack(">i", len(frame)) + frame)
+        if length := answers.read(4):
+            return answers.read(int.from_bytes(length, "big"))
+
+
+def request(key, version, body=b""):
+    return struct.pack(">hhih", key, version, 7, -1) + body
+
+
+def shake_hands(connection, version):
+    mechanism = struct.pack(">h", 5) + b"PLAIN"
+    if (answer := exchange(connection, request(17, version, mechanism))) is None:
+        raise ConnectionResetError
+    assert answer == struct.pack(">ihi", 7, 0, 1) + mechanism
+
+
+def ask(town, key, version, body=b"", peer=0):
+    """The response of this very broker; a client would ask any that it knows. SASL goes as before Kafka 1.0."""
+    with connect(town, peer) as connection:
+        shake_hands(connection, 0)
+        assert exchange(connection, f"\0me\0{town.token(peer)}".encode()) == b""
+        return exchange(connection, request(key, version, body)) or b""
 
 
 def wait_for_the_first_broker(town):
     def controller(peer):
         metadata, no_topics = 3, struct.pack(">i", 0)
         with suppress(ConnectionError):
-            return ask(town.broker(peer), metadata, 1, no_topics)[-8:-4]
+            return ask(town, metadata, 1, no_topics, peer)[-8:-4]
 
     town.until(lambda: [controller(0), controller(1)], [struct.pack(">i", 0)] * 2)
 
@@ -106,8 +138,8 @@ def member(town):
 )
 def test_producers_keep_their_order_in_any_compression(town, client, codecs):
     for codec in codecs:
-        assert client(town.broker()).produce("a", numbers(5000), codec) == []
-    assert "large" in str(client(town.broker()).produce("a", ["x" * 1_024_001], codecs[0])).lower()
+        assert client(town).produce("a", numbers(5000), codec) == []
+    assert "large" in str(client(town).produce("a", ["x" * 1_024_001], codecs[0])).lower()
     assert town.run(r"topic consume a -f %k,%h,%v\n") == [f"k,h=1,{number}" for number in range(5000)] * len(codecs)
 
 
@@ -116,9 +148,9 @@ def test_a_group_rebalances_and_reads_everything_once(town, member, client):
     for topic in "ab":
         town.run(f"topic create {topic}")
         town.run(f"topic produce {topic}", [topic])
-    first, end_first = member(client(town.broker()), ["a"])
+    first, end_first = member(client(town), ["a"])
     town.until(lambda: first, ["a"])
-    second, end_second = member(client(town.broker()), ["a", "b"])
+    second, end_second = member(client(town), ["a", "b"])
     town.until(lambda: second, ["b"])
     end_first()
     town.run("topic produce a", ["more"])
@@ -132,7 +164,7 @@ def test_a_group_rebalances_and_reads_everything_once(town, member, client):
 def test_a_consumer_goes_on_elsewhere_when_its_node_dies(town, member, client):
     town.run("topic create a", peer=2)
     town.run("topic produce a", numbers(5), peer=2)
-    got, _ = member(client(town.broker(1)), ["a"])
+    got, _ = member(client(town, 1), ["a"])
     town.until(lambda: "g at 5" in str(town.run("topic show a", peer=2)))
     town.kill(0)
     town.run("topic produce a", numbers(5, 10), peer=2)
@@ -141,21 +173,13 @@ def test_a_consumer_goes_on_elsewhere_when_its_node_dies(town, member, client):
     assert got in (numbers(10), numbers(10) + numbers(5, 10))
     town.node(0)
     town.until(lambda: "g at 10" in str(town.run("topic show a", check=False)))
-    assert client(town.broker(1)).produce("a", ["10"], "gzip") == []
+    assert client(town, 1).produce("a", ["10"], "gzip") == []
     town.until(lambda: "g at 11" in str(town.run("topic show a")))
 
 
-def kcat(town, words, peer=0):
-    return [
-        "kcat",
-        "-b",
-        town.broker(peer),
-        "-X",
-        "auto.offset.reset=earliest",
-        "-X",
-        "check.crcs=true",
-        *words.split(),
-    ]
+def kcat(town, words, peer=0, password=None):
+    settings = {**librdkafka(town, peer, password), "auto.offset.reset": "earliest", "check.crcs": "true"}
+    return ["kcat", *(f"-X{name}={value}" for name, value in settings.items()), *words.split()]
 
 
 def test_kcat(town):
@@ -169,17 +193,73 @@ def test_kcat(town):
     assert town.run(kcat(town, "-G g -c 1 a b", 2)) == ["4"]
 
 
+def complaint(town, words, password, peer=0):
+    """What kcat says when it has failed, and printed nothing."""
+    words = kcat(town, words, peer, password)
+    ended = subprocess.run(words, input="x\n", capture_output=True, text=True, timeout=60, check=False)
+    assert (ended.returncode, ended.stdout) == (1, "")
+    return ended.stderr
+
+
+def test_only_the_token_lets_clients_in(town):
+    town.run("topic create a")
+    town.run("topic produce a", ["secret"])
+    for words in ("-C -e -t a", "-P -t a", "-P -t new"):
+        assert "Topic authorization failed" in complaint(town, words, "")
+    assert "the file `token`" in complaint(town, "-G g a", "")
+    assert "SASL" in complaint(town, "-L -m 3", "")
+    assert "TOPIC_AUTHORIZATION_FAILED" in str(Confluent(town, password="").produce("a", ["x"], "none"))
+    with pytest.raises(kafka.errors.TopicAuthorizationFailedError):
+        KafkaPython(town, password="").produce("a", ["x"], None)
+    for wrong in (town.token()[:-1], town.token(2)):
+        assert "not this node's token" in complaint(town, "-L -m 3", wrong)
+    assert "the gateway needs SASL/PLAIN" in town.log() and town.token()[:-1] not in town.log()
+    assert town.run("topic consume a") == ["secret"] and '"new"' not in str(town.run("topic list --json"))
+
+
+def test_a_connection_without_the_token_is_bounded_and_keeps_nobody_out(town):
+    versions, fetch = request(18, 0), request(1, 0, struct.pack(">iiii", -1, 0, 0, 0))
+    with connect(town) as connection:
+        assert [bool(exchange(connection, versions)) for _ in range(17)] == [True] * 16 + [False]
+    with connect(town) as connection:
+        assert exchange(connection, versions + bytes(16 << 10)) is None
+    for version, frame in [(0, b"\0me\0wrong"), (0, town.token().encode()), (1, fetch)]:
+        with connect(town) as connection:
+            shake_hands(connection, version)
+            assert exchange(connection, frame) is None
+    with connect(town) as connection:
+        shake_hands(connection, 1)
+        assert exchange(connection, request(36, 1, struct.pack(">i", 2) + b"\0\0"))[4:6] == struct.pack(">h", 58)
+        assert exchange(connection, fetch) is None
+    with ExitStack() as idle:
+        strangers = [idle.enter_context(connect(town)) for _ in range(300)]
+        assert ask(town, 1, 0, fetch[10:]) and strangers[0].recv(1) == b""
+
+
+def test_brokers_with_different_tokens_say_so_and_an_open_one_needs_none(town):
+    town.kill(1)
+    (town.peer(1) / "token").unlink()
+    town.node(1)
+    town.until(lambda: (town.peer(1) / "token").exists() and len(town.token(1)) == 64)
+    wait_for_the_first_broker(town)
+    assert "need the same token" in complaint(town, "-P -t a -X message.timeout.ms=5000", town.token(1), 1)
+    town.kill(0)
+    town.node(0, "--kafka-open")
+    town.until(lambda: "without a password" in town.log())
+    assert Confluent(town, password="").produce("a", ["x"], "none") == []
+
+
 def test_other_requests_are_refused_in_the_way_of_the_protocol(town):
-    answer = partial(ask, town.broker())
+    answer = partial(ask, town)
     create_topics, metadata, versions, unsupported = 19, 3, 18, 35
     assert answer(create_topics, 0) == answer(metadata, 9) == answer(metadata, 1, b"\x7f\xff\xff\xff") == b""
     town.until(lambda: 'api="19" version=0' in town.log() and 'api="Metadata" version=9' in town.log())
-    assert answer(versions, 99).startswith(struct.pack(">ihi", 7, unsupported, 14))
+    assert answer(versions, 99).startswith(struct.pack(">ihi", 7, unsupported, 16))
 
 
 def consumer(town, group="g", **settings):
     settings = {name.replace("_", "."): value for name, value in settings.items()}
-    usual = {"bootstrap.servers": town.broker(), "group.id": group, "auto.offset.reset": "earliest", "log_level": 2}
+    usual = {**librdkafka(town), "group.id": group, "auto.offset.reset": "earliest", "log_level": 2}
     return confluent_kafka.Consumer({**usual, **settings})
 
 
@@ -205,7 +285,7 @@ def test_a_broker_that_is_no_member_leads_no_more(town):
         town.run(f"member remove {town.run('keygen --show')[0]}", peer=peer)
     town.until(lambda: "has been removed" in town.log())
     town.run("topic produce a", ["after"], peer=1)
-    assert Confluent(town.broker()).produce("a", ["kafka"], "none") == []
+    assert Confluent(town).produce("a", ["kafka"], "none") == []
     assert town.run(kcat(town, "-C -t a -e")) == ["before", "after", "kafka"]
 
 
@@ -226,8 +306,8 @@ def test_a_group_of_any_name_commits_after_every_message(town, asynchronous):
 @pytest.mark.parametrize("client", [Confluent, KafkaPython])
 def test_large_records_go_among_small_ones(town, member, client):
     values = [*numbers(500), "x" * 9000, random.Random(1).randbytes(500_000).hex(), *numbers(500)]
-    assert client(town.broker()).produce("a", values, "gzip") == []
-    got, _ = member(client(town.broker()), ["a"])
+    assert client(town).produce("a", values, "gzip") == []
+    got, _ = member(client(town), ["a"])
     town.until(lambda: got == values)
 
 
@@ -260,7 +340,7 @@ def test_a_commit_is_seen_at_once_through_another_member(town):
 
 
 def test_offsets_are_found_by_the_timestamps_of_records(town):
-    producer, first = confluent_kafka.Producer({"bootstrap.servers": town.broker()}), 1_700_000_000_000
+    producer, first = confluent_kafka.Producer(librdkafka(town)), 1_700_000_000_000
     for second in range(3):
         producer.produce("a", "x", timestamp=first + 1000 * second)
     assert producer.flush(60) == 0
@@ -291,9 +371,9 @@ def test_topics_that_clients_create_have_the_retention_of_the_node(town):
     for peer in (0, 1):
         town.kill(peer)
         town.node(peer, "--kafka-keep 7d")
-    admin = confluent_kafka.admin.AdminClient({"bootstrap.servers": town.broker(), "log_level": 2})
+    admin = confluent_kafka.admin.AdminClient({**librdkafka(town), "log_level": 2})
     wait_for_the_first_broker(town)
-    assert Confluent(town.broker()).produce("a", ["x"], "none") == []
+    assert Confluent(town).produce("a", ["x"], "none") == []
     (described,) = admin.describe_configs([confluent_kafka.admin.ConfigResource("topic", "a")]).values()
     assert described.result(30)["retention.ms"].value == str(7 * 86_400_000)
 
@@ -304,6 +384,6 @@ def test_a_fetch_waits_for_its_least_bytes_and_a_produce_keeps_its_timeout(town)
     reader, begun = consumer(town, fetch_min_bytes=100_000, fetch_wait_max_ms=2000), time.monotonic()
     reader.assign([confluent_kafka.TopicPartition("a", 0, 0)])
     assert next_value(reader) == "x" and time.monotonic() - begun >= 2
-    settings = {"bootstrap.servers": town.broker(), "request.timeout.ms": 1, "retries": 0, "log_level": 2}
+    settings = {**librdkafka(town), "request.timeout.ms": 1, "retries": 0, "log_level": 2}
     producer = confluent_kafka.Producer(settings)
     town.until(lambda: producer.produce("a", "y") or producer.flush(10) or "RequestTimedOut" in town.log())

@@ -9,7 +9,7 @@ import sys
 import time
 from contextlib import contextmanager
 from pathlib import Path
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import pytest
 
@@ -87,7 +87,8 @@ def test_figures(town):
         begun = time.monotonic()
         town.run("topic produce lines", [*lines, last])
         acknowledged = time.monotonic()
-        while not json.load(urlopen(f"{town.url()}/api/v1/topics/{table}/keys?key={last}"))["records"]:
+        request = Request(f"{town.url()}/api/v1/topics/{table}/keys?key={last}", headers=town.headers())
+        while not json.load(urlopen(request))["records"]:
             time.sleep(0.01)
         return time.monotonic() - (begun if lines else acknowledged)
 

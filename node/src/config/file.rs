@@ -68,6 +68,8 @@ pub struct ConfigFile {
     pub site: Option<Origin>,
     /// The address for Kafka's clients.
     pub kafka: Option<SocketAddr>,
+    /// Whether they need no password.
+    pub kafka_open: Option<bool>,
     /// Those of nodes that stand in for this one.
     pub kafka_brokers: Vec<SocketAddr>,
     /// The retention of topics that Kafka's clients create.
@@ -120,6 +122,7 @@ struct Table {
     relay: Option<Allowance>,
     upnp: Option<Switch>,
     kafka: Option<SocketAddr>,
+    kafka_open: Option<Switch>,
     #[serde(default)]
     kafka_brokers: Vec<SocketAddr>,
     kafka_keep: Option<Spanned<String>>,
@@ -234,6 +237,7 @@ impl ConfigFile {
             upload_limit: table.upload_limit,
             relay: table.relay,
             kafka: table.kafka,
+            kafka_open: table.kafka_open.map(|Switch(on)| on),
             kafka_brokers: table.kafka_brokers,
             kafka_keep: all(
                 table.kafka_keep.map(|keep| vec![keep]),

@@ -108,10 +108,13 @@ pub struct Overrides {
     /// Web address at which browsers reach this node, for example https://tv.example.org or https://example.org/tv [default: the first of --allow-host, or --http]
     #[arg(long, env = "HAMLET_SITE", value_name = "SITE", value_parser = Origin::with_path)]
     pub site: Option<Origin>,
-    /// Loopback address at which Kafka's clients read and write topics, for example 127.0.0.1:9092. They need no token
+    /// Loopback address at which Kafka's clients read and write topics, for example 127.0.0.1:9092. They need SASL/PLAIN, with the data folder's file `token` as the password
     #[arg(long, env = "HAMLET_KAFKA", value_name = "ADDRESS", value_parser = parse_http)]
     pub kafka: Option<SocketAddr>,
-    /// Such addresses of all nodes that stand in for each other, the same at each; clients use the lowest that has a quorum
+    /// Let Kafka's clients in without a password: every account on this machine can then read and write topics
+    #[arg(long, env = "HAMLET_KAFKA_OPEN", value_parser = FalseyValueParser::new())]
+    pub kafka_open: bool,
+    /// Such addresses of all nodes that stand in for each other, the same at each, as their tokens have to be; clients use the lowest that has a quorum
     #[arg(long, env = "HAMLET_KAFKA_BROKERS", value_name = "ADDRESSES", value_parser = parse_http, value_delimiter = ',')]
     pub kafka_brokers: Vec<SocketAddr>,
     /// How long topics keep their records if Kafka's clients create them, for example 7d [default: for ever]
@@ -172,6 +175,8 @@ pub struct Settings {
     pub site: Option<Origin>,
     /// The address for Kafka's clients.
     pub kafka: Option<SocketAddr>,
+    /// Whether they need no password.
+    pub kafka_open: bool,
     /// Those of nodes that stand in for this one.
     pub kafka_brokers: Vec<SocketAddr>,
     /// The retention of topics that Kafka's clients create.
@@ -228,6 +233,7 @@ impl Settings {
             upload_limit: overrides.upload_limit.or(file.upload_limit),
             kafka_keep: overrides.kafka_keep.or(file.kafka_keep),
             kafka: overrides.kafka.or(file.kafka),
+            kafka_open: overrides.kafka_open || file.kafka_open.unwrap_or_default(),
             kafka_brokers: given(&overrides.kafka_brokers).unwrap_or(file.kafka_brokers),
             viewers: overrides.viewers.or(file.viewers),
             site: overrides.site.clone().or(file.site),

@@ -183,12 +183,7 @@ impl Node {
             }
         }
         if let Some(address) = settings.kafka {
-            let gateway = kafka::serve(
-                address,
-                &settings.kafka_brokers,
-                settings.kafka_keep,
-                &service,
-            );
+            let gateway = kafka::serve(address, settings, folder, &service);
             guard.parts().kafka = gateway.await?;
         }
         let mut http_address = None;

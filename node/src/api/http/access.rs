@@ -129,6 +129,11 @@ impl Token {
         }
     }
 
+    /// The password with which Kafka gateways ask each other.
+    pub(in crate::api) fn secret(&self) -> &str {
+        &self.secret
+    }
+
     /// The value of the `Authorization` header.
     pub(in crate::api) fn header(&self) -> String {
         format!("Bearer {}", self.secret)

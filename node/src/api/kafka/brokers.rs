@@ -3,12 +3,20 @@
 //! the first. All that have a quorum serve records.
 
 use super::{
-    errors::{Code, Refused},
+    errors::{Call, Code, Refused},
     frame,
-    messages::{Api, MetadataRequest, MetadataResponse, RequestHeader},
+    messages::{
+        Api, MetadataRequest, MetadataResponse, RequestHeader, SaslAuthenticateRequest,
+        SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
+    },
+    sasl::MECHANISM,
     wire::{Field, Reader},
 };
-use crate::topics::{Topics, View};
+use crate::{
+    api::http::Token,
+    topics::{Topics, View},
+};
+use hamlet_topics::replica::MAX_WRITE_BYTES;
 use std::{
     net::SocketAddr,
     sync::{Arc, Mutex, PoisonError},
@@ -83,12 +91,15 @@ impl Brokers {
         firsts.into_iter().flatten().next()
     }
 
-    /// What other brokers are told as the controller's id: its own if it is sound. Earlier versions name the leader.
-    pub fn told_to_brokers(&self) -> i32 {
-        match self.claim() {
-            Some(Claim::Sound) => self.own as i32,
-            Some(Claim::Impaired) => IMPAIRED,
-            None => -1,
+    /// What a probe is told: only the controller's id, which is its own if it is sound.
+    pub fn probed(&self) -> MetadataResponse {
+        MetadataResponse {
+            controller_id: match self.claim() {
+                Some(Claim::Sound) => self.own as i32,
+                Some(Claim::Impaired) => IMPAIRED,
+                None => -1,
+            },
+            ..Default::default()
         }
     }
 
@@ -96,7 +107,8 @@ impl Brokers {
         self.leader() == Some(self.own)
     }
 
-    /// Keeps looking who else leads.
+    /// Keeps looking who else leads. That needs no token, so brokers agree on their leader even if their tokens differ, and
+    /// clients get an error instead of a group that is split.
     pub async fn watch(self: Arc<Self>) {
         let no_topics = MetadataRequest {
             topics: Some(Vec::new()),
@@ -109,7 +121,7 @@ impl Brokers {
                     break;
                 }
                 match self
-                    .ask(id, &no_topics)
+                    .ask(id, &no_topics, None)
                     .await
                     .map(|answer| answer.controller_id)
                 {
@@ -127,24 +139,62 @@ impl Brokers {
     }
 
     /// Another broker's answer. A tunnel takes connections even when nobody is behind it.
-    pub async fn ask(&self, id: usize, request: &MetadataRequest) -> Option<MetadataResponse> {
-        let header = RequestHeader {
-            api_key: Api::Metadata as i16,
-            api_version: VERSION,
-            correlation_id: 0,
-            client_id: BROKER.to_owned(),
-        };
+    pub async fn ask(
+        &self,
+        id: usize,
+        request: &MetadataRequest,
+        token: Option<&Token>,
+    ) -> Option<MetadataResponse> {
         let answer = async {
-            let mut socket = TcpStream::connect(self.all[id]).await.ok()?;
-            frame::write(&mut socket, &header, &request.encode(VERSION))
-                .await
-                .ok()?;
-            let mut from = Reader::new(frame::read(&mut socket).await.ok()??, VERSION);
-            let _correlation_id: i32 = from.read()?;
-            from.read()
+            let socket = &mut TcpStream::connect(self.all[id]).await.ok()?;
+            if let Some(token) = token {
+                let mechanism = MECHANISM.to_owned();
+                let _: SaslHandshakeResponse = exchange(
+                    socket,
+                    Api::SaslHandshake,
+                    1,
+                    &SaslHandshakeRequest { mechanism },
+                )
+                .await?;
+                let auth_bytes = format!("\0{BROKER}\0{}", token.secret()).into();
+                // A broker that refuses ends the connection.
+                let _: SaslAuthenticateResponse = exchange(
+                    socket,
+                    Api::SaslAuthenticate,
+                    1,
+                    &SaslAuthenticateRequest { auth_bytes },
+                )
+                .await?;
+            }
+            exchange(socket, Api::Metadata, VERSION, request).await
         };
         timeout(TIMEOUT, answer).await.ok()?
     }
+}
+
+async fn exchange<T: Field>(
+    socket: &mut TcpStream,
+    api: Api,
+    version: i16,
+    request: &(impl Field + Sync),
+) -> Option<T> {
+    let header = RequestHeader {
+        api_key: api as i16,
+        api_version: version,
+        correlation_id: 0,
+        client_id: BROKER.to_owned(),
+    };
+    frame::write(socket, &header, &request.encode(version))
+        .await
+        .ok()?;
+    let mut from = Reader::new(frame::read(socket, MAX_WRITE_BYTES).await.ok()??, version);
+    let _correlation_id: i32 = from.read()?;
+    from.read()
+}
+
+/// Whether another broker asks how well this one can lead.
+pub fn is_probe(call: &Call, request: &MetadataRequest) -> bool {
+    call.client == BROKER && request.topics.as_ref().is_some_and(Vec::is_empty)
 }
 
 /// The client id with which brokers ask each other.

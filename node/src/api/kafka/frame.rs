@@ -2,18 +2,20 @@
 
 use super::wire::Field;
 use bytes::Bytes;
-use hamlet_topics::replica::MAX_WRITE_BYTES;
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// The next one; `None` at the end of the connection. Fails if it is too long.
-pub async fn read(from: &mut (impl AsyncRead + Unpin)) -> Result<Option<Bytes>, String> {
+/// The next one; `None` at the end of the connection. Fails if it has more than `limit` bytes.
+pub async fn read(
+    from: &mut (impl AsyncRead + Unpin),
+    limit: usize,
+) -> Result<Option<Bytes>, String> {
     let Ok(length) = from.read_u32().await else {
         return Ok(None);
     };
-    if length as usize > MAX_WRITE_BYTES {
+    if length as usize > limit {
         return Err(format!(
-            "it has {length} bytes, and may have {MAX_WRITE_BYTES}; the gateway takes neither TLS nor HTTP"
+            "it has {length} bytes, and may have {limit}; the gateway takes neither TLS nor HTTP"
         ));
     }
     let mut bytes = Vec::new();
@@ -28,7 +30,13 @@ pub async fn write(
     header: &impl Field,
     body: &[u8],
 ) -> io::Result<()> {
-    let header = header.encode(0);
-    let length = ((header.len() + body.len()) as u32).to_be_bytes();
-    to.write_all(&[&length[..], &header, body].concat()).await
+    write_bare(to, &[&header.encode(0), body]).await
+}
+
+/// Writes one frame of these parts.
+pub async fn write_bare(to: &mut (impl AsyncWrite + Unpin), parts: &[&[u8]]) -> io::Result<()> {
+    let length: usize = parts.iter().map(|part| part.len()).sum();
+    let length = (length as u32).to_be_bytes();
+    to.write_all(&[&[&length[..]], parts].concat().concat())
+        .await
 }

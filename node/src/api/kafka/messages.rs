@@ -46,9 +46,11 @@ apis! {
     Heartbeat = 12, 3, HeartbeatRequest;
     LeaveGroup = 13, 3, LeaveGroupRequest;
     SyncGroup = 14, 3, SyncGroupRequest;
+    SaslHandshake = 17, 1, SaslHandshakeRequest;
     Versions = 18, 3, ApiVersionsRequest;
     InitProducerId = 22, 1, InitProducerIdRequest;
     DescribeConfigs = 32, 3, DescribeConfigsRequest;
+    SaslAuthenticate = 36, 1, SaslAuthenticateRequest;
 }
 
 /// It holds nothing that changes the answer.
@@ -89,6 +91,13 @@ pub fn api_versions(error_code: i16, version: i16) -> Vec<u8> {
     to
 }
 
+impl MetadataRequest {
+    /// Whether it asks for all topics. Version 0 has no null, and says so by naming none.
+    pub fn asks_for_all(&self, version: i16) -> bool {
+        (self.topics.as_ref()).is_none_or(|names| version == 0 && names.is_empty())
+    }
+}
+
 messages! {
     struct RequestHeader {
         api_key: i16,
@@ -100,6 +109,23 @@ messages! {
         api_key: i16,
         min_version: i16,
         max_version: i16,
+    }
+
+    struct SaslHandshakeRequest {
+        mechanism: String,
+    }
+    struct SaslHandshakeResponse {
+        error_code: i16,
+        mechanisms: Vec<String>,
+    }
+    struct SaslAuthenticateRequest {
+        auth_bytes: Bytes,
+    }
+    struct SaslAuthenticateResponse {
+        error_code: i16,
+        error_message: Option<String>,
+        auth_bytes: Bytes,
+        session_lifetime_ms: i64 [1..],
     }
 
     struct ProduceRequest {

@@ -1,7 +1,7 @@
 //! Metadata and topic configuration. One broker leads every topic and coordinates every group.
 
 use super::{
-    brokers::{BROKER, Brokers},
+    brokers::{BROKER, Brokers, is_probe},
     errors::{Call, Code, Refused, no_transactions},
     messages::{
         DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
@@ -10,7 +10,10 @@ use super::{
         MetadataResponsePartition, MetadataResponseTopic,
     },
 };
-use crate::topics::{TopicError, Topics};
+use crate::{
+    api::http::Token,
+    topics::{TopicError, Topics},
+};
 use hamlet_overlay::{
     base::hash::Hash,
     topic::{Action, Policy, Refusal},
@@ -50,14 +53,17 @@ impl Broker {
         &self,
         call: &Call<'_>,
         mut request: MetadataRequest,
+        token: Option<&Token>,
     ) -> Option<MetadataResponse> {
-        request
-            .topics
-            .take_if(|names| call.version == 0 && names.is_empty());
-        let is_probe = call.client == BROKER && request.topics.as_ref().is_some_and(Vec::is_empty);
-        if !is_probe && self.brokers.view(Code::LeaderNotAvailable).is_err() {
+        if request.asks_for_all(call.version) {
+            request.topics = None;
+        }
+        if is_probe(call, &request) {
+            return Some(self.brokers.probed());
+        }
+        if self.brokers.view(Code::LeaderNotAvailable).is_err() {
             if let Some(leader) = self.brokers.leader().filter(|_| call.client != BROKER)
-                && let Some(answer) = self.brokers.ask(leader, &request).await
+                && let Some(answer) = self.brokers.ask(leader, &request, token).await
             {
                 return Some(answer);
             }
@@ -100,14 +106,24 @@ impl Broker {
                 .map(|id| self.describe(id))
                 .collect(),
             cluster_id: Some(self.network.to_string()),
-            controller_id: if is_probe {
-                self.brokers.told_to_brokers()
-            } else {
-                leader.map_or(-1, |id| id as i32)
-            },
+            controller_id: leader.map_or(-1, |id| id as i32),
             topics,
             ..Default::default()
         })
+    }
+
+    /// For a client without the token: only the broker that it knows already, and an error for each topic that it names.
+    pub fn withheld(&self, request: MetadataRequest, refuse: impl Fn() -> i16) -> MetadataResponse {
+        let topic = |name| MetadataResponseTopic {
+            error_code: refuse(),
+            name,
+            ..Default::default()
+        };
+        MetadataResponse {
+            brokers: vec![self.describe(self.brokers.own)],
+            topics: request.topics.into_iter().flatten().map(topic).collect(),
+            ..Default::default()
+        }
     }
 
     async fn find(&self, name: &str, creates: bool) -> Result<(), Refused> {

@@ -1,10 +1,11 @@
-//! Topics by the Kafka protocol (<https://kafka.apache.org/protocol>): the 14 requests that producers, consumers and
+//! Topics by the Kafka protocol (<https://kafka.apache.org/protocol>): the 16 requests that producers, consumers and
 //! groups need, in the versions before its flexible encoding.
 //!
 //! | module | what is in it |
 //! | --- | --- |
 //! | `frame`, `wire`, `messages`, `records` | the encoding |
 //! | `errors` | error codes, and the log of refused requests |
+//! | `sasl` | what a connection may do until it has shown the token |
 //! | `brokers`, `metadata` | who leads, and what clients are told of brokers and topics |
 //! | `produce`, `fetch` | writing and reading |
 //! | `coordinator`, `group`, `offsets` | consumer groups |
@@ -20,11 +21,14 @@ mod metadata;
 mod offsets;
 mod produce;
 mod records;
+mod sasl;
 mod wire;
 
 use crate::{
-    api::service::Service,
+    api::{http::Token, service::Service},
+    config::Settings,
     error::{Failure, Kind},
+    storage::data::Folder,
     transport::swarm::explain,
 };
 use brokers::Brokers;
@@ -37,18 +41,20 @@ use futures::{
     future::{BoxFuture, ready},
 };
 use hamlet_overlay::topic::Policy;
+use hamlet_topics::replica::MAX_WRITE_BYTES;
 use messages::{Api, Request, RequestHeader, api_versions};
 use metadata::Broker;
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::{
     io::BufReader,
     net::{TcpListener, TcpStream},
     sync::mpsc,
-    task::JoinSet,
+    task::{AbortHandle, JoinSet},
     time::{sleep, timeout},
 };
 use wire::{Field, Reader};
 
+/// How many connections there may be with the token, and again without it.
 const CONNECTIONS_MAX: usize = 256;
 /// How many requests of a connection wait for their responses, and how long it may be idle.
 const PIPELINE: usize = 64;
@@ -63,18 +69,19 @@ struct Gateway {
     broker: Broker,
     coordinator: Coordinator,
     warnings: Warnings,
+    /// The password of clients; `None` if the gateway is open.
+    token: Option<Token>,
 }
 
-/// Serves Kafka's clients at an address, until what it returns is dropped. Topics that they create belong to this member, and
-/// `keep` their records for so long.
+/// Serves Kafka's clients at an address, until what it returns is dropped. Topics that they create belong to this member.
 pub(crate) async fn serve(
     address: SocketAddr,
-    others: &[SocketAddr],
-    keep: Option<Duration>,
+    settings: &Settings,
+    folder: &Folder,
     service: &Service,
 ) -> Result<JoinSet<()>, Failure> {
     if !address.ip().is_loopback() {
-        let text = "Kafka's clients bring no token, so kafka takes a loopback address only, such as 127.0.0.1:9092; from elsewhere come by ssh -L";
+        let text = "the gateway has no TLS, so kafka takes a loopback address only, such as 127.0.0.1:9092; from elsewhere come by ssh -L";
         return Err(Failure::new(Kind::Configuration, text));
     }
     let topics = service.topics().clone();
@@ -85,6 +92,9 @@ pub(crate) async fn serve(
     {
         return Err(Failure::new(Kind::Configuration, format!("kafka: {error}")));
     }
+    let token = (!settings.kafka_open)
+        .then(|| Token::kept(folder))
+        .transpose()?;
     let taken = |error| {
         Failure::new(
             Kind::InUse,
@@ -96,8 +106,19 @@ pub(crate) async fn serve(
     };
     let listener = TcpListener::bind(address).await.map_err(taken)?;
     let address = listener.local_addr().map_err(taken)?;
-    tracing::info!(%address, "Kafka's clients can connect");
-    let brokers = Arc::new(Brokers::new(address, others, topics.clone()));
+    match token {
+        Some(_) => {
+            tracing::info!(%address, "Kafka's clients can connect by SASL/PLAIN; the password is in {}", folder.token().display())
+        }
+        None => {
+            tracing::warn!(%address, "Kafka's clients can connect without a password, from every account on this machine (--kafka-open)")
+        }
+    }
+    let brokers = Arc::new(Brokers::new(
+        address,
+        &settings.kafka_brokers,
+        topics.clone(),
+    ));
     let gateway = Gateway {
         coordinator: Coordinator::new(topics.clone(), brokers.clone()),
         broker: Broker {
@@ -106,11 +127,12 @@ pub(crate) async fn serve(
             network: service.network().id(),
             policy: Policy {
                 owner: Some(service.handle().id()),
-                keep_ms: keep.map(|keep| keep.as_millis() as u64),
+                keep_ms: settings.kafka_keep.map(|keep| keep.as_millis() as u64),
                 ..Policy::default()
             },
         },
         warnings: Warnings::default(),
+        token,
     };
     Ok(JoinSet::from_iter([
         crate::tasks::vital("Kafka", Arc::new(gateway).accept(listener)).boxed(),
@@ -119,12 +141,25 @@ pub(crate) async fn serve(
 }
 
 impl Gateway {
+    /// Connections without the token keep nobody out: the oldest of them makes room for a new one.
     async fn accept(self: Arc<Self>, listener: TcpListener) {
-        let mut connections = JoinSet::new();
+        let (mut strangers, mut connections) = (JoinSet::new(), JoinSet::new());
+        let mut by_age = VecDeque::<AbortHandle>::new();
         loop {
+            let has_room = connections.len() < CONNECTIONS_MAX;
             tokio::select! {
-                came = listener.accept(), if connections.len() < CONNECTIONS_MAX => match came {
-                    Ok((socket, _)) => drop(connections.spawn(self.clone().converse(socket))),
+                Some(admitted) = strangers.join_next(), if has_room => if let Ok(Some(socket)) = admitted {
+                    connections.spawn(self.clone().converse(socket));
+                },
+                came = listener.accept(), if has_room => match came {
+                    Ok((socket, _)) => {
+                        by_age.retain(|stranger| !stranger.is_finished());
+                        if by_age.len() >= CONNECTIONS_MAX && let Some(oldest) = by_age.pop_front() {
+                            oldest.abort();
+                        }
+                        let gateway = self.clone();
+                        by_age.push_back(strangers.spawn(async move { gateway.admit(socket).await }));
+                    }
                     // The system has no more files for the moment.
                     Err(_) => sleep(Duration::from_millis(100)).await,
                 },
@@ -135,12 +170,11 @@ impl Gateway {
 
     /// Answers requests in their order. One that is malformed or was not offered ends the connection, as with Kafka.
     async fn converse(self: Arc<Self>, mut socket: TcpStream) -> Option<()> {
-        socket.set_nodelay(true).ok()?;
         let (gateway, known) = (&*self, &Known::default());
         let ((from, mut to), (sender, mut responses)) = (socket.split(), mpsc::channel(PIPELINE));
         let reading = async move {
             let mut from = BufReader::new(from);
-            while let Ok(frame) = timeout(IDLE, frame::read(&mut from)).await
+            while let Ok(frame) = timeout(IDLE, frame::read(&mut from, MAX_WRITE_BYTES)).await
                 && let Some(frame) = frame.transpose()
                 && let Some(response) = gateway.take(known, frame).await
                 && sender.send(response).await.is_ok()
@@ -169,26 +203,12 @@ impl Gateway {
         known: &'a Known,
         frame: Result<Bytes, String>,
     ) -> Option<(i32, Response<'a>)> {
-        let (header, request) = match frame {
-            Ok(frame) => parse(frame),
-            Err(why) => (None, Err(Code::InvalidRequest.because(why))),
-        };
-        let header = header.unwrap_or(RequestHeader {
-            api_key: -1,
-            api_version: -1,
-            ..Default::default()
-        });
-        let api = api_of(header.api_key).map(|(api, _)| api);
-        let call = Call {
-            client: header.client_id,
-            api: api.map_or_else(|| header.api_key.to_string(), |api| format!("{api:?}")),
-            version: header.api_version,
-            warnings: &self.warnings,
-        };
+        let (header, request) = parse(frame);
+        let call = self.call(&header);
         let response = match request {
             Ok(request) => self.begin(call, known, request).await,
             // The client learns from this which versions to use.
-            Err(refused) if api == Some(Api::Versions) => {
+            Err(refused) if matches!(api_of(header.api_key), Some((Api::Versions, _))) => {
                 ready(Some(api_versions(refused.code as i16, 0))).boxed()
             }
             Err(refused) => {
@@ -197,6 +217,16 @@ impl Gateway {
             }
         };
         Some((header.correlation_id, response))
+    }
+
+    fn call(&self, header: &RequestHeader) -> Call<'_> {
+        let api = api_of(header.api_key);
+        Call {
+            client: header.client_id.clone(),
+            api: api.map_or_else(|| header.api_key.to_string(), |(api, _)| format!("{api:?}")),
+            version: header.api_version,
+            warnings: &self.warnings,
+        }
     }
 
     /// Records and commits are put in line at once, so that many share a write; heartbeats count at once.
@@ -224,6 +254,13 @@ impl Gateway {
         ) = (self, call.version);
         match request {
             Request::Versions(_) => ready(Some(api_versions(0, version))).boxed(),
+            Request::SaslHandshake(_) => later(
+                version,
+                ready(sasl::handshake(&call, &Err(sasl::not_now()))),
+            ),
+            Request::SaslAuthenticate(_) => {
+                later(version, ready(sasl::verdict(&call, &Err(sasl::not_now()))))
+            }
             Request::Produce(request) if request.acks == 0 => {
                 let response = produce::produce(broker, call, request).await;
                 // Without a response, only the end of the connection tells of an error.
@@ -249,9 +286,15 @@ impl Gateway {
             Request::ListOffsets(request) => later(version, async move {
                 fetch::list_offsets(broker, &call, request).await
             }),
-            Request::Metadata(request) => {
-                async move { Some(broker.metadata(&call, request).await?.encode(version)) }.boxed()
+            Request::Metadata(request) => async move {
+                Some(
+                    broker
+                        .metadata(&call, request, self.token.as_ref())
+                        .await?
+                        .encode(version),
+                )
             }
+            .boxed(),
             Request::DescribeConfigs(request) => {
                 later(
                     version,
@@ -295,8 +338,17 @@ fn api_of(key: i16) -> Option<(Api, i16)> {
     Api::ALL.iter().copied().find(|(api, _)| *api as i16 == key)
 }
 
-/// The header of a request, if it has one, and the request.
-fn parse(frame: Bytes) -> (Option<RequestHeader>, Result<Request, Refused>) {
+/// The header of a request, and the request. Without a header, API and version are -1.
+fn parse(frame: Result<Bytes, String>) -> (RequestHeader, Result<Request, Refused>) {
+    let no_header = RequestHeader {
+        api_key: -1,
+        api_version: -1,
+        ..Default::default()
+    };
+    let frame = match frame {
+        Ok(frame) => frame,
+        Err(why) => return (no_header, Err(Code::InvalidRequest.because(why))),
+    };
     let mut from = Reader::new(frame, 0);
     let header: Option<RequestHeader> = from.read();
     let mut request = || {
@@ -320,12 +372,12 @@ fn parse(frame: Bytes) -> (Option<RequestHeader>, Result<Request, Refused>) {
             .ok_or_else(|| Code::InvalidRequest.because("it is malformed, or has too many entries"))
     };
     let request = request();
-    (header, request)
+    (header.unwrap_or(no_header), request)
 }
 
 /// For fuzzing: reads a request and its record batches. Returns how many records it has.
 pub fn count_records(frame: &[u8]) -> Option<usize> {
-    let Request::Produce(request) = parse(Bytes::copy_from_slice(frame)).1.ok()? else {
+    let Request::Produce(request) = parse(Ok(Bytes::copy_from_slice(frame))).1.ok()? else {
         return Some(0);
     };
     let batches = request
