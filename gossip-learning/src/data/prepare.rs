@@ -208,7 +208,7 @@ impl Table {
         let needed: Vec<&Column> = needed.chain(features).collect();
         let mut gaps = vec![0usize; needed.len()];
         let (mut rows, mut first) = (Vec::with_capacity(self.rows()), None);
-        for (row, &line) in self.lines[..self.rows()].iter().enumerate() {
+        for (row, &line) in self.lines.iter().enumerate() {
             let mut complete = true;
             for (gaps, column) in gaps.iter_mut().zip(&needed) {
                 let gap = column.values.is_missing(row);

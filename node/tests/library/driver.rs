@@ -113,7 +113,7 @@ async fn a_stream_without_players_is_dropped_and_can_be_played_again() {
     let peers = start_all(&network).await;
     let source = peers[0].clone();
     let publishing = tokio::spawn(async move {
-        for place in 0.. {
+        for place in 0..10_000 {
             source.publish(cut(place)).await.unwrap();
             tokio::time::sleep(Duration::from_millis(50)).await;
         }

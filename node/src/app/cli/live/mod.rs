@@ -296,8 +296,8 @@ impl Arguments {
             ("--http", Some(self.settings()?.http.port())),
             (
                 "RTMP",
-                Some(self.rtmp.map_or(self.rtmp_port, |it| it.port()))
-                    .filter(|_| !self.source.clip && self.source.input.is_none()),
+                (!self.source.clip && self.source.input.is_none())
+                    .then(|| self.rtmp.map_or(self.rtmp_port, |it| it.port())),
             ),
             ("--acme", self.acme.then_some(acme::CHALLENGE_PORT)),
         ];
