@@ -643,7 +643,7 @@ mod tests {
     fn child() {
         let path = env::var_os("HAMLET_TEST_JOURNAL").unwrap();
         let (mut journal, mut replica) = start(Path::new(&path), 0).unwrap();
-        for number in replica.height() + 1.. {
+        for number in replica.height() + 1..u64::MAX {
             submit(&mut journal, &mut replica, format!("{number} "));
             println!("executed {}", replica.height());
         }

@@ -197,7 +197,7 @@ impl Crowd {
 
     /// Posts the time, again and again.
     async fn write_chat(self: Arc<Self>, writer: u32, pause: Duration) {
-        for number in 0_u64.. {
+        for number in 0..u64::MAX {
             let now = now_ms();
             let post = json!({ "token": format!("{writer} {number}"), "name": "Ann", "text": now.to_string() });
             if self.ask("POST /chat", &post.to_string()).await.1.is_empty() {
