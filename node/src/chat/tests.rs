@@ -94,6 +94,22 @@ fn a_mute_ends_and_a_ban_outlasts_a_restart_a_new_token_or_a_new_address() {
 }
 
 #[test]
+fn a_mute_and_a_ban_for_a_browser_never_hold_for_its_address() {
+    let folder = tempdir().unwrap();
+    let (mut room, _) = open(folder.path());
+    post(&mut room, 1, 1, 1).unwrap();
+    for (ms, token, step) in [
+        (2000, 2, Moderation::MuteBrowser(1)),
+        (4000, 3, Moderation::BanBrowser(1)),
+        (6000, 4, Moderation::MuteBrowser(1)),
+    ] {
+        room.moderate(ms, "", step).unwrap();
+        assert!(post(&mut room, ms, 1, 1).is_err());
+        assert_eq!(post(&mut room, ms, token, 1), Ok(()));
+    }
+}
+
+#[test]
 fn a_ban_removes_only_its_authors_messages_and_can_spare_the_others_at_the_address() {
     let folder = tempdir().unwrap();
     let (mut room, history) = open(folder.path());
@@ -103,7 +119,7 @@ fn a_ban_removes_only_its_authors_messages_and_can_spare_the_others_at_the_addre
     let others = |readers| Vec::from_iter(room.neighbours([2, 3].into_iter(), |_| readers));
     assert_eq!(
         [others(1), others(30)],
-        [vec![(2, 1)], vec![(2, 29), (3, 29)]]
+        [vec![(2, 1), (3, 0)], vec![(2, 29), (3, 29)]]
     );
     room.moderate(2000, "", Moderation::Ban(2)).unwrap();
     assert_eq!(history.borrow().cursor(), [1, 3].into());

@@ -483,6 +483,22 @@ mod tests {
             .collect()
     }
 
+    #[test]
+    fn a_frame_that_it_has_forgotten_is_in_no_later_fragment() {
+        let segments = segments(CLIP);
+        let second = segments.iter().rposition(|it| it.random_access).unwrap();
+        let frames = |forgets| {
+            let mut remuxer = Remuxer::default();
+            segments[..second].iter().for_each(|it| drop(remuxer.push(it, false)));
+            if forgets {
+                remuxer.forget();
+            }
+            let runs = runs(&remuxer.push(&segments[second], false), 1);
+            runs.iter().map(|it| it.2).sum::<usize>()
+        };
+        assert_eq!(frames(true) + 1, frames(false));
+    }
+
     fn unbroken(runs: &[(u64, u64, usize)]) -> bool {
         runs.windows(2).all(|two| two[0].0 + two[0].1 == two[1].0)
     }

@@ -58,3 +58,73 @@ impl Adaptive {
         self.segments.send_modify(Window::end);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::media::{
+        ingest::lowering::tests::{AUDIO, VIDEO, cut, noise},
+        ts::packet::Packet,
+    };
+    use std::time::Instant;
+
+    fn packets(payload: &[u8]) -> impl Iterator<Item = Packet> {
+        let all = payload.as_chunks().0.iter();
+        all.filter_map(|it| Packet::new(*it))
+    }
+
+    #[tokio::test]
+    #[ignore = "needs ffmpeg"]
+    async fn audio_that_waits_for_ffmpeg_leaves_neither_in_the_next_show_nor_after_a_withdrawal() {
+        let ends: [fn(&mut Window<Segment>); 2] = [Window::end_show, |it| it.withdraw(Instant::now())];
+        let film = noise(20).await;
+        for end in ends {
+            let lowering = Lowering::new("viewers", "ffmpeg".into(), Default::default());
+            let settings = Settings {
+                lowering: lowering.clone(),
+                floor_bits_per_s: 0,
+                signer: Ed25519Signer::from_secret(&[1; 32]),
+            };
+            let stream = Channel::default();
+            let adaptive = Adaptive::begin(&stream, settings);
+            let (mut player, mut number) = (Player::after(&adaptive.segments, 0), 0);
+            // Returns the number of audio packets that go in, and of those that come out.
+            let mut pass = async |payload: Vec<u8>, random_access| {
+                let audio = |payload: &[u8]| packets(payload).filter(|it| it.pid() == AUDIO).count();
+                let sent = audio(&payload);
+                number += 1;
+                let segment = Segment {
+                    stream: 0,
+                    number,
+                    payload: vec![payload.into()],
+                    random_access,
+                    discontinuity: false,
+                    cut_unix_ms: 0,
+                };
+                stream.send_modify(|it| it.push(segment.into(), Instant::now()));
+                (sent, audio(&player.next().await.unwrap().piece.payload.concat()))
+            };
+            lowering.want(Some(550_000));
+            let mut cuts = cut(film.clone());
+            let mut first = cuts.recv().await.unwrap();
+            while !first.random_access {
+                first = cuts.recv().await.unwrap();
+            }
+            pass(first.payload.to_vec(), true).await;
+            while adaptive.lowered().is_none() {
+                let cut = cuts.recv().await.unwrap();
+                pass(cut.payload.into(), cut.random_access).await;
+            }
+            // The screen stands still, and the speaker goes on.
+            for _ in 0..4 {
+                let cut = cuts.recv().await.unwrap();
+                let others = packets(&cut.payload).filter(|it| it.pid() != VIDEO);
+                pass(others.flat_map(|it| *it.bytes()).collect(), false).await;
+            }
+            stream.send_modify(end);
+            lowering.want(None);
+            let (sent, played) = pass(first.payload.into(), true).await;
+            assert_eq!(played, sent);
+        }
+    }
+}

@@ -158,7 +158,7 @@ fn a_moderators_link_moderates_and_does_nothing_else() {
             &seen["neighbours"][id.to_string()],
             seen["neighbours"].as_object().unwrap().len()
         ),
-        (&json!(1), 2)
+        (&json!(1), 3)
     );
     assert_eq!(status(json!({ "chat": { "ban": id } })), 204);
     assert_eq!(post(&live, "Cy", "2a00:1:0:3::1"), 403);
@@ -293,4 +293,24 @@ async fn the_page_shows_key_and_preview_links_to_a_recording_and_stands_still_un
     admin
         .until("!player.state().replay && !location.search")
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
+async fn a_ban_from_a_row_whose_message_has_gone_asks_before_it_hits_the_address() {
+    let live = Live::new(&["--chat", "--trusted-proxy", "127.0.0.1"]);
+    let post = |name| post(&live, name, "203.0.113.1");
+    assert_eq!(["Ann", "Bob", "Eve"].map(post), [204; 3]);
+    let mut admin = Viewer::open(live.address("admin"), "").await;
+    admin.says("messages", "Eve").await;
+    admin.until("lists.dispatchEvent(new PointerEvent('pointerdown'))").await;
+    let id = overview(&live, live.address("admin"))["history"]["added"][1]["id"].take();
+    change(&live, &json!({ "chat": { "delete": id } }));
+    admin.until("(window.polls = 0, fetch = (inner => (...all) => (polls++, inner(...all)))(fetch.bind(window)))").await;
+    admin.until("polls >= 2").await;
+    press(&mut admin, "Ban: Bob").await;
+    admin.says("scope", "may be shared with other viewers").await;
+    admin.until("!scope.querySelector('[value=browser]').click()").await;
+    admin.says("bans", "this browser only").await;
+    assert_eq!(["Bob", "Ann"].map(post), [403, 204]);
 }

@@ -32,7 +32,7 @@ fn has_video(live: &Live) -> bool {
 }
 
 #[test]
-fn recordings_move_with_the_folder_and_only_chosen_ones_are_offered_without_an_option() {
+fn recordings_move_with_the_folder_and_pinning_offers_none() {
     let mut live = Live::new(&["--clip", "--keep-shows", "2"]);
     wait("a recording", || live.ask(&["shows"]).get(0).map(drop));
     live.stop();
@@ -46,8 +46,9 @@ fn recordings_move_with_the_folder_and_only_chosen_ones_are_offered_without_an_o
     }
     live.start(&[]);
     assert_eq!(live.ask(&["shows"]), stored);
-    assert_eq!(about(&live)["shows"], Value::Null);
     assert_eq!(run(live.town.on(0, &["shows", "pin", "1"])).0, 0);
+    assert_eq!(about(&live)["shows"], Value::Null);
+    assert_eq!(run(live.town.on(0, &["shows", "offer", "1"])).0, 0);
     assert_eq!(about(&live)["shows"][0]["number"], 1);
 }
 
@@ -106,10 +107,10 @@ fn a_change_that_the_disk_has_refused_is_stored_when_the_node_stops() {
     live.start(&["--keep-shows", "2"]);
     let in_the_way = archive(&live).join("shows.json.new");
     fs::create_dir(&in_the_way).unwrap();
-    assert_ne!(run(live.town.on(0, &["shows", "hide", "1"])).0, 0);
+    assert_ne!(run(live.town.on(0, &["shows", "offer", "1"])).0, 0);
     fs::remove_dir(in_the_way).unwrap();
     live.stop();
-    assert_eq!(live.ask(&["shows"])[0]["public"], false);
+    assert_eq!(live.ask(&["shows"])[0]["public"], true);
 }
 
 #[test]
@@ -150,10 +151,8 @@ fn a_show_goes_on_while_recording_is_switched_off() {
     let shows = wait("more of it", || {
         Some(live.ask(&["shows"])).filter(|it| it[0]["missing_ms"] != 0 || it[0]["number"] != 1)
     });
-    assert!(
-        shows[0]["number"] == 1 && shows[0]["public"] == false,
-        "{shows}"
-    );
+    assert_eq!(shows[0]["number"], 1, "{shows}");
+    assert_eq!(about(&live)["shows"], json!([]));
 }
 
 #[test]

@@ -1,7 +1,9 @@
-//! Recordings by HLS, and on the page: resuming, speed, and links to a moment.
+//! What is recorded and offered; recordings by HLS, and on the page: resuming, speed, and links to a moment.
 
 use super::{
     CLIP,
+    admin::{overview, switch},
+    chat::press,
     private::{change, request, ticket_of},
     replay::archive,
     shows::{export, widths},
@@ -14,7 +16,8 @@ use crate::support::{
 use serde_json::json;
 use std::{
     fs,
-    time::{Duration, Instant},
+    thread::sleep,
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 const OLD_IPHONE: &str = "delete window.MediaSource; delete window.ManagedMediaSource";
@@ -46,6 +49,110 @@ fn after_a_show(words: &[&str], source: &[&str], seconds: u64) -> Live {
         &json!({ "show": { "number": 1, "action": "unhide" } }),
     );
     live
+}
+
+/// Sends video of this size, with a keyframe in each second.
+fn encoder(live: &Live, size: &str, seconds: u32) -> std::process::Command {
+    let video = format!("-re -f lavfi -i testsrc2=s={size}:d={seconds} -pix_fmt yuv420p");
+    let codec = "-c:v libx264 -preset ultrafast -tune zerolatency -g 25";
+    live.encoder(&format!("{video} {codec} -f flv {}", live.rtmp()))
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn nothing_is_stored_from_before_recording_was_switched_on() {
+    for is_running in [false, true] {
+        let live = Live::new(&[]);
+        let show = || live.town.start("obs", encoder(&live, "160x90", 99));
+        let published = || live.ask(&["status"])["streams"][0]["published"].as_u64();
+        let mut obs = Some(show());
+        wait("a rehearsal", || published().filter(|it| *it > 8));
+        if !is_running {
+            obs = None;
+            wait("its end", || (live.ask(&["channel"])["live"] == false).then_some(()));
+        }
+        let ticked = UNIX_EPOCH.elapsed().unwrap().as_millis() as u64;
+        switch(&live, "recording", true);
+        let _obs = obs.unwrap_or_else(show);
+        let shows = wait("a recording", || Some(live.ask(&["shows"])).filter(|it| it[0].is_object()));
+        let oldest = shows.as_array().unwrap().last().unwrap();
+        assert!(oldest["from_unix_ms"].as_u64() >= Some(ticked), "{ticked}: {shows}");
+    }
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn the_playlist_of_a_show_has_nothing_of_the_one_before() {
+    let live = Live::new(&["--title", "Rehearsal"]);
+    let get = |path: &str| request(live.at(), "GET", &format!("/hls/{path}"), "", b"").1;
+    let named = |playlist: &[u8]| addresses(&text(playlist)).into_iter().map(|it| it[2..].to_owned());
+    let widths = || {
+        let playlist = named(&get("live.m3u8")).next()?;
+        let file = live.town.path("playlist.ts");
+        fs::write(&file, Vec::from_iter(named(&get(&playlist)).flat_map(|it| get(&it)))).unwrap();
+        Some(widths(file.to_str().unwrap()))
+    };
+    let obs = live.town.start("obs", encoder(&live, "160x90", 99));
+    wait("the rehearsal", || widths().filter(|it| it.contains(&160)));
+    drop(obs);
+    wait("its end", || (live.ask(&["channel"])["live"] == false).then_some(()));
+    // Players that lag get the end of a show for as long.
+    sleep(Duration::from_secs(3));
+    live.ask(&["channel", "--title", "Friday"]);
+    let _obs = live.town.start("obs", encoder(&live, "128x72", 99));
+    let widths = wait("the show", || widths().filter(|it| it.contains(&128)));
+    assert!(!widths.contains(&160), "{widths:?}");
+}
+
+#[test]
+fn the_switch_for_offering_overrides_its_option_and_outlasts_a_restart() {
+    let mut live = Live::new(&[]);
+    let config = live.town.peer(0).join("hamlet.toml");
+    let settings = fs::read_to_string(&config).unwrap();
+    fs::write(config, settings + "[live]\nkeep_shows = 1\noffer_shows = true\n").unwrap();
+    for (is_on, says) in [(true, "viewers can replay new shows"), (false, "hidden until you offer it")] {
+        live.start(&[]);
+        live.process.as_ref().unwrap().logs(says);
+        assert_eq!(overview(&live, live.address("admin"))["offer_shows"], is_on);
+        switch(&live, "offer_shows", false);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
+async fn a_shows_row_says_what_viewers_get_whether_it_is_pinned_or_shows_are_recorded() {
+    const REWIND: &str = "viewers can rewind it until it is over";
+    const REPLAY: &str = "viewers can replay it";
+    const HIDDEN: &str = "hidden from viewers";
+    let mut live = Live::new(&["--clip", "--keep-shows", "1"]);
+    let mut admin = Viewer::open(live.address("admin"), "").await;
+    let check = async |admin: &mut Viewer, live: &Live, says: &str| {
+        admin.says("stored", says).await;
+        let status = if says == HIDDEN { 404 } else { 200 };
+        assert_eq!(get(live, "1/index.m3u8").0, status, "{says}");
+    };
+    check(&mut admin, &live, REWIND).await;
+    for says in [HIDDEN, REWIND] {
+        admin.click("recording").await;
+        check(&mut admin, &live, says).await;
+    }
+    live.start(&["--keep-shows", "1"]);
+    check(&mut admin, &live, HIDDEN).await;
+    for (label, next, says) in [("Pin", "Unpin", HIDDEN), ("Offer", "Hide", REPLAY), ("Unpin", "Pin", REPLAY)] {
+        press(&mut admin, &format!("{label} show 1")).await;
+        admin.until(&format!("stored.querySelector('[aria-label^={next}]').checkVisibility()")).await;
+        check(&mut admin, &live, says).await;
+    }
+    admin.click("recording").await;
+    admin.until("!document.getElementById('stored-hint').textContent.includes('A finished show')").await;
+    check(&mut admin, &live, REPLAY).await;
+    admin.click("recording").await;
+    admin.says("stored-hint", "A finished show is hidden").await;
+    press(&mut admin, "Hide show 1").await;
+    check(&mut admin, &live, HIDDEN).await;
+    admin.click("offer-shows").await;
+    admin.says("stored-hint", "each new show").await;
+    check(&mut admin, &live, HIDDEN).await;
 }
 
 #[test]

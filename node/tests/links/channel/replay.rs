@@ -1,6 +1,6 @@
 //! Pausing, rewinding and replaying.
 
-use crate::support::{benchmark::within, live::Live, town::wait, viewer::Viewer};
+use crate::support::{benchmark::within, live::Live, town::{run, wait}, viewer::Viewer};
 use hamlet_consensus::wire;
 use hamlet_node::data::{Folder, SecretKey};
 use hamlet_overlay::base::{
@@ -95,6 +95,7 @@ async fn a_viewer_pauses_returns_to_live_and_replays_an_hour_after_the_show() {
         (fs::read_dir(archive(&live)).ok()?.count() > 2).then_some(())
     });
     live.stop();
+    assert_eq!(run(live.town.on(0, &["shows", "offer", "1"])).0, 0);
     let chunk = take_chunks(&live).swap_remove(0);
     let key = SecretKey::read(&live.town.peer(0).join("key"))
         .unwrap()

@@ -151,7 +151,7 @@ fn an_export_has_every_frame_in_step_with_its_sound_after_a_crash_and_an_encoder
     assert!(
         run(live.town.on(0, &["shows"]))
             .1
-            .contains("public, pinned  Friday")
+            .contains("hidden, pinned  Friday")
     );
     let codes = ["remove", "unpin", "remove", "remove"]
         .map(|it| run(live.town.on(0, &["shows", it, "1"])).0);

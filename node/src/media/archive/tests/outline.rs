@@ -35,6 +35,7 @@ fn parts_have_each_segment_once_last_as_long_as_their_frames_and_end_at_a_jump()
         (40, 2000, true),
     ];
     assert_eq!(parts(&rig), expected);
+    rig.archive.change(1, Action::Offer).unwrap();
     rig.restart();
     let read = expected.iter().flat_map(|it| segments(&rig, it.0).unwrap());
     assert_eq!(read.collect::<Vec<_>>(), Vec::from_iter(0..48));

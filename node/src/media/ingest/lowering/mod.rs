@@ -16,7 +16,7 @@ mod original;
 mod output;
 mod splicer;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use crate::diagnosis::{Diagnoses, Diagnosis, Reason};
 use encoder::{Encoder, Failure};

@@ -10,13 +10,13 @@ use crate::media::{
 };
 use bytes::Bytes;
 use futures::stream;
-use hamlet_overlay::network::genesis::Parameters;
+use hamlet_overlay::{io::Cut, network::genesis::Parameters};
 use std::{collections::BTreeMap, process::Stdio};
 use tokio::{io::AsyncWriteExt, process::Command, sync::mpsc};
 
 /// The PIDs that ffmpeg gives video and audio.
-const VIDEO: u16 = 0x100;
-const AUDIO: u16 = 0x101;
+pub const VIDEO: u16 = 0x100;
+pub const AUDIO: u16 = 0x101;
 
 /// Runs ffmpeg, which must not complain.
 async fn ffmpeg(arguments: &str, input: Vec<u8>) -> Vec<u8> {
@@ -41,7 +41,7 @@ async fn ffmpeg(arguments: &str, input: Vec<u8>) -> Vec<u8> {
 }
 
 /// 3 Mbit/s with a keyframe every 16 s. Its clock wraps after 12 s.
-async fn noise(seconds: u64) -> Vec<u8> {
+pub async fn noise(seconds: u64) -> Vec<u8> {
     let start = PTS_WRAP / SECOND as u64 - 13;
     let arguments = format!(
         "-f lavfi -i testsrc2=160x90:r=30,noise=alls=80:allf=t -f lavfi -i sine=r=48000 -t {seconds} -c:v libx264 -preset veryfast \
@@ -49,6 +49,20 @@ async fn noise(seconds: u64) -> Vec<u8> {
          -output_ts_offset {start} -f mpegts -"
     );
     ffmpeg(&arguments, Vec::new()).await
+}
+
+/// A film's segments, at its own pace.
+pub fn cut(film: Vec<u8>) -> mpsc::Receiver<Cut> {
+    let options = Options::new(
+        Format::Ts,
+        None,
+        &Parameters::for_init(),
+        "20Mbit".parse().unwrap(),
+    );
+    let (sender, cuts) = mpsc::channel(1);
+    let input = Box::pin(stream::iter([Ok(Bytes::from(film))]));
+    tokio::spawn(ingest::run(input, options, sender));
+    cuts
 }
 
 /// A segment of the stream, the one that stands for it, and the rate of that.
@@ -63,15 +77,7 @@ async fn play(
     let diagnoses = Diagnoses::default();
     let lowering = Lowering::new("viewers", program.into(), diagnoses.clone());
     let mut run = lowering.begin();
-    let options = Options::new(
-        Format::Ts,
-        None,
-        &Parameters::for_init(),
-        "20Mbit".parse().unwrap(),
-    );
-    let (sender, mut cuts) = mpsc::channel(1);
-    let input = Box::pin(stream::iter([Ok(Bytes::from(film))]));
-    tokio::spawn(ingest::run(input, options, sender));
+    let mut cuts = cut(film);
     let mut pairs = Vec::new();
     while let Some(cut) = cuts.recv().await {
         // Players begin with a keyframe.
