@@ -8,7 +8,10 @@
 
 use crate::{
     error::{Failure, Kind, kind_of},
-    os::permissions::copy_owner,
+    os::{
+        disk,
+        permissions::{copy_owner, create_private_folder},
+    },
 };
 use hamlet_consensus::wire;
 use hamlet_gossip_learning::peer::Learned;
@@ -16,8 +19,7 @@ use hamlet_live_learning::participant::Floor;
 use hamlet_overlay::base::hash::Hash;
 use serde::{Deserialize, Serialize};
 use std::{
-    fs::{self, File},
-    io::{self, Write},
+    fs, io,
     path::{Path, PathBuf},
 };
 
@@ -89,7 +91,7 @@ impl Store {
     /// # Errors
     /// When the disk refuses.
     pub fn offer(&self, task: &str, part: &Part) -> Result<(), Failure> {
-        let made = fs::create_dir_all(&self.0);
+        let made = create_private_folder(&self.0);
         made.map_err(|error| failure(&self.0, &error))?;
         self.write(TASK, task.as_bytes())?;
         self.write(OFFER, &serde_json::to_vec_pretty(part).unwrap_or_default())?;
@@ -157,13 +159,8 @@ impl Store {
 
     /// Writes a file so that a crash leaves either the old one or the new one.
     fn write(&self, name: &str, bytes: &[u8]) -> Result<(), Failure> {
-        let (path, beside) = (self.0.join(name), self.0.join(format!("{name}.new")));
-        let written = File::create(&beside).and_then(|mut file| {
-            file.write_all(bytes)?;
-            file.sync_all()?;
-            crate::os::disk::rename(&beside, &path)
-        });
-        written.map_err(|error| failure(&path, &error))
+        let path = self.0.join(name);
+        disk::replace(&path, bytes).map_err(|error| failure(&path, &error))
     }
 }
 

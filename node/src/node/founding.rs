@@ -7,6 +7,7 @@ use crate::{
         network::{Admit, Tuning},
     },
     error::{Failure, Kind, kind_of},
+    os::disk,
     storage::data::{Folder, SecretKey, genesis},
     text::{mistake::Mistake, read_text},
 };
@@ -222,8 +223,8 @@ fn add_settings(path: &Path, lines: &str) -> Result<(), Failure> {
     )
 }
 
-pub(crate) fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    fs::write(path, text).map_err(|error| {
+fn write(path: &Path, text: &str) -> Result<(), Failure> {
+    disk::write(path, text).map_err(|error| {
         let kind = kind_of(&error, Kind::Configuration);
         Failure::new(kind, format!("{}: {error}", path.display()))
     })

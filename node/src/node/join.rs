@@ -4,13 +4,14 @@ use super::port::Port;
 use crate::{
     config::{addresses, all_addresses},
     error::{Failure, Kind},
+    os::disk,
     storage::data::{Contact, Folder, SecretKey, genesis},
     transport::swarm::{introduction, ip_towards, is_local, is_loopback, socket_of},
 };
 use futures::future::join_all;
 use hamlet_overlay::network::{admission::Admission, genesis::Network};
 use serde::Serialize;
-use std::{collections::BTreeMap, fs, io, net::Ipv4Addr, path::Path, pin::pin, time::Duration};
+use std::{collections::BTreeMap, io, net::Ipv4Addr, path::Path, pin::pin, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
 
 /// The pause between two rounds over the contacts doubles from the first to the longest.
@@ -278,6 +279,6 @@ fn free_addresses(network: &Network) -> io::Result<(Vec<String>, Port)> {
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    fs::write(path, text)
+    disk::write(path, text)
         .map_err(|error| Failure::new(Kind::Failed, format!("{}: {error}", path.display())))
 }

@@ -1,5 +1,6 @@
-//! Disk space and durability.
+//! Disk space and durability. Every file that is created here is private.
 
+use super::permissions::{copy_owner, open_private};
 use std::{
     fs::{self, File, Metadata},
     io::{self, Write},
@@ -21,9 +22,24 @@ pub(crate) fn allocated_bytes(file: &Metadata) -> u64 {
     file.len()
 }
 
-/// Writes a file, and syncs it by the same handle: Windows refuses to sync a read-only one.
+/// Opens an empty file for writing. If it is new, only its owner may read it.
+pub(crate) fn create(path: &Path) -> io::Result<File> {
+    open_private(
+        File::options().write(true).create(true).truncate(true),
+        path,
+    )
+}
+
+/// Writes such a file.
+pub(crate) fn write(path: &Path, bytes: impl AsRef<[u8]>) -> io::Result<()> {
+    create(path)?.write_all(bytes.as_ref())
+}
+
+/// Writes a file of a data folder, and syncs it by the same handle: Windows refuses to sync a read-only one.
 pub(crate) fn write_synced(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut file = File::create(path)?;
+    let mut file = create(path)?;
+    // A service has to read what root's commands write for it. Nobody else may give a file away.
+    let _ = path.parent().map(|folder| copy_owner(folder, path));
     file.write_all(bytes)?;
     file.sync_all()
 }

@@ -489,7 +489,9 @@ mod tests {
         let second = segments.iter().rposition(|it| it.random_access).unwrap();
         let frames = |forgets| {
             let mut remuxer = Remuxer::default();
-            segments[..second].iter().for_each(|it| drop(remuxer.push(it, false)));
+            segments[..second]
+                .iter()
+                .for_each(|it| drop(remuxer.push(it, false)));
             if forgets {
                 remuxer.forget();
             }

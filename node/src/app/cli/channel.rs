@@ -32,7 +32,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     if arguments.addresses {
         let addresses = node.addresses().await?;
         return match &arguments.node.json {
-            Some(path) => output::private_json(path, &addresses),
+            Some(path) => output::json(path, &addresses),
             None => addresses::print(&addresses),
         };
     }

@@ -14,6 +14,7 @@ use crate::{
     },
     config::{ConfigFile, LogSettings, parse_address},
     error::{Failure, Kind},
+    os::disk,
     storage::data::{Folder, Invitation, SecretKey, card, genesis},
 };
 use clap::{Args, Subcommand};
@@ -27,7 +28,6 @@ use hamlet_overlay::{
 };
 use serde::Serialize;
 use std::{
-    fs,
     path::{Path, PathBuf},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -284,6 +284,6 @@ fn print_card(folder: &Folder, addresses: Vec<String>) -> Result<(), Failure> {
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    fs::write(path, text)
+    disk::write(path, text)
         .map_err(|error| Failure::new(Kind::Failed, format!("{}: {error}", path.display())))
 }

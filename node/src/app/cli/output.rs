@@ -3,13 +3,11 @@
 use crate::{
     config::printable,
     error::{Failure, Kind},
-    os::terminal::has_colours,
-    storage::data::write_private,
+    os::{disk, terminal::has_colours},
 };
 use qrcode::{EcLevel, QrCode, render::unicode::Dense1x2};
 use serde::Serialize;
 use std::{
-    fs,
     io::{self, ErrorKind, IsTerminal, Write},
     ops::ControlFlow,
     path::Path,
@@ -43,7 +41,7 @@ fn write_more(bytes: &[u8]) -> Result<ControlFlow<()>, Failure> {
     }
 }
 
-/// Writes a result as JSON to a file, or to standard output if the path is `-`.
+/// Writes a result as JSON to a file, or to standard output if the path is `-`. Results hold secrets and records, so a new file is private.
 pub(super) fn json(path: &Path, value: &impl Serialize) -> Result<(), Failure> {
     // Again, since the command may have made the file meanwhile.
     hamlet_outputs::spare_stored("the result", path)
@@ -53,17 +51,9 @@ pub(super) fn json(path: &Path, value: &impl Serialize) -> Result<(), Failure> {
     text.push('\n');
     let result = match path.as_os_str() == "-" {
         true => to_stdout(&text),
-        false => fs::write(path, text),
+        false => disk::write(path, text),
     };
     written(path, result)
-}
-
-/// The same for a result with secrets: only its owner may read a new file.
-pub(super) fn private_json(path: &Path, value: &impl Serialize) -> Result<(), Failure> {
-    if path.as_os_str() != "-" && !path.exists() {
-        write_private(path, "", false)?;
-    }
-    json(path, value)
 }
 
 /// Writes a link's QR code, if standard output is a terminal.

@@ -20,8 +20,6 @@ use tar::{Archive, Builder, EntryType};
 
 /// Files that belong to the running node, not to the peer.
 const OF_THE_PROCESS: [&str; 2] = ["lock", "control.json"];
-/// The folders within a peer's folder. Others are not Hamlet's.
-const FOLDERS: [&str; 3] = ["acme", "learning", "video"];
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 /// No peer runs without it, so it leaves the old folder first and enters the new one last.
 const KEY: &str = "key";
@@ -152,7 +150,7 @@ impl Content {
 }
 
 fn is_in_own_folder(name: &Path) -> bool {
-    FOLDERS.iter().any(|it| name.starts_with(it))
+    Folder::SUBFOLDERS.iter().any(|it| name.starts_with(it))
 }
 
 /// Says now and then how much of a large folder is done.

@@ -3,6 +3,7 @@
 use super::options::Options;
 use crate::{
     error::{Failure, Kind},
+    os::disk,
     storage::data::{Folder, SecretKey, genesis},
     transport::TransportKind,
 };
@@ -17,7 +18,7 @@ use hamlet_overlay::{
 use rand_chacha::ChaCha12Rng;
 use rand_core::Rng;
 use std::{
-    fs, io,
+    io,
     net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
     path::Path,
     sync::Arc,
@@ -153,7 +154,7 @@ pub fn make_folder(
     let folder = Folder::at(root.join(format!("peer-{number}")));
     folder.create()?;
     key.write(&folder.key())?;
-    fs::write(folder.genesis(), genesis::to_text(network))
+    disk::write(&folder.genesis(), genesis::to_text(network))
         .map_err(|error| failed(format!("{}: {error}", folder.genesis().display())))?;
     Ok(folder)
 }

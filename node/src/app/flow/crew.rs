@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     error::{Failure, Kind},
+    os::permissions::restrict,
     topics::{framing::Framing, json::Record},
 };
 use futures::future::try_join_all;
@@ -46,6 +47,7 @@ pub fn lines<'a>(records: impl IntoIterator<Item = &'a Record>) -> Result<Lines,
 impl<'a> Crew<'a> {
     pub fn new(pipe: &'a Pipe) -> Result<Crew<'a>, Failure> {
         let files = TempDir::with_prefix("hamlet-pipe-")
+            .and_then(|it| restrict(it.path()).map(|_| it))
             .map_err(|error| Failure::new(Kind::Disk, error))?;
         Ok(Crew {
             pipe,

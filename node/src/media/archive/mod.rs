@@ -30,7 +30,7 @@ pub(crate) use {
 use crate::{
     error::{Failure, Kind, kind_of},
     media::show::Phase,
-    os::disk,
+    os::{disk, permissions::create_private_folder},
 };
 use bytes::Bytes;
 use chunk::{Chunk, Reader};
@@ -41,7 +41,7 @@ use report::Rule;
 use serde::{Deserialize, Serialize};
 use show::Show;
 use std::{
-    fs, io,
+    io,
     path::{Path, PathBuf},
     sync::{
         Mutex, MutexGuard, PoisonError,
@@ -137,13 +137,12 @@ impl Archive {
         Archive::open_on(Box::new(machine::This), folder, retention)
     }
 
-    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
     fn open_on(
         machine: Box<dyn Machine>,
         folder: PathBuf,
         retention: Retention,
     ) -> Result<Archive, Failure> {
-        let index = fs::create_dir_all(&folder).and_then(|()| Index::read(&folder));
+        let index = create_private_folder(&folder).and_then(|()| Index::read(&folder));
         Ok(Archive {
             index: index.map_err(|error| failed(&folder, &error))?.into(),
             writer: Mutex::default(),

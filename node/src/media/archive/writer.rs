@@ -228,7 +228,7 @@ impl Archive {
         }
         self.save_changes()?;
         let path = chunk.path(&self.folder);
-        let file = File::create(&path)?;
+        let file = disk::create(&path)?;
         self.index().current().push(chunk);
         disk::sync_folder(&path).map(|()| file)
     }

@@ -76,7 +76,8 @@ mod tests {
     #[tokio::test]
     #[ignore = "needs ffmpeg"]
     async fn audio_that_waits_for_ffmpeg_leaves_neither_in_the_next_show_nor_after_a_withdrawal() {
-        let ends: [fn(&mut Window<Segment>); 2] = [Window::end_show, |it| it.withdraw(Instant::now())];
+        let ends: [fn(&mut Window<Segment>); 2] =
+            [Window::end_show, |it| it.withdraw(Instant::now())];
         let film = noise(20).await;
         for end in ends {
             let lowering = Lowering::new("viewers", "ffmpeg".into(), Default::default());
@@ -90,7 +91,8 @@ mod tests {
             let (mut player, mut number) = (Player::after(&adaptive.segments, 0), 0);
             // Returns the number of audio packets that go in, and of those that come out.
             let mut pass = async |payload: Vec<u8>, random_access| {
-                let audio = |payload: &[u8]| packets(payload).filter(|it| it.pid() == AUDIO).count();
+                let audio =
+                    |payload: &[u8]| packets(payload).filter(|it| it.pid() == AUDIO).count();
                 let sent = audio(&payload);
                 number += 1;
                 let segment = Segment {
@@ -102,7 +104,10 @@ mod tests {
                     cut_unix_ms: 0,
                 };
                 stream.send_modify(|it| it.push(segment.into(), Instant::now()));
-                (sent, audio(&player.next().await.unwrap().piece.payload.concat()))
+                (
+                    sent,
+                    audio(&player.next().await.unwrap().piece.payload.concat()),
+                )
             };
             lowering.want(Some(550_000));
             let mut cuts = cut(film.clone());

@@ -409,14 +409,17 @@ mod tests {
 
     #[tokio::test]
     async fn a_reader_learns_that_its_last_piece_is_past_and_no_withdrawn_one_comes_late() {
-        let channel = Channel::default();
+        let channel = Channel::<Segment>::default();
         let mut player = Player::new(&channel, Duration::ZERO, None);
         let mut read = async || (player.next().await.unwrap().piece.number, player.is_anew());
         (4..6).for_each(|it| push(&channel, it, false));
         assert_eq!(read().await, (4, false));
         channel.send_modify(Window::end_show);
         (6..8).for_each(|it| push(&channel, it, false));
-        assert_eq!([read().await, read().await, read().await], [(5, false), (6, true), (7, false)]);
+        assert_eq!(
+            [read().await, read().await, read().await],
+            [(5, false), (6, true), (7, false)]
+        );
         let until = Instant::now();
         channel.send_modify(|it| it.withdraw(until));
         for (number, came) in [(8, until), (9, until + Duration::from_secs(1))] {

@@ -6,6 +6,10 @@ mod unix;
 mod windows;
 
 #[cfg(unix)]
-pub(crate) use unix::{copy_owner, create_private_folder, exposed_mode, open_private};
+use unix as system;
 #[cfg(windows)]
-pub(crate) use windows::{copy_owner, create_private_folder, exposed_mode, open_private};
+use windows as system;
+
+pub(crate) use system::{
+    copy_owner, create_private_folder, exposed_mode, is_shared, open_private, restrict,
+};

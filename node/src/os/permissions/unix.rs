@@ -1,9 +1,9 @@
 //! Permissions as file modes.
 
 use std::{
-    fs::{self, DirBuilder, File, Metadata, OpenOptions},
+    fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions},
     io,
-    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, lchown},
+    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, lchown},
     path::Path,
 };
 
@@ -15,6 +15,23 @@ pub(crate) fn open_private(options: &mut OpenOptions, path: &Path) -> io::Result
 /// Creates a folder and its parents. One that exists keeps its permissions.
 pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+/// Takes all access from others than the owner. Returns whether they had any.
+pub(crate) fn restrict(path: &Path) -> io::Result<bool> {
+    let mode = fs::metadata(path)?.mode();
+    let is_exposed = mode & 0o077 != 0;
+    if is_exposed {
+        fs::set_permissions(path, Permissions::from_mode(mode & !0o077))?;
+    }
+    Ok(is_exposed)
+}
+
+/// Whether others need a folder: it is sticky like `/tmp`, or holds files of a third user beside its owner and root.
+pub(crate) fn is_shared(folder: &Path) -> io::Result<bool> {
+    let own = fs::metadata(folder)?;
+    let mut entries = fs::read_dir(folder)?.filter_map(|it| it.ok()?.metadata().ok());
+    Ok(own.mode() & 0o1000 != 0 || entries.any(|it| ![0, own.uid()].contains(&it.uid())))
 }
 
 /// A file's mode, if others than its owner have access.

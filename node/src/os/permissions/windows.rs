@@ -5,28 +5,61 @@ use std::{
     io,
     os::windows::fs::OpenOptionsExt,
     path::Path,
+    sync::Once,
 };
 use windows_permissions::{
     LocalBox, SecurityDescriptor,
     constants::{SeObjectType, SecurityInformation},
     utilities::current_process_sid,
-    wrappers::SetNamedSecurityInfo,
+    wrappers::{
+        ConvertSecurityDescriptorToStringSecurityDescriptor, GetNamedSecurityInfo,
+        SetNamedSecurityInfo,
+    },
 };
 
-/// Opens a file, and makes it private. It is not shared, so nobody else opens it in between.
+/// Opens a file, which is private if this creates it. Until then it is not shared, so nobody else opens it in between.
 pub(crate) fn open_private(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
-    let file = options.share_mode(0).open(path)?;
-    restrict(path);
-    Ok(file)
+    if !path.exists() {
+        let file = options.clone().share_mode(0).open(path)?;
+        // It may be a device, such as `NUL`.
+        if file.metadata().is_ok_and(|it| it.is_file()) {
+            restrict_new(path);
+        }
+        options.create_new(false);
+    }
+    options.open(path)
 }
 
 /// Creates a folder and its parents. One that exists keeps its permissions.
 pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
     if !path.is_dir() {
         fs::create_dir_all(path)?;
-        restrict(path);
+        restrict_new(path);
     }
     Ok(())
+}
+
+/// Grants access to this user alone, in place of what the parent folder grants. Returns whether that is a change.
+pub(crate) fn restrict(path: &Path) -> io::Result<bool> {
+    const KIND: SeObjectType = SeObjectType::SE_FILE_OBJECT;
+    let list = SecurityInformation::Dacl;
+    let entry = format!("(A;OICI;FA;;;{})", current_process_sid()?);
+    // Setting a folder's list visits every file below it.
+    let now = GetNamedSecurityInfo(path, KIND, list)?;
+    let now = ConvertSecurityDescriptorToStringSecurityDescriptor(&now, list)?;
+    let now = now.to_string_lossy();
+    if now.find('(').is_some_and(|at| now[at..] == entry) {
+        return Ok(false);
+    }
+    let descriptor: LocalBox<SecurityDescriptor> = format!("D:P{entry}").parse()?;
+    let parts = list | SecurityInformation::ProtectedDacl;
+    SetNamedSecurityInfo(path, KIND, parts, None, None, descriptor.dacl(), None)?;
+    Ok(true)
+}
+
+/// Whether others need a folder. Its permissions do not say so.
+pub(crate) fn is_shared(_folder: &Path) -> io::Result<bool> {
+    Ok(false)
 }
 
 /// Files have no mode, and their access control lists are not checked.
@@ -39,26 +72,15 @@ pub(crate) fn copy_owner(_folder: &Path, _file: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Grants access to this user alone, in place of what the parent folder grants. FAT has no permissions, so a failure is a warning.
-fn restrict(path: &Path) {
-    let restricted = current_process_sid().and_then(|user| {
-        let descriptor: LocalBox<SecurityDescriptor> =
-            format!("D:P(A;OICI;FA;;;{user})").parse()?;
-        let parts = SecurityInformation::Dacl | SecurityInformation::ProtectedDacl;
-        SetNamedSecurityInfo(
-            path,
-            SeObjectType::SE_FILE_OBJECT,
-            parts,
-            None,
-            None,
-            descriptor.dacl(),
-            None,
-        )
-    });
-    if let Err(error) = restricted {
-        tracing::warn!(
-            "{}: other users may be able to read it: {error}; choose a --folder on an NTFS drive",
-            path.display()
-        );
+/// FAT has no permissions, so a failure is a warning. It would come for every file.
+fn restrict_new(path: &Path) {
+    static WARNING: Once = Once::new();
+    if let Err(error) = restrict(path) {
+        WARNING.call_once(|| {
+            tracing::warn!(
+                "{}: other users may be able to read it: {error}; choose a folder on an NTFS drive",
+                path.display()
+            );
+        });
     }
 }

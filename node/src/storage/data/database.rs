@@ -13,7 +13,10 @@
 //! So it is safe to open the file anew and write the same again.
 
 use super::sync_folder;
-use crate::{error::is_disk, os::disk::write_synced};
+use crate::{
+    error::is_disk,
+    os::disk::{self, write_synced},
+};
 use redb::{Database, DatabaseError, StorageError, WriteTransaction};
 use std::{
     fs, io, panic,
@@ -89,6 +92,8 @@ fn make(path: &Path) -> Result<(), Unusable> {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
             _ => {}
         }
+        // The database takes an empty file, and would make one that is not private.
+        disk::create(&new)?;
         Database::create(&new)?.close()?;
         let placed = fs::rename(&new, path).and_then(|()| sync_folder(path));
         Ok(placed.map_err(StorageError::from)?)

@@ -7,7 +7,10 @@ use super::{
     private::read_private,
     sync_folder,
 };
-use crate::os::{disk::write_synced, permissions::create_private_folder};
+use crate::os::{
+    disk::write_synced,
+    permissions::{self, create_private_folder},
+};
 use hamlet_overlay::{
     base::hash::{Hash, hex},
     network::genesis::Network,
@@ -17,6 +20,10 @@ use std::{
     io,
     path::{Path, PathBuf},
 };
+use tracing::{info, warn};
+
+/// The files that tell of a channel and its viewers, and that earlier releases did not create private.
+const RECORDS: [&str; 3] = ["chat.json", "picture", "profile.json"];
 
 /// The data folder of one peer.
 #[derive(Clone, Debug)]
@@ -54,6 +61,9 @@ pub enum FolderError {
 }
 
 impl Folder {
+    /// The folders within it. Others are not Hamlet's.
+    pub(crate) const SUBFOLDERS: [&str; 3] = ["acme", "learning", "video"];
+
     /// The folder at this path, which need not be there yet.
     pub fn at(path: impl Into<PathBuf>) -> Folder {
         Folder(path.into())
@@ -190,7 +200,7 @@ impl Folder {
         read_private(&self.control())
     }
 
-    /// Locks the folder for this process.
+    /// Locks the folder for this process, and makes it private if it has a peer.
     pub fn lock(&self) -> Result<Lock, FolderError> {
         if !self.0.is_dir() {
             return Err(FolderError::Missing(self.0.clone()));
@@ -200,19 +210,58 @@ impl Folder {
             path: path.clone(),
             error,
         };
-        let file = File::options()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .open(&path)
-            .map_err(failed)?;
+        let is_new = !path.exists();
+        let file = permissions::open_private(
+            File::options().create(true).truncate(false).write(true),
+            &path,
+        );
+        let file = file.map_err(failed)?;
+        // A service has to open it after a command of root. Nobody else may give a file away.
+        let _ = is_new.then(|| permissions::copy_owner(&self.0, &path));
         match file.try_lock() {
-            Ok(()) => Ok(Lock {
-                folder: self.clone(),
-                _file: file,
-            }),
+            Ok(()) => {
+                if self.key().exists() {
+                    self.restrict();
+                }
+                Ok(Lock {
+                    folder: self.clone(),
+                    _file: file,
+                })
+            }
             Err(TryLockError::WouldBlock) => Err(FolderError::InUse(self.0.clone())),
             Err(TryLockError::Error(error)) => Err(failed(error)),
+        }
+    }
+
+    /// Hamlet creates its files private. But the folder may have been made by hand, or filled by a backup program or an earlier release.
+    /// One that others need, such as a home folder or `/tmp`, stays as it is; then only what Hamlet keeps in it is restricted.
+    fn restrict(&self) {
+        let (mut own, mut is_shared) =
+            (Vec::new(), permissions::is_shared(&self.0).unwrap_or(true));
+        for entry in fs::read_dir(&self.0).into_iter().flatten().flatten() {
+            let (name, path) = (entry.file_name(), entry.path());
+            let is_database = path.extension().is_some_and(|it| it == "redb");
+            let mut names = Folder::SUBFOLDERS.iter().chain(&RECORDS);
+            if is_database || names.any(|it| name == *it) {
+                own.push(path);
+            } else {
+                is_shared |= path.is_dir() && name != "lost+found";
+            }
+        }
+        // It may be another user's, as a container's volume can be.
+        match (!is_shared).then(|| permissions::restrict(&self.0)) {
+            Some(Ok(true)) => info!("{} is private now", self.0.display()),
+            Some(Ok(false)) => {}
+            Some(Err(_)) | None => {
+                for path in own {
+                    if let Err(error) = permissions::restrict(&path) {
+                        warn!(
+                            "{}: other users may be able to read it: {error}; choose a --folder on a drive with permissions",
+                            path.display()
+                        );
+                    }
+                }
+            }
         }
     }
 
@@ -257,5 +306,33 @@ mod tests {
         assert!(error.to_string().contains("another process"), "{error}");
         drop(lock);
         folder.lock().unwrap();
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn a_peers_folder_becomes_private_unless_others_need_it() {
+        use std::os::unix::fs::PermissionsExt;
+        for (mode, others, wanted) in [
+            (0o755, &["key", "lost+found/"][..], [0o700, 0o755, 0o755]),
+            (0o755, &["key", "photos/"], [0o755, 0o700, 0o700]),
+            (0o1777, &["key"], [0o1777, 0o700, 0o700]),
+            (0o755, &[], [0o755; 3]),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            let at = |name| folder.path().join(name);
+            let set = |name, mode| fs::set_permissions(at(name), PermissionsExt::from_mode(mode));
+            for &name in ["video/", "state.redb"].iter().chain(others) {
+                match name.ends_with('/') {
+                    true => fs::create_dir(at(name)).unwrap(),
+                    false => fs::write(at(name), "").unwrap(),
+                }
+                set(name, 0o755).unwrap();
+            }
+            set("", mode).unwrap();
+            Folder::at(folder.path()).lock().unwrap();
+            let mode = |name| fs::metadata(at(name)).unwrap().permissions().mode() & 0o7777;
+            assert_eq!(["", "video", "state.redb"].map(mode), wanted, "{others:?}");
+            assert!(others.iter().all(|it| mode(it) == 0o755));
+        }
     }
 }

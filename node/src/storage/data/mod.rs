@@ -1,8 +1,8 @@
-//! A peer's data on disk: one folder per peer.
+//! A peer's data on disk: one folder per peer. The folder and every file in it are created for their owner alone.
 //!
 //! | file | what is in it |
 //! | --- | --- |
-//! | `key` | the peer's secret key, readable by its owner alone |
+//! | `key` | the peer's secret key |
 //! | `key.unused` | there as long as the key has never been used |
 //! | `genesis.toml` | the network's genesis |
 //! | `hamlet.toml` | the configuration, if there is one |

@@ -303,14 +303,20 @@ async fn a_ban_from_a_row_whose_message_has_gone_asks_before_it_hits_the_address
     assert_eq!(["Ann", "Bob", "Eve"].map(post), [204; 3]);
     let mut admin = Viewer::open(live.address("admin"), "").await;
     admin.says("messages", "Eve").await;
-    admin.until("lists.dispatchEvent(new PointerEvent('pointerdown'))").await;
+    admin
+        .until("lists.dispatchEvent(new PointerEvent('pointerdown'))")
+        .await;
     let id = overview(&live, live.address("admin"))["history"]["added"][1]["id"].take();
     change(&live, &json!({ "chat": { "delete": id } }));
     admin.until("(window.polls = 0, fetch = (inner => (...all) => (polls++, inner(...all)))(fetch.bind(window)))").await;
     admin.until("polls >= 2").await;
     press(&mut admin, "Ban: Bob").await;
-    admin.says("scope", "may be shared with other viewers").await;
-    admin.until("!scope.querySelector('[value=browser]').click()").await;
+    admin
+        .says("scope", "may be shared with other viewers")
+        .await;
+    admin
+        .until("!scope.querySelector('[value=browser]').click()")
+        .await;
     admin.says("bans", "this browser only").await;
     assert_eq!(["Bob", "Ann"].map(post), [403, 204]);
 }

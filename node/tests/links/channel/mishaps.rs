@@ -1,16 +1,18 @@
 //! A channel whose folder, terminal or encoder misbehaves.
 
-use super::{CLIP, ask, private::change, replay::archive};
+use super::{CLIP, ask, private::change, replay::archive, shows::export};
 use crate::support::{
     hosts::Host,
     live::Live,
-    tools::unshare,
+    tools::{unshare, write_script},
     town::{self, free_ports, run, wait},
 };
 use serde_json::{Value, json};
 use std::{
     fs,
     io::Write,
+    os::unix::fs::{MetadataExt, PermissionsExt, chown},
+    path::{Path, PathBuf},
     process::Stdio,
     thread,
     time::{Duration, Instant},
@@ -50,6 +52,60 @@ fn recordings_move_with_the_folder_and_pinning_offers_none() {
     assert_eq!(about(&live)["shows"], Value::Null);
     assert_eq!(run(live.town.on(0, &["shows", "offer", "1"])).0, 0);
     assert_eq!(about(&live)["shows"][0]["number"], 1);
+}
+
+/// The files and folders from here down that others than their owner may use.
+fn exposed(path: &Path) -> Vec<PathBuf> {
+    let is_exposed = fs::metadata(path).unwrap().mode() & 0o077 != 0;
+    let below = fs::read_dir(path).into_iter().flatten();
+    let below = below.flat_map(|it| exposed(&it.unwrap().path()));
+    below.chain(is_exposed.then(|| path.into())).collect()
+}
+
+#[test]
+fn all_that_a_channel_writes_is_private_also_in_a_folder_that_was_not() {
+    let mut live = Live::on(Host::this());
+    fs::create_dir_all(live.town.peer(0)).unwrap();
+    fs::set_permissions(live.town.peer(0), fs::Permissions::from_mode(0o755)).unwrap();
+    let program = live.town.path("hamlet");
+    let script = format!("umask 0; exec {:?} \"$@\"", live.town.program);
+    write_script(&program, &script);
+    live.town.program = program;
+    live.start(&["--clip", "--chat", "--keep-shows", "1"]);
+    wait("a recording", || live.ask(&["shows"]).get(0).map(drop));
+    change(&live, &json!({ "profile": { "name": "Owl" } }));
+    change(&live, &json!({ "chat": { "slow_s": 5 } }));
+    let link = live.town.path("link.json").display().to_string();
+    assert_eq!(run(live.town.on(0, &["link", "--json", &link])).0, 0);
+    live.stop();
+    let written = [
+        live.town.peer(0),
+        link.into(),
+        export(&live, "1", "show.ts").into(),
+    ];
+    assert_eq!(written.map(|it| exposed(&it)).concat(), [PathBuf::new(); 0]);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn what_root_changes_in_the_folder_of_a_service_stays_that_of_its_user() {
+    const USER: u32 = 10_001;
+    let mut live = Live::new(&["--clip", "--keep-shows", "1"]);
+    wait("a recording", || live.ask(&["shows"]).get(0).map(drop));
+    live.stop();
+    let [lock, list] = [
+        live.town.peer(0).join("lock"),
+        archive(&live).join("shows.json"),
+    ];
+    fs::remove_file(&lock).unwrap();
+    for file in [&lock, &list] {
+        chown(file.parent().unwrap(), Some(USER), Some(USER)).unwrap();
+    }
+    assert_eq!(run(live.town.on(0, &["shows", "offer", "1"])).0, 0);
+    assert_eq!(
+        [lock, list].map(|it| fs::metadata(it).unwrap().uid()),
+        [USER; 2]
+    );
 }
 
 #[test]

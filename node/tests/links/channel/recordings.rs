@@ -69,14 +69,21 @@ fn nothing_is_stored_from_before_recording_was_switched_on() {
         wait("a rehearsal", || published().filter(|it| *it > 8));
         if !is_running {
             obs = None;
-            wait("its end", || (live.ask(&["channel"])["live"] == false).then_some(()));
+            wait("its end", || {
+                (live.ask(&["channel"])["live"] == false).then_some(())
+            });
         }
         let ticked = UNIX_EPOCH.elapsed().unwrap().as_millis() as u64;
         switch(&live, "recording", true);
         let _obs = obs.unwrap_or_else(show);
-        let shows = wait("a recording", || Some(live.ask(&["shows"])).filter(|it| it[0].is_object()));
+        let shows = wait("a recording", || {
+            Some(live.ask(&["shows"])).filter(|it| it[0].is_object())
+        });
         let oldest = shows.as_array().unwrap().last().unwrap();
-        assert!(oldest["from_unix_ms"].as_u64() >= Some(ticked), "{ticked}: {shows}");
+        assert!(
+            oldest["from_unix_ms"].as_u64() >= Some(ticked),
+            "{ticked}: {shows}"
+        );
     }
 }
 
@@ -85,17 +92,27 @@ fn nothing_is_stored_from_before_recording_was_switched_on() {
 fn the_playlist_of_a_show_has_nothing_of_the_one_before() {
     let live = Live::new(&["--title", "Rehearsal"]);
     let get = |path: &str| request(live.at(), "GET", &format!("/hls/{path}"), "", b"").1;
-    let named = |playlist: &[u8]| addresses(&text(playlist)).into_iter().map(|it| it[2..].to_owned());
+    let named = |playlist: &[u8]| {
+        addresses(&text(playlist))
+            .into_iter()
+            .map(|it| it[2..].to_owned())
+    };
     let widths = || {
         let playlist = named(&get("live.m3u8")).next()?;
         let file = live.town.path("playlist.ts");
-        fs::write(&file, Vec::from_iter(named(&get(&playlist)).flat_map(|it| get(&it)))).unwrap();
+        fs::write(
+            &file,
+            Vec::from_iter(named(&get(&playlist)).flat_map(|it| get(&it))),
+        )
+        .unwrap();
         Some(widths(file.to_str().unwrap()))
     };
     let obs = live.town.start("obs", encoder(&live, "160x90", 99));
     wait("the rehearsal", || widths().filter(|it| it.contains(&160)));
     drop(obs);
-    wait("its end", || (live.ask(&["channel"])["live"] == false).then_some(()));
+    wait("its end", || {
+        (live.ask(&["channel"])["live"] == false).then_some(())
+    });
     // Players that lag get the end of a show for as long.
     sleep(Duration::from_secs(3));
     live.ask(&["channel", "--title", "Friday"]);
@@ -109,8 +126,15 @@ fn the_switch_for_offering_overrides_its_option_and_outlasts_a_restart() {
     let mut live = Live::new(&[]);
     let config = live.town.peer(0).join("hamlet.toml");
     let settings = fs::read_to_string(&config).unwrap();
-    fs::write(config, settings + "[live]\nkeep_shows = 1\noffer_shows = true\n").unwrap();
-    for (is_on, says) in [(true, "viewers can replay new shows"), (false, "hidden until you offer it")] {
+    fs::write(
+        config,
+        settings + "[live]\nkeep_shows = 1\noffer_shows = true\n",
+    )
+    .unwrap();
+    for (is_on, says) in [
+        (true, "viewers can replay new shows"),
+        (false, "hidden until you offer it"),
+    ] {
         live.start(&[]);
         live.process.as_ref().unwrap().logs(says);
         assert_eq!(overview(&live, live.address("admin"))["offer_shows"], is_on);
@@ -138,13 +162,23 @@ async fn a_shows_row_says_what_viewers_get_whether_it_is_pinned_or_shows_are_rec
     }
     live.start(&["--keep-shows", "1"]);
     check(&mut admin, &live, HIDDEN).await;
-    for (label, next, says) in [("Pin", "Unpin", HIDDEN), ("Offer", "Hide", REPLAY), ("Unpin", "Pin", REPLAY)] {
+    for (label, next, says) in [
+        ("Pin", "Unpin", HIDDEN),
+        ("Offer", "Hide", REPLAY),
+        ("Unpin", "Pin", REPLAY),
+    ] {
         press(&mut admin, &format!("{label} show 1")).await;
-        admin.until(&format!("stored.querySelector('[aria-label^={next}]').checkVisibility()")).await;
+        admin
+            .until(&format!(
+                "stored.querySelector('[aria-label^={next}]').checkVisibility()"
+            ))
+            .await;
         check(&mut admin, &live, says).await;
     }
     admin.click("recording").await;
-    admin.until("!document.getElementById('stored-hint').textContent.includes('A finished show')").await;
+    admin
+        .until("!document.getElementById('stored-hint').textContent.includes('A finished show')")
+        .await;
     check(&mut admin, &live, REPLAY).await;
     admin.click("recording").await;
     admin.says("stored-hint", "A finished show is hidden").await;

@@ -1,6 +1,11 @@
 //! Pausing, rewinding and replaying.
 
-use crate::support::{benchmark::within, live::Live, town::{run, wait}, viewer::Viewer};
+use crate::support::{
+    benchmark::within,
+    live::Live,
+    town::{run, wait},
+    viewer::Viewer,
+};
 use hamlet_consensus::wire;
 use hamlet_node::data::{Folder, SecretKey};
 use hamlet_overlay::base::{

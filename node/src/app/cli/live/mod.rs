@@ -517,7 +517,7 @@ impl Arguments {
             // The link is to outlast a crash from when it is printed. A failure has become a diagnosis.
             let _ = tickets.map(|it| it.save());
             match json {
-                Some(path) => output::private_json(&path, &addresses),
+                Some(path) => output::json(&path, &addresses),
                 None if io::stdout().is_terminal() => print(&addresses),
                 None => print_for_log(addresses, &named),
             }

@@ -4,14 +4,14 @@ use super::arguments::{Init, New};
 use crate::{
     app::cli::output,
     config::{Rate, addresses, network::Admit, uri::StreamUri},
-    error::Failure,
-    node::founding::{Draft, NewNetwork, Peer, refuse_existing, write, wrong},
+    error::{Failure, Kind, kind_of},
+    node::founding::{Draft, NewNetwork, Peer, refuse_existing, wrong},
     storage::data::{Contact, Folder, SecretKey, genesis},
     transport::swarm::{is_local, outbound_ips},
 };
 use hamlet_overlay::network::genesis::{Founder, Network, Publisher};
 use serde::Serialize;
-use std::{fmt, path::PathBuf};
+use std::{fmt, fs, path::PathBuf};
 
 /// The highest rate of a stream that `network new` allows by default.
 const NEW_RATE: Rate = Rate {
@@ -120,7 +120,11 @@ impl New {
         refuse_existing(&top)?;
         top.create()?;
         let genesis = genesis::to_text(network);
-        write(&top.genesis(), &genesis)?;
+        // It is for passing on, to other users and containers too.
+        fs::write(top.genesis(), &genesis).map_err(|error| {
+            let text = format!("{}: {error}", top.genesis().display());
+            Failure::new(kind_of(&error, Kind::Configuration), text)
+        })?;
         let digits = (peers.len().max(1) - 1).max(1).ilog10() as usize + 1;
         let mut folders = Vec::new();
         for (number, peer) in peers.iter().enumerate() {

@@ -40,7 +40,7 @@ pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<
         return refuse("this file exists; remove it, or choose another name");
     }
     let (interrupted, partial) = (signals::interrupted(), path.with_added_extension("part"));
-    let file = File::create(&partial).map_err(|error| cannot_write(&path, &error))?;
+    let file = disk::create(&partial).map_err(|error| cannot_write(&path, &error))?;
     let name = path.clone();
     let written = tokio::select! {
         written = spawn_blocking(move || write(&archive, number, mp4, file, &name)) => written.map_err(|error| Failure::new(Kind::Failed, error)).flatten(),

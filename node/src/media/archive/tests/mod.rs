@@ -6,7 +6,7 @@ pub(crate) mod seeded;
 use super::{report::Report, writer::RESERVE, *};
 use crate::{config::keep::Keep, media::show::Source};
 use rig::{Rig, numbers};
-use std::time::Duration;
+use std::{fs, time::Duration};
 
 const DAY: u64 = 86_400;
 
