@@ -83,7 +83,10 @@ fn all_that_a_channel_writes_is_private_also_in_a_folder_that_was_not() {
         link.into(),
         export(&live, "1", "show.ts").into(),
     ];
-    assert_eq!(written.map(|it| exposed(&it)).concat(), [PathBuf::new(); 0]);
+    assert_eq!(
+        written.map(|it| exposed(&it)).concat(),
+        Vec::<PathBuf>::new()
+    );
 }
 
 #[test]
