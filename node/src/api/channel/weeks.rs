@@ -199,7 +199,8 @@ impl Weeks {
             relays: self.shows.pick(&[true, false]),
             fixed_rate: false,
             forward_ports: false,
-            new_keys: self.shows.pick(&[true, false, false]),
+            // A node that cannot store new keys does not start.
+            new_keys: self.shows.pick(&[true, false, false]) && !self.is_full,
         };
         self.nodes
             .restart_source(self.shows.pick(&[true, true, false]));
