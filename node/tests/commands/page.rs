@@ -235,17 +235,17 @@ fn a_node_that_is_reached_over_the_network_wants_its_token() {
         "/api/v1/events",
         "/live.ts",
         "/metrics",
-        "/healthz",
         "/peers",
     ] {
         assert_eq!(stranger.get(path).0, 401, "{path}");
     }
+    assert_eq!(stranger.get("/healthz"), (200, String::new()));
     assert_eq!(stranger.get("/api/v1/status?token=0123456789abcdef").0, 401);
     let owner = Client {
         token: Some(token.trim().to_owned()),
         ..stranger.clone()
     };
-    assert_eq!(owner.get("/healthz").0, 200);
+    assert_eq!(owner.get("/healthz"), (200, "the peer runs\n".to_owned()));
     let in_address = format!("/api/v1/network?token={}", token.trim());
     assert_eq!(stranger.get(&in_address).0, 200);
     let foreign = [("Origin", "http://evil.example")];

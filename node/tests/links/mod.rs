@@ -79,8 +79,6 @@ fn a_link_opens_its_stream_and_nothing_else_until_it_ends() {
         "/live.ts",
         "/segments",
         "/metrics",
-        "/healthz",
-        "/readyz",
         "/api/v1/status",
         "/api/v1/network",
         "/api/v1/events",
@@ -92,6 +90,10 @@ fn a_link_opens_its_stream_and_nothing_else_until_it_ends() {
         "/nothing",
     ] {
         assert_eq!(get(path).0, 401, "{path}");
+        assert_eq!(get(&format!("{path}?ticket={ticket}")).0, 403, "{path}");
+    }
+    for path in ["/healthz", "/readyz"] {
+        assert_eq!(get(path).1, "", "{path}");
         assert_eq!(get(&format!("{path}?ticket={ticket}")).0, 403, "{path}");
     }
     for path in ["/publish", "/api/v1/leave", "/api/v1/links", "/live.mp4"] {

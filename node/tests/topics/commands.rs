@@ -39,7 +39,16 @@ fn records_are_read_from_any_offset_at_any_member() {
     }
     net.until(3, "topic show prices", |out| out.contains("g at 3"));
     assert_eq!(net.ok(3, "topic consume prices --group g", ""), "three\n");
-    let metrics = net.town.request(3, "GET", "/metrics", &[]).unwrap().1;
+    let without_token = |path| net.town.request(3, "GET", path, &[]).unwrap();
+    assert!(!without_token("/metrics").1.contains("prices"));
+    for path in [
+        "/api/v1/topics/prices/records",
+        "/api/v1/pipes",
+        "/v1/stream/prices",
+    ] {
+        assert_eq!(without_token(path).0, 401, "{path}");
+    }
+    let metrics = net.town.read(3, "/metrics").unwrap().1;
     assert!(
         metrics.contains(r#"hamlet_topic_offset{topic="prices",mark="end"} 4"#),
         "{metrics}"
