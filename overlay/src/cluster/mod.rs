@@ -381,6 +381,9 @@ impl Agreement {
     ) -> Result<(), Refusal> {
         let message = consensus::Message::decode(body).map_err(|_| Refusal::Malformed)?;
         self.silence.heard_from(from, now);
+        if let consensus::Message::Status(status) = &message {
+            self.note_view(from, name, status.view);
+        }
         let parcel = Parcel::Agreement(name, Arc::new(message));
         self.handle(now, reconfiguration::Input::Parcel { from, parcel });
         Ok(())

@@ -20,7 +20,7 @@ use crate::{
         location::LocationClaim,
     },
 };
-use hamlet_consensus::reconfiguration;
+use hamlet_consensus::reconfiguration::{self, Tag};
 
 /// How long it waits before it repeats a statement.
 const AGAIN: Duration = Duration::from_secs(4);
@@ -32,6 +32,8 @@ const LOCATION_AGAIN: Duration = Duration::from_secs(3);
 pub(super) struct Statements {
     /// When it may report the loss of its store again.
     lost_until: Time,
+    /// While it abstains: an epoch, and the highest view that a member has named in it.
+    view_of_others: Option<(Tag, u64)>,
     location: Submitted,
     uplink: Submitted,
     rules: Submitted,
@@ -42,6 +44,20 @@ impl Agreement {
     /// An epoch begins: a lost store has to be reported again.
     pub(super) fn forget_loss(&mut self) {
         self.statements.lost_until = Time::ZERO;
+    }
+
+    /// A peer says in which view of an epoch it is.
+    pub(super) fn note_view(&mut self, from: PeerId, epoch: Tag, view: u64) {
+        if self.epochs.abstains() && epoch == self.newest() && self.members().contains(&from) {
+            let highest = view.max(self.view_of_others().unwrap_or(0));
+            self.statements.view_of_others = Some((epoch, highest));
+        }
+    }
+
+    /// The highest view of the newest epoch that a member has named while this one abstained.
+    pub(crate) fn view_of_others(&self) -> Option<u64> {
+        let (epoch, view) = self.statements.view_of_others?;
+        (epoch == self.newest()).then_some(view)
     }
 
     /// When it has to report the loss of its store. It does not in a cluster that it only follows.

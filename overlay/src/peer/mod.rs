@@ -24,7 +24,7 @@ use crate::{
     context::{PeerContext, links::LinkId, report::Report, segment_ops::SegmentOps},
     io::{Class, Event, Input, Output, PublishError},
     join::Join,
-    message::{Message, TERMS, Version},
+    message::{Message, Receipt, TERMS, Version},
     network::{
         admission::Admission,
         draw::Partnership,
@@ -39,7 +39,7 @@ use hamlet_consensus::{reconfiguration::Way, replica::StartError};
 use locations::Locations;
 use mesh::Mesh;
 use receiving::Concerns;
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 use terms::Terms;
 
 /// The inputs with which a peer starts.
@@ -150,6 +150,20 @@ impl Peer {
         self.context.wants_receiver_reports = true;
     }
 
+    /// Tells the connected peers that its own stream has ended for now, and returns their receipts so far. Repeat it while one is pending.
+    pub fn end_stream(&mut self, now: Time) -> BTreeMap<PeerId, Receipt> {
+        self.context.now = self.context.now.max(now);
+        let own = self.context.view.stream(self.context.me);
+        let own = own.and_then(|number| self.streams.get_mut(number));
+        own.map_or_else(BTreeMap::new, |stream| stream.end(&mut self.context))
+    }
+
+    /// Asks whether it has missed the last segments of the watched streams that are silent. Call it every few seconds.
+    pub fn ask_for_heads(&mut self, now: Time) {
+        self.context.now = self.context.now.max(now);
+        self.streams.ask_for_heads(&mut self.context);
+    }
+
     /// How it receives a stream and passes it on; `None` if there is no such stream.
     pub fn reception(&self, stream: StreamNumber) -> Option<Reception> {
         self.streams.reception(&self.context, stream)
@@ -224,6 +238,11 @@ impl Peer {
     /// The status of its cluster's agreement, if it takes part.
     pub fn standing(&self) -> Option<AgreementStatus> {
         self.join.home.as_deref().map(Agreement::status)
+    }
+
+    /// While it abstains: the highest view in which another member has said to be, in the newest epoch that it knows.
+    pub fn view_of_others(&self) -> Option<u64> {
+        self.join.home.as_deref()?.view_of_others()
     }
 
     /// How many of the last [`REMEMBERED`](crate::stream::REMEMBERED) shards that `cluster_member` owed this peer, in all

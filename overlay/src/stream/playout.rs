@@ -45,6 +45,21 @@ impl Playout {
         self.cursor.is_some()
     }
 
+    /// The next segment to hand out.
+    pub fn cursor(&self) -> Option<SegmentNumber> {
+        self.cursor
+    }
+
+    /// Whether a segment was skipped since the last one that was handed out.
+    pub fn has_just_skipped(&self) -> bool {
+        self.discontinuity
+    }
+
+    /// Goes on at a segment before which no number was used.
+    pub fn pass_over(&mut self, to: SegmentNumber) {
+        self.cursor = Some(to);
+    }
+
     pub fn on_digest(&mut self, now: Time) {
         self.first_digest.get_or_insert(now);
     }

@@ -40,6 +40,8 @@ pub struct Reception {
     pub is_downlink_short: bool,
     /// Whether it is the source, or connected with it.
     pub source_connected: bool,
+    /// Whether it has missed segments after the last one that it handed out.
+    pub lacks_end: bool,
 }
 
 impl Stream {
@@ -54,6 +56,7 @@ impl Stream {
             source_connected: self.state.is_source(context)
                 || source.is_some_and(|link| context.links.connected(link)),
             has_forest: self.forest.is_some(),
+            lacks_end: self.lacks_end(now),
             ..Reception::default()
         };
         match &self.forest {

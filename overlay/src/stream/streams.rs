@@ -165,6 +165,13 @@ impl Streams {
         }
     }
 
+    /// Asks for the digests that this peer may have missed of silent streams.
+    pub fn ask_for_heads(&mut self, context: &mut PeerContext) {
+        for stream in &mut self.all {
+            stream.ask_for_head(context);
+        }
+    }
+
     /// Whether the streams are known to need more than this peer may upload.
     pub fn exceed_upload(&self, context: &PeerContext) -> bool {
         context.upload.ceiling().is_some_and(|limit| {

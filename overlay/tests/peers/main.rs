@@ -8,6 +8,7 @@ mod agreement;
 mod churn;
 mod dealing;
 mod dissolve;
+mod endings;
 mod epochs;
 mod evidence;
 mod frames;

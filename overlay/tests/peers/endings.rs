@@ -1,0 +1,97 @@
+//! The last segments of a stream, and a source that begins again.
+
+use crate::stream::{World, id, number};
+use hamlet_overlay::{
+    base::time::Duration,
+    io::{Event, Input},
+    message::Receipt,
+};
+
+/// Does for this long what drivers do, and returns the receipts of the peers after the source.
+fn end(world: &mut World, seconds: u32) -> Vec<Receipt> {
+    let mut receipts = Vec::new();
+    for _ in 0..4 * seconds {
+        let now = world.now;
+        for peer in Vec::from_iter(world.peers.keys().copied()) {
+            let running = world.peers.get_mut(&peer).unwrap();
+            match number(peer) {
+                0 => receipts = running.end_stream(now).into_values().collect(),
+                _ => running.ask_for_heads(now),
+            }
+            world.input(peer, Input::Wake);
+        }
+        world.run_for(Duration::from_millis(250));
+    }
+    receipts
+}
+
+/// Publishes segments while nothing reaches the last of four peers.
+fn publish_past_one(world: &mut World, count: u64) {
+    world.course.filter = Box::new(|_, to, _, _| to != 3);
+    world.publish(count, 20_000);
+    world.run_for(Duration::from_secs(3));
+    world.course.filter = Box::new(|_, _, _, _| true);
+}
+
+fn lacks_end(world: &World, peer: usize) -> bool {
+    world.peers[&id(peer)].reception(0).unwrap().lacks_end
+}
+
+#[test]
+fn a_source_learns_who_has_its_end() {
+    let mut world = World::settled(4);
+    assert_eq!(end(&mut world, 1), [], "nothing was published");
+    world.input(id(2), Input::Unsubscribe(0));
+    world.publish(10, 20_000);
+    world.course.filter = Box::new(|_, to, _, _| to != 3);
+    world.publish_one(20_000);
+    let expected = [Receipt::Played, Receipt::Relayed, Receipt::Pending];
+    assert_eq!(end(&mut world, 1), expected);
+}
+
+#[test]
+fn a_viewer_that_was_cut_off_over_the_last_segments_gets_them() {
+    let mut world = World::settled(4);
+    world.publish(10, 20_000);
+    publish_past_one(&mut world, 6);
+    assert_eq!(world.course.delivered[3].len(), 10);
+    assert_eq!(end(&mut world, 4), [Receipt::Played; 3]);
+    assert_eq!(world.course.delivered[3], world.course.delivered[1]);
+    assert!(!lacks_end(&world, 3));
+}
+
+#[test]
+fn a_viewer_learns_of_the_last_segments_from_others_if_the_source_is_gone() {
+    let mut world = World::settled(4);
+    world.publish(10, 20_000);
+    publish_past_one(&mut world, 6);
+    world.kill(id(0));
+    // Digests pass, and shards do not.
+    world.course.filter = Box::new(|_, to, _, frame| to != 3 || frame.body.is_empty());
+    assert!(!lacks_end(&world, 3));
+    end(&mut world, 6);
+    assert_eq!(world.course.delivered[3].len(), 10);
+    assert!(lacks_end(&world, 3) && !lacks_end(&world, 1));
+}
+
+#[test]
+fn a_source_that_begins_again_leaves_a_gap_only_where_its_end_was_missed() {
+    let mut world = World::settled(4);
+    world.publish(10, 20_000);
+    world.course.filter = Box::new(|_, to, _, _| to != 3);
+    world.publish(2, 20_000);
+    end(&mut world, 1);
+    world.kill(id(0));
+    world.course.filter = Box::new(|_, _, _, _| true);
+    world.start(0, 1_800_000_000_000);
+    world.run_for(Duration::from_secs(1));
+    world.publish(4, 20_000);
+    let has_gap = |peer: usize| {
+        let delivered = &world.course.delivered[peer];
+        assert_eq!(delivered.last().unwrap().number, 1_800_000_000_003);
+        delivered.iter().any(|it| it.discontinuity)
+    };
+    assert_eq!([1, 2, 3].map(has_gap), [false, false, true]);
+    let mut events = world.course.events.iter();
+    assert!(!events.any(|it| it.1 != 3 && matches!(it.2, Event::Skipped { .. })));
+}
