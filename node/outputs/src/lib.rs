@@ -102,6 +102,25 @@ pub fn output(role: &str, path: &Path) -> Result<(), String> {
     spare_stored(role, path)
 }
 
+/// Claims an output that may be a video: the command decides what becomes of that.
+///
+/// # Errors
+/// It is an input, another output, or a file of a data folder.
+pub fn recording(role: &str, path: &Path) -> Result<(), String> {
+    if !can_lose(path) {
+        return Ok(());
+    }
+    claim(role, path, true)?;
+    spare_folder(role, path)
+}
+
+fn spare_folder(role: &str, path: &Path) -> Result<(), String> {
+    match is_stored(&resolved(path, LINKS_MAX)) {
+        true => Err(refusal(role, path, "belongs to a node's data folder")),
+        false => Ok(()),
+    }
+}
+
 /// Refuses an output that is a video, or a file of a data folder.
 ///
 /// # Errors
@@ -110,9 +129,7 @@ pub fn spare_stored(role: &str, path: &Path) -> Result<(), String> {
     if !can_lose(path) {
         return Ok(());
     }
-    if is_stored(&resolved(path, LINKS_MAX)) {
-        return Err(refusal(role, path, "belongs to a node's data folder"));
-    }
+    spare_folder(role, path)?;
     match is_video(path) {
         true => Err(refusal(role, path, "is a video")),
         false => Ok(()),

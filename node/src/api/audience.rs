@@ -53,5 +53,6 @@ async fn count_once(service: &Service) -> Option<()> {
     }
     channel.note_video(heard.get(&channel.stream()).and_then(|it| it.last));
     service.publisher()?.announce(channel.about());
+    service.publisher()?.prepare();
     Some(())
 }

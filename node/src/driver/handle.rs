@@ -11,7 +11,7 @@ use hamlet_overlay::{
     base::{digest::Claim, identity::PeerId, time::Time},
     cluster::command::{ClusterCommand, LogEntry},
     io::{self, Cut, Event, Segment},
-    message::{CHANNELS, Channel, Version},
+    message::{CHANNELS, Channel, Receipt, Version},
     network::{
         genesis::Network,
         roster::amendment::{AmendError, Amendment},
@@ -53,6 +53,7 @@ pub(super) enum Request {
         Cut,
         oneshot::Sender<Result<SegmentNumber, io::PublishError>>,
     ),
+    EndStream(oneshot::Sender<BTreeMap<PeerId, Receipt>>),
     Subscribe(
         StreamNumber,
         oneshot::Sender<broadcast::Receiver<Arc<Segment>>>,
@@ -107,6 +108,11 @@ impl PeerHandle {
     /// Publishes the next segment of this peer's own stream, cut now.
     pub async fn publish(&self, cut: Cut) -> Result<SegmentNumber, PublishError> {
         Ok(self.ask(|answer| Request::Publish(cut, answer)).await??)
+    }
+
+    /// Tells the connected peers that this peer's stream has ended for now, and returns what each has of its end so far.
+    pub(crate) async fn end_stream(&self) -> Result<BTreeMap<PeerId, Receipt>, Stopped> {
+        self.ask(Request::EndStream).await
     }
 
     /// The segments of a stream from now on, verified and in order. A reader that falls more than a

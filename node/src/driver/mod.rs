@@ -59,6 +59,7 @@ use hamlet_overlay::{
     peer::{Peer, Setup},
 };
 use peer_cache::PeerCache;
+use run::probation::Probation;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
@@ -335,6 +336,8 @@ struct Made {
     /// The agreement thread, if the peer takes part.
     worker: Option<Worker>,
     peer_cache: PeerCache,
+    /// Set while it may still go on from a copied journal.
+    probation: Option<Probation>,
 }
 
 impl Origin {
@@ -351,16 +354,21 @@ impl Origin {
             .as_mut()
             .map(|(_, content)| std::mem::take(&mut content.met));
         let peer_cache = PeerCache::new(met.unwrap_or_default());
-        let mut peer = Peer::new(
-            now,
-            Setup {
+        let new = |view| {
+            let setup = Setup {
                 view,
                 signer: Box::new(Ed25519Signer::from_secret(&config.secret)),
                 verifier: Arc::new(Ed25519Verifier),
                 work: Arc::new(Compute),
                 publish_from,
-            },
-        );
+            };
+            Peer::new(now, setup)
+        };
+        // An owner trusts no journal: it begins a new term.
+        let is_owner = view.founding.owner() == Some(self.me);
+        let copy = opened.as_ref().filter(|it| it.1.is_copy && !is_owner);
+        let probation = copy.and_then(|it| probation_of(new(view.clone()), &it.1, config));
+        let mut peer = new(view);
         peer.limit_upload(config.upload_bits_per_s);
         peer.want_receiver_reports();
         let agree =
@@ -375,6 +383,7 @@ impl Origin {
             peer,
             worker,
             peer_cache,
+            probation,
         })
     }
 
@@ -447,7 +456,7 @@ fn view_of(config: &DriverConfig, me: PeerId, opened: Option<&Opened>) -> Result
 fn open(path: &JournalPath) -> Result<Opened, JournalError> {
     let mut journal = Journal::open(&path.file, &path.unused)?;
     let content = journal.load()?;
-    if content.stored.lost && content.home.is_none() {
+    if content.stored.lost && content.home.is_none() && !content.is_copy {
         tracing::warn!(
             journal = %path.file.display(),
             "the journal of agreement is missing, so this peer does not know what it signed; it takes part in its \
@@ -476,26 +485,47 @@ fn papers(config: &DriverConfig, local: Vec<String>) -> Option<Papers> {
     })
 }
 
+/// How a peer takes part in agreement with this content of its journal. Takes the records out.
+fn start_of(content: &mut Content, config: &DriverConfig) -> cluster::Start {
+    cluster::Start {
+        beacon: SecretKey::derive(&config.secret, config.network.id()),
+        settings: hamlet_consensus::Settings::default(),
+        stored: std::mem::take(&mut content.stored),
+        left: content
+            .home
+            .take()
+            .map(|home| home.left)
+            .unwrap_or_default(),
+        unix_ms: config.clock.unix_ms_at_zero(),
+        // The peer finds that out by the streams' measured rates.
+        has_weak_uplink: false,
+        papers: None,
+        nonce: content.nonce,
+        forgetful: content.forgetful,
+        executes: RULES,
+    }
+}
+
+/// Finds out where a copied journal ends, with a peer whose outputs nobody carries out.
+fn probation_of(mut peer: Peer, copy: &Content, config: &DriverConfig) -> Option<Probation> {
+    let mut start = start_of(&mut copy.clone(), config);
+    start.stored.lost = false;
+    peer.agree(&start).ok()?;
+    let term = peer.view().founding.term_tag();
+    Some(Probation::new(term, &peer.standing()?))
+}
+
 /// Has a peer take part in its cluster's agreement, with what it stored before.
 fn agree(
     peer: &mut Peer,
     journal: Journal,
-    content: Content,
+    mut content: Content,
     config: &DriverConfig,
     local: Vec<String>,
 ) -> Result<Worker, StartError> {
     let start = cluster::Start {
-        beacon: SecretKey::derive(&config.secret, config.network.id()),
-        settings: hamlet_consensus::Settings::default(),
-        stored: content.stored,
-        left: content.home.map(|home| home.left).unwrap_or_default(),
-        unix_ms: config.clock.unix_ms_at_zero(),
-        // The peer finds that out by the streams' measured rates.
-        has_weak_uplink: false,
         papers: papers(config, local),
-        nonce: content.nonce,
-        forgetful: content.forgetful,
-        executes: RULES,
+        ..start_of(&mut content, config)
     };
     peer.agree(&start).map_err(|error| journal.explain(error))?;
     let clock = config.clock;

@@ -12,7 +12,10 @@
 //! streams go on from their current positions.
 
 use super::{JournalPath, Opened, open};
-use crate::storage::journal::{Journal, JournalError};
+use crate::{
+    storage::journal::{Journal, JournalError, Worker},
+    tasks::blocking,
+};
 use std::time::Duration;
 use tokio::{task::JoinSet, time::sleep};
 
@@ -39,6 +42,26 @@ impl Outage {
         };
         outage.try_in(if soon { TIMEOUT } else { AGAIN });
         outage
+    }
+
+    /// Begins one that lasts only until a copied journal is closed, and opened again to be trusted.
+    pub fn to_trust(path: JournalPath, worker: Worker) -> Outage {
+        let (mut attempt, copy) = (JoinSet::new(), path.clone());
+        attempt.spawn(async move {
+            worker.close().await;
+            blocking(move || {
+                let mut journal = Journal::open(&copy.file, &copy.unused)?;
+                journal.trust_copy()?;
+                let content = journal.load()?;
+                Ok((journal, content))
+            })
+            .await
+        });
+        Outage {
+            why: "the journal is being opened again".to_owned(),
+            path,
+            attempt,
+        }
     }
 
     fn try_in(&mut self, pause: Duration) {

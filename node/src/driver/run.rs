@@ -2,6 +2,7 @@
 
 mod journal;
 mod outputs;
+pub(super) mod probation;
 mod requests;
 
 use super::{
@@ -171,7 +172,10 @@ impl<T: Transport> Driver<T> {
                 Some(done) = next_done(&mut self.made.worker) => self.carried_out(done),
                 opened = end_of(&mut self.outage) => self.begin_anew(opened),
                 _ = look_around.tick() => self.look_around(),
-                _ = sample.tick() => self.sample_uplink(),
+                _ = sample.tick() => {
+                    self.sample_uplink();
+                    self.review_probation();
+                }
                 _ = pace.tick() => self.pace(),
                 request = requests.recv() => match request {
                     Some(Request::Shutdown(done)) => break End::Farewell(Some(done)),
@@ -312,8 +316,10 @@ impl<T: Transport> Driver<T> {
         self.made.peer.set_line_congested(is_congested);
     }
 
-    /// Remembers the peers around.
+    /// Remembers the peers around, and asks them for the ends of silent streams.
     fn look_around(&mut self) {
+        self.made.peer.ask_for_heads(self.clock.now());
+        self.drain(self.clock.now());
         self.tell_addresses();
         let (state, own) = (self.made.peer.state(), self.around());
         let cards = state.into_iter().flat_map(|state| state.cards());

@@ -18,7 +18,8 @@ use tokio::{io::AsyncRead, task::JoinSet};
 /// future is dropped; the port of an encoder is free a moment after that. Segments over the stream's highest bit rate are dropped, and counted in [`Published`].
 ///
 /// A stream is live, so publishing does not wait for subscribers, and one that has joined within the last seconds can miss the
-/// beginning. Data that has to arrive belongs in a [topic](crate::Topic).
+/// beginning. At the end each method waits up to 15 s until the connected peers have the last segment, and counts those that lack it in
+/// [`Published`]. Data that has to arrive belongs in a [topic](crate::Topic).
 ///
 /// All methods fail if the source is broken, the node is publishing already, it stops, or it is no publisher of its network. A node
 /// that has just started first waits up to 20 s for the owner's list of publishers.
@@ -104,6 +105,18 @@ impl Publisher {
     ) -> Result<Published, Error> {
         Ok(self
             .in_task(async move |publisher| publisher.publish(input, format, rate).await)
+            .await??)
+    }
+
+    /// The same for a channel: it does not wait for the peers' receipts.
+    pub(crate) async fn publish_show(
+        &self,
+        input: Input,
+        format: Format,
+        rate: Option<Rate>,
+    ) -> Result<Published, Error> {
+        Ok(self
+            .in_task(async move |publisher| publisher.publish_show(input, format, rate).await)
             .await??)
     }
 }

@@ -93,10 +93,9 @@ impl Node {
         for uri in &settings.play {
             uri.check(&network)?;
         }
-        let fresh = folder.unused().exists();
         let store = lock.store()?;
         let trouble = store.trouble();
-        let numbers = Reservation::begin(store, network.id(), fresh)?;
+        let numbers = Reservation::begin(store, network.id())?;
         let listener = match http {
             Http::Served | Http::ForCommands { .. } => Some(listen(settings.http)?),
             Http::Off => None,

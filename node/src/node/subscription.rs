@@ -21,7 +21,7 @@ pub struct Subscription(Player);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Segment {
-    /// Its place in the stream. Numbers ascend, but need not begin at 0.
+    /// Its place in the stream. Numbers ascend, and jump when the source's node starts again.
     pub number: u64,
     /// Its part of the source's bytes.
     pub payload: Bytes,
@@ -45,7 +45,7 @@ impl Subscription {
     /// The next segment. It waits while the source publishes nothing, and is `None` once the node has stopped.
     /// A stream has no end of its own, since its source may publish again. Cancel-safe.
     pub async fn next(&mut self) -> Option<Segment> {
-        let Played { piece, gap, .. } = self.0.next().await?;
+        let Played { piece, gap, .. } = self.0.next_exact().await?;
         let cut_at = UNIX_EPOCH.checked_add(Duration::from_millis(piece.cut_unix_ms));
         Some(Segment {
             number: piece.number,

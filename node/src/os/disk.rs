@@ -22,6 +22,26 @@ pub(crate) fn allocated_bytes(file: &Metadata) -> u64 {
     file.len()
 }
 
+/// What tells a file from a copy of it: its inode, and the nanoseconds of its birth since 1970. Each is 0 where the system has none.
+pub(crate) fn identity(path: &Path) -> io::Result<[u64; 2]> {
+    let file = fs::metadata(path)?;
+    #[cfg(unix)]
+    let inode = std::os::unix::fs::MetadataExt::ino(&file);
+    #[cfg(windows)]
+    let inode = 0;
+    // With musl the standard library knows no time of birth.
+    #[cfg(target_os = "linux")]
+    let born = {
+        use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
+        let found = statx(CWD, path, AtFlags::empty(), StatxFlags::BTIME).ok();
+        let found = found.filter(|it| it.stx_mask & StatxFlags::BTIME.bits() != 0);
+        found.map(|it| Duration::new(it.stx_btime.tv_sec.unsigned_abs(), it.stx_btime.tv_nsec))
+    };
+    #[cfg(not(target_os = "linux"))]
+    let born = (file.created().ok()).and_then(|it| it.duration_since(std::time::UNIX_EPOCH).ok());
+    Ok([inode, born.map_or(0, |it| it.as_nanos() as u64)])
+}
+
 /// Opens an empty file for writing. If it is new, only its owner may read it.
 pub(crate) fn create(path: &Path) -> io::Result<File> {
     open_private(

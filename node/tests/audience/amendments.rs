@@ -75,6 +75,7 @@ fn publishers_and_rates_change_and_last_through_restarts() {
             uri,
             "--seconds",
             "3",
+            "--overwrite",
             "--output",
             file.to_str().unwrap(),
         ];

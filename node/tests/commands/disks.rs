@@ -266,12 +266,12 @@ fn source() {
     let path = env::var_os("HAMLET_TEST_STORE").unwrap();
     let store = Store::open(Path::new(&path)).unwrap();
     let trouble = store.trouble();
-    let mut numbers = Reservation::begin(store, Hash([3; 32]), true).unwrap();
+    let mut numbers = Reservation::begin(store, Hash([3; 32])).unwrap();
     let set_full = |full| {
         let most = if full { 0 } else { INFINITY };
         setrlimit(Resource::FSIZE, most, INFINITY).unwrap();
     };
-    let mut expected = 0;
+    let mut expected = numbers.next();
     for _ in 0..3 {
         for _ in 0..200 {
             assert_eq!(numbers.take().unwrap(), expected);

@@ -54,7 +54,7 @@ fn a_recording_outlives_the_node_and_is_added_to() {
     };
     let watched = || -> Value { serde_json::from_slice(&fs::read(&json).unwrap()).unwrap() };
 
-    let watcher = record(&[]);
+    let mut watcher = record(&[]);
     wait("a word on what it waits for", || {
         let log = watcher.log();
         let said = log.contains("the stream has not begun") && log.contains("connected to");
@@ -73,7 +73,10 @@ fn a_recording_outlives_the_node_and_is_added_to() {
     node = town.node(1);
     let after = longer_than(before.len());
     assert!(after.starts_with(&before));
-    watcher.stop();
+    watcher.terminate();
+    let code = watcher.wait().code();
+    let has_gap = watched()["gaps"][0].is_u64();
+    assert_eq!(code, Some(has_gap.into()), "{}", watcher.log());
     assert_eq!(watched()["interruptions"], 1);
     assert_eq!(watched()["recorded_bytes"], recorded().len());
 
@@ -91,21 +94,23 @@ fn a_recording_outlives_the_node_and_is_added_to() {
     assert_eq!(watcher.wait().code(), Some(6));
     assert!(recorded().starts_with(&first));
 
-    // A recording is replaced when another begins, and not without a word.
-    let mut command = town.on(1, &["watch", "--seconds", "1"]);
-    command.arg("--record").arg(town.path("other.ts"));
-    fs::write(town.path("other.ts"), "an old recording").unwrap();
-    let (code, _, log) = run(command);
-    let other = fs::read(town.path("other.ts")).unwrap();
-    assert_eq!(
-        code,
-        if other == b"an old recording" { 6 } else { 0 },
-        "{log}"
-    );
-    assert!(
-        other == b"an old recording" || log.contains("--append keeps them"),
-        "{log}"
-    );
+    // A recording is replaced only on request.
+    let (kept, path) = (recorded(), recording.to_str().unwrap());
+    for words in [
+        &["--record", path][..],
+        &["--output", path],
+        &["--record", path, "--output", path, "--overwrite"],
+        &["--record", path, "--json", path, "--append"],
+    ] {
+        let (code, _, log) = run(town.on(0, &[&["watch"], words].concat()));
+        assert!(code == 1 && log.contains("evening.ts"), "{words:?}: {log}");
+        assert!(recorded() == kept, "{words:?}");
+    }
+    fs::write(&recording, "an old recording").unwrap();
+    let words = ["watch", "--record", path, "--overwrite"];
+    let watcher = town.start("watch", town.on(0, &words));
+    assert_eq!(longer_than(0)[0], 0x47, "the sync byte of MPEG-TS");
+    watcher.stop();
     publisher.stop();
     source.stop();
 }

@@ -9,6 +9,7 @@ mod disks;
 mod everyday;
 mod join;
 mod learning;
+mod losses;
 mod members;
 mod outputs;
 mod page;

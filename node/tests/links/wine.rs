@@ -24,7 +24,7 @@ async fn a_channel_on_windows_plays_in_a_browser_and_at_nodes_of_both_systems() 
 
     for (name, program) in [("linux", linux), ("windows", windows.into())] {
         live.town.program = program;
-        let file = live.town.path("recording.ts").display().to_string();
+        let file = live.town.path(&format!("{name}.ts")).display().to_string();
         let words = ["watch", live.address("join"), "--seconds", "8", "-o", &file];
         let (code, _, log) = run(live.at_viewer(name, &words));
         assert_eq!(code, 0, "{name}: {log}");

@@ -53,6 +53,7 @@ impl Watcher {
     fn start(town: &Town, peer: usize) -> Watcher {
         let json = town.path(&format!("watched-{peer}.json"));
         let mut command = town.on(peer, &["watch"]);
+        let _ = std::fs::remove_file(json.with_extension("ts"));
         command.arg("--output").arg(json.with_extension("ts"));
         command.arg("--json").arg(&json);
         let process = town.start(&format!("watch-{peer}"), command);

@@ -45,7 +45,7 @@ pub(super) fn encode(player: Player) -> impl Stream<Item = Result<Bytes, Infalli
         (player, VecDeque::<Bytes>::new()),
         |(mut player, mut pieces)| async move {
             if pieces.is_empty() {
-                let played = player.next().await?;
+                let played = player.next_exact().await?;
                 // A struct of numbers and flags always has a form in JSON.
                 let mut line = serde_json::to_vec(&Head::of(&played)).unwrap_or_default();
                 line.push(b'\n');

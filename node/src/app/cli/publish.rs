@@ -5,14 +5,14 @@ use crate::{
     api::{client::Client, http::status::Status},
     config::{LogSettings, Overrides, Rate, Settings, parse_time, uri::StreamUri},
     error::{Failure, Kind},
-    media::ingest::{Format, Input, Published, SharedInput, certificate, source::lead},
+    media::ingest::{Format, Input, Published, SharedInput, certificate, delivery, source::lead},
     node::{running::Node, start::Http},
     os::signals,
     storage::data::{Folder, FolderError, SecretKey},
 };
 use clap::Args;
 use futures::StreamExt;
-use hamlet_overlay::base::duration;
+use hamlet_overlay::{base::duration, context::report::StreamReport, io::Class};
 use std::{
     convert::Infallible,
     future::{pending, ready},
@@ -20,11 +20,16 @@ use std::{
     path::PathBuf,
     time::Duration,
 };
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 /// How often to look for a node that was stopped.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
+/// How long a node that has just started waits for its viewers' nodes: before a file, and before what may be live.
+const BEFORE_FILE: Duration = Duration::from_secs(5);
+const BEFORE_LIVE: Duration = Duration::from_secs(1);
+/// How long it stays for its own players, which may fetch the end only with their next playlist.
+const FOR_PLAYERS: Duration = Duration::from_secs(3);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -36,7 +41,8 @@ Examples:
 /// Publish a video, or any other data, as the peer's stream
 ///
 /// The peer has to be one of the network's publishers. Its node publishes the stream; if it is not running, this command runs it until
-/// the input ends.
+/// the input ends. It then waits up to 15 s for the connected peers to confirm the end. It exits with 6 if one of them does not, or if it has
+/// run the node and nobody got the stream.
 ///
 /// The input can be a file, standard input or a live encoder. MPEG-TS is read directly, and so is RTMP with H.264 and AAC. The rest needs ffmpeg: MP4, MOV,
 /// Matroska, WebM, FLV, AVI and SRT. An encoder may disconnect and return. RTMP needs the last part of the address, and SRT the
@@ -97,10 +103,11 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             let publishing = async {
                 let publisher = node.publisher();
                 let allowed = publisher.allowed_rate(arguments.source.rate).await?;
+                arguments.wait_for_peers(&node).await;
                 let (input, format) = open(allowed).await?;
-                publisher
-                    .publish_at(input, format, arguments.source.rate)
-                    .await
+                let rate = arguments.source.rate;
+                let published = publisher.publish_at(input, format, rate).await?;
+                Ok::<_, Failure>((published, has_reached_anybody(&node, &published).await?))
             };
             let status = async || Status::of(node.service(), "").await.ok();
             let published = tokio::select! {
@@ -117,12 +124,15 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             let publishing = async {
                 let allowed = certified_at(&Client::of_starting(&folder).await?).await?;
                 let (input, format) = open(allowed).await?;
+                // A channel raises its rate.
+                let allowed = allowed.filter(|_| !folder.channel().exists());
                 arguments
                     .publish_through(&folder, lead(input, format, allowed), format)
                     .await
             };
             tokio::select! {
-                published = publishing => Some(published?),
+                // The node stays, and has the stream for whoever comes.
+                published = publishing => Some((published?, true)),
                 interrupted = signals::interrupted() => {
                     interrupted.map_err(|error| Failure::new(Kind::Failed, error))?;
                     None
@@ -132,7 +142,10 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         Err(failure) => return Err(failure),
     };
     match published {
-        Some(published) => finish(arguments, &published),
+        Some((published, has_reached_anybody)) => {
+            finish(arguments, &published)?;
+            check_delivery(&published, has_reached_anybody)
+        }
         None => {
             info!("interrupted; publishing has stopped");
             Ok(())
@@ -141,6 +154,16 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
 }
 
 impl Arguments {
+    /// Gives those who wait for the stream the time to connect, unless it is a loop.
+    async fn wait_for_peers(&self, node: &Node) {
+        let most = match self.source.may_be_live() {
+            _ if self.source.is_looped() => return,
+            true => BEFORE_LIVE,
+            false => BEFORE_FILE,
+        };
+        let _ = timeout(most, delivery::connected(node.service().handle())).await;
+    }
+
     /// Prints a link to the stream, if that is wanted.
     async fn share(&self, folder: &Folder) -> Result<(), Failure> {
         if !self.share {
@@ -217,6 +240,42 @@ impl Arguments {
             () = sleep(Duration::from_secs(self.wait)) => None,
         }
     }
+}
+
+/// Whether a peer or a player has got anything from a node that is about to stop. Waits a moment for players.
+async fn has_reached_anybody(node: &Node, published: &Published) -> Result<bool, Failure> {
+    let heard = node.service().playback().heard().await;
+    if heard.values().any(|it| it.players > 0) {
+        sleep(FOR_PLAYERS).await;
+    }
+    let report = node.service().handle().status().await?.report;
+    let has_played = |it: &StreamReport| it.published > 0 && it.delivered > 0;
+    Ok(published.peers_with_end > 0
+        || report.sent_bytes.get(&Class::Live) > Some(&0)
+        || report.streams.values().any(has_played))
+}
+
+/// Fails if the stream has not arrived.
+fn check_delivery(published: &Published, has_reached_anybody: bool) -> Result<(), Failure> {
+    let (dropped, lacking) = (published.unnumbered_segments, published.peers_without_end);
+    let (kind, text) = if dropped > 0 {
+        let text = format!(
+            "{dropped} segments were dropped, since the disk took no segment numbers; make room on it"
+        );
+        (Kind::Disk, text)
+    } else if lacking > 0 {
+        let all = lacking + published.peers_with_end;
+        let text = format!(
+            "{lacking} of {all} peers have not confirmed the end of the stream; `hamlet doctor` there says why. Publish it again, perhaps at a lower rate"
+        );
+        (Kind::Unreachable, text)
+    } else if published.segments > 0 && !has_reached_anybody {
+        let text = "nobody has got the stream, and this node stops now; start the viewers first, or keep the node running with `hamlet node`";
+        (Kind::Unreachable, text.to_owned())
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(kind, text))
 }
 
 /// The highest rate at which the genesis lets the folder's peer publish, if it does.

@@ -75,6 +75,17 @@ impl SourceArguments {
         self.qualities.is_some()
     }
 
+    /// The highest rate that the options ask for.
+    pub(super) fn needed_rate(&self) -> Option<Rate> {
+        self.rate.max(self.qualities.as_ref().map(Ladder::rate))
+    }
+
+    /// Whether the input may be an encoder's, whose video would stay late by any time that it has to wait.
+    pub(super) fn may_be_live(&self) -> bool {
+        let is_file = |it: &PathBuf| it.as_os_str() != "-" && it.is_file();
+        self.format != Some(Format::Bytes) && !self.input.as_ref().is_some_and(is_file)
+    }
+
     pub(super) fn is_looped(&self) -> bool {
         self.clip || self.repeat
     }

@@ -34,7 +34,7 @@ Example:
 
 /// Move a peer to another folder, user or machine
 ///
-/// A peer must never run in two places, nor from an old copy of its folder. So move it: `export` puts the whole data folder, with its recordings, into one file
+/// A peer must never run in two places. So move it: `export` puts the whole data folder, with its recordings, into one file
 /// and deletes the folder, `import` does the reverse. The file contains the secret key: send it over a secure channel, and keep no copy.
 #[derive(Subcommand, Debug)]
 #[command(after_help = EXAMPLE)]

@@ -7,7 +7,10 @@ use super::{folder::FolderArguments, logs, output};
 use crate::{
     api::{
         client::Client,
-        http::segments::{Decoder, Head, Part},
+        http::{
+            segments::{Decoder, Head, Part},
+            status::{Status, StreamStatus},
+        },
     },
     config::{LogSettings, parse_contact, uri::StreamUri},
     error::{Failure, Kind},
@@ -19,7 +22,7 @@ use bytes::Bytes;
 use clap::Args;
 use futures::{Stream, StreamExt};
 use hamlet_overlay::base::duration;
-use recording::{Recording, StreamFile};
+use recording::{Existing, Recording, StreamFile};
 use serde::Serialize;
 use std::{
     io::{self, IsTerminal},
@@ -57,25 +60,28 @@ Examples:
 /// With a stream's address it joins that network first, as `hamlet node --join` does, and waits if the source is away.
 ///
 /// If the node stops, this command waits for it (--wait). It exits with 6 if the node was away at the end, and with 1 if the recording is
-/// incomplete.
+/// incomplete, because segments did not arrive or the disk did not take them.
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Arguments {
     /// The stream: its address, or hamlet:NETWORK/KEY, as `hamlet status` shows it; not needed if the folder's network has only one
     #[arg(value_name = "URI", value_parser = parse_stream)]
     stream: Option<Named>,
-    /// Write to this file instead of standard output, replacing it
+    /// Write to this file instead of standard output
     #[arg(long, short, value_name = "FILE", default_value = "-")]
     output: PathBuf,
     /// Play it in mpv, or in VLC if there is no mpv
     #[arg(long, conflicts_with = "output")]
     play: bool,
-    /// Also record to this file, replacing it. If the disk is full, playing goes on, and recording resumes once there is space
+    /// Also record to this file. If the disk is full, playing goes on, and recording resumes once there is space
     #[arg(long, value_name = "FILE")]
     record: Option<PathBuf>,
-    /// Append to the files of --record and --output instead of replacing them
+    /// Append to the files of --record and --output. Without this or --overwrite, they have to be new or empty
     #[arg(long)]
     append: bool,
+    /// Replace what these files contain, once the first segment comes
+    #[arg(long, conflicts_with = "append")]
+    overwrite: bool,
     /// Seconds to wait for the node to return if it stops [default: 120 with --play, --record or --append, otherwise 0]
     #[arg(long, value_name = "SECONDS", value_parser = duration::seconds::<u64>(0..=u64::MAX))]
     wait: Option<u64>,
@@ -113,6 +119,8 @@ struct Watched {
     bytes: u64,
     /// The segments before which others are missing.
     gaps: Vec<u64>,
+    /// Whether segments are missing after the last one.
+    lacks_end: bool,
     /// How often the node went away.
     interruptions: u64,
     /// Bytes recorded; `None` without --record.
@@ -130,6 +138,8 @@ struct Output {
     watched: Watched,
     /// When the source cut the last segment.
     last_cut_unix_ms: u64,
+    /// Whether the next segment is the first of a connection, whose head says nothing of a gap.
+    resumes: bool,
     /// Whether the node is away.
     waits: bool,
 }
@@ -154,6 +164,8 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         let error = "the stream and the JSON cannot both go to standard output; name a file for one of them";
         return Err(Failure::new(Kind::Failed, error));
     }
+    let claimed = arguments.claim_files();
+    claimed.map_err(|error| Failure::new(Kind::Failed, error))?;
     let folder = arguments.folder.folder();
     let mut output = Output::open(arguments).await?;
     let source = arguments
@@ -235,12 +247,54 @@ impl Arguments {
     ) -> Result<(), Failure> {
         let begun = Instant::now();
         self.until_end(self.watch(folder, output, max_wait)).await?;
+        let last_look = async {
+            self.look_at_end(&Client::of(folder).await.ok()?, output)
+                .await
+        };
+        let _ = timeout(SILENT, last_look).await;
         match self.is_over(begun) && output.watched.segments == 0 {
             true => Err(nothing_came(
                 &self.why_silent(&Client::of(folder).await?).await,
             )),
             false => Ok(()),
         }
+    }
+
+    fn existing(&self) -> Existing {
+        match (self.append, self.overwrite) {
+            (true, _) => Existing::Append,
+            (_, true) => Existing::Overwrite,
+            _ => Existing::Refuse,
+        }
+    }
+
+    /// Fails if two of its outputs are one file, or one belongs to a data folder.
+    fn claim_files(&self) -> Result<(), String> {
+        hamlet_outputs::recording("--output", &self.output)?;
+        (self.record.iter()).try_for_each(|it| hamlet_outputs::recording("--record", it))?;
+        (self.json.iter()).try_for_each(|it| hamlet_outputs::output("--json", it))
+    }
+
+    /// The stream that is watched, in the node's status.
+    fn stream_in<'a>(&self, status: &'a Status) -> Option<&'a StreamStatus> {
+        let uri = self.uri().map(|uri| uri.to_string());
+        let mut streams = status.streams.iter().filter(|stream| stream.received);
+        streams.find(|stream| uri.as_ref().is_none_or(|uri| stream.uri == *uri))
+    }
+
+    /// Asks the node whether it has missed the last segments, of which no later one may tell.
+    async fn look_at_end(&self, client: &Client, output: &mut Output) -> Option<()> {
+        let status = client.status().await.ok()?;
+        let lacks_end = self.stream_in(&status)?.reception.lacks_end;
+        let watched = &mut output.watched;
+        if lacks_end && !watched.lacks_end {
+            warn!(
+                after = watched.last_segment,
+                "segments are missing at the end"
+            );
+        }
+        watched.lacks_end |= lacks_end;
+        Some(())
     }
 
     fn uri(&self) -> Option<StreamUri> {
@@ -328,18 +382,22 @@ impl Arguments {
         bytes: impl Stream<Item = Result<Bytes, Failure>>,
         output: &mut Output,
     ) -> Result<(), End> {
-        let (mut bytes, mut max_wait) = (pin!(bytes), SILENT);
+        let (mut bytes, mut logged) = (pin!(bytes), None::<Instant>);
+        output.resumes = true;
         let mut decoder = Decoder::default();
         let mut segment: Option<(Head, Vec<Bytes>)> = None;
         loop {
-            let Ok(next) = timeout(max_wait, bytes.next()).await else {
-                info!("no data: {}", self.why_silent(client).await);
-                max_wait = STILL_SILENT;
+            let Ok(next) = timeout(SILENT, bytes.next()).await else {
+                self.look_at_end(client, output).await;
+                if logged.is_none_or(|at| at.elapsed() >= STILL_SILENT) {
+                    info!("no data: {}", self.why_silent(client).await);
+                    logged = Some(Instant::now());
+                }
                 continue;
             };
             let Some(next) = next else { break };
             decoder.push(&next?);
-            max_wait = SILENT;
+            logged = None;
             while let Some(part) = decoder
                 .part()
                 .map_err(|error| Failure::new(Kind::Failed, error))?
@@ -372,10 +430,7 @@ impl Arguments {
         let (Ok(status), Ok(peers)) = (client.status().await, client.peers().await) else {
             return "the node does not answer".to_owned();
         };
-        let uri = self.uri().map(|uri| uri.to_string());
-        let mut streams = status.streams.iter();
-        let stream = streams.find(|stream| uri.as_ref().is_none_or(|uri| stream.uri == *uri));
-        let says = stream.map_or("", |stream| &stream.says);
+        let says = self.stream_in(&status).map_or("", |stream| &stream.says);
         let peers = peers.iter().filter(|peer| peer.connected == Some(true));
         let peers: Vec<&str> = peers.filter_map(|peer| peer.peer.get(..8)).collect();
         let more = match peers.len().saturating_sub(NAMED) {
@@ -397,7 +452,7 @@ impl Output {
             player = Some(child);
             Box::new(stdin)
         } else if arguments.output.as_os_str() != "-" {
-            file = Some(StreamFile::open(&arguments.output, arguments.append).await?);
+            file = Some(StreamFile::open(&arguments.output, arguments.existing()).await?);
             Box::new(tokio::io::sink())
         } else if !io::stdout().is_terminal() {
             Box::new(tokio::io::stdout())
@@ -408,7 +463,7 @@ impl Output {
             return Err(Failure::new(Kind::Failed, error));
         };
         let recording = match &arguments.record {
-            Some(path) => Some(Recording::begin(path, arguments.append).await?),
+            Some(path) => Some(Recording::begin(path, arguments.existing()).await?),
             None => None,
         };
         Ok(Output {
@@ -418,6 +473,7 @@ impl Output {
             recording,
             watched: Watched::default(),
             last_cut_unix_ms: 0,
+            resumes: false,
             waits: false,
         })
     }
@@ -425,7 +481,7 @@ impl Output {
     /// Writes a segment, unless it was written before the node went away.
     async fn write(&mut self, head: &Head, payload: &[Bytes]) -> Result<(), End> {
         let watched = &mut self.watched;
-        let last = watched.last_segment;
+        let (last, resumes) = (watched.last_segment, std::mem::take(&mut self.resumes));
         // A recovered network counts from the beginning.
         let again = head.cut_unix_ms <= self.last_cut_unix_ms;
         if last.is_some_and(|last| head.segment <= last) && again {
@@ -433,12 +489,13 @@ impl Output {
         }
         match last {
             None => info!(segment = head.segment, "the stream begins"),
-            Some(last) if head.gap || head.segment != last + 1 => {
+            Some(last) if head.gap || resumes && head.segment != last + 1 => {
                 warn!(after = last, before = head.segment, "segments are missing");
                 watched.gaps.push(head.segment);
             }
             Some(_) => {}
         }
+        watched.lacks_end = false;
         watched.first_segment.get_or_insert(head.segment);
         watched.last_segment = Some(head.segment);
         watched.segments += 1;
@@ -460,9 +517,10 @@ impl Output {
     async fn finish(mut self) -> (Watched, Result<(), Failure>) {
         // Fails if nobody reads it any more; then nothing is lost.
         let _ = self.to.flush().await;
+        let has_missed = self.watched.lacks_end || !self.watched.gaps.is_empty();
         let mut recorded = Ok(());
         if let Some(recording) = self.recording {
-            let (bytes, ended) = recording.finish().await;
+            let (bytes, ended) = recording.finish(has_missed).await;
             (self.watched.recorded_bytes, recorded) = (Some(bytes), ended);
         }
         info!(

@@ -32,6 +32,10 @@ impl<T: Transport> Driver<T> {
             Request::Publish(cut, answer) => {
                 let _ = answer.send(self.publish(cut));
             }
+            Request::EndStream(answer) => {
+                let _ = answer.send(self.made.peer.end_stream(self.clock.now()));
+                self.drain(self.clock.now());
+            }
             Request::Subscribe(stream, answer) => {
                 let _ = answer.send(self.subscribe(stream));
             }

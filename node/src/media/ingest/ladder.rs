@@ -64,10 +64,18 @@ fn rung(text: &str) -> Result<(Quality, u64), String> {
 }
 
 impl Ladder {
+    /// The rate that all qualities take together.
+    pub fn rate(&self) -> Rate {
+        let rates = self.0.iter().map(|(_, rate)| *rate);
+        let bits_per_s = rates.fold(2 * AUDIO_BITS_PER_S, u64::saturating_add) / 85;
+        Rate {
+            bits_per_s: bits_per_s.saturating_mul(100),
+        }
+    }
+
     /// Checks that ffmpeg is there, and that all qualities together stay within the rate that is `allowed`.
     pub async fn check(&self, program: &Path, allowed: Option<Rate>) -> Result<(), Failure> {
-        let needed = self.0.iter().map(|(_, rate)| *rate);
-        let needed = needed.fold(2 * AUDIO_BITS_PER_S, u64::saturating_add) / 85 * 100;
+        let needed = self.rate().bits_per_s;
         if let Some(allowed) = allowed.filter(|it| it.bits_per_s < needed) {
             let needed = needed as f64 / 1e6;
             let text = format!(

@@ -16,6 +16,8 @@
 //! | `ladder` | a stream encoded in several qualities |
 //! | `lowering` | a stream's video at a lower rate, for nodes or for a source's own viewers |
 //! | `lowered` | the stream at a lower rate, while nodes cannot carry it |
+//! | `headroom` | a channel's certified rate, raised as its source needs |
+//! | `delivery` | the wait for peers before a source, and for their receipts after it |
 //! | `numbers` | segment numbers, reserved ahead |
 //! | `trailers` | the title, the source, and the signed headers of the qualities |
 //! | [`padding`] | how a stream is filled up to a rate |
@@ -24,7 +26,9 @@ mod address;
 pub mod certificate;
 pub mod container;
 mod cut_clock;
+pub(crate) mod delivery;
 pub mod ffmpeg;
+mod headroom;
 pub(crate) mod ladder;
 pub mod live;
 pub mod looping;
@@ -58,6 +62,7 @@ use crate::{
 };
 use bytes::Bytes;
 use cut_clock::CutClock;
+use delivery::Receipts;
 use futures::{Stream, StreamExt};
 use hamlet_overlay::{
     base::identity::Ed25519Signer,
@@ -67,18 +72,22 @@ use hamlet_overlay::{
         view::SegmentNumber,
     },
 };
+use headroom::Headroom;
 use lowering::Lowering;
 use numbers::Numbers;
 use serde::{Deserialize, Serialize};
 use std::{
     fmt, io,
     pin::Pin,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     task::{Context, Poll},
     time::{Duration, Instant, SystemTime},
 };
 use tokio::{
-    sync::{Mutex, mpsc, watch},
+    sync::{Mutex, MutexGuard, mpsc, watch},
     time::timeout,
 };
 use tracing::{error, info, warn};
@@ -133,6 +142,9 @@ impl Stream for SharedInput {
 const WAITING: usize = 8;
 /// How long a source waits for the previous one, which may be just ending.
 const HANDOVER: Duration = Duration::from_secs(3);
+/// How long peers may take to confirm a source's end, and how long if the node is told to stop.
+const RECEIPTS: Duration = Duration::from_secs(15);
+const LAST_RECEIPTS: Duration = Duration::from_secs(1);
 
 /// Publishes this peer's stream.
 pub struct Publisher {
@@ -148,6 +160,8 @@ pub struct Publisher {
     /// Of the next source.
     origin: watch::Sender<Option<Origin>>,
     lowering: OnceLock<Arc<Lowering>>,
+    /// Whether the certified rate follows its sources.
+    raises_rate: AtomicBool,
     diagnoses: Diagnoses,
 }
 
@@ -172,6 +186,12 @@ pub struct Published {
     pub unnumbered_segments: u64,
     /// The highest bit rate that the network allows this stream, in bits per second.
     pub max_bits_per_s: u64,
+    /// Connected peers that have confirmed the last segment.
+    #[serde(default)]
+    pub peers_with_end: u64,
+    /// Connected peers that have missed the last segment, or have not answered within 15 s.
+    #[serde(default)]
+    pub peers_without_end: u64,
 }
 
 /// Why a source was not published to its end.
@@ -216,6 +236,7 @@ impl Publisher {
             about: watch::Sender::new(None),
             origin: watch::Sender::new(None),
             lowering: OnceLock::new(),
+            raises_rate: AtomicBool::new(false),
             diagnoses: Diagnoses::default(),
         }
     }
@@ -229,6 +250,16 @@ impl Publisher {
     /// Lets the rate of the sources from now on be lowered.
     pub(crate) fn lower_by(&self, lowering: Arc<Lowering>) {
         self.lowering.get_or_init(|| lowering);
+    }
+
+    /// Has the certified rate raised from now on whenever a source needs that.
+    pub(crate) fn raise_rate_as_needed(&self) {
+        self.raises_rate.store(true, Ordering::Relaxed);
+    }
+
+    fn headroom(&self) -> Option<Headroom<'_>> {
+        let raises = self.raises_rate.load(Ordering::Relaxed);
+        raises.then(|| Headroom::new(&self.handle, &self.diagnoses))
     }
 
     pub(crate) fn lowering(&self) -> Option<&Arc<Lowering>> {
@@ -253,10 +284,10 @@ impl Publisher {
         &self.diagnoses
     }
 
-    /// Reserves numbers before the first source needs them.
+    /// Reserves numbers before a source needs them. Just after the start only few can be, so call it again and again.
     pub(crate) fn prepare(&self) {
         if let Ok(mut numbers) = self.numbers.try_lock() {
-            numbers.reserve();
+            numbers.prepare();
         }
     }
 
@@ -275,11 +306,17 @@ impl Publisher {
     /// `asked` rate.
     pub async fn max_rate(&self, asked: Option<Rate>) -> Option<Rate> {
         let rate = |network: &Network| certificate::rate(network, self.handle.id());
+        if let Some((asked, mut headroom)) = asked.zip(self.headroom())
+            && rate(&self.handle.network()) < Some(asked)
+        {
+            headroom.make_room(asked).await;
+            headroom.raised().await;
+        }
         let allows = |network: &Network| rate(network).is_some_and(|rate| Some(rate) >= asked);
         rate(&*self.handle.network_once(allows).await)
     }
 
-    /// Publishes a source to its end.
+    /// Publishes a source to its end, and waits until the connected peers have that.
     ///
     /// # Errors
     /// If this peer may not publish or is publishing already, or the source cannot be read to its end.
@@ -289,6 +326,36 @@ impl Publisher {
         format: Format,
         rate: Option<Rate>,
     ) -> Result<Published, PublishFailure> {
+        let (mut published, _busy) = self.pass_on(input, format, rate).await?;
+        let (mut receipts, mut closed) = (Receipts::default(), self.closed.subscribe());
+        if published.segments > 0 {
+            tokio::select! {
+                _ = timeout(RECEIPTS, receipts.collect(&self.handle)) => {}
+                _ = closed.wait_for(|closed| *closed) => {}
+            }
+        }
+        published.peers_with_end = receipts.with_end();
+        published.peers_without_end = receipts.without_end();
+        Ok(published)
+    }
+
+    /// Publishes a source of a channel, whose next one must not wait for receipts.
+    pub(crate) async fn publish_show(
+        &self,
+        input: Input,
+        format: Format,
+        rate: Option<Rate>,
+    ) -> Result<Published, PublishFailure> {
+        Ok(self.pass_on(input, format, rate).await?.0)
+    }
+
+    /// Publishes a source. No other one is published until the lock is dropped.
+    async fn pass_on(
+        &self,
+        input: Input,
+        format: Format,
+        rate: Option<Rate>,
+    ) -> Result<(Published, MutexGuard<'_, Numbers>), PublishFailure> {
         let allowed = self.max_rate(rate).await;
         let allowed = allowed.ok_or(PublishError::Refused(Refusal::NotAPublisher))?;
         let free = timeout(HANDOVER, self.numbers.lock()).await;
@@ -313,6 +380,8 @@ impl Publisher {
         let lowering = self.lowering().filter(|_| format != Format::Bytes);
         let lowering = lowered::pass(lowering, options.limits.bytes_max, originals, passed);
         let (mut full, origin) = (false, self.origin.send_replace(None));
+        // Bytes are read as fast as the certified rate allows.
+        let mut headroom = self.headroom().filter(|_| format != Format::Bytes);
         let passing_on = async {
             while let Some(mut cut) = cuts.recv().await {
                 // The number is taken first: whatever happens then, it is never used again.
@@ -337,7 +406,17 @@ impl Publisher {
                         "there is room again, and the stream goes on"
                     );
                 }
-                match self.publish_cut(cut, allowed).await {
+                if let Some(headroom) = &mut headroom {
+                    headroom.note(cut.payload.len()).await;
+                }
+                let mut result = self.publish_cut(cut.clone(), allowed).await;
+                if let Err(PublishError::Refused(Refusal::OverRate { .. })) = result
+                    && let Some(headroom) = &mut headroom
+                    && headroom.raised().await
+                {
+                    result = self.publish_cut(cut, allowed).await;
+                }
+                match result {
                     Ok(_) => published.segments += 1,
                     Err(PublishError::Refused(why @ Refusal::OverRate { max_bits_per_s })) => {
                         published.max_bits_per_s = max_bits_per_s;
@@ -373,7 +452,7 @@ impl Publisher {
             bytes = published.source.bytes,
             "publishing ends"
         );
-        Ok(published)
+        Ok((published, numbers))
     }
 
     /// Publishes a segment that was cut for this rate. If the owner has lowered the rate since, one that is too large is over it.
@@ -391,10 +470,13 @@ impl Publisher {
         }
     }
 
-    /// Ends publishing for good, and gives back the numbers that were reserved and not used.
+    /// Ends publishing for good, tells the peers so, and gives back the numbers that were reserved and not used.
     pub async fn close(&self) {
         self.closed.send_replace(true);
-        if let Err(error) = self.numbers.lock().await.release().await {
+        let mut numbers = self.numbers.lock().await;
+        // A peer that lacks the end knows so, and tells its viewers.
+        let _ = timeout(LAST_RECEIPTS, Receipts::default().collect(&self.handle)).await;
+        if let Err(error) = numbers.release().await {
             warn!("{error}");
         }
     }

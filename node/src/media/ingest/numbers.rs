@@ -1,4 +1,4 @@
-//! A source's segment numbers, reserved on disk in the background and hours ahead. So a disk that hangs or is full does not stop a show.
+//! A source's segment numbers, reserved on disk in the background and, a minute after the start, hours ahead. So a disk that hangs or is full does not stop a show.
 
 use crate::{
     os::clock::now_unix_ms,
@@ -12,7 +12,7 @@ use tokio::{task::JoinHandle, time::Instant};
 
 /// How many are reserved: over four hours of a stream. More are when a quarter is used.
 const AHEAD: u64 = 1 << 16;
-/// A source that loses its disk goes on at the time in milliseconds. So it reserves only this many beyond that.
+/// A source whose store is lost or a backup goes on at the time in milliseconds. So it reserves only this many beyond that.
 const AHEAD_OF_CLOCK: u64 = 256;
 const RETRY_AFTER: Duration = Duration::from_secs(4);
 
@@ -53,8 +53,16 @@ impl Numbers {
         Ok(self.next - 1)
     }
 
+    /// Reserves more while no source takes any, if that is due.
+    pub fn prepare(&mut self) {
+        let _ = self.finish().now_or_never();
+        if self.due <= Instant::now() {
+            self.reserve();
+        }
+    }
+
     /// Begins to reserve more, if that is due.
-    pub fn reserve(&mut self) {
+    fn reserve(&mut self) {
         let left = self.end - self.next;
         if self.writing.is_none()
             && (left == 0 || left < AHEAD / 4 * 3 && self.due <= Instant::now())
@@ -100,22 +108,25 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn every_number_is_reserved_before_it_is_taken_and_none_far_beyond_the_clock() {
-        for is_fresh in [true, false] {
-            let folder = tempfile::tempdir().unwrap();
-            let (store, network) = (
-                Store::open(&folder.path().join("state.redb")).unwrap(),
-                Hash([3; 32]),
-            );
-            let mut numbers = Numbers::new(Reservation::begin(store, network, is_fresh).unwrap());
-            let store = numbers.store.clone();
-            let stored = || store.publish_from(network).unwrap().unwrap();
-            for count in 0..if is_fresh { AHEAD + 9 } else { 1_000 } {
-                let (number, stored) = (numbers.take().await.unwrap(), stored());
-                assert!(number < stored && stored <= now_unix_ms().max(number + AHEAD_OF_CLOCK));
-                assert!(count > 0 || !is_fresh || stored == AHEAD);
-            }
-            numbers.release().await.unwrap();
-            assert_eq!(stored(), numbers.next);
+        let folder = tempfile::tempdir().unwrap();
+        let store = Store::open(&folder.path().join("state.redb")).unwrap();
+        let network = Hash([3; 32]);
+        let mut numbers = Numbers::new(Reservation::begin(store, network).unwrap());
+        let store = numbers.store.clone();
+        let stored = || store.publish_from(network).unwrap().unwrap();
+        for _ in 0..1_000 {
+            let (number, stored) = (numbers.take().await.unwrap(), stored());
+            assert!(number < stored && stored <= now_unix_ms().max(number + AHEAD_OF_CLOCK));
+        }
+        numbers.release().await.unwrap();
+        assert_eq!(stored(), numbers.next);
+
+        // A node that has run for a day.
+        numbers.next -= 86_400_000;
+        numbers.end = numbers.next;
+        for count in 0..AHEAD + 9 {
+            let (number, stored) = (numbers.take().await.unwrap(), stored());
+            assert!(number < stored && (count > 0 || stored == number + AHEAD));
         }
     }
 }

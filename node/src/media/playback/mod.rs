@@ -396,13 +396,16 @@ async fn fill(
 ) {
     let mut looks = interval(unwatched / 4);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let live = Live(stream.clone());
+    let (live, mut has_lagged) = (Live(stream.clone()), false);
     loop {
         let due = stream.show().expiry.due();
         tokio::select! {
             () = sleep_until(due.unwrap_or_else(Instant::now).into()), if due.is_some() => live.withdraw_expired(),
             segment = segments.recv() => match segment {
-                Ok(segment) => {
+                Ok(mut segment) => {
+                    if std::mem::take(&mut has_lagged) {
+                        Arc::make_mut(&mut segment).discontinuity = true;
+                    }
                     let came = Instant::now();
                     if !stream.arrivals.admit(segment.number, came) {
                         continue;
@@ -415,8 +418,10 @@ async fn fill(
                     stream.meter().note(segment.cut_unix_ms, segment.random_access, &segment.payload);
                     stream.segments.send_modify(|window| window.push(segment, came));
                 }
-                // The next segment's number shows players what is missing.
-                Err(RecvError::Lagged(missed)) => debug!(number, missed, "playback lags"),
+                Err(RecvError::Lagged(missed)) => {
+                    debug!(number, missed, "playback lags");
+                    has_lagged = true;
+                }
                 Err(RecvError::Closed) => break,
             },
             _ = looks.tick() => {

@@ -318,6 +318,16 @@ impl<T: Piece> Player<T> {
     }
 }
 
+impl Player {
+    /// Like [`Player::next`], but only segments that were missed are a gap, and not the numbers that a restarted source has passed over.
+    pub(crate) async fn next_exact(&mut self) -> Option<Played> {
+        let last = self.last;
+        let mut played = self.next().await?;
+        played.gap &= played.piece.discontinuity || self.window.borrow().dropped > last;
+        Some(played)
+    }
+}
+
 /// The bytes of a stream from a point where a decoder can start.
 pub fn bytes(player: Player) -> impl Stream<Item = Result<Bytes, Infallible>> {
     let segments = stream::unfold(player, |mut player| async {

@@ -8,6 +8,7 @@
 //! | `hamlet.toml` | the configuration, if there is one |
 //! | `state.redb` | the segment numbers that a source may have used |
 //! | `agreement-NETWORK.redb` | the journal of the agreement in the peer's cluster |
+//! | `started-NUMBER` | the last start that the journal has recorded |
 //! | `control.json` | where the running node is reached, and the token that writes need |
 //! | `token` | what requests over the network need, if there are any |
 //! | `taken-back.json` | the links to watch that were taken back before their end |

@@ -1,19 +1,18 @@
 //! The segment numbers of a source, reserved on disk before they are used.
 //!
 //! Two digests for one number are proof of misbehaviour and end a stream for good. So a source reserves numbers ahead in a
-//! small database (redb), [`BLOCK`] at a time. After a crash it begins behind all of them, and leaves at most that many
-//! unused. One that lost its disk goes on from the number of milliseconds since 1970, which is above all that it can have
-//! used: no segment is shorter than 50 ms.
+//! small database (redb), [`BLOCK`] at a time. It begins above all of them, in case its clock was set back. And it begins no lower than
+//! the number of milliseconds since 1970, in case its store is lost or a backup: it uses far fewer numbers than that clock counts.
 //!
 //! [`Reservation::take`] waits for the disk. A node reserves in the background instead, and much further ahead.
 
 use super::database::{self, Unusable};
+use crate::os::clock::now_unix_ms;
 use hamlet_overlay::{base::hash::Hash, network::view::SegmentNumber};
 use redb::{Database, ReadableDatabase, TableDefinition, TableError};
 use std::{
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard, PoisonError},
-    time::{SystemTime, UNIX_EPOCH},
 };
 use tokio::sync::watch;
 
@@ -168,21 +167,12 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// The numbers of the source whose store this is. `fresh` says that its key was never used, so nothing can be lost.
+    /// The numbers of the source whose store this is.
     ///
     /// # Errors
-    /// If the store cannot be read, or written for the first time.
-    pub fn begin(store: Store, network: Hash, fresh: bool) -> Result<Reservation, StoreError> {
-        let next = match store.publish_from(network)? {
-            Some(next) => next,
-            None => {
-                let since = SystemTime::now().duration_since(UNIX_EPOCH);
-                let lost = since.map_or(0, |since| since.as_millis() as SegmentNumber);
-                let next = if fresh { 0 } else { lost };
-                store.set_publish_from(network, next)?;
-                next
-            }
-        };
+    /// If the store cannot be read.
+    pub fn begin(store: Store, network: Hash) -> Result<Reservation, StoreError> {
+        let next = store.publish_from(network)?.unwrap_or(0).max(now_unix_ms());
         Ok(Reservation {
             store,
             network,
@@ -239,25 +229,31 @@ mod tests {
     use std::fs;
 
     fn open(path: &Path) -> Reservation {
-        Reservation::begin(Store::open(path).unwrap(), Hash([3; 32]), true).unwrap()
+        Reservation::begin(Store::open(path).unwrap(), Hash([3; 32])).unwrap()
+    }
+
+    /// A store whose numbers are far ahead of the clock, as after that was set back.
+    fn ahead(path: &Path) -> SegmentNumber {
+        let (store, number) = (Store::open(path).unwrap(), 2 * now_unix_ms());
+        store.set_publish_from(Hash([3; 32]), number).unwrap();
+        number
     }
 
     #[test]
-    fn a_source_that_lost_its_disk_goes_on_above_all_that_it_can_have_used() {
+    fn a_source_whose_store_is_lost_or_a_backup_goes_on_above_all_that_it_has_used() {
         let folder = tempfile::tempdir().unwrap();
-        let begin = |name: &str, fresh| {
-            let store = Store::open(&folder.path().join(name)).unwrap();
-            Reservation::begin(store, Hash([3; 32]), fresh).unwrap()
+        let [path, backup, lost] = ["state", "backup", "lost"].map(|it| folder.path().join(it));
+        let show = |path: &Path| {
+            let mut numbers = open(path);
+            let (first, end) = (numbers.next(), publish(&mut numbers, 3));
+            numbers.release().unwrap();
+            std::thread::sleep(std::time::Duration::from_millis(10));
+            first..end
         };
-        assert_eq!(begin("first", true).next(), 0);
-        // The key is used, and the source has published nothing: nothing is lost.
-        assert_eq!(begin("first", false).next(), 0);
-        let mut lost = begin("second", false);
-        assert!(lost.next() > 1_700_000_000_000);
-        let used = publish(&mut lost, 3);
-        drop(lost);
-        std::thread::sleep(std::time::Duration::from_millis(10));
-        assert!(begin("third", false).next() > used);
+        show(&path);
+        fs::copy(&path, &backup).unwrap();
+        let [second, restored, anew] = [&path, &backup, &lost].map(|it| show(it));
+        assert!(second.end <= restored.start && restored.end <= anew.start);
     }
 
     fn publish(numbers: &mut Reservation, count: u64) -> SegmentNumber {
@@ -271,7 +267,7 @@ mod tests {
     fn no_number_is_used_twice_across_crashes() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("state.redb");
-        let mut after = 0;
+        let mut after = ahead(&path);
         for count in [1, 300, 256, 0, 511] {
             let mut numbers = open(&path);
             assert!(numbers.next() >= after, "{} < {after}", numbers.next());
@@ -282,14 +278,15 @@ mod tests {
     }
 
     #[test]
-    fn a_clean_end_leaves_no_gap() {
+    fn a_clean_end_gives_back_what_was_not_used() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("state.redb");
+        let first = ahead(&path);
         let mut numbers = open(&path);
         publish(&mut numbers, 10);
         numbers.release().unwrap();
         drop(numbers);
-        assert_eq!(open(&path).next(), 10);
+        assert_eq!(open(&path).next(), first + 10);
     }
 
     const NETWORK: Hash = Hash([1; 32]);

@@ -3,8 +3,9 @@
 //!
 //! Synced records survive `kill -9` and loss of power: they are in a committed transaction of a redb database (`tables`).
 //! Others are held in memory and may be lost, which the protocol allows; no record is ever partly written. A peer that
-//! finds its journal gone takes part in no epoch that may have begun before ([`Journal::open`]).
+//! finds its journal gone, or only a copy of it (`origin`), takes part in no epoch that may have begun before ([`Journal::open`]).
 
+mod origin;
 mod tables;
 mod worker;
 
@@ -21,6 +22,7 @@ use hamlet_consensus::{
     wire,
 };
 use hamlet_overlay::cluster::command::Nonce;
+use origin::Origin;
 use redb::{Database, ReadableDatabase, WriteTransaction};
 use std::{
     fmt::Display,
@@ -40,7 +42,7 @@ pub enum JournalError {
     #[error(
         "{}: the journal of agreement cannot be relied on ({why}). Going on could make this peer contradict what it \
          signed, which is held against it. Remove the file: the peer then takes part again as soon as its cluster knows \
-         of the loss. Do not put back an older copy, which lacks the newest votes", path.display()
+         of the loss", path.display()
     )]
     Damaged {
         /// The file.
@@ -76,7 +78,7 @@ pub enum JournalError {
 }
 
 /// The content of a journal.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Content {
     /// The records of the agreement engine.
     pub stored: Stored,
@@ -86,6 +88,8 @@ pub struct Content {
     pub home: Option<Home>,
     /// Whether the peer ever lost its store, or a part of it.
     pub forgetful: bool,
+    /// Whether the records count as lost only because they are those of a copy.
+    pub is_copy: bool,
     /// Evidence that was kept, and when, in milliseconds since 1970.
     pub evidence: Vec<(u64, Vec<u8>)>,
     /// Peers that were met.
@@ -103,11 +107,14 @@ pub struct Journal {
     /// Writes that are not in the database yet.
     waiting: Vec<Entry>,
     waiting_bytes: usize,
+    /// It is written with the next of these, so that a peer starts on a full disk too.
+    origin: Option<Origin>,
 }
 
 impl Journal {
     /// Opens the journal in this file, or begins one if there is none or the file is empty. If `unused` exists, the peer has
-    /// never said anything, and the file is removed; otherwise the peer no longer knows what it said.
+    /// never said anything, and the file is removed; otherwise the peer no longer knows what it said. Nor does it if the journal is a
+    /// copy, until that is [trusted](Journal::trust_copy).
     pub fn open(path: &Path, unused: &Path) -> Result<Journal, JournalError> {
         let refused = |error: io::Error| failed(path, error.into());
         let mut journal = Journal {
@@ -116,6 +123,7 @@ impl Journal {
             next: Next::default(),
             waiting: Vec::new(),
             waiting_bytes: 0,
+            origin: None,
         };
         // The process may have ended before it wrote anything to the file.
         let begins = journal.is_empty();
@@ -137,6 +145,7 @@ impl Journal {
                     .map_err(redb::Error::from)
             })?;
         }
+        journal.check_origin(begins)?;
         match fs::remove_file(unused) {
             // That it is gone is on disk before anything is said.
             Ok(()) => sync_folder(unused).map_err(refused)?,
@@ -144,6 +153,46 @@ impl Journal {
             Err(error) => return Err(refused(error)),
         }
         Ok(journal)
+    }
+
+    /// Counts the records as lost if the journal is a copy.
+    fn check_origin(&mut self, begins: bool) -> Result<(), JournalError> {
+        let recorded = self.read(tables::origin)?;
+        let origin = Origin::next(&self.path, recorded);
+        let origin = origin.map_err(|error| failed(&self.path, error.into()))?;
+        self.origin = Some(origin);
+        if begins {
+            self.waiting.push(Entry::Origin(origin));
+            return self.sync();
+        }
+        if origin.follows(recorded) {
+            return Ok(());
+        }
+        tracing::warn!(
+            "{} was copied, moved or restored, so this peer votes only once it cannot contradict itself. If the folder is a backup, repeat what \
+             you have done since it was made: revoke links, change keys, hide and remove shows, ban viewers",
+            self.path.display()
+        );
+        self.waiting.push(Entry::Copied(self.random_nonce()?));
+        self.sync()
+    }
+
+    /// Goes on from the records of a copy, which are known to be the newest. On disk when this returns.
+    pub(crate) fn trust_copy(&mut self) -> Result<(), JournalError> {
+        self.waiting.push(Entry::Trust);
+        self.sync()
+    }
+
+    fn read<T>(
+        &self,
+        read: impl FnOnce(&Database) -> Result<T, Unreadable>,
+    ) -> Result<T, JournalError> {
+        let read = catch_unwind(AssertUnwindSafe(|| read(&self.database)))
+            .map_err(|_| damaged(&self.path, &"its pages contradict each other"))?;
+        read.map_err(|error| match error {
+            Unreadable::Database(error) => failed(&self.path, error.into()),
+            error => damaged(&self.path, &error),
+        })
     }
 
     /// Whether there is room beside a journal that failed, so that it would not fail again at once.
@@ -177,21 +226,17 @@ impl Journal {
             Ok(Err(error)) => return Err(failed(&self.path, redb::Error::from(error).into())),
             Err(_) => return Err(damaged(&self.path, &"its pages contradict each other")),
         }
-        let read = catch_unwind(AssertUnwindSafe(|| tables::read(&self.database)))
-            .map_err(|_| damaged(&self.path, &"its pages contradict each other"))?;
         let Tables {
             links,
             stores,
             lost,
             forgot,
+            is_copy,
             home,
             evidence,
             met,
             roster,
-        } = read.map_err(|error| match error {
-            Unreadable::Database(error) => failed(&self.path, error.into()),
-            error => damaged(&self.path, &error),
-        })?;
+        } = self.read(tables::read)?;
         let count = |(name, store): (&Tag, &Store)| (*name, store.records.len() as u64);
         self.next = Next {
             link: links.len() as u64,
@@ -208,6 +253,7 @@ impl Journal {
             nonce: lost.or(forgot).unwrap_or_default(),
             home,
             forgetful: forgot.is_some(),
+            is_copy,
             evidence,
             met,
             roster,
@@ -278,7 +324,9 @@ impl Journal {
         if self.waiting.is_empty() {
             return Ok(());
         }
-        let waiting = std::mem::take(&mut self.waiting);
+        let origin = self.origin.take();
+        let mut waiting = std::mem::take(&mut self.waiting);
+        waiting.extend(origin.map(Entry::Origin));
         self.waiting_bytes = 0;
         let mut next = std::mem::take(&mut self.next);
         self.write(|write| {
@@ -288,7 +336,8 @@ impl Journal {
             Ok(())
         })?;
         self.next = next;
-        Ok(())
+        let marked = origin.map_or(Ok(()), |it| it.mark(&self.path));
+        marked.map_err(|error| failed(&self.path, error.into()))
     }
 
     /// Carries out a transaction.
@@ -540,6 +589,45 @@ mod tests {
         journal.sync().unwrap();
         drop(journal);
         assert_eq!(links(&path), [[10], [11], [12], [13]]);
+    }
+
+    #[test]
+    fn a_copy_counts_as_lost_until_it_is_trusted_or_another_epoch_is_begun() {
+        let (folder, path) = place();
+        let vote = |path: &Path| {
+            let mut journal = open(path).unwrap();
+            assert!(!journal.load().unwrap().stored.lost);
+            store(&mut journal, Write::Record(EPOCH, "vote".into()));
+            journal.sync().unwrap();
+        };
+        let state = |path: &Path| {
+            let content = open(path).unwrap().load().unwrap();
+            let records = content.stored.stores.iter().map(|it| it.records.len());
+            (content.stored.lost, content.is_copy, records.sum::<usize>())
+        };
+        vote(&path);
+        let backup = fs::read(&path).unwrap();
+        vote(&path);
+        // Renaming a folder makes no copy.
+        let (renamed, elsewhere) = (folder.path().join("renamed.redb"), place());
+        fs::rename(&path, &renamed).unwrap();
+        assert_eq!(state(&renamed), (false, false, 2));
+
+        fs::copy(&renamed, &elsewhere.1).unwrap();
+        assert_eq!(state(&elsewhere.1), (true, true, 2));
+        assert_eq!(state(&elsewhere.1), (true, true, 2));
+        open(&elsewhere.1).unwrap().trust_copy().unwrap();
+        assert_eq!(state(&elsewhere.1), (false, false, 2));
+
+        // This keeps the identity of the file.
+        fs::write(&renamed, backup).unwrap();
+        assert_eq!(state(&renamed), (true, true, 1));
+        let mut journal = open(&renamed).unwrap();
+        journal.load().unwrap();
+        store(&mut journal, Write::Open(EPOCH + 1, "opening".into()));
+        journal.trust_copy().unwrap();
+        drop(journal);
+        assert_eq!(state(&renamed), (true, false, 0));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The tables of the journal's database: how they are read and written.
 
+use super::origin::Origin;
 use hamlet_consensus::{
     reconfiguration::{Store, Tag, Write},
     wire,
@@ -30,6 +31,11 @@ pub(super) const FORGOT: TableDefinition<'_, (), &[u8]> = TableDefinition::new("
 const EVIDENCE: TableDefinition<'_, u64, (u64, &[u8])> = TableDefinition::new("evidence");
 /// Peers that were met, and where they can be reached.
 const MET: TableDefinition<'_, (), &[u8]> = TableDefinition::new("met");
+
+/// The file and the start at which the journal was written last.
+const ORIGIN: TableDefinition<'_, (), &[u8]> = TableDefinition::new("origin");
+/// Has an entry while the records are those of a copy, which may lack later ones. They count as lost meanwhile.
+const COPIED: TableDefinition<'_, (), &[u8]> = TableDefinition::new("copied");
 
 /// The roster of the term that the peer is in.
 const ROSTER: TableDefinition<'_, (), &[u8]> = TableDefinition::new("roster");
@@ -67,6 +73,7 @@ pub(super) struct Tables {
     /// The number that was chosen if anything may be lost now, and that of the last loss.
     pub lost: Option<Nonce>,
     pub forgot: Option<Nonce>,
+    pub is_copy: bool,
     pub home: Option<Home>,
     pub evidence: Vec<(u64, Vec<u8>)>,
     pub met: Met,
@@ -109,6 +116,7 @@ pub(super) fn read(database: &Database) -> Result<Tables, Unreadable> {
         stores,
         lost: nonce(LOST)?,
         forgot: nonce(FORGOT)?,
+        is_copy: only(COPIED)?.is_some(),
         home: home.map(|home| Home { lineage, ..home }),
         evidence: all(&read, EVIDENCE, |_, (unix_ms, bytes)| {
             (unix_ms, bytes.to_vec())
@@ -116,6 +124,13 @@ pub(super) fn read(database: &Database) -> Result<Tables, Unreadable> {
         met: met.unwrap_or_default(),
         roster: only(ROSTER)?,
     })
+}
+
+/// The recorded origin, which the journals of older programs lack.
+pub(super) fn origin(database: &Database) -> Result<Option<Origin>, Unreadable> {
+    let read = database.begin_read().map_err(redb::Error::from)?;
+    let origin = all(&read, ORIGIN, |(), bytes| wire::decode(bytes))?.pop();
+    origin.transpose().map_err(|_| Unreadable::Gap(0))
 }
 
 /// All entries of a table.
@@ -168,6 +183,11 @@ pub(super) enum Entry {
     Store(Write),
     Keep(u64, Vec<u8>),
     Meet(Vec<u8>),
+    Origin(Origin),
+    /// The journal is a copy, and this is the number of that loss.
+    Copied(Nonce),
+    /// The copy lacks nothing.
+    Trust,
 }
 
 /// The numbers of the next entries.
@@ -189,11 +209,16 @@ fn put_home(to: &WriteTransaction, home: &Home) -> Result<(), redb::Error> {
 }
 
 fn forget_cluster(to: &WriteTransaction, next: &mut Next) -> Result<(), redb::Error> {
-    for table in [OPENINGS, LINKS] {
-        to.open_table(table)?.retain(|_, _| false)?;
-    }
+    to.open_table(LINKS)?.retain(|_, _| false)?;
+    next.link = 0;
+    forget_epochs(to, next)
+}
+
+fn forget_epochs(to: &WriteTransaction, next: &mut Next) -> Result<(), redb::Error> {
+    to.open_table(OPENINGS)?.retain(|_, _| false)?;
     to.open_table(RECORDS)?.retain(|_, _| false)?;
-    *next = Next::default();
+    to.open_table(COPIED)?.remove(())?;
+    next.records.clear();
     Ok(())
 }
 
@@ -234,6 +259,11 @@ pub(super) fn put(to: &WriteTransaction, entry: Entry, next: &mut Next) -> Resul
             next.link = links.len() as u64;
         }
         Entry::Store(Write::Open(epoch, opening)) => {
+            // The cluster has taken the peer back without the copy's records.
+            let is_copy = to.open_table(COPIED)?.get(())?.is_some();
+            if is_copy {
+                forget_epochs(to, next)?;
+            }
             drop_records(epoch)?;
             to.open_table(OPENINGS)?.insert(epoch, &opening[..])?;
             next.records.insert(epoch, 0);
@@ -271,6 +301,23 @@ pub(super) fn put(to: &WriteTransaction, entry: Entry, next: &mut Next) -> Resul
         }
         Entry::Meet(met) => {
             to.open_table(MET)?.insert((), &met[..])?;
+        }
+        Entry::Origin(origin) => {
+            let bytes = wire::encode(&origin);
+            to.open_table(ORIGIN)?.insert((), &bytes[..])?;
+        }
+        Entry::Copied(nonce) => {
+            to.open_table(FORGOT)?.insert((), &nonce[..])?;
+            let was_whole = to.open_table(LOST)?.insert((), &nonce[..])?.is_none();
+            if was_whole {
+                to.open_table(COPIED)?.insert((), &[][..])?;
+            }
+        }
+        Entry::Trust => {
+            let is_copy = to.open_table(COPIED)?.remove(())?.is_some();
+            if is_copy {
+                to.open_table(LOST)?.remove(())?;
+            }
         }
     }
     Ok(())

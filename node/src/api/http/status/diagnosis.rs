@@ -46,6 +46,9 @@ pub struct Reception {
     /// Whether a forest carries the stream, and not the coded push.
     #[serde(default)]
     pub forest: bool,
+    /// Whether segments were missed after the last one that was delivered.
+    #[serde(default)]
+    pub lacks_end: bool,
 }
 
 impl Reception {
@@ -64,6 +67,7 @@ impl Reception {
             granted_shards: known.granted_shards as u64,
             source_connected: known.source_connected,
             forest: known.has_forest,
+            lacks_end: known.lacks_end,
         })
     }
 

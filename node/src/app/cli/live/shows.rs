@@ -74,7 +74,10 @@ impl<'a> Shows<'a> {
         certificate: Option<Certificate>,
     ) -> Result<Shows<'a>, Failure> {
         let (source, diagnoses) = (&arguments.source, node.service().diagnoses());
-        let allowed = node.publisher().allowed_rate(source.rate).await?;
+        if let Some(publisher) = node.service().publisher() {
+            publisher.raise_rate_as_needed();
+        }
+        let allowed = node.publisher().allowed_rate(source.needed_rate()).await?;
         source.check(allowed).await?;
         let name = source.input.as_deref().and_then(Path::to_str);
         let named = name.and_then(Address::read).and_then(Result::ok);
@@ -211,7 +214,7 @@ impl<'a> Shows<'a> {
             }
             let on_air = OnAir(self.channel);
             let published = tokio::select! {
-                published = publisher.publish_at(Box::pin(input.clone()), format, self.arguments.source.rate) => published,
+                published = publisher.publish_show(Box::pin(input.clone()), format, self.arguments.source.rate) => published,
                 never = on_air.note() => match never {},
                 never = discard(&waiting) => match never {},
                 another = self.next.next() => {

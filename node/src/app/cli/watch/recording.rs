@@ -2,16 +2,18 @@
 
 use crate::{
     error::{Failure, Kind},
-    os::disk::truncate,
+    os::{disk::truncate, permissions::open_private},
+    tasks::blocking,
 };
 use bytes::Bytes;
 use std::{
+    fs::OpenOptions,
     io,
     path::{Path, PathBuf},
     time::Duration,
 };
 use tokio::{
-    fs::{File, OpenOptions},
+    fs::File,
     io::AsyncWriteExt,
     sync::mpsc::{self, error::TrySendError},
     task::JoinHandle,
@@ -24,51 +26,64 @@ const WAITING: usize = 64;
 /// How long to wait after the disk refused a write.
 const RETRY: Duration = Duration::from_secs(2);
 
+/// What becomes of the contents that a file has already.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Existing {
+    Refuse,
+    Append,
+    Overwrite,
+}
+
 /// A file for a stream. Its old contents stay until the first segment comes.
 pub struct StreamFile {
     path: PathBuf,
     file: File,
-    append: bool,
+    existing: Existing,
 }
 
 impl StreamFile {
-    pub async fn open(path: &Path, append: bool) -> Result<StreamFile, Failure> {
+    pub async fn open(path: &Path, existing: Existing) -> Result<StreamFile, Failure> {
         // Writes go to the end, wherever that is after a part of a segment was taken back.
-        let file = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(path)
-            .await;
-        let file = file.map_err(|error| {
+        let name = path.to_owned();
+        let open = move || open_private(OpenOptions::new().create(true).append(true), &name);
+        let opened = async {
+            let file = StreamFile {
+                path: path.to_owned(),
+                file: blocking(open).await?.into(),
+                existing,
+            };
+            file.old_bytes().await.map(|_| file)
+        };
+        opened.await.map_err(|error| {
             let text = format!("cannot write to {}: {error}", path.display());
             Failure::new(Kind::Failed, text)
-        })?;
-        Ok(StreamFile {
-            path: path.to_owned(),
-            file,
-            append,
         })
+    }
+
+    /// Its length, if it may have one. Devices and pipes have none.
+    async fn old_bytes(&self) -> io::Result<u64> {
+        match (self.file.metadata().await?.len(), self.existing) {
+            (1.., Existing::Refuse) => Err(io::Error::new(
+                io::ErrorKind::AlreadyExists,
+                "it is not empty; name another file, or add --append or --overwrite",
+            )),
+            (bytes, _) => Ok(bytes),
+        }
     }
 
     /// The file, ready for the first segment, and its length.
     pub async fn begin(self) -> io::Result<(File, u64)> {
-        let StreamFile { path, file, append } = self;
-        let metadata = file.metadata().await?;
-        match (metadata.len(), append) {
-            // Devices and pipes have no length.
+        let (bytes, path) = (self.old_bytes().await?, self.path.display());
+        match (bytes, self.existing) {
             (0, _) => {}
-            (bytes, true) => info!(bytes, "appending to {}", path.display()),
-            (bytes, false) => {
-                warn!(
-                    bytes,
-                    "replacing the contents of {}; --append keeps them",
-                    path.display()
-                );
-                truncate(&path, 0).await?;
-                return Ok((file, 0));
+            (_, Existing::Overwrite) => {
+                info!(bytes, "overwriting {path}");
+                truncate(&self.path, 0).await?;
+                return Ok((self.file, 0));
             }
+            _ => info!(bytes, "appending to {path}"),
         }
-        Ok((file, metadata.len()))
+        Ok((self.file, bytes))
     }
 }
 
@@ -89,8 +104,8 @@ struct Kept {
 }
 
 impl Recording {
-    pub async fn begin(path: &Path, append: bool) -> Result<Recording, Failure> {
-        let file = StreamFile::open(path, append).await?;
+    pub async fn begin(path: &Path, existing: Existing) -> Result<Recording, Failure> {
+        let file = StreamFile::open(path, existing).await?;
         let (segments, receiver) = mpsc::channel(WAITING);
         info!("recording to {}", path.display());
         Ok(Recording {
@@ -112,17 +127,18 @@ impl Recording {
         }
     }
 
-    /// Writes what is left. Returns the number of bytes written, and why it is not everything, if not.
-    pub async fn finish(self) -> (u64, Result<(), Failure>) {
+    /// Writes what is left. Returns the number of bytes written, and why it is not the whole stream, if not.
+    pub async fn finish(self, has_missed: bool) -> (u64, Result<(), Failure>) {
         drop(self.segments);
         let kept = self.task.await.unwrap_or_else(|error| Kept {
             bytes: 0,
             problem: Some(io::Error::other(error)),
         });
-        let why = match (kept.problem, self.slow) {
-            (None, false) => return (kept.bytes, Ok(())),
-            (Some(error), _) => error.to_string(),
-            (None, true) => "the disk was too slow".to_owned(),
+        let why = match kept.problem {
+            Some(error) => error.to_string(),
+            None if self.slow => "the disk was too slow".to_owned(),
+            None if has_missed => "segments did not arrive, and the log says where".to_owned(),
+            None => return (kept.bytes, Ok(())),
         };
         let path = self.path.display();
         let text = format!("the recording to {path} is incomplete: {why}");
@@ -191,39 +207,51 @@ async fn write(file: &mut File, payload: &[Bytes]) -> io::Result<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{Existing::*, *};
 
     async fn record(
         path: &Path,
-        append: bool,
+        existing: Existing,
         pieces: &[&'static str],
     ) -> (u64, Result<(), Failure>) {
-        let mut recording = Recording::begin(path, append).await.unwrap();
+        let mut recording = Recording::begin(path, existing).await.unwrap();
         for piece in pieces {
             recording.write(true, &[Bytes::from(*piece)]);
         }
-        recording.finish().await
+        recording.finish(false).await
     }
 
     #[tokio::test]
-    async fn what_is_played_is_kept_and_replaced_only_by_something() {
+    async fn a_recording_is_replaced_only_on_request_and_only_by_something() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("recording.ts");
         let there = || std::fs::read_to_string(&path).unwrap();
-        assert_eq!(record(&path, false, &["one ", "two"]).await, (7, Ok(())));
+        assert_eq!(record(&path, Refuse, &["one ", "two"]).await, (7, Ok(())));
         assert_eq!(there(), "one two");
-        assert_eq!(record(&path, false, &[]).await, (0, Ok(())));
+        assert!(Recording::begin(&path, Refuse).await.is_err());
+        assert_eq!(record(&path, Overwrite, &[]).await, (0, Ok(())));
         assert_eq!(there(), "one two");
-        assert_eq!(record(&path, true, &[" three"]).await, (6, Ok(())));
+        assert_eq!(record(&path, Append, &[" three"]).await, (6, Ok(())));
         assert_eq!(there(), "one two three");
-        assert_eq!(record(&path, false, &["four"]).await, (4, Ok(())));
+        assert_eq!(record(&path, Overwrite, &["four"]).await, (4, Ok(())));
         assert_eq!(there(), "four");
+    }
+
+    #[tokio::test]
+    async fn a_recording_that_was_made_during_the_wait_is_kept_too() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("recording.ts");
+        let mut waiting = Recording::begin(&path, Refuse).await.unwrap();
+        assert_eq!(record(&path, Refuse, &["first"]).await, (5, Ok(())));
+        waiting.write(true, &[Bytes::from("second")]);
+        assert!(waiting.finish(false).await.1.is_err());
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), "first");
     }
 
     #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn a_full_disk_does_not_hold_up_the_playing() {
-        let mut recording = Recording::begin(Path::new("/dev/full"), false)
+        let mut recording = Recording::begin(Path::new("/dev/full"), Refuse)
             .await
             .unwrap();
         for _ in 0..1000 {
@@ -231,7 +259,7 @@ mod tests {
             recording.write(true, &[Bytes::from_static(&[0; 10_000])]);
             tokio::task::yield_now().await;
         }
-        let (bytes, ended) = recording.finish().await;
+        let (bytes, ended) = recording.finish(false).await;
         let text = ended.unwrap_err().error;
         assert!(
             bytes == 0 && text.contains("/dev/full") && text.contains("No space left"),
