@@ -66,10 +66,23 @@ fn request(live: &Live, line: &str, header: &str, body: &str) -> Vec<u8> {
 
 #[test]
 fn a_released_channel_keeps_its_settings_shows_profile_and_bans() {
-    let packed = include_bytes!("../../upgrade/7cd4bc3/shows.tar.gz");
+    keeps_shows(include_bytes!("../../upgrade/7cd4bc3/shows.tar.gz"), 9_795);
+}
+
+#[test]
+fn a_released_channel_keeps_what_it_offers_its_fixed_rate_and_its_moderators() {
+    let [now, before] = keeps_shows(include_bytes!("../../upgrade/6d23ded/shows.tar.gz"), 9_775);
+    for part in ["adaptive_rate", "moderator_key"] {
+        assert!(!before[part].is_null(), "{part}");
+        assert_kept(&now[part], &before[part]);
+    }
+}
+
+/// Checks a folder of `record-shows`. Returns what its admin page says now, and what it said.
+fn keeps_shows(packed: &[u8], ports: u16) -> [Value; 2] {
     let (mut live, [addresses, admin, mut shows]) = unpack(
         packed,
-        9_795,
+        ports,
         ["addresses.json", "admin.json", "shows.json"],
     );
     // The release too hides the sound check once it is over.
@@ -127,6 +140,7 @@ fn a_released_channel_keeps_its_settings_shows_profile_and_bans() {
             "{token} at {host}: {answer}"
         );
     }
+    [now, admin]
 }
 
 #[test]
