@@ -134,8 +134,8 @@ pub fn run(arguments: Arguments) -> Outcome {
         .threads
         .unwrap_or_else(parallel::processors)
         .max(1);
-    let json = arguments.json()?;
     arguments.check_paths()?;
+    let json = arguments.json()?;
     interrupt::listen()?;
     if arguments.published {
         return published::run(&contenders, threads, json.as_deref());

@@ -209,8 +209,9 @@ def test_only_the_token_lets_clients_in(town):
     assert "the file `token`" in complaint(town, "-G g a", "")
     assert "SASL" in complaint(town, "-L -m 3", "")
     assert "TOPIC_AUTHORIZATION_FAILED" in str(Confluent(town, password="").produce("a", ["x"], "none"))
-    with pytest.raises(kafka.errors.TopicAuthorizationFailedError):
-        KafkaPython(town, password="").produce("a", ["x"], None)
+    # It raises the error, or returns it, depending on which of its first requests is refused first.
+    with pytest.raises(kafka.errors.KafkaError, match="AuthorizationFailed"):
+        kafka.KafkaProducer(**KafkaPython(town, password="").settings).send("a", b"x").get(60)
     for wrong in (town.token()[:-1], town.token(2)):
         assert "not this node's token" in complaint(town, "-L -m 3", wrong)
     assert "the gateway needs SASL/PLAIN" in town.log() and town.token()[:-1] not in town.log()
@@ -243,7 +244,8 @@ def test_brokers_with_different_tokens_say_so_and_an_open_one_needs_none(town):
     town.until(lambda: (town.peer(1) / "token").exists() and len(town.token(1)) == 64)
     wait_for_the_first_broker(town)
     assert "need the same token" in complaint(town, "-P -t a -X message.timeout.ms=5000", town.token(1), 1)
-    town.kill(0)
+    for peer in (0, 1):
+        town.kill(peer)
     town.node(0, "--kafka-open")
     town.until(lambda: "without a password" in town.log())
     assert Confluent(town, password="").produce("a", ["x"], "none") == []

@@ -140,8 +140,9 @@ pub fn spare_stored(role: &str, path: &Path) -> Result<(), String> {
 pub fn unused(path: &Path) -> PathBuf {
     let extension = path.extension().unwrap_or_default();
     let numbered = |number: u32| {
-        let stem = path.with_extension(number.to_string());
-        stem.with_added_extension(extension)
+        let mut name = path.file_stem().unwrap_or_default().to_owned();
+        name.push(format!(".{number}"));
+        path.with_file_name(name).with_added_extension(extension)
     };
     first_free([path.to_owned()].into_iter().chain((1..).map(numbered)))
 }

@@ -46,13 +46,13 @@ fn an_output_is_no_input_no_video_and_nothing_that_a_node_stores() {
     let mut produce = town.on(0, &["topic", "produce", "log", "--receipt", name(&table)]);
     produce.stdin(fs::File::open(&table).unwrap());
     spares(&table, produce, "the standard input");
-    for command in ["publish", "status"] {
-        spares(
-            &video,
-            town.on(0, &[command, "--json", name(&video)]),
-            "is a video",
-        );
-    }
+    let publish = ["publish", name(&video), "--json", name(&video)];
+    spares(&video, town.on(0, &publish), "also the file of the input");
+    spares(
+        &video,
+        town.on(0, &["status", "--json", name(&video)]),
+        "is a video",
+    );
     for _ in 0..2 {
         assert_eq!(run(town.on(0, &["status", "--json", name(&result)])).0, 0);
     }
