@@ -45,7 +45,7 @@ export function showSetup(overview) {
   write(byId("consent-who"), who);
   byId("forwarding").hidden = !hasRouter;
   field("forward-ports").checked = Boolean(forwards);
-  write(byId("caution"), overview.caution ?? "");
+  write(byId("caution"), overview.caution?.replace(/^./, (it) => it.toUpperCase()) ?? "");
   const before = embed;
   embed = ownAddressOf(overview, "embed");
   if (embed !== before) byId("preview").querySelector("iframe")?.setAttribute("src", embed);
