@@ -240,7 +240,7 @@ def test_a_connection_without_the_token_is_bounded_and_keeps_nobody_out(town):
 def test_brokers_with_different_tokens_say_so_and_an_open_one_needs_none(town):
     town.kill(1)
     (town.peer(1) / "token").unlink()
-    town.node(1)
+    town.nodes[1] = town.node(1)
     town.until(lambda: (town.peer(1) / "token").exists() and len(town.token(1)) == 64)
     wait_for_the_first_broker(town)
     assert "need the same token" in complaint(town, "-P -t a -X message.timeout.ms=5000", town.token(1), 1)
