@@ -196,3 +196,28 @@ async fn a_private_page_requests_no_address_with_a_ticket_and_shares_only_listed
             .await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
+async fn the_page_of_a_private_node_plays_by_its_printed_link_and_keeps_the_token_out_of_addresses()
+{
+    let live = Live::new(&["--private", "--clip"]);
+    let link = live.ask(&["status"])["page"].take();
+    let (page, token) = link.as_str().unwrap().split_once("#token=").unwrap();
+    let mut owner = Viewer::open(page, "").await;
+    owner
+        .until("document.getElementById('login').checkVisibility()")
+        .await;
+    owner
+        .until(&format!("location.hash = 'token={token}'"))
+        .await;
+    owner
+        .until("document.querySelector('video').getVideoPlaybackQuality().totalVideoFrames > 10")
+        .await;
+    let addresses = "[...performance.getEntriesByType('resource').map(it => it.name), ...document.links, location].join()";
+    let addresses = owner.until(addresses).await.to_string();
+    assert!(
+        addresses.contains("&token=") && !addresses.contains(token),
+        "{addresses}"
+    );
+}
