@@ -178,6 +178,9 @@ impl Stream {
         shards: ShardSet,
         list: bool,
     ) -> Result<(), Refusal> {
+        if self.state.has_expired(context.now, number) {
+            return Ok(());
+        }
         let shards = shards.intersection(ShardSet::below(self.state.n));
         if let Some((forest, mut shared)) = self.forest(context) {
             let is_probe =

@@ -93,7 +93,7 @@ impl Stream {
             .values()
             .rev()
             .filter(listed)
-            .find(|it| it.is_keyframe());
+            .find(|it| it.is_keyframe() && !self.state.has_expired(now, it.number));
         let Some(start) = start.map(|segment| segment.number) else {
             return Ok(());
         };

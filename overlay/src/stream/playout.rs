@@ -111,8 +111,10 @@ impl Stream {
         else {
             return;
         };
+        let now = context.now;
         let header = |stream: &Stream, number: SegmentNumber| {
-            Some(*stream.state.window.get(&number)?.digest.as_ref()?.header())
+            let digest = stream.state.window.get(&number)?.digest.as_ref()?;
+            (!stream.state.has_expired(now, number)).then(|| *digest.header())
         };
         let begins_now = header(self, newest).is_some_and(|header| header.previous.is_none());
         if !begins_now && context.now < first + GATHER && !self.state.is_source(context) {

@@ -22,6 +22,8 @@ use std::sync::Arc;
 pub(super) const NUMBER_MAX: SegmentNumber = 1 << 48;
 /// A receiver starves that has decoded nothing for this long.
 const STARVING: Duration = Duration::from_millis(1500);
+/// A segment is given to nobody after this long. The last ones of a show stay in the window until the next show, whose audience may be another.
+const EXPIRY: Duration = Duration::from_secs(30);
 
 impl StreamState {
     pub fn new(number: StreamNumber, view: &View) -> StreamState {
@@ -51,6 +53,12 @@ impl StreamState {
 
     pub fn starves(&self, now: Time) -> bool {
         self.decoded_at.is_none_or(|at| at + STARVING <= now)
+    }
+
+    /// Whether a segment is too old to be listed, sent or begun with.
+    pub fn has_expired(&self, now: Time, number: SegmentNumber) -> bool {
+        let known = self.window.get(&number).filter(|it| it.digest.is_some());
+        known.is_some_and(|it| it.first_seen + EXPIRY <= now)
     }
 
     pub fn wake_at(&mut self, at: Time) {

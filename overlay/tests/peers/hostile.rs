@@ -161,6 +161,47 @@ fn requests_before_their_time_are_answered_for_their_own_segment_only() {
 }
 
 #[test]
+fn after_half_a_minute_nobody_gets_the_end_of_a_show_by_joining_subscribing_or_asking() {
+    for (seconds, gets) in [(20, true), (30, false)] {
+        let mut world = World::settled(16);
+        world.input(id(2), Input::Unsubscribe(0));
+        world.kill(id(3));
+        world.publish(6, 8_000);
+        world.run_for(Duration::from_secs(seconds));
+        let sent = Rc::new(RefCell::new(0));
+        let counted = sent.clone();
+        world.course.filter = Box::new(move |from, _, _, frame| {
+            *counted.borrow_mut() += if from == 1 { frame.body.len() } else { 0 };
+            true
+        });
+        let want = Notice::Want {
+            stream: 0,
+            segment: 5,
+            shards: Set64::below(8),
+            digest: false,
+        };
+        (4..16).for_each(|from| notify(&mut world, from, vec![want]));
+        world.run_for(Duration::from_millis(100));
+        assert_eq!(*sent.borrow() > 0, gets, "{seconds} s");
+
+        world.input(id(2), Input::Subscribe(0));
+        world.start(3, 0);
+        world.run_for(Duration::from_secs(5));
+        // The next show has its first keyframe in segment 8.
+        world.publish(10, 8_000);
+        world.run_for(Duration::from_secs(3));
+        for late in [2, 3] {
+            let first = world.course.delivered[late][0].number;
+            assert_eq!(
+                first < 6,
+                gets,
+                "{seconds} s: peer {late} begins with {first}"
+            );
+        }
+    }
+}
+
+#[test]
 fn segments_that_no_source_comes_to_cannot_be_asked_for() {
     let mut world = World::settled(16);
     let want = Notice::Want {
