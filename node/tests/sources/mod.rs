@@ -427,3 +427,19 @@ fn a_stream_waits_while_the_disk_is_full_and_goes_on_by_itself() {
     stage.wait_for_pictures();
     node.logs("there is room again");
 }
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn a_file_that_is_cut_off_is_published_and_fails() {
+    let stage = Stage::begin();
+    let file = stage.folder().join("film.mkv");
+    make(&tool("ffmpeg"), &format!("{PICTURES} -t 2 {X264}"), &file);
+    let whole = std::fs::read(&file).unwrap();
+    for (length, code) in [(whole.len() * 3 / 4, 5), (whole.len(), 0)] {
+        std::fs::write(&file, &whole[..length]).unwrap();
+        let mut publisher = stage.publish(&[file.to_str().unwrap()]);
+        assert_eq!(publisher.wait().code(), Some(code), "{}", publisher.log());
+        assert_eq!(publisher.log().contains("is cut off"), code == 5);
+        assert!(stage.published() > 0);
+    }
+}

@@ -6,13 +6,23 @@ use crate::{
     error::{Failure, Kind},
     media::ingest::{
         Format, Input, Summary,
-        ffmpeg::{Encoding, FrameRate},
+        ffmpeg::{CutOff, Encoding, FrameRate},
         ladder::Ladder,
         source,
     },
 };
 use clap::Args;
-use std::{io::IsTerminal, path::PathBuf};
+use futures::StreamExt;
+use std::{
+    future::ready,
+    io::IsTerminal,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+};
+use tracing::warn;
 
 #[derive(Args, Debug)]
 pub(super) struct SourceArguments {
@@ -39,6 +49,8 @@ pub(super) struct SourceArguments {
     /// Fill MPEG-TS up to this bit rate, or read `bytes` no faster than this, for example 1Mbit
     #[arg(long, env = "HAMLET_RATE", value_name = "RATE")]
     pub rate: Option<Rate>,
+    #[arg(skip)]
+    is_cut_off: Arc<AtomicBool>,
 }
 
 impl SourceArguments {
@@ -63,6 +75,7 @@ impl SourceArguments {
     pub(super) fn judge(&self, read: Summary) -> Result<(), Failure> {
         let damage = match read.skipped_bytes {
             _ if self.format == Some(Format::LiveTs) => return Ok(()),
+            0 if self.is_cut_off.load(Relaxed) => CutOff.to_string(),
             0 if read.truncated => "it ends within a packet".to_owned(),
             0 => return Ok(()),
             bytes => format!("{bytes} of its bytes are not MPEG-TS"),
@@ -151,6 +164,20 @@ impl SourceArguments {
             return Ok((source::raw(path).await?, Format::Bytes));
         }
         let (input, format) = self.opening(allowed, self.repeat).open(path).await?;
-        Ok((input, self.format.unwrap_or(format)))
+        Ok((self.until_cut(input), self.format.unwrap_or(format)))
+    }
+
+    /// Lets a file that is cut off end as any other does, so that viewers get all of it and a channel stays open.
+    fn until_cut(&self, input: Input) -> Input {
+        let is_cut_off = self.is_cut_off.clone();
+        Box::pin(input.take_while(move |piece| {
+            let error = piece.as_ref().err().and_then(|it| it.get_ref());
+            let is_cut = error.is_some_and(|it| it.is::<CutOff>());
+            if is_cut {
+                warn!("{CutOff}; if it was being written, publish it again when it is complete");
+                is_cut_off.store(true, Relaxed);
+            }
+            ready(!is_cut)
+        }))
     }
 }

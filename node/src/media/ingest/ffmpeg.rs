@@ -69,6 +69,14 @@ pub enum FfmpegError {
     },
 }
 
+/// The error after all that could be read of a file.
+#[derive(Debug, thiserror::Error)]
+#[error("the file is cut off")]
+pub(crate) struct CutOff;
+
+/// What ffmpeg says of a Matroska or MP4 file that is cut off. It ends with success all the same.
+const CUT_OFF: [&str; 2] = ["File ended prematurely", ": partial file"];
+
 /// Checks that there is an ffmpeg, and returns the protocols that it knows, a line each. `what` is what it is needed for.
 pub async fn check(program: &Path, what: &str) -> Result<String, FfmpegError> {
     let asked = Command::new(program)
@@ -107,6 +115,7 @@ pub struct Feed {
     said: watch::Receiver<Said>,
     /// Writes our bytes to its standard input.
     pouring: JoinSet<()>,
+    reads_file: bool,
 }
 
 /// The state of its log.
@@ -114,6 +123,7 @@ pub struct Feed {
 struct Said {
     line: String,
     refusing: bool,
+    is_cut_off: bool,
 }
 
 impl Feed {
@@ -174,6 +184,7 @@ impl Feed {
             return Err(io::Error::other("ffmpeg's output is not connected"));
         };
         let mut pouring = JoinSet::new();
+        let reads_file = matches!(origin, Origin::File { .. });
         let address = match origin {
             Origin::Address(address) => Some(address),
             Origin::Bytes(input) => {
@@ -191,6 +202,7 @@ impl Feed {
             output,
             said,
             pouring,
+            reads_file,
         })
     }
 
@@ -218,6 +230,9 @@ impl Feed {
                 return Ok(Some((bytes, feed)));
             }
             match feed.end().await? {
+                _ if feed.reads_file && feed.said.borrow().is_cut_off => {
+                    Err(io::Error::other(CutOff))
+                }
                 status if status.success() => Ok(None),
                 status => Err(io::Error::other(format!("{} ({status})", feed.last_line()))),
             }
@@ -282,6 +297,7 @@ async fn listen_to(errors: ChildStderr, address: Option<Address>, log: watch::Se
         debug!("ffmpeg: {line}");
         log.send_modify(|said| {
             said.refusing |= complaint == Some(Complaint::WrongKey);
+            said.is_cut_off |= CUT_OFF.iter().any(|it| line.contains(it));
             said.line = line;
         });
         if let Some(complaint) = complaint
