@@ -174,7 +174,7 @@ pub(crate) struct Room {
     /// What the uplink has for each reader in a second, if that is less than usual; and until when that has caused slow mode.
     limit: Option<u64>,
     slow_until: u64,
-    _damaged: Option<Raised>,
+    damaged: Option<Raised>,
 }
 
 /// A line of this many characters at most, of which one at least is visible.
@@ -202,7 +202,10 @@ impl Room {
     ) -> Room {
         let (mut stored, damaged): (Stored, _) = match json::read(&path, Ok) {
             Ok(stored) => (stored, None),
-            Err(why) => (Stored::default(), Some(diagnoses.raise(why))),
+            Err(mut why) => {
+                why.remedy += ", or switch the chat on without its bans on the admin page";
+                (Stored::default(), Some(diagnoses.raise(why)))
+            }
         };
         // Earlier releases banned a /64.
         for key in stored.bans.values_mut().flat_map(|it| &mut it.author.keys) {
@@ -223,12 +226,18 @@ impl Room {
             bytes: Bucket::new(BYTES_PER_S, BYTES_AT_ONCE),
             limit: None,
             slow_until: 0,
-            _damaged: damaged,
+            damaged,
         }
+    }
+
+    /// Whether its file is damaged, and it has not been opened since.
+    pub fn has_lost_bans(&self) -> bool {
+        self.damaged.is_some()
     }
 
     /// Opens the chat to viewers, or closes it and forgets its messages.
     pub fn set_open(&mut self, is_open: bool) {
+        self.is_saved &= self.damaged.take_if(|_| is_open).is_none();
         let rules = is_open.then(|| Rules {
             site: self.site.clone(),
             slow_s: self.stored.slow_s,

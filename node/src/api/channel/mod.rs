@@ -214,7 +214,7 @@ impl Channel {
         ] {
             is_saved &= switch.take_if(|it| *it == option).is_none();
         }
-        chat.set_open(stored.chat.unwrap_or(options.chat));
+        chat.set_open(stored.chat.unwrap_or(options.chat) && !chat.has_lost_bans());
         forwarding.send_replace(options.forward_ports || stored.forwards_ports == Some(true));
         let state = State {
             ticket_id: stored.derive_id("ticket id"),
@@ -420,12 +420,23 @@ impl Channel {
     }
 
     pub fn is_on(&self, switch: Switch) -> bool {
-        let stored = &self.state().stored;
         match switch {
-            Switch::Chat => stored.chat.unwrap_or(self.options.chat),
-            Switch::Recording => stored.recording.unwrap_or(self.options.recording),
-            Switch::OfferShows => stored.offer_shows.unwrap_or(self.options.offer_shows),
-            Switch::AdaptiveRate => stored.adaptive_rate.unwrap_or(!self.options.fixed_rate),
+            Switch::Chat => lock(&self.chat).is_open(),
+            Switch::Recording => self
+                .state()
+                .stored
+                .recording
+                .unwrap_or(self.options.recording),
+            Switch::OfferShows => self
+                .state()
+                .stored
+                .offer_shows
+                .unwrap_or(self.options.offer_shows),
+            Switch::AdaptiveRate => self
+                .state()
+                .stored
+                .adaptive_rate
+                .unwrap_or(!self.options.fixed_rate),
         }
     }
 
@@ -438,7 +449,9 @@ impl Channel {
             Switch::OfferShows => stored.offer_shows = unless(self.options.offer_shows),
             Switch::AdaptiveRate => stored.adaptive_rate = unless(!self.options.fixed_rate),
         });
-        lock(&self.chat).set_open(self.is_on(Switch::Chat));
+        if switch == Switch::Chat {
+            lock(&self.chat).set_open(is_on);
+        }
         self.save_change()
     }
 

@@ -1,6 +1,11 @@
 //! A channel whose folder, terminal or encoder misbehaves.
 
-use super::{CLIP, ask, private::change, replay::archive, shows::export};
+use super::{
+    CLIP, ask,
+    private::{change, overview},
+    replay::archive,
+    shows::export,
+};
 use crate::support::{
     hosts::Host,
     live::Live,
@@ -319,4 +324,23 @@ async fn the_page_plays_audio_while_the_video_pauses_and_asks_to_wait_during_a_d
 
     drop(obs);
     viewer.says("says", "The show is interrupted").await;
+}
+
+#[test]
+fn a_chat_that_has_lost_its_bans_stays_off_until_it_is_switched_on() {
+    let mut live = Live::new(&["--chat"]);
+    live.stop();
+    fs::write(live.town.peer(0).join("chat.json"), "{ cut off").unwrap();
+    let switch = |live: &Live, name| {
+        change(live, &json!({ "switch": { "name": name, "on": true } }));
+    };
+    for _ in 0..2 {
+        live.start(&["--chat"]);
+        switch(&live, "recording");
+        assert_eq!(overview(&live)["chat"], false);
+    }
+    switch(&live, "chat");
+    assert_eq!(overview(&live)["chat"], true);
+    live.start(&["--chat"]);
+    assert_eq!(overview(&live)["chat"], true);
 }

@@ -488,7 +488,7 @@ impl Arguments {
         if channel.is_on(Switch::Chat) {
             info!("the chat is on; moderate it on the admin page");
         } else if self.chat {
-            info!("the chat is off, since it was switched off on the admin page");
+            info!("the chat is off; the admin page switches it on");
         }
         self.serving.apply(service, &folder).await?;
         // The first viewer need not wait for it.
