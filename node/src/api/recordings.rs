@@ -121,9 +121,10 @@ impl Recordings {
 
     #[expect(clippy::disallowed_methods, reason = "off the runtime")]
     async fn open(&self, stream: StreamNumber, records: bool) {
-        let path = self.folder.video(self.handle.network().id(), stream);
+        let (folder, network) = (self.folder.clone(), self.handle.network());
         let retention = self.retention.clone();
         let open = move || {
+            let path = folder.video(&network, stream);
             let open = || Archive::open(path.clone(), retention).inspect(|it| it.settle(records));
             (records || path.exists()).then(open)
         };

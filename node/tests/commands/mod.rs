@@ -15,3 +15,4 @@ mod outputs;
 mod page;
 mod playback;
 mod processes;
+mod stored_shows;

@@ -149,6 +149,13 @@ impl Claim {
         verifier.verify(source, statement(network, &text), &self.signed.signature)
     }
 
+    /// The same claim in a network that follows its own.
+    pub fn signed_anew(mut self, network: Hash, signer: &dyn Signer) -> Claim {
+        let text = text(&self.signed.header, &self.root);
+        self.signed.signature = signer.sign(statement(network, &text));
+        self
+    }
+
     fn says_the_same(&self, other: &Claim) -> bool {
         self.signed.header == other.signed.header && self.root == other.root
     }

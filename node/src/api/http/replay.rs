@@ -20,7 +20,13 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use hamlet_overlay::{base::digest::Claim, network::view::StreamNumber};
+use hamlet_overlay::{
+    base::{
+        digest::Claim,
+        identity::{Ed25519Verifier, Signer},
+    },
+    network::view::StreamNumber,
+};
 use hamlet_tabs::{
     replay::{Signed, encode},
     stream::Stream,
@@ -89,10 +95,34 @@ pub(super) async fn read(
     };
     let signed = stored
         .into_iter()
-        .map(|it| in_quality(stream, it, request.quality));
-    let answer = encode(&signed.collect::<Vec<_>>());
+        .map(|it| for_tabs(&service, number, stream, it, request.quality));
+    let Some(signed) = signed.collect::<Option<Vec<_>>>() else {
+        return Ok((StatusCode::NO_CONTENT, [NO_STORE]).into_response());
+    };
+    let answer = encode(&signed);
     admit(answer.len())?;
     Ok(([NO_STORE], [(PLACE, place.to_string())], answer).into_response())
+}
+
+/// A stored segment as tabs can verify it. They know only this network, so the source signs anew what it has signed in one that this
+/// follows; other nodes cannot.
+fn for_tabs(
+    service: &Service,
+    number: StreamNumber,
+    stream: Stream,
+    stored: (Claim, Bytes),
+    wanted: Option<Quality>,
+) -> Option<Signed> {
+    let network = service.handle().network();
+    let source = network.publishers().get(usize::from(number))?.stream;
+    let mut followed = network.genesis().follows.iter();
+    let is_earlier = followed.any(|it| stored.0.verify(source, *it, &Ed25519Verifier));
+    let (stream, mut claim, payload) = in_quality(stream, stored, wanted);
+    if is_earlier {
+        let signer = service.publisher()?.signer()?;
+        claim = (signer.id() == source).then(|| claim.signed_anew(stream.domain(), signer))?;
+    }
+    Some((stream, claim, payload))
 }
 
 /// Refuses a replay of this rate unless live video leaves that much of the uplink.

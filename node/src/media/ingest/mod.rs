@@ -247,6 +247,10 @@ impl Publisher {
         Publisher { signer, ..self }
     }
 
+    pub(crate) fn signer(&self) -> Option<&Ed25519Signer> {
+        self.signer.as_ref()
+    }
+
     /// Lets the rate of the sources from now on be lowered.
     pub(crate) fn lower_by(&self, lowering: Arc<Lowering>) {
         self.lowering.get_or_init(|| lowering);

@@ -114,9 +114,7 @@ impl Folder {
     /// If the system refuses; then nothing has changed.
     pub fn follow(&self, old: &Network, new: &Network) -> Result<(), FolderError> {
         let path = self.genesis();
-        let kept = self
-            .0
-            .join(format!("genesis-{}.toml", hex(&old.id().0[..4])));
+        let kept = self.followed_genesis(old.id());
         let next = self.0.join("genesis.toml.new");
         let written = fs::copy(&path, kept)
             .and_then(|_| genesis::is_private(&path).map_err(io::Error::other))
@@ -126,6 +124,11 @@ impl Folder {
             .and_then(|()| fs::rename(&next, &path))
             .and_then(|()| sync_folder(&path));
         written.map_err(|error| FolderError::Io { path, error })
+    }
+
+    fn followed_genesis(&self, network: Hash) -> PathBuf {
+        self.0
+            .join(format!("genesis-{}.toml", hex(&network.0[..4])))
     }
 
     /// The configuration.
@@ -189,10 +192,21 @@ impl Folder {
         self.0.join("chat.json")
     }
 
-    /// The stored segments of a network's stream.
-    pub(crate) fn video(&self, network: Hash, stream: u16) -> PathBuf {
-        self.0
-            .join(format!("video/{}-{stream}", hex(&network.0[..4])))
+    /// The stored segments of a network's stream. They stay where a network that it follows has put those of that publisher. It blocks.
+    pub(crate) fn video(&self, network: &Network, stream: u16) -> PathBuf {
+        let at = |network: Hash, stream: usize| {
+            self.0
+                .join(format!("video/{}-{stream}", hex(&network.0[..4])))
+        };
+        let own = at(network.id(), stream.into());
+        let earlier = network.genesis().follows.iter().filter_map(|&followed| {
+            let source = network.publishers().get(usize::from(stream))?.stream;
+            let old = genesis::read(&self.followed_genesis(followed)).ok()?;
+            let stream = old.publishers().iter().position(|it| it.stream == source)?;
+            Some(at(followed, stream))
+        });
+        let mut paths = std::iter::once(own.clone()).chain(earlier);
+        paths.find(|it| it.exists()).unwrap_or(own)
     }
 
     /// Reads the file that the running node wrote to [`Folder::control`].

@@ -85,7 +85,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             ),
         ));
     }
-    let path = folder.video(folder.network()?.id(), stream);
+    let path = folder.video(&folder.network()?, stream);
     let (&Show { number }, action, done) = match &arguments.command {
         None | Some(Command::List) => {
             let shows = if path.exists() {
