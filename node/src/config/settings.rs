@@ -57,7 +57,7 @@ pub struct Overrides {
     /// Ask for that token on a loopback address too. Networks with invitations, topics and nodes behind a reverse proxy always do
     #[arg(long, env = "HAMLET_REQUIRE_TOKEN", value_parser = FalseyValueParser::new())]
     pub require_token: bool,
-    /// Accept tokens, the admin key and the links of a private channel over plain HTTP from the Internet, where others can read them
+    /// Accept tokens, the admin key and the links of a private channel over plain HTTP from the Internet, where others can read them; and plain RTMP too
     #[arg(long, env = "HAMLET_PLAIN_HTTP", value_parser = FalseyValueParser::new())]
     pub plain_http: bool,
     /// Host name under which a reverse proxy serves the node, for example tv.example.org; may be repeated

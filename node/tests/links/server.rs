@@ -115,6 +115,7 @@ async fn a_remote_encoder_feeds_an_https_link_and_a_renewal_interrupts_nobody() 
         )))
     };
     assert!(run(encoder(&format!("{url}x"))).2.contains("stream key"));
+    assert_ne!(run(encoder(&url.replace("rtmps:", "rtmp:"))).0, 0);
     let mut obs = live.town.start("obs", encoder(&url));
     let mut viewer = server.viewer("http://localhost/").await;
     let begun = now();

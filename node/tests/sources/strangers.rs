@@ -59,6 +59,26 @@ fn udp_from_the_internet_is_taken_only_from_named_senders() {
     live.process.as_ref().unwrap().logs("live from the encoder");
 }
 
+#[test]
+#[ignore = "needs root, iproute2, nftables and ffmpeg"]
+fn a_private_channel_refuses_plain_rtmp_from_the_internet() {
+    let mut internet = Internet::new();
+    let (mut live, far) = (Live::on(internet.public()), internet.public());
+    let options = ["--private", "--rtmp", "0.0.0.0:1935"];
+    live.start(&options);
+    let key = live.address("encoder_key").to_owned();
+    let send = |live: &Live, from: &Host, to: &str| {
+        let output = format!("-t 1 -f flv rtmp://{to}/live/{key}");
+        run(encoder(live, from, &output)).0
+    };
+    assert_ne!(send(&live, &far, &live.host.outside), 0);
+    let process = live.process.as_ref().unwrap();
+    process.logs("plain RTMP from the Internet");
+    assert_eq!(send(&live, &live.host, "127.0.0.1"), 0);
+    live.start(&[&options[..], &["--plain-http"]].concat());
+    assert_eq!(send(&live, &far, &live.host.outside), 0);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs ffmpeg"]
 async fn an_srt_passphrase_is_in_no_command_line_and_the_bytes_arrive_unchanged() {

@@ -4,7 +4,7 @@ use super::{
     CLIP, Format, Input,
     container::{self, Container},
     ffmpeg::{self, Encoding, Feed, FfmpegError, Job, Origin},
-    live::{self, Address, AddressError, Protocol, udp},
+    live::{self, Address, AddressError, Encryption, Protocol, udp},
     looping::{self, Opener},
     preview::Preview,
     transcoder::warn_if_slow,
@@ -17,7 +17,6 @@ use crate::{
         packet::{Framer, Item},
         program::Program,
     },
-    tls::Certificate,
 };
 use bytes::{Bytes, BytesMut};
 use futures::{
@@ -145,16 +144,17 @@ impl Opening {
             return Ok((input, Format::Ts));
         };
         Ok((
-            self.listen(address?, None, Diagnoses::default()).await?,
+            self.listen(address?, Encryption::default(), Diagnoses::default())
+                .await?,
             Format::LiveTs,
         ))
     }
 
-    /// Listens for live sources. The certificate is for RTMPS.
+    /// Listens for live sources.
     pub(crate) async fn listen(
         &self,
         address: Address,
-        certificate: Option<Certificate>,
+        encryption: Encryption,
         diagnoses: Diagnoses,
     ) -> Result<Input, SourceError> {
         address.require_secret()?;
@@ -186,7 +186,7 @@ impl Opening {
                     &self.ffmpeg,
                     &address,
                     encoding,
-                    certificate,
+                    encryption,
                     diagnoses,
                 )
                 .await?

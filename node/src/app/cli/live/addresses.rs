@@ -12,6 +12,7 @@ use crate::{
     storage::data::{Contact, Folder, SecretKey},
     transport::swarm::is_local,
 };
+use axum::http::Uri;
 use hamlet_overlay::network::view::StreamNumber;
 use libp2p::{Multiaddr, multiaddr};
 use std::net::{IpAddr, Ipv4Addr};
@@ -53,8 +54,8 @@ pub(super) fn own_stream(service: &Service) -> Result<StreamNumber, Failure> {
         .ok_or_else(|| Failure::new(Kind::Configuration, text))
 }
 
-/// What an encoder is told of the address that is listened on, without a stream key.
-fn encoder_server(listening: &Address, host: &Host, has_certificate: bool) -> String {
+/// What an encoder is told of the address that is listened on, without a stream key. `certified` is the host of a site that has a certificate.
+fn encoder_server(listening: &Address, host: &Host, certified: Option<&str>) -> String {
     let Address {
         protocol,
         port,
@@ -67,11 +68,10 @@ fn encoder_server(listening: &Address, host: &Host, has_certificate: bool) -> St
     let is_rtmp = *protocol == Protocol::Rtmp;
     let key = listening.secret().filter(|_| is_rtmp);
     let rest = &rest[..rest.len() - key.map_or(0, |key| key.len() + 1)];
-    match host {
-        // An encoder checks the name in the certificate.
-        Host::Name(_) if is_rtmp && is_public && has_certificate => {
-            format!("rtmps://{host}:{port}{rest}")
-        }
+    // An encoder checks the name in the certificate.
+    match (host, certified.filter(|_| is_rtmp && is_public)) {
+        (Host::Name(_), Some(_)) => format!("rtmps://{host}:{port}{rest}"),
+        (Host::Ip(ip), Some(name)) if !is_local(*ip) => format!("rtmps://{name}:{port}{rest}"),
         _ if is_everywhere => format!("{}://{host}:{port}{rest}", protocol.name()),
         _ => format!("{}://{}:{port}{rest}", protocol.name(), listening.host),
     }
@@ -103,7 +103,10 @@ impl Arguments {
         let key = encoder
             .filter(|it| it.protocol == Protocol::Rtmp)
             .and_then(Address::secret);
-        let server = |address| encoder_server(address, &host, settings.tls_cert.is_some());
+        let certified = settings.tls_cert.as_ref().and(settings.site.as_ref());
+        let certified = certified.and_then(|it| it.to_string().parse::<Uri>().ok());
+        let certified = certified.as_ref().and_then(Uri::host);
+        let server = |address| encoder_server(address, &host, certified);
         let sources = Sources {
             encoder_server: encoder.map(server),
             encoder_key: key.map(str::to_owned),
@@ -160,7 +163,13 @@ mod tests {
                 "rtmp://[::]:99/live/KEY",
                 "2001:db8::1",
                 true,
-                "rtmp://[2001:db8::1]:99/live",
+                "rtmps://site.example:99/live",
+            ),
+            (
+                "rtmp://[::]:99/live/KEY",
+                "fd00::1",
+                true,
+                "rtmp://[fd00::1]:99/live",
             ),
             (
                 "srt://:9000?passphrase=0123456789",
@@ -173,7 +182,7 @@ mod tests {
                 encoder_server(
                     &listening.parse().unwrap(),
                     &host.parse().unwrap(),
-                    has_certificate
+                    has_certificate.then_some("site.example")
                 ),
                 told
             );

@@ -36,7 +36,10 @@ use crate::{
     chat::Room,
     config::{ConfigFile, LogSettings, Overrides, Rate, Settings},
     error::{Failure, Kind},
-    media::{ingest::lowering::Lowering, playback::adaptive},
+    media::{
+        ingest::{live::Encryption, lowering::Lowering},
+        playback::adaptive,
+    },
     node::{founding::NewNetwork, running::Node, start::Http},
     os::signals,
     storage::data::{Folder, FolderError, SecretKey, genesis},
@@ -173,7 +176,7 @@ pub(super) struct Arguments {
     /// Port on 127.0.0.1 to which OBS sends
     #[arg(long, value_name = "PORT", default_value_t = 1935, value_parser = clap::value_parser!(u16).range(1..))]
     rtmp_port: u16,
-    /// Address to which OBS on another machine sends, for example 0.0.0.0:1935. With a certificate it takes RTMPS too
+    /// Address to which OBS on another machine sends, for example 0.0.0.0:1935. With a certificate it takes RTMPS, and from the Internet only that
     #[arg(long, value_name = "ADDRESS", value_parser = parse_rtmp, conflicts_with = "rtmp_port")]
     rtmp: Option<SocketAddr>,
     /// Write the addresses as JSON to this file, instead of printing them; - is standard output
@@ -495,7 +498,12 @@ impl Arguments {
         service.playback().receive(stream).await?;
         service.publisher().inspect(|it| it.prepare());
         let certificate = settings.certificate()?.map(Certificate::read).transpose()?;
-        let shows = Shows::open(self, node, channel, recordings, certificate).await?;
+        let is_guarded = certificate.is_some() || channel.is_private();
+        let encryption = Encryption {
+            certificate,
+            is_required: is_guarded && !settings.visitors.plain_http,
+        };
+        let shows = Shows::open(self, node, channel, recordings, encryption).await?;
         let (routes, sites) = (channel::routes(service.clone()), &settings.visitors.origins);
         let route = Route {
             proxies: TrustedProxies::new(self.trusted_proxy.clone()),

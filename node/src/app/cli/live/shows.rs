@@ -9,12 +9,11 @@ use crate::{
     media::ingest::{
         Format, SharedInput,
         ffmpeg::{Encoding, FrameRate},
-        live::{Address, Protocol, recorder},
+        live::{Address, Encryption, Protocol, recorder},
         senders::{REFUSED_FOR, senders},
     },
     media::show::Source,
     node::running::Node,
-    tls::Certificate,
 };
 use futures::{
     FutureExt, StreamExt,
@@ -71,7 +70,7 @@ impl<'a> Shows<'a> {
         node: &'a Node,
         channel: &'a Arc<Channel>,
         mut recordings: mpsc::Receiver<Recording>,
-        certificate: Option<Certificate>,
+        encryption: Encryption,
     ) -> Result<Shows<'a>, Failure> {
         let (source, diagnoses) = (&arguments.source, node.service().diagnoses());
         if let Some(publisher) = node.service().publisher() {
@@ -117,7 +116,7 @@ impl<'a> Shows<'a> {
         };
         let opening = source.opening(allowed, false);
         let (encoder, sent) = match opening
-            .listen(address.clone(), certificate, diagnoses.clone())
+            .listen(address.clone(), encryption, diagnoses.clone())
             .await
         {
             Ok(input) => (Some(address), senders(input).boxed()),

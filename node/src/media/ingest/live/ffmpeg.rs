@@ -5,7 +5,7 @@
 
 pub use crate::media::ingest::ffmpeg::FfmpegError;
 
-use super::{Address, Protocol, rtmp};
+use super::{Address, Encryption, Protocol, rtmp};
 use crate::{
     diagnosis::Diagnoses,
     media::ingest::{
@@ -15,7 +15,6 @@ use crate::{
         transcoder,
     },
     os::sockets,
-    tls::Certificate,
 };
 use bytes::Bytes;
 use futures::{StreamExt, stream};
@@ -46,19 +45,26 @@ pub async fn listen_and_encode(
     address: &Address,
     encoding: Option<Encoding>,
 ) -> Result<Input, FfmpegError> {
-    listen_as_node(program, address, encoding, None, Diagnoses::default()).await
+    listen_as_node(
+        program,
+        address,
+        encoding,
+        Encryption::default(),
+        Diagnoses::default(),
+    )
+    .await
 }
 
-/// The same with a certificate for RTMPS, and a place for what goes wrong.
+/// The same with RTMPS, and a place for what goes wrong.
 pub(crate) async fn listen_as_node(
     program: &Path,
     address: &Address,
     encoding: Option<Encoding>,
-    certificate: Option<Certificate>,
+    encryption: Encryption,
     diagnoses: Diagnoses,
 ) -> Result<Input, FfmpegError> {
     if address.protocol == Protocol::Rtmp {
-        return listen_for_rtmp(program, address, encoding, certificate, diagnoses).await;
+        return listen_for_rtmp(program, address, encoding, encryption, diagnoses).await;
     }
     let protocol = address.protocol.name();
     let known = ffmpeg::check(program, &format!("{protocol}://")).await?;
@@ -104,7 +110,7 @@ async fn listen_for_rtmp(
     program: &Path,
     address: &Address,
     encoding: Option<Encoding>,
-    certificate: Option<Certificate>,
+    encryption: Encryption,
     diagnoses: Diagnoses,
 ) -> Result<Input, FfmpegError> {
     if encoding.is_some() {
@@ -118,12 +124,7 @@ async fn listen_for_rtmp(
     };
     let listener = once_free(address, bind).await?;
     Ok(rtmp::listen(
-        listener,
-        address,
-        program,
-        encoding,
-        certificate,
-        diagnoses,
+        listener, address, program, encoding, encryption, diagnoses,
     ))
 }
 

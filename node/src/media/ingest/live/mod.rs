@@ -12,3 +12,4 @@ mod rtmp;
 pub mod udp;
 
 pub use super::address::{Address, AddressError, Protocol};
+pub(crate) use rtmp::Encryption;

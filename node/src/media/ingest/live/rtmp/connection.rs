@@ -1,6 +1,10 @@
 //! The socket of one RTMP client.
 
-use crate::tls::{Stream, begins_handshake};
+use super::Encryption;
+use crate::{
+    tls::{Stream, begins_handshake},
+    transport::swarm::is_local,
+};
 use hamlet_media::{
     flv::Tag,
     rtmp::{Error, Received, Session},
@@ -12,13 +16,14 @@ use tokio::{
     sync::{mpsc, watch},
     time::{Instant, timeout},
 };
-use tokio_rustls::TlsAcceptor;
 
 /// How long a client may take to name its key, and how long it may then be silent.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to read on after a refusal. With unread data the connection would be reset, and the refusal lost.
 const LINGER: Duration = Duration::from_secs(1);
 const READ_BYTES: usize = 16 << 10;
+/// The first byte of a client without TLS.
+const VERSION: u8 = 3;
 
 pub(super) struct Connection {
     pub from: IpAddr,
@@ -29,26 +34,30 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Performs the TLS handshake, if the client begins one.
+    /// Performs the TLS handshake, if the client begins one. One that has to and does not is refused before it sends its key.
     pub async fn accept(
         socket: TcpStream,
         from: IpAddr,
         key: Option<&str>,
-        tls: Option<TlsAcceptor>,
+        encryption: &Encryption,
     ) -> io::Result<Connection> {
         let handshake = async {
-            io::Result::<Box<dyn Stream>>::Ok(match tls {
-                Some(tls) if begins_handshake(&socket).await? => {
-                    Box::new(tls.accept(socket).await?)
-                }
-                None if begins_handshake(&socket).await? => {
-                    return Err(io::Error::new(
-                        io::ErrorKind::InvalidData,
-                        "this node has no certificate",
-                    ));
-                }
-                _ => Box::new(socket),
-            })
+            if begins_handshake(&socket).await? {
+                let certificate = encryption.certificate.as_ref().ok_or_else(|| {
+                    io::Error::new(io::ErrorKind::InvalidData, "this node has no certificate")
+                })?;
+                let socket = certificate.acceptor().accept(socket).await?;
+                return Ok(Box::new(socket) as Box<dyn Stream>);
+            }
+            if encryption.is_required && !is_local(from) {
+                let mut first = [0];
+                socket.peek(&mut first).await?;
+                return Err(io::Error::from(match first {
+                    [VERSION] => io::ErrorKind::PermissionDenied,
+                    _ => io::ErrorKind::Unsupported,
+                }));
+            }
+            Ok(Box::new(socket))
         };
         Ok(Connection {
             from,

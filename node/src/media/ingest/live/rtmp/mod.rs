@@ -36,13 +36,32 @@ use tracing::{info, warn};
 const CONFIG_WAIT: Duration = Duration::from_secs(1);
 const CONFIG_WITHIN: usize = 16;
 
+/// Whether encoders can use RTMPS, and whether those on the Internet have to.
+#[derive(Default)]
+pub(crate) struct Encryption {
+    pub certificate: Option<Certificate>,
+    pub is_required: bool,
+}
+
+impl Encryption {
+    fn refusal(&self) -> String {
+        let remedy = match self.certificate {
+            Some(_) => "send to rtmps://",
+            None => "send by SRT with a passphrase, or give the channel a certificate",
+        };
+        format!(
+            "plain RTMP from the Internet shows the stream key and the video to others; {remedy}, or allow it with --plain-http"
+        )
+    }
+}
+
 /// The transport streams of those who publish at a listener's address, one after the other.
 pub(super) fn listen(
     listener: TcpListener,
     address: &Address,
     ffmpeg: &Path,
     encoding: Option<Encoding>,
-    certificate: Option<Certificate>,
+    encryption: Encryption,
     diagnoses: Diagnoses,
 ) -> Input {
     let (address, key) = (address.clone(), address.secret().map(str::to_owned));
@@ -55,7 +74,7 @@ pub(super) fn listen(
     let (admitted, mut publishers) = mpsc::channel(1);
     crate::tasks::spawn_vital(
         "RTMP",
-        server::serve(listener, key, certificate, diagnoses.clone(), admitted),
+        server::serve(listener, key, encryption, diagnoses.clone(), admitted),
     );
     let conversion = Conversion {
         ffmpeg: ffmpeg.to_owned(),

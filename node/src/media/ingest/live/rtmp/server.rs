@@ -4,15 +4,14 @@
 //!   before its old connection times out.
 //! * **other clients** never hold it up. If they are too many, the address that has most loses its oldest.
 
-use super::connection::Connection;
+use super::{Encryption, connection::Connection};
 use crate::{
     diagnosis::{Diagnoses, Diagnosis, Reason},
     media::ingest::senders::REFUSED_FOR,
-    tls::Certificate,
     transport::swarm::host,
 };
 use hamlet_media::{flv::Tag, rtmp::Error};
-use std::{io::ErrorKind, net::IpAddr, time::Duration};
+use std::{io::ErrorKind, net::IpAddr, sync::Arc, time::Duration};
 use tokio::{
     net::TcpListener,
     sync::{mpsc, watch},
@@ -45,10 +44,11 @@ struct Server {
 pub(super) async fn serve(
     listener: TcpListener,
     key: Option<String>,
-    certificate: Option<Certificate>,
+    encryption: Encryption,
     diagnoses: Diagnoses,
     publishers: mpsc::Sender<mpsc::Receiver<Tag>>,
 ) {
+    let encryption = Arc::new(encryption);
     let mut server = Server {
         diagnoses,
         ..Server::default()
@@ -60,16 +60,17 @@ pub(super) async fn serve(
                 Ok(Some(Ok((client, Ok(()))))) => server.admit(client, &publishers),
                 Ok(Some(Ok((client, Err(Error::Protocol(error)))))) => debug!(from = %client.from, error, "no RTMP client"),
                 Ok(Some(Ok((client, Err(error))))) => server.refuse(client, format!("{error}; enter the one that the node prints (OBS: Settings, Stream, Stream key)")),
-                Ok(Some(Err((from, error)))) => server.warn(from, &format!("RTMPS failed: {error}; use the server that `hamlet live` prints")),
+                Ok(Some(Err((from, error)))) if error.kind() == ErrorKind::PermissionDenied => server.warn(from, &encryption.refusal()),
+                Ok(Some(Err((from, error)))) => server.warn(from, &format!("RTMPS failed: {error}; use the server that the admin page shows")),
                 Ok(None) | Err(_) => {}
             },
             accepted = listener.accept() => match accepted {
                 Ok((socket, from)) => {
-                    let (key, tls) = (key.clone(), certificate.as_ref().map(Certificate::acceptor));
+                    let (key, encryption) = (key.clone(), encryption.clone());
                     server.spawn(from.ip(), async move {
-                        match Connection::accept(socket, from.ip(), key.as_deref(), tls).await {
+                        match Connection::accept(socket, from.ip(), key.as_deref(), &encryption).await {
                             Ok(mut client) => client.greet().await.map(|it| Ok((client, it))),
-                            Err(error) => matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof).then_some(Err((from.ip(), error))),
+                            Err(error) => matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::PermissionDenied).then_some(Err((from.ip(), error))),
                         }
                     });
                 }
