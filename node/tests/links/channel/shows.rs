@@ -10,9 +10,13 @@ use std::{process::Command, thread::sleep, time::Duration};
 
 /// Exports a show, and returns the file.
 pub fn export(live: &Live, number: &str, name: &str) -> String {
+    export_with_code(live, number, name, 0)
+}
+
+fn export_with_code(live: &Live, number: &str, name: &str, expected: i32) -> String {
     let file = live.town.path(name).display().to_string();
     let (code, _, error) = run(live.town.on(0, &["shows", "export", number, "-o", &file]));
-    assert_eq!(code, 0, "{error}");
+    assert_eq!(code, expected, "{error}");
     file
 }
 
@@ -101,7 +105,8 @@ fn an_export_has_every_frame_in_step_with_its_sound_after_a_crash_and_an_encoder
         });
     }
 
-    let [mp4, ts] = ["show.MP4", "show.ts"].map(|it| export(&live, "1", it));
+    // The crash has left a gap.
+    let [mp4, ts] = ["show.MP4", "show.ts"].map(|it| export_with_code(&live, "1", it, 1));
     let frames = widths(&mp4);
     assert_eq!(frames, widths(&ts));
     assert!(
