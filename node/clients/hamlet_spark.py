@@ -33,9 +33,9 @@ except ImportError:
 
 __all__ = ["Hamlet", "Sink"]
 
-# How long to try again while the node is away, and on which answers.
+# How long to try again while the node is away, and on which answers: a node that was restarted has another token.
 PATIENCE_S = 60
-PASSING = {429, 503, 507}
+PASSING = {401, 429, 503, 507}
 # One change takes about so many bytes of JSON.
 CHANGE_BYTES = 4 << 20
 # Marks from this one on stand for a part of a micro-batch, and those below it count whole ones.
