@@ -20,7 +20,7 @@ use std::{
 const OUTPUTS: [&str; 8] = [
     "csv", "json", "keep", "output", "plot", "receipt", "report", "save",
 ];
-/// What a node stores in its data folder, beside databases and earlier geneses.
+/// What a node stores in its data folder, beside databases, counts of starts and earlier geneses.
 const STORED: [&str; 18] = [
     "acme",
     "amendments",
@@ -218,7 +218,10 @@ fn is_stored(path: &Path) -> bool {
     path.ancestors().any(|entry| {
         let name = entry.file_name().unwrap_or_default().to_string_lossy();
         let is_earlier_genesis = name.starts_with("genesis-") && name.ends_with(".toml");
-        (STORED.contains(&&*name) || name.ends_with(".redb") || is_earlier_genesis)
+        (STORED.contains(&&*name)
+            || name.ends_with(".redb")
+            || name.starts_with("started-")
+            || is_earlier_genesis)
             && entry.with_file_name("genesis.toml").is_file()
     })
 }

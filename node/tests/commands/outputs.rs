@@ -46,8 +46,8 @@ fn an_output_is_no_input_no_video_and_nothing_that_a_node_stores() {
     let mut produce = town.on(0, &["topic", "produce", "log", "--receipt", name(&table)]);
     produce.stdin(fs::File::open(&table).unwrap());
     spares(&table, produce, "the standard input");
-    let publish = ["publish", name(&video), "--json", name(&video)];
-    spares(&video, town.on(0, &publish), "also the file of the input");
+    let publish = ["publish", name(&table), "--json", name(&link)];
+    spares(&table, town.on(0, &publish), "also the file of the input");
     spares(
         &video,
         town.on(0, &["status", "--json", name(&video)]),
