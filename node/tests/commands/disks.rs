@@ -45,6 +45,8 @@ fn a_member_whose_disk_was_full_comes_back_by_itself() {
     assert_eq!((code, body.as_str()), (200, "the peer runs\n"));
 
     node.set_full(true);
+    // An idle cluster writes nothing.
+    ask(&town, 0, &["cluster", "propose", "first"]).unwrap();
     let health = wait("the word of a full disk", || {
         let (code, body) = get(&town, 3, "/healthz")?;
         assert_eq!(code, 200, "a restart would not help");

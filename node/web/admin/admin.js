@@ -29,7 +29,7 @@ const ONCE = "once-";
  * @property {boolean} reached_from_outside
  * @property {string} outside
  * @property {string | null} caution What limits a link without HTTPS.
- * @property {boolean} asks_to_forward Whether there is a router that could forward the ports.
+ * @property {string | null} if_forwarded What follows if the router forwards the ports; null if there is none.
  * @property {boolean | null} forwards_ports Null until the streamer has answered.
  * @property {import("./sharing.js").Link[] | null} links Null unless the channel is private.
  * @property {string | null} own_fragment That of the streamer's own link to a private channel.

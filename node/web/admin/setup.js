@@ -37,13 +37,10 @@ export function mountSetup(change) {
 /** @param {import("./admin.js").Overview} overview */
 export function showSetup(overview) {
   const { reached_from_outside: isReached, outside } = overview;
-  const { asks_to_forward: hasRouter, forwards_ports: forwards } = overview;
-  byId("consent").hidden = !hasRouter || forwards !== null;
-  const who = overview.private
-    ? "Viewers still need a link or an invitation."
-    : "Anybody with its address could then watch.";
-  write(byId("consent-who"), who);
-  byId("forwarding").hidden = !hasRouter;
+  const { if_forwarded: ifForwarded, forwards_ports: forwards } = overview;
+  byId("consent").hidden = !ifForwarded || forwards !== null;
+  write(byId("if-forwarded"), ifForwarded ?? "");
+  byId("forwarding").hidden = !ifForwarded;
   field("forward-ports").checked = Boolean(forwards);
   write(byId("caution"), overview.caution?.replace(/^./, (it) => it.toUpperCase()) ?? "");
   const before = embed;

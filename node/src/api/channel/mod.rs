@@ -84,8 +84,8 @@ pub(crate) struct Setup {
     pub own_site: String,
     /// What limits its link, if that has no HTTPS.
     pub caution: Option<&'static str>,
-    /// Whether there is a router that could be asked to forward its ports.
-    pub asks_to_forward: bool,
+    /// What follows if the streamer lets the router forward its ports; `None` if there is none to ask.
+    pub if_forwarded: Option<String>,
     /// The port of its pages, unless `--web-listen` leaves out `localhost`.
     pub localhost_port: Option<u16>,
     /// What to do so that others reach the channel, and its site on the Internet if the router forwards one.

@@ -151,7 +151,7 @@ fn a_released_private_channel_keeps_its_links_revocations_and_switches() {
         9_785,
         ["addresses.json", "admin.json", "revoked.json"],
     );
-    live.start(&["--keep-shows", "5"]);
+    live.start(&["--keep-shows", "5", "--plain-http"]);
     assert_kept(&live.addresses, &addresses);
     let now = overview(&live);
     for part in ["title", "links", "chat", "recording", "moderator_key"] {

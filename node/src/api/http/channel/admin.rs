@@ -185,7 +185,7 @@ async fn overview(service: &Service, channel: &Channel) -> Result<Value, Failure
     all["reached_from_outside"] = status.reached_from_outside.into();
     all["outside"] = setup.outside.replace('\n', " ").into();
     all["caution"] = setup.caution.into();
-    all["asks_to_forward"] = setup.asks_to_forward.into();
+    all["if_forwarded"] = setup.if_forwarded.into();
     all["forwards_ports"] = channel.forwards_ports().into();
     all["free_bytes"] = setup.free_bytes.into();
     all["links"] = json!(private::list(service).ok());

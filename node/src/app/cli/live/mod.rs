@@ -535,7 +535,7 @@ impl Arguments {
                 return failure;
             }
             let may_read = self.source.input.as_deref() != Some(Path::new("-"));
-            consent::ask(channel, router, may_read).await
+            consent::ask(channel, may_read).await
         };
         let status = async || Status::of(service, "").await.ok();
         let on_air = shows.on_air();

@@ -85,12 +85,18 @@ impl Router {
         })
     }
 
-    /// Those that the streamer is asked about.
-    pub fn ports_to_forward(&self) -> String {
-        match self.maps_web_port {
+    /// What the streamer is asked to agree to.
+    fn if_forwarded(&self) -> String {
+        let ports = match self.maps_web_port {
             true => format!("ports {} and {}", self.web_port, self.peer_port),
             false => format!("port {}, for viewers who run a node", self.peer_port),
-        }
+        };
+        let who = match (self.is_private, self.is_kept_local) {
+            (_, true) => "They still need an invitation, and browsers elsewhere need HTTPS.",
+            (true, _) => "Viewers still need a link or an invitation.",
+            _ => "Anybody with the channel's address could then watch.",
+        };
+        format!("Hamlet would ask your router to forward {ports}.\n{who}")
     }
 
     /// The router's own address for the web port.
@@ -167,7 +173,7 @@ impl Router {
 
     /// Tells the channel how it is reached, after a moment for the router's first answer.
     pub async fn begin(&self, channel: &Channel) {
-        channel.setup().asks_to_forward = self.is_there;
+        channel.setup().if_forwarded = self.is_there.then(|| self.if_forwarded());
         if self.is_there && *self.allowed.borrow() {
             let _ = timeout(
                 ANSWER_TIMEOUT,
