@@ -75,26 +75,6 @@
 //! to match on. The compiler calls these types `Failure` and `Kind`. Messages are shared with the `hamlet` program, and name its
 //! commands and options: `network init` and `network new` are [`Builder::create`] here, `node --join` is [`Builder::join`], and
 //! `--format bytes` is [`Publisher::publish_reader`].
-//!
-//! # Upgrading
-//!
-//! Programs for the release `6464ab9` keep compiling, unless they match all variants of a message or an event, or write a literal
-//! of a struct that has a constructor. Most names of `92780c1` remain as deprecated aliases. These are gone, or mean what they
-//! mean in `6464ab9`; `.ci/semver/92780c1.txt` in the repository has every field and variant.
-//!
-//! | in `92780c1` | now |
-//! | --- | --- |
-//! | `epoch::Merge`, `Application::merge`, `Doubt`, `doubt`, `takes`, and their mutants | clusters do not merge: a small one dissolves, and its members walk |
-//! | `Charter::hash` with a merge | `EpochConfig::hash(successors)` |
-//! | `Mutant::OF_SUCCESSION` | `Mutant::OF_RECONFIGURATION` |
-//! | `Link`, `Relink`, `Open`, `Record`, `Sync`, `Rewrite` and `Drop` of `Output` and `Step` | `Output::Write` and `Step::Write`, with a `reconfiguration::Write` |
-//! | `Message::Tenure`, `Petition`, `Herald`, `Behind`, `Progress` | `Location`, `SubmitForMe`, `EpochAnnounce`, `EpochRequest`, `EpochProof` |
-//! | `Order::Tenure`, `Saying::Turn` | `ClusterCommand::Location`, `LogEntry::EndEpoch` |
-//! | `Context::of(charter)` | `Context::of(config, numbers)` |
-//! | `Input::Connected` and `TransportEvent::Connected` | they also have the peer's message version |
-//! | `hamlet_simulator::learning` | `hamlet-lab learn-overlay`, in the crate `hamlet-learning-lab` |
-//! | `looping::LoopError` | `ts::packet::SplitHeader`; `looping::looped` repeats a stream |
-//! | `Browser::about()`, `churn::Figures::passed()` | they take the highest bit rate, and the options |
 
 // Only the program opens a channel. The build with the program finds the code that is really unused.
 #![cfg_attr(not(feature = "app"), allow(dead_code))]
