@@ -26,8 +26,8 @@ fn note(town: &Town, peer: usize, text: &str) {
 /// Starts to record at a peer, and waits until its node receives the stream.
 fn record(town: &Town, peer: usize) -> Process {
     wait("the node", || town.status(peer));
-    let mut command = town.on(peer, &["watch", "--record"]);
-    command.arg(town.path("recording"));
+    let mut command = town.on(peer, &["watch"]);
+    command.arg("--record").arg(town.path("recording"));
     let recorder = town.start("watch", command);
     wait("the player", || {
         (town.status(peer)?["streams"][0]["players"] == 1).then_some(())
@@ -86,12 +86,12 @@ fn a_viewer_that_misses_the_end_is_told_and_so_is_the_source() {
         (6, &1.into()),
         "{log}"
     );
-    // More than its node can request again.
     wait("the connection to end", || {
         (town.status(0)?["links_connected"] == 0).then_some(())
     });
-    let mut command = town.on(0, &["publish", "--format", "bytes"]);
-    fs::write(town.path("long"), vec![0; 20_000_000]).unwrap();
+    // Ten seconds: more than the viewer's node can request again.
+    let mut command = town.on(0, &["publish", "--format", "bytes", "--rate", "200kbit"]);
+    fs::write(town.path("long"), vec![0; 250_000]).unwrap();
     command.arg(town.path("long"));
     assert_eq!(run(command).0, 0);
     viewer.signal("-CONT");
@@ -146,8 +146,8 @@ fn channel_with(amendments: &[&[&str]]) -> (Live, Process) {
     amendments.iter().for_each(|words| drop(live.ask(words)));
     let clip = live.town.path("clip.ts");
     fs::write(&clip, CLIP).unwrap();
-    let mut command = live.town.on(0, &["publish", "--json"]);
-    command.arg(live.town.path("published.json")).arg(clip);
+    let mut command = live.town.on(0, &["publish"]);
+    command.arg(clip);
     let publisher = live.town.start("publish", command);
     (live, publisher)
 }
