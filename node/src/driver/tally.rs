@@ -1,12 +1,8 @@
-//! Counts how long a peer takes to restore segments, and notes when it last published, dropped or skipped one, and when it
+//! Counts how long a peer takes to restore segments, and notes when it last published or skipped one, and when it
 //! became a member.
 
 use crate::driver::PeerHandle;
-use hamlet_overlay::{
-    cluster::Agreed,
-    io::{Event, PublishError},
-    network::view::StreamNumber,
-};
+use hamlet_overlay::{cluster::Agreed, io::Event, network::view::StreamNumber};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{Arc, Mutex, OnceLock, PoisonError},
@@ -23,7 +19,6 @@ const NEWEST: usize = 64;
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
     streams: Arc<Mutex<BTreeMap<StreamNumber, Counted>>>,
-    over_rate: Arc<Mutex<Option<Instant>>>,
     first_epoch: Arc<OnceLock<Instant>>,
 }
 
@@ -46,9 +41,6 @@ impl Tally {
                     Ok((_, Event::Restored { stream, after, .. })) => filled.note(stream, after),
                     Ok((_, Event::Published { stream, .. })) => {
                         filled.lock().entry(stream).or_default().published = Some(Instant::now());
-                    }
-                    Ok((_, Event::NotPublished(PublishError::OverRate { .. }))) => {
-                        *filled.over_rate() = Some(Instant::now());
                     }
                     Ok((_, Event::Skipped { stream, .. })) => {
                         filled.lock().entry(stream).or_default().skipped = Some(Instant::now());
@@ -88,20 +80,9 @@ impl Tally {
         self.lock().get(&stream)?.skipped
     }
 
-    /// When a segment of the own stream was last dropped because the stream exceeded its certified rate.
-    pub(crate) fn dropped(&self) -> Option<Instant> {
-        *self.over_rate()
-    }
-
     /// When the peer first began an epoch as a member, if it has since it was started.
     pub(crate) fn first_epoch(&self) -> Option<Instant> {
         self.first_epoch.get().copied()
-    }
-
-    fn over_rate(&self) -> std::sync::MutexGuard<'_, Option<Instant>> {
-        self.over_rate
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn note(&self, stream: StreamNumber, after: Duration) {

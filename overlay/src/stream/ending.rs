@@ -19,6 +19,8 @@ use std::collections::BTreeMap;
 pub(super) struct Ending {
     /// The last segment that the source has named, and when it first did.
     last: Option<(SegmentNumber, Time)>,
+    /// The one that it named before. The end of a short stream can overtake its beginning.
+    before: Option<SegmentNumber>,
     /// At the source: those who were told, each with its newest receipt.
     receipts: BTreeMap<PeerId, Receipt>,
     /// When it may next ask for a newer digest, and how often it has.
@@ -35,7 +37,7 @@ impl Ending {
     fn note(&mut self, last: SegmentNumber, now: Time) -> bool {
         let is_new = self.last() != Some(last);
         if is_new {
-            self.last = Some((last, now));
+            (self.before, self.last) = (self.last(), Some((last, now)));
         }
         is_new
     }
@@ -188,10 +190,11 @@ impl Stream {
 
     /// Passes over the unused numbers before a segment with which the source begins again, if all up to its end was handed out.
     pub(super) fn follow_restart(&mut self, header: &Header) {
-        let after_end = self.ending.last().map(|last| last + 1);
+        let cursor = self.state.playout.cursor();
+        let mut ends = self.ending.last().into_iter().chain(self.ending.before);
         if header.previous.is_none()
-            && after_end.is_some_and(|it| it < header.segment)
-            && self.state.playout.cursor() == after_end
+            && cursor < Some(header.segment)
+            && ends.any(|last| cursor == Some(last + 1))
         {
             self.state.playout.pass_over(header.segment);
         }

@@ -4,7 +4,7 @@ use crate::stream::{World, id, number};
 use hamlet_overlay::{
     base::time::Duration,
     io::{Event, Input},
-    message::Receipt,
+    message::{Extension, Receipt},
 };
 
 /// Does for this long what drivers do, and returns the receipts of the peers after the source.
@@ -85,10 +85,14 @@ fn a_source_that_begins_again_leaves_a_gap_only_where_its_end_was_missed() {
     world.course.filter = Box::new(|_, _, _, _| true);
     world.start(0, 1_800_000_000_000);
     world.run_for(Duration::from_secs(1));
+    let (stream, last) = (0, 1_800_000_000_003);
+    let (from, frame) = (id(0), Extension::End { stream, last }.frame());
+    // At one peer the new end comes before the new beginning.
+    world.input(id(2), Input::Frame { from, frame });
     world.publish(4, 20_000);
     let has_gap = |peer: usize| {
         let delivered = &world.course.delivered[peer];
-        assert_eq!(delivered.last().unwrap().number, 1_800_000_000_003);
+        assert_eq!(delivered.last().unwrap().number, last);
         delivered.iter().any(|it| it.discontinuity)
     };
     assert_eq!([1, 2, 3].map(has_gap), [false, false, true]);

@@ -162,6 +162,7 @@ pub struct Publisher {
     lowering: OnceLock<Arc<Lowering>>,
     /// Whether the certified rate follows its sources.
     raises_rate: AtomicBool,
+    dropped: watch::Sender<Option<Instant>>,
     diagnoses: Diagnoses,
 }
 
@@ -237,6 +238,7 @@ impl Publisher {
             origin: watch::Sender::new(None),
             lowering: OnceLock::new(),
             raises_rate: AtomicBool::new(false),
+            dropped: watch::Sender::new(None),
             diagnoses: Diagnoses::default(),
         }
     }
@@ -259,6 +261,11 @@ impl Publisher {
     /// Has the certified rate raised from now on whenever a source needs that.
     pub(crate) fn raise_rate_as_needed(&self) {
         self.raises_rate.store(true, Ordering::Relaxed);
+    }
+
+    /// When a segment was last dropped because the stream exceeded its certified rate.
+    pub(crate) fn dropped(&self) -> Option<Instant> {
+        *self.dropped.borrow()
     }
 
     fn headroom(&self) -> Option<Headroom<'_>> {
@@ -425,6 +432,7 @@ impl Publisher {
                     Err(PublishError::Refused(why @ Refusal::OverRate { max_bits_per_s })) => {
                         published.max_bits_per_s = max_bits_per_s;
                         published.over_rate_segments += 1;
+                        self.dropped.send_replace(Some(Instant::now()));
                         if published.over_rate_segments.is_power_of_two() {
                             warn!(
                                 dropped = published.over_rate_segments,
@@ -451,6 +459,10 @@ impl Publisher {
         };
         passed_on?;
         published.source = read?;
+        if published.over_rate_segments == 0 {
+            let rate = certificate::rate(&self.handle.network(), self.handle.id());
+            published.max_bits_per_s = rate.unwrap_or(allowed).bits_per_s;
+        }
         info!(
             segments = published.segments,
             bytes = published.source.bytes,

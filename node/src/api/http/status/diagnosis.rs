@@ -175,7 +175,8 @@ pub(in crate::api::http) async fn diagnose(
             .is_some_and(|at| at.elapsed() < 2 * LATELY),
         playable: (playback.heard().await.get(&stream)).is_some_and(|heard| heard.playable),
         publishes: (tally.published(stream)).is_some_and(|at| at.elapsed() < STALLED),
-        drops: tally.dropped().is_some_and(|at| at.elapsed() < LATELY),
+        drops: (service.publisher().and_then(|it| it.dropped()))
+            .is_some_and(|at| at.elapsed() < LATELY),
         fitting: [
             service.fitting_for_peers(status),
             service.tabs().status().fitting_bits_per_s,
