@@ -33,8 +33,8 @@ fn an_export_with_a_gap_is_kept_and_fails() {
     let town = Town::found(1, &[]);
     record(&town, 0).stop();
     let export = |name: &str| {
-        let mut command = town.on(0, &["shows", "export", "1", "-o"]);
-        command.arg(town.path(name));
+        let mut command = town.on(0, &["shows", "export", "1"]);
+        command.arg("-o").arg(town.path(name));
         let (code, _, error) = run(command);
         (code, error, fs::read(town.path(name)).unwrap().len())
     };

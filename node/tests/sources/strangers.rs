@@ -5,7 +5,7 @@ use crate::support::{
     hosts::{Host, Internet},
     live::Live,
     tools::tool,
-    town::{Town, free_ports, run},
+    town::{Town, free_ports, run, wait},
 };
 use futures::StreamExt;
 use hamlet_node::ingest::{CLIP, live::ffmpeg::listen};
@@ -29,6 +29,8 @@ fn an_input_that_strangers_reach_needs_a_secret() {
 #[test]
 fn a_shared_link_stays_out_of_a_log() {
     let town = Town::found(1, &[]);
+    let _node = town.node(0);
+    wait("the node", || town.status(0));
     fs::write(town.path("short.ts"), &CLIP[..188 * 100]).unwrap();
     let mut publish = town.on(0, &["publish", "--share"]);
     publish.arg(town.path("short.ts"));
