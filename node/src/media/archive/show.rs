@@ -178,6 +178,13 @@ impl Show {
         self.lasted_ms < SOUND_CHECK_MS
     }
 
+    /// Whether it is no sound check, also by its own length: what follows a show closely may be a test of the microphone.
+    pub fn is_worth_offering(&self) -> bool {
+        let is_long = |first: &Chunk| self.cut_unix_ms >= first.cut_unix_ms + SOUND_CHECK_MS;
+        !self.is_sound_check()
+            && (self.part_of.is_none() || self.offered || self.chunks.front().is_some_and(is_long))
+    }
+
     /// Notes the time of its next segment. Returns how long that lasts.
     pub fn extend(&mut self, cut_unix_ms: u64) -> u64 {
         let step_ms =

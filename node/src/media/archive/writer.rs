@@ -99,7 +99,7 @@ impl Archive {
     fn note_offering(&self) {
         let mut index = self.index();
         let show = index.current();
-        let offered = self.is_offering.load(Relaxed) && !show.is_sound_check();
+        let offered = self.is_offering.load(Relaxed) && show.is_worth_offering();
         let has_changed = std::mem::replace(&mut show.offered, offered) != offered;
         index.is_saved &= !has_changed;
     }

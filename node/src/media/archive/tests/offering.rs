@@ -90,6 +90,17 @@ fn the_switch_offers_only_shows_that_end_while_it_is_on_and_no_sound_check() {
     );
 }
 
+#[test]
+fn the_switch_offers_no_brief_test_that_follows_a_show_closely() {
+    let mut rig = recording();
+    rig.set_offering(true);
+    for seconds in [61, 8, 62] {
+        rig.send(4 * seconds);
+        rig.wait(35);
+    }
+    assert_eq!(listed(&rig), [(1, true), (2, false), (3, true)]);
+}
+
 /// Stores shows of these lengths, and lists them as releases did that offered whatever nobody had hidden.
 fn of_an_earlier_release(shows: &[(u64, bool, Option<bool>)]) -> Rig {
     let mut rig = recording();
