@@ -7,7 +7,8 @@
 //!    begins; the time that the source was away belongs to no media segment.
 //! 3. The first media segment has the number of the first of our segments in it, and each further one the next
 //!    number. None holds less than one of ours, so the numbers only grow, whenever and wherever a playlist is
-//!    begun anew: by a node that was restarted, or after a while in which nobody watched.
+//!    begun anew: by a node that was restarted, or after a while in which nobody watched. The first is taken
+//!    modulo 2^31, so once in 25 days a new playlist begins lower.
 //! 4. Players begin three target durations before the end (6.3.3), so a playlist is as long before it is shown.
 //! 5. All qualities share one playlist, and so its numbers (6.2.4). They are cut out of a media segment at the
 //!    first request.
@@ -54,8 +55,8 @@ const KEPT: Duration = Duration::from_secs(24);
 
 /// The most bytes kept, and the most in one media segment: a source need never send a key frame.
 const BYTES: usize = 48 << 20;
-/// Some players keep the number of a discontinuity in 31 bits.
-const DISCONTINUITY_WRAP: u64 = 1 << 31;
+/// Some players keep the numbers of media segments and of discontinuities in 31 bits. Ours begin at the clock's milliseconds.
+const NUMBER_WRAP: u64 = 1 << 31;
 
 /// A stream as a playlist.
 #[derive(Debug, Default)]
@@ -304,8 +305,8 @@ impl Window {
     /// picture.
     fn complete(&mut self, filling: Filling, end: Option<u64>) {
         let sequence = *self.sequence.get_or_insert_with(|| {
-            self.discontinuities = filling.number % DISCONTINUITY_WRAP;
-            filling.number
+            self.discontinuities = filling.number % NUMBER_WRAP;
+            self.discontinuities
         });
         self.sequence = Some(sequence + 1);
         let lasts = filling.times.until(end.unwrap_or(filling.times.end()));
@@ -520,7 +521,7 @@ mod tests {
             let first = value(&playlist, "#EXT-X-MEDIA-SEQUENCE");
             assert!(first >= last, "{playlist}");
             last = window.media.back().unwrap().sequence;
-            assert!(value(&playlist, "#EXT-X-DISCONTINUITY-SEQUENCE") < 1 << 31);
+            assert!(first.max(value(&playlist, "#EXT-X-DISCONTINUITY-SEQUENCE")) < 1 << 31);
         }
     }
 
