@@ -30,7 +30,7 @@ pub(super) async fn credential(
                 true => Err(Failure::new(
                     Kind::Configuration,
                     format!(
-                        "the invitation was made for another key or network. Ask a publisher of its genesis to run `hamlet invite {me}`, \
+                        "the invitation was made for another key or network. Ask a publisher of its genesis to run `hamlet invite {me}` with its --folder, \
                          then set invitation = \"…\" in hamlet.toml"
                     ),
                 )),
@@ -47,7 +47,7 @@ pub(super) async fn credential(
             Err(Failure::new(
                 Kind::Configuration,
                 format!(
-                    "this network admits invited peers only. Ask a publisher of its genesis to run `hamlet invite {me}`, then set \
+                    "this network admits invited peers only. Ask a publisher of its genesis to run `hamlet invite {me}` with its --folder, then set \
                      invitation = \"…\" in hamlet.toml (in a program: `Builder::invitation`){added}"
                 ),
             ))

@@ -18,6 +18,9 @@ pub(super) fn print(addresses: &Addresses) -> Result<(), Failure> {
     if !watch.ends_with(HIDDEN) {
         output::qr_code(watch)?;
     }
+    if let Some(link) = addresses.forwarded.as_ref().filter(|it| *it != watch) {
+        output::print(&format!("Internet  {link} (for viewers elsewhere)\n"))?;
+    }
     output::print(&rest(addresses))
 }
 
@@ -29,12 +32,14 @@ pub(super) fn print_for_log(mut addresses: Addresses, folder: &Folder) -> Result
         playlist,
         admin,
         sources,
+        forwarded,
         ..
     } = &mut addresses;
     let server = sources.encoder_server.as_mut();
     for address in [watch, playlist, admin, &mut sources.studio]
         .into_iter()
         .chain(server)
+        .chain(forwarded)
     {
         if let Some(at) = address.find(['#', '?']) {
             address.replace_range(at + 1.., HIDDEN);

@@ -92,7 +92,9 @@ impl Router {
             false => format!("port {}, for viewers who run a node", self.peer_port),
         };
         let who = match (self.is_private, self.is_kept_local) {
-            (_, true) => "They still need an invitation, and browsers elsewhere need HTTPS.",
+            (_, true) => {
+                "They still need an invitation. Once the channel has HTTPS, the port of its page is forwarded too."
+            }
             (true, _) => "Viewers still need a link or an invitation.",
             _ => "Anybody with the channel's address could then watch.",
         };
