@@ -79,7 +79,7 @@ const EVENTS: usize = 1024;
 /// The memory for frames that wait for the driver, in bytes.
 const ROOM_BYTES: usize = 16 << 20;
 /// How long a farewell may take.
-const FAREWELL: Duration = Duration::from_secs(1);
+const FAREWELL: Duration = Duration::from_secs(2);
 
 /// The protocol names of the two lanes in a network, per version of them; the newest first.
 pub type Protocols = Vec<(Version, [StreamProtocol; Lane::ALL.len()])>;

@@ -11,7 +11,7 @@ use super::{
     handshakes::{Handshakes, Permit},
     multiaddress,
     send_buffer::Mark,
-    wire::{CountingRuntime, Silence},
+    wire::{CountingRuntime, Silence, Tasks},
 };
 use crate::transport::{TransportKind, counters::Counters};
 use futures::{
@@ -104,6 +104,7 @@ pub struct Endpoints {
     opened: Arc<Mutex<Opened>>,
     /// The floor of the congestion control in bits per second; 0 for none.
     floor: Arc<AtomicU64>,
+    tasks: Tasks,
 }
 
 #[derive(Default)]
@@ -159,14 +160,16 @@ impl Endpoints {
 
     /// Closes their connections, refuses new ones, and waits out the closing period (RFC 9000, 10.2). Quinn sends
     /// `CONNECTION_CLOSE` in the background, so a process that ends sooner leaves its peers to their idle timeout.
-    pub async fn close(&self) {
+    ///
+    /// After `within` it frees their ports all the same: the closing period of an unanswered handshake takes seconds.
+    pub async fn close(&self, within: Duration) {
         let all = std::mem::take(&mut self.lock().endpoints);
         for endpoint in &all {
             endpoint.close(VarInt::from_u32(0), &[]);
         }
-        for endpoint in &all {
-            endpoint.wait_idle().await;
-        }
+        let idle = futures::future::join_all(all.iter().map(Endpoint::wait_idle));
+        let _ = tokio::time::timeout(within, idle).await;
+        self.tasks.shutdown().await;
     }
 }
 
@@ -224,15 +227,21 @@ impl Quic {
         endpoint
             .supported_versions(vec![1])
             .cid_generator(move || Box::new(ConnectionIds(random.clone())));
+        let endpoints = Endpoints::default();
+        let tasks = endpoints.tasks.clone();
         Ok(Quic {
-            runtime: Arc::new(CountingRuntime { counters, silence }),
+            runtime: Arc::new(CountingRuntime {
+                counters,
+                silence,
+                tasks,
+            }),
             client,
             server,
             endpoint,
             streams,
             listeners: Vec::new(),
             dialers: Vec::new(),
-            endpoints: Endpoints::default(),
+            endpoints,
             handshakes: Default::default(),
             events: VecDeque::new(),
             waker: None,

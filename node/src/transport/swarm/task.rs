@@ -429,7 +429,7 @@ impl Task {
         while self.swarm.connected_peers().next().is_some() && Instant::now() < until {
             let _ = timeout(Duration::from_millis(10), self.swarm.select_next_some()).await;
         }
-        let _ = timeout(DRAIN_TIMEOUT, self.endpoints.close()).await;
+        self.endpoints.close(DRAIN_TIMEOUT).await;
     }
 
     async fn tell(&mut self, event: TransportEvent) {

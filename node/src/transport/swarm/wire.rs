@@ -14,12 +14,13 @@ use std::{
     net::SocketAddr,
     pin::Pin,
     sync::{
-        Arc,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
     task::{Context, Poll, ready},
     time::Instant,
 };
+use tokio::task::JoinSet;
 
 /// Whether a peer's UDP sockets keep silent, like those of a process that was killed: QUIC's farewells
 /// are not sent. TCP's are sent by the system even then.
@@ -40,6 +41,23 @@ pub struct CountingRuntime {
     pub counters: Arc<Counters>,
     /// Silences them.
     pub silence: Silence,
+    pub tasks: Tasks,
+}
+
+/// The tasks of QUIC's endpoints and connections. Each holds its UDP socket open.
+#[derive(Clone, Debug, Default)]
+pub struct Tasks(Arc<Mutex<JoinSet<()>>>);
+
+impl Tasks {
+    fn lock(&self) -> MutexGuard<'_, JoinSet<()>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Ends them all.
+    pub async fn shutdown(&self) {
+        let mut all = std::mem::take(&mut *self.lock());
+        all.shutdown().await;
+    }
 }
 
 impl Runtime for CountingRuntime {
@@ -48,7 +66,9 @@ impl Runtime for CountingRuntime {
     }
 
     fn spawn(&self, future: Pin<Box<dyn Future<Output = ()> + Send>>) {
-        TokioRuntime.spawn(future);
+        let mut tasks = self.tasks.lock();
+        while tasks.try_join_next().is_some() {}
+        tasks.spawn(future);
     }
 
     fn wrap_udp_socket(&self, socket: std::net::UdpSocket) -> io::Result<Arc<dyn AsyncUdpSocket>> {
