@@ -93,7 +93,7 @@ fn a_link_opens_its_stream_and_nothing_else_until_it_ends() {
         assert_eq!(get(&format!("{path}?ticket={ticket}")).0, 403, "{path}");
     }
     for path in ["/healthz", "/readyz"] {
-        assert_eq!(get(path).1, "", "{path}");
+        assert!(get(path).1.contains("content-length: 0\r\n"), "{path}");
         assert_eq!(get(&format!("{path}?ticket={ticket}")).0, 403, "{path}");
     }
     for path in ["/publish", "/api/v1/leave", "/api/v1/links", "/live.mp4"] {

@@ -152,25 +152,14 @@ impl ApiState {
         let token = self.token.as_ref();
         token.filter(|_| Token::is_carried(token, headers))
     }
-
-    /// The node's status. For a request with the token, its links have what they need.
-    pub(super) async fn status(&self, headers: &HeaderMap) -> Result<Status, Failure> {
-        let mut status = Status::of(&self.service, &self.base).await?;
-        if let Some(token) = self.token_of(headers) {
-            status.page = token.open_page(&status.page);
-            for stream in &mut status.streams {
-                stream.player = token.open_stream(&stream.player);
-            }
-        }
-        Ok(status)
-    }
 }
 
 pub(super) async fn status(
     State(state): State<ApiState>,
     headers: HeaderMap,
 ) -> Result<Json<Status>, Failure> {
-    Ok(Json(state.status(&headers).await?))
+    let status = Status::of(&state.service, &state.base).await?;
+    Ok(Json(status.opened_by(state.token_of(&headers))))
 }
 
 pub(super) async fn metrics(
@@ -232,7 +221,13 @@ pub(super) async fn events(
     let (channel, response) = state.readers.admit()?;
     tokio::spawn(async move {
         // The page may be closed at any time.
-        let _ = events::follow(&state, &headers, channel).await;
+        let _ = events::follow(
+            &state.service,
+            &state.base,
+            state.token_of(&headers),
+            channel,
+        )
+        .await;
     });
     Ok(response)
 }

@@ -6,16 +6,17 @@
 //! | `trace` | the way of one segment, shard by shard ([`Trace`](super::trace::Trace)) |
 
 use super::{
-    api::ApiState,
+    access::Token,
+    status::Status,
     trace::{Tracer, Watch},
 };
-use crate::error::{Failure, Kind};
-use axum::{
-    http::HeaderMap,
-    response::{
-        IntoResponse, Response, Sse,
-        sse::{Event, KeepAlive},
-    },
+use crate::{
+    api::service::Service,
+    error::{Failure, Kind},
+};
+use axum::response::{
+    IntoResponse, Response, Sse,
+    sse::{Event, KeepAlive},
 };
 use futures::stream;
 use serde::Serialize;
@@ -93,11 +94,11 @@ pub fn ticks() -> tokio::time::Interval {
 
 /// Sends events until the node stops or the page is closed.
 pub(super) async fn follow(
-    state: &ApiState,
-    headers: &HeaderMap,
+    service: &Service,
+    base: &str,
+    token: Option<&Token>,
     channel: Channel,
 ) -> Result<(), Gone> {
-    let service = &state.service;
     let (numbers, handle) = (service.numbers().clone(), service.handle().clone());
     numbers.meet([handle.id()]);
     let me = numbers.number(handle.id()).unwrap_or_default();
@@ -109,10 +110,10 @@ pub(super) async fn follow(
         tokio::select! {
             (by, seen) = watch.next() => tracer.saw(by, seen),
             _ = ticks.tick() => {
-                let Ok(status) = state.status(headers).await else {
+                let Ok(status) = Status::of(service, base).await else {
                     return Ok(());
                 };
-                channel.send("status", &status).await?;
+                channel.send("status", &status.opened_by(token)).await?;
                 for trace in tracer.finished(handle.now()) {
                     channel.send("trace", &trace).await?;
                 }

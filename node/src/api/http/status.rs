@@ -209,6 +209,17 @@ pub struct StreamStatus {
 }
 
 impl Status {
+    /// The same for a request that carries this token: its links then have what they need.
+    pub(super) fn opened_by(mut self, token: Option<&super::access::Token>) -> Status {
+        if let Some(token) = token {
+            self.page = token.open_page(&self.page);
+            for stream in &mut self.streams {
+                stream.player = token.open_stream(&stream.player);
+            }
+        }
+        self
+    }
+
     /// The current status of a node with this URL.
     ///
     /// # Errors

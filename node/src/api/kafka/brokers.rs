@@ -6,10 +6,9 @@ use super::{
     errors::{Call, Code, Refused},
     frame,
     messages::{
-        Api, MetadataRequest, MetadataResponse, RequestHeader, SaslAuthenticateRequest,
+        Api, MECHANISM, MetadataRequest, MetadataResponse, RequestHeader, SaslAuthenticateRequest,
         SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
     },
-    sasl::MECHANISM,
     wire::{Field, Reader},
 };
 use crate::{

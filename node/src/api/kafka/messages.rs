@@ -4,6 +4,8 @@
 use super::wire::{Field, Reader, messages};
 use bytes::Bytes;
 
+/// The one mechanism of SASL that the gateway has.
+pub const MECHANISM: &str = "PLAIN";
 /// Says nothing on what a client may do.
 const OPERATIONS_OMITTED: i32 = i32::MIN;
 

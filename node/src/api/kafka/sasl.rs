@@ -6,8 +6,8 @@ use super::{
     errors::{Call, Code, Refused},
     frame,
     messages::{
-        Api, FindCoordinatorResponse, InitProducerIdResponse, Request, SaslAuthenticateResponse,
-        SaslHandshakeResponse, api_versions,
+        Api, FindCoordinatorResponse, InitProducerIdResponse, MECHANISM, Request,
+        SaslAuthenticateResponse, SaslHandshakeResponse, api_versions,
     },
     parse,
     wire::Field,
@@ -16,7 +16,6 @@ use crate::api::http::Token;
 use std::time::Duration;
 use tokio::{net::TcpStream, time::timeout};
 
-pub const MECHANISM: &str = "PLAIN";
 /// How long a connection may go without the token, and how many requests it may make, of which length.
 const PATIENCE: Duration = Duration::from_secs(10);
 const REQUESTS_MAX: usize = 16;
