@@ -167,7 +167,10 @@ fn a_certificate_that_cannot_be_stored_is_not_ordered_again() {
     live.logs("trying again for a certificate in 30 s");
     fs::remove_dir(obstacle).unwrap();
     live.logs("is stored");
-    assert_eq!(live.log().matches("ordering a certificate").count(), 1);
+    // By then its renewal is due.
+    let log = live.log();
+    let (before, _) = log.split_once("is stored").unwrap();
+    assert_eq!(before.matches("ordering a certificate").count(), 1);
 }
 
 #[test]
