@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::{net::TcpStream, time::timeout};
 
 /// How long a connection may go without the token, and how many requests it may make, of which length.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const REQUESTS_MAX: usize = 16;
 const REQUEST_BYTES_MAX: usize = 16 << 10;
 
@@ -31,7 +31,7 @@ impl Gateway {
     pub(super) async fn admit(&self, mut socket: TcpStream) -> Option<TcpStream> {
         socket.set_nodelay(true).ok()?;
         if let Some(token) = &self.token {
-            timeout(PATIENCE, self.authenticate(token, &mut socket))
+            timeout(TIMEOUT, self.authenticate(token, &mut socket))
                 .await
                 .ok()??;
         }
