@@ -1,6 +1,6 @@
 //! What is wrong at a node, and what to do about it.
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::value::StringDeserializer};
+use serde::{Deserialize, Serialize};
 use std::{
     fmt,
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
@@ -10,7 +10,6 @@ use tokio::time::Instant;
 
 /// Why a stream does not play, or what else is wrong.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Diagnosis {
     /// The reason, for programs.
     pub reason: Reason,
@@ -22,8 +21,7 @@ pub struct Diagnosis {
 
 /// The reasons for no video, and for other faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(remote = "Self", rename_all = "snake_case")]
-#[non_exhaustive]
+#[serde(rename_all = "snake_case")]
 pub enum Reason {
     /// No peer is reachable.
     NoPeer,
@@ -49,8 +47,6 @@ pub enum Reason {
     Removed,
     /// The network's owner has banned this peer's key.
     Banned,
-    /// One that only a newer version knows.
-    Other,
 
     /// Browsers cannot play the stream, or its audio.
     Unplayable,
@@ -82,20 +78,9 @@ pub enum Reason {
     NotStored,
     /// A private channel lacks the link that `hamlet live` prints.
     NoLink,
-}
-
-impl Serialize for Reason {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        Reason::serialize(self, to)
-    }
-}
-
-/// `#[serde(other)]` works only on the last variant, and released variants keep their places.
-impl<'de> Deserialize<'de> for Reason {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Reason, D::Error> {
-        let name = StringDeserializer::<D::Error>::new(String::deserialize(from)?);
-        Ok(Reason::deserialize(name).unwrap_or(Reason::Other))
-    }
+    /// One that only a newer version knows.
+    #[serde(other)]
+    Other,
 }
 
 impl Reason {

@@ -81,13 +81,13 @@
 // Modules with this exception block only at the start, in commands, or on threads of their own: see clippy.toml.
 #![cfg_attr(test, allow(clippy::disallowed_methods, unfulfilled_lint_expectations))]
 
-mod api;
+#[doc(hidden)]
+pub mod api;
 #[cfg(feature = "app")]
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods)]
 pub mod app;
 mod chat;
-mod compat;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods)]
 pub mod config;
@@ -97,14 +97,16 @@ pub mod driver;
 mod error;
 #[doc(hidden)]
 pub mod learning;
-mod media;
+#[doc(hidden)]
+pub mod media;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods)]
 pub mod node;
 #[allow(clippy::disallowed_methods)]
 mod os;
+#[doc(hidden)]
 #[allow(clippy::disallowed_methods)]
-mod storage;
+pub mod storage;
 mod tasks;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods)]
@@ -117,20 +119,6 @@ mod tls;
 pub mod topics;
 #[doc(hidden)]
 pub mod transport;
-
-// The paths of earlier releases.
-#[cfg(feature = "app")]
-#[doc(hidden)]
-pub use app::{bench, cli, demo};
-#[doc(hidden)]
-pub use {
-    api::{kafka, peer_numbers},
-    compat::{control, failure, service},
-    config::uri,
-    driver::tally,
-    media::{ingest, playback, ts},
-    storage::{data, journal, journal as agreement},
-};
 
 #[doc(inline)]
 pub use {

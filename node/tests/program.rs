@@ -10,9 +10,9 @@ mod commands;
 mod lines;
 mod links;
 mod sources;
+mod stored;
 mod support;
 mod topics;
-mod upgrade;
 
 /// Headless tabs share the processors with their node, and the system's allocator is slow.
 #[global_allocator]

@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn records_of_earlier_versions_are_written_as_they_were_read() {
         // Recorded by a whole network.
-        let text = include_str!("../../../node/tests/upgrade/92780c1/records.txt");
+        let text = include_str!("../../../node/tests/stored/92780c1/records.txt");
         let of = |kind| {
             let lines = text.lines().filter(move |line| line.starts_with(kind));
             lines.map(|line| line.rsplit(' ').next().unwrap())

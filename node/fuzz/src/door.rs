@@ -1,7 +1,7 @@
 //! Input from programs and web pages on this machine.
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
-use hamlet_node::control::{
+use hamlet_node::api::http::{
     guard,
     segments::{Decoder, Head, Part},
 };

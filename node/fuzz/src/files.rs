@@ -2,9 +2,9 @@
 
 use super::peers::network_of;
 use hamlet_node::{
+    config::uri::StreamUri,
     config::{ConfigFile, EXAMPLE, Rate},
-    data::{Host, Terms, Ticket, genesis},
-    uri::StreamUri,
+    storage::data::{Host, Terms, Ticket, genesis},
 };
 use hamlet_overlay::{
     base::{

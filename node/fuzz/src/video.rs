@@ -1,13 +1,13 @@
 //! Input from sources of video.
 
 use bytes::Bytes;
-use hamlet_node::{
+use hamlet_media::mp4::Remuxer;
+use hamlet_node::media::{
     ingest::{
         CLIP,
         looping::Joiner,
         transport_stream::{Limits, Segmenter},
     },
-    playback::mp4::Remuxer,
     ts::{
         packet::{Framer, Item, PACKET_BYTES, Packet},
         program::{Clock, Tables},

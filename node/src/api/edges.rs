@@ -30,7 +30,6 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 enum Message {
     Report(Report),
     Chat(Update),
-    /// Earlier releases ignore it.
     Withdrawn(SegmentNumber),
 }
 

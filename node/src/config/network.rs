@@ -64,18 +64,18 @@ pub struct Tuning {
     #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u64>(0..=u64::MAX))]
     pub synchrony_ms: Option<u64>,
     /// Fewest members of a cluster: `g_min` in the genesis [default: half of --cluster-max; 4 if peers may join]
-    #[arg(long = "cluster-min", alias = "g-min", value_name = "COUNT")]
+    #[arg(long = "cluster-min", value_name = "COUNT")]
     pub g_min: Option<u8>,
     /// Most members of a cluster: `g_max` [default: from 7 to 32, depending on --peers; 32 if peers may join]
-    #[arg(long = "cluster-max", alias = "g-max", value_name = "COUNT")]
+    #[arg(long = "cluster-max", value_name = "COUNT")]
     pub g_max: Option<u8>,
     /// Number of Hamiltonian cycles that connect the clusters: `h` [default: 2; 3 for more than 256 peers]
-    #[arg(long = "cycles", alias = "h", value_name = "COUNT")]
+    #[arg(long = "cycles", value_name = "COUNT")]
     pub h: Option<u8>,
     /// Number of erasure-coded shards of a segment, at least --cluster-max: `n` [default: depends on --cluster-max]
-    #[arg(long = "shards", alias = "n", value_name = "COUNT")]
+    #[arg(long = "shards", value_name = "COUNT")]
     pub n: Option<u8>,
     /// How many of these shards decode the segment: `k` [default: half of --shards; two fifths if peers may join]
-    #[arg(long = "data-shards", alias = "k", value_name = "COUNT")]
+    #[arg(long = "data-shards", value_name = "COUNT")]
     pub k: Option<u8>,
 }

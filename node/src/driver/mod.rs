@@ -20,8 +20,6 @@ pub mod tally;
 mod terms;
 mod uplink;
 
-#[doc(hidden)]
-pub use crate::compat::passage;
 pub(crate) use handle::Terms;
 pub use handle::{PeerHandle, PublishError, Stopped};
 pub use status::{AgreementStatus, KnownEvidence, LinkStatus, PeerStatus};

@@ -36,7 +36,7 @@ const TOPICS_EPOCH_MS: u32 = 400;
 pub struct NewNetwork {
     pub(crate) name: Option<String>,
     pub(crate) admit: Admit,
-    pub(crate) rules: Option<Rules>,
+    pub(crate) no_owner: bool,
     pub(crate) host: IpAddr,
     pub(crate) port: u16,
     pub(crate) http_port: u16,
@@ -50,7 +50,7 @@ impl NewNetwork {
         NewNetwork {
             name: None,
             admit,
-            rules: None,
+            no_owner: false,
             is_private: false,
             host: Ipv4Addr::LOCALHOST.into(),
             port: 0,
@@ -134,7 +134,7 @@ impl NewNetwork {
         let draft = Draft {
             name: self.name,
             admit: self.admit,
-            rules: self.rules,
+            no_owner: self.no_owner,
             tuning: &Tuning::default(),
         };
         let mut genesis = draft.genesis(folder.path(), vec![peer.founder()], vec![publisher])?;
@@ -244,7 +244,7 @@ pub(crate) fn refuse_existing(folder: &Folder) -> Result<(), Failure> {
 pub(crate) struct Draft<'a> {
     pub name: Option<String>,
     pub admit: Admit,
-    pub rules: Option<Rules>,
+    pub no_owner: bool,
     pub tuning: &'a Tuning,
 }
 
@@ -287,11 +287,11 @@ impl Draft<'_> {
 
     /// The newest rules by which such a network gains anything.
     fn rules(&self) -> Rules {
-        let usual = match self.admit {
+        match self.admit {
             Admit::Closed => RAISED_LIMITS,
+            _ if self.no_owner => TERMS - 1,
             _ => TERMS,
-        };
-        self.rules.unwrap_or(usual)
+        }
     }
 
     fn parameters(&self, founders: usize, publishers: &[Publisher]) -> Parameters {
@@ -313,8 +313,7 @@ impl Draft<'_> {
             g_max.min(4)
         };
         let k = if closed { n / 2 } else { (n / 5 * 2).max(1) };
-        let has_topics = closed && self.rules() > 0;
-        let has_owner = !closed && self.rules() >= TERMS;
+        let has_owner = !closed && !self.no_owner;
         let ms = |minutes: u16| u32::from(minutes) * 60_000;
         Parameters {
             fault_model: tuning
@@ -328,7 +327,7 @@ impl Draft<'_> {
             n,
             k: tuning.k.unwrap_or(k),
             segment_ms: tuning.segment_ms.unwrap_or(usual.segment_ms),
-            epoch_ms: tuning.epoch_ms.unwrap_or(if has_topics {
+            epoch_ms: tuning.epoch_ms.unwrap_or(if closed {
                 TOPICS_EPOCH_MS
             } else {
                 usual.epoch_ms

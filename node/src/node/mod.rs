@@ -24,6 +24,3 @@ pub(crate) mod start;
 pub(crate) mod subscription;
 pub(crate) mod testbed;
 pub(crate) mod topic;
-
-#[allow(deprecated)]
-pub use crate::compat::service::Node;

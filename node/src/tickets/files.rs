@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 const RETRY: Duration = Duration::from_secs(2);
 
-/// In the order in which they are written: a notice alone revokes a link, also at nodes of earlier releases.
+/// In the order in which they are written: a notice alone revokes a link.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum File {
     Notices,

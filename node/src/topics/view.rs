@@ -130,11 +130,3 @@ impl View {
             .map_err(|error| Failure::new(Kind::Failed, error))?
     }
 }
-
-impl View {
-    #[doc(hidden)]
-    #[deprecated(note = "use `topic_log`")]
-    pub fn shelf(&self, name: &str) -> Result<&TopicLog, TopicError> {
-        self.topic_log(name)
-    }
-}

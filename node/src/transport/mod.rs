@@ -17,12 +17,6 @@ pub mod counters;
 pub mod link;
 pub mod swarm;
 
-#[doc(hidden)]
-pub use {
-    crate::compat::{limits, limits as shape, queue},
-    link as framing,
-};
-
 use counters::TransportReport;
 use hamlet_overlay::{
     base::{identity::PeerId, wire::Frame},

@@ -53,7 +53,7 @@ fn clusters_decide_again_after_most_viewers_are_killed() {
 
 #[test]
 fn a_publisher_opts_in_and_the_address_that_it_gave_out_still_leads_to_it() {
-    let show = Show::with(&["--rules", "1"]);
+    let show = Show::with(&["--no-owner"]);
     let source = show.begin();
     let mut viewers = show.audience(2);
     assert_eq!(show.status()["term"], Value::Null);
@@ -100,7 +100,7 @@ fn a_publisher_opts_in_and_the_address_that_it_gave_out_still_leads_to_it() {
 #[test]
 fn any_publisher_can_opt_in_but_none_of_a_closed_network() {
     for (admit, code) in [("open", 0), ("closed", 3)] {
-        let town = Town::with(2, &format!("--publisher 0,1 --rules 1 --admit {admit}"));
+        let town = Town::with(2, &format!("--publisher 0,1 --no-owner --admit {admit}"));
         let _nodes = [town.node(0), town.node(1)];
         town.wait_for_links(1, 0);
         let (found, out, error) = run(town.on(1, &["network", "recover", "--rules", "2"]));

@@ -91,7 +91,7 @@ fn a_peer_finds_its_way_back_though_the_founder_is_gone() {
 
 #[test]
 fn a_network_without_an_owner_or_a_quorum_is_recovered() {
-    let (town, founder, contact) = begin("--admit invited --data-shards 2 --rules 1");
+    let (town, founder, contact) = begin("--admit invited --data-shards 2 --no-owner");
     let stream = town.uri(0);
     let first = Peer::new(&town, "town/peer-0");
     let mut others = joiners(&town);
@@ -109,7 +109,7 @@ fn a_network_without_an_owner_or_a_quorum_is_recovered() {
     // Three of five are gone for good.
     others.truncate(1);
     let made = wait("the others to be taken for gone", || {
-        town.ask(0, &["network", "refound"])
+        town.ask(0, &["network", "recover"])
     });
     assert_eq!(made["founders"].as_array().unwrap().len(), 1);
     assert!(made["owner"].is_null(), "{made}");

@@ -2,7 +2,7 @@
 #![cfg(target_os = "linux")]
 
 use crate::support::town::{Process, Town, free_ports, limited, run, text, wait};
-use hamlet_node::data::{Reservation, Store};
+use hamlet_node::storage::data::{Reservation, Store};
 use hamlet_overlay::base::hash::Hash;
 use rlimit::{INFINITY, Resource, setrlimit};
 use serde_json::Value;
@@ -35,7 +35,19 @@ fn takes_part(town: &Town, peer: usize) -> Option<()> {
 
 #[test]
 fn a_member_whose_disk_was_full_comes_back_by_itself() {
-    let town = Town::found(4, &["--g-min", "4", "--g-max", "4", "--n", "8", "--k", "4"]);
+    let town = Town::found(
+        4,
+        &[
+            "--cluster-min",
+            "4",
+            "--cluster-max",
+            "4",
+            "--shards",
+            "8",
+            "--data-shards",
+            "4",
+        ],
+    );
     let mut others: Vec<_> = (0..3).map(|peer| town.node(peer)).collect();
     let node = start(&town, 3, &[]);
     for peer in 0..4 {
@@ -46,7 +58,7 @@ fn a_member_whose_disk_was_full_comes_back_by_itself() {
 
     node.set_full(true);
     // An idle cluster writes nothing.
-    ask(&town, 0, &["cluster", "propose", "first"]).unwrap();
+    ask(&town, 0, &["cluster", "note", "first"]).unwrap();
     let health = wait("the word of a full disk", || {
         let (code, body) = get(&town, 3, "/healthz")?;
         assert_eq!(code, 200, "a restart would not help");
@@ -64,12 +76,12 @@ fn a_member_whose_disk_was_full_comes_back_by_itself() {
     metric(3, "hamlet_agreement_takes_part{} 0");
     metric(0, "hamlet_standstill{what=\"agreement\"} 0");
     // The others are enough, and what they decide meanwhile is not lost to it.
-    ask(&town, 0, &["cluster", "propose", "meanwhile"]).unwrap();
+    ask(&town, 0, &["cluster", "note", "meanwhile"]).unwrap();
 
     node.set_full(false);
     wait("its return", || takes_part(&town, 3));
     wait("a decision of its own", || {
-        ask(&town, 3, &["cluster", "propose", "back"])
+        ask(&town, 3, &["cluster", "note", "back"])
     });
     let log = wait("the log", || ask(&town, 3, &["cluster", "log"])).to_string();
     assert!(log.contains("meanwhile") && log.contains("back"), "{log}");
@@ -176,7 +188,7 @@ fn a_port_or_an_address_that_cannot_be_had_is_explained() {
 
 #[test]
 fn a_key_that_runs_twice_is_told_by_both() {
-    let town = Town::found(3, &["--g-min", "3", "--g-max", "3"]);
+    let town = Town::found(3, &["--cluster-min", "3", "--cluster-max", "3"]);
     // Those who listen everywhere reach themselves where others look for them, and make nothing of it.
     let node = |peer: u16| {
         let everywhere = format!("/ip4/0.0.0.0/udp/{}/quic-v1", town.port + peer);
@@ -211,13 +223,13 @@ fn a_key_that_runs_twice_is_told_by_both() {
 #[test]
 fn status_follows_growth() {
     let grown = [
-        "--g-min",
+        "--cluster-min",
         "1",
-        "--g-max",
+        "--cluster-max",
         "4",
-        "--n",
+        "--shards",
         "8",
-        "--k",
+        "--data-shards",
         "4",
         "--epoch-ms",
         "1000",

@@ -142,7 +142,7 @@ fn founders_that_were_moved_agree_and_run_in_one_place() {
         .map(|peer| town.start(&format!("moved-{peer}"), on(moved(peer), &["node"])))
         .collect();
     wait("the cluster to decide", || {
-        let (code, _, _) = run(on(moved(2), &["cluster", "propose", "moved"]));
+        let (code, _, _) = run(on(moved(2), &["cluster", "note", "moved"]));
         (code == 0).then_some(())
     });
     let in_use = town.path("in-use.tar");

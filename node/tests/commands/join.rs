@@ -27,7 +27,7 @@ fn wait_for_segments(peer: &Peer, least: u64) -> Value {
 fn who_is_invited_watches_at_once_and_walks_to_a_place() {
     let words = "--cluster-min 2 --cluster-max 4 --shards 8 --data-shards 3 --admit invited --epoch-ms 1000 --silence-seconds 5";
     // Without an owner, whose terms would deal the places.
-    let town = Town::with(PEERS, &format!("{words} --rules 1"));
+    let town = Town::with(PEERS, &format!("{words} --no-owner"));
     let mut founders: Vec<Option<Process>> = (0..PEERS).map(|peer| Some(town.node(peer))).collect();
     (0..PEERS).for_each(|peer| town.wait_for_links(peer, 0));
     let _publisher = town.start("publish", town.on(0, &["publish", "--clip"]));

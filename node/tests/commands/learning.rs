@@ -3,14 +3,14 @@
 use crate::support::town::{Process, Town, run, wait};
 use hamlet_gossip_learning::{
     Rows,
-    data::{Reading, Source},
     model::Model,
     peer::Learned,
+    storage::data::{Reading, Source},
 };
 use hamlet_live_learning::task::Task;
 use hamlet_node::{
-    data::genesis,
     learning::{read_task, store::Store},
+    storage::data::genesis,
 };
 use serde_json::Value;
 use std::{collections::BTreeMap, fs, io::Read, path::Path, thread::sleep, time::Duration};

@@ -4,7 +4,7 @@ use crate::support::{
     live::Live,
     town::{Process, Town, run, wait},
 };
-use hamlet_node::ingest::CLIP;
+use hamlet_node::media::ingest::CLIP;
 use serde_json::Value;
 use std::{fs, path::Path};
 
@@ -20,7 +20,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 fn note(town: &Town, peer: usize, text: &str) {
-    wait(text, || town.ask(peer, &["cluster", "propose", text]));
+    wait(text, || town.ask(peer, &["cluster", "note", text]));
 }
 
 /// Starts to record at a peer, and waits until its node receives the stream.

@@ -57,7 +57,7 @@ fn wait_for_segments(peer: &Peer, least: u64) {
 #[test]
 fn members_change_and_one_loses_its_disk_while_a_stream_plays() {
     // By the old names of these options, which go on working.
-    let words = "--g-min 2 --g-max 4 --n 8 --k 4 --epoch-ms 1000";
+    let words = "--cluster-min 2 --cluster-max 4 --shards 8 --data-shards 4 --epoch-ms 1000";
     let town = Town::with(PEERS, words);
     let founder = |peer: usize| {
         let mut founder = Peer::new(&town, &format!("town/peer-{peer}"));

@@ -1,7 +1,7 @@
 //! Stored shows that something has happened to.
 
 use crate::support::town::{Process, Town, run, wait};
-use hamlet_node::data::Folder;
+use hamlet_node::storage::data::Folder;
 use hamlet_overlay::base::identity::Ed25519Verifier;
 use hamlet_tabs::{replay::verify, stream::Stream};
 use std::{
@@ -55,7 +55,7 @@ fn an_export_with_a_gap_is_kept_and_fails() {
 
 #[test]
 fn shows_outlast_a_recovery_and_tabs_verify_them() {
-    let town = Town::with(2, "--publisher 0,1 --rules 1 --admit open");
+    let town = Town::with(2, "--publisher 0,1 --no-owner --admit open");
     let (other, node) = (town.node(0), record(&town, 1));
     // The second publisher becomes the first.
     let (code, _, error) = run(town.on(1, &["network", "recover", "--rules", "2"]));

@@ -1,7 +1,7 @@
 //! Whole peers over real connections: streams pass, peers die and come back.
 
 use crate::peers::*;
-use hamlet_node::{driver::PublishError, playback::Playback, transport::TransportKind};
+use hamlet_node::{driver::PublishError, media::playback::Playback, transport::TransportKind};
 use hamlet_overlay::io;
 use std::time::Duration;
 use tokio::time::timeout;

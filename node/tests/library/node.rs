@@ -258,31 +258,3 @@ async fn a_creation_that_fails_can_be_repeated() {
     );
     builder(&folders, "node").open().await.unwrap();
 }
-
-#[tokio::test(flavor = "multi_thread")]
-#[allow(deprecated)]
-async fn the_node_of_the_first_release_runs() {
-    use hamlet_node::{
-        config::{ConfigFile, Overrides, Settings},
-        data::Folder,
-        service,
-    };
-    let folders = tempdir().unwrap();
-    let node = builder(&folders, "node")
-        .create(NewNetwork::open())
-        .await
-        .unwrap();
-    node.shutdown().await;
-    let folder = Folder::at(folders.path().join("node"));
-    let mut settings = Settings::resolve(&Overrides::default(), ConfigFile::default());
-    settings.http.set_port(0);
-    settings.upnp = false;
-    let node = service::Node::start(&folder, &settings).await.unwrap();
-    let service = node.service().clone();
-    assert!(service.own_stream().is_some() && TcpStream::connect(node.address()).is_ok());
-    let metrics = service.metrics().text(&service, "").await.unwrap();
-    assert!(metrics.contains("hamlet_") && metrics.ends_with("# EOF\n"));
-    drop(service);
-    node.stop(&folder).await;
-    assert!(folder.lock().is_ok());
-}

@@ -169,7 +169,7 @@ async fn a_browser_shows_the_stream_behind_a_link() {
             && seen["marked"] == true
     })
     .await;
-    let (code, _, error) = run(town.on(0, &["link", "--take-back", &link]));
+    let (code, _, error) = run(town.on(0, &["link", "--revoke", &link]));
     assert_eq!(code, 0, "{error}");
     until("it says why it ends", &|seen| {
         text(seen, "says").contains("revoked") && seen["marked"] == false

@@ -16,7 +16,7 @@ use crate::support::{
     town::{free_ports, wait},
 };
 use encoder::{Encoder, PICTURES, SOUND, X264, make};
-use hamlet_node::ingest::{self, source};
+use hamlet_node::media::ingest::{self, source};
 use hamlet_overlay::network::genesis::Parameters;
 use stage::Stage;
 use std::{

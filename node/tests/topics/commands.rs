@@ -2,6 +2,7 @@
 
 use super::replicas::{ReplicaSet, ballast, lines};
 use crate::support::town::{Town, run, wait};
+use hamlet_node::storage::data::genesis;
 use serde_json::Value;
 use std::{fs, io::Write};
 
@@ -195,11 +196,16 @@ fn records_expire_at_every_member_though_nobody_writes() {
 
 #[test]
 fn other_networks_say_why_they_have_no_topics() {
-    for (words, why) in [
-        ("--admit open", "closed network"),
-        ("--rules 0", "need protocol version 1"),
+    // Only a stored network has protocol version 0.
+    let stored = Town::with(1, "");
+    let path = stored.peer(0).join("genesis.toml");
+    let mut old = genesis::read(&path).unwrap().genesis().clone();
+    old.rules = 0;
+    std::fs::write(path, genesis::to_text(&old.found().unwrap())).unwrap();
+    for (town, why) in [
+        (Town::with(1, "--admit open"), "closed network"),
+        (stored, "need protocol version 1"),
     ] {
-        let town = Town::with(1, words);
         let _node = town.node(0);
         wait("the node", || town.status(0));
         let (code, _, error) = run(town.on(0, &["topic", "create", "a"]));

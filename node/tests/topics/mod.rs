@@ -6,5 +6,5 @@ mod faults;
 mod limits;
 mod pipes;
 mod replicas;
+mod stored;
 mod streams;
-mod upgrade;

@@ -3,10 +3,7 @@
 mod topics;
 
 pub use topics::RetryingClient;
-#[doc(hidden)]
-pub use topics::RetryingClient as Patient;
 
-pub use crate::media::ingest::SharedInput;
 use crate::{
     api::http::{
         access::Access,
@@ -14,14 +11,14 @@ use crate::{
         cluster::{ClusterStatus, Left, Wanted},
         evidence::Proof,
         learning::About,
-        links::{Changed, NewLink, TakeBack, TakenBack, Written},
+        links::{Changed, LinkRequest, TakeBack, TakenBack, Written},
         log::LogEntry,
-        peers::Around,
+        peers::KnownPeer,
         status::Status,
     },
     config::{Rate, uri::StreamUri},
     error::{Failure, Kind},
-    media::ingest::{Format, Published},
+    media::ingest::{Format, Published, SharedInput},
     os::disk,
     storage::data::Folder,
 };
@@ -145,29 +142,15 @@ impl Client {
     ///
     /// # Errors
     /// If the node cannot be reached.
-    pub async fn peers(&self) -> Result<Vec<Around>, Failure> {
+    pub async fn peers(&self) -> Result<Vec<KnownPeer>, Failure> {
         self.get("/api/v1/peers").await
     }
 
-    /// The same with their parts in the forests.
-    #[cfg(feature = "app")]
-    pub(crate) async fn related_peers(&self) -> Result<Vec<super::http::peers::Related>, Failure> {
-        self.get("/api/v1/peers").await
-    }
-
-    /// A ticket with which others watch a stream.
-    ///
-    /// # Errors
-    /// If the node cannot be reached, or has no such stream.
-    pub async fn link(&self, wish: &NewLink) -> Result<Written, Failure> {
-        self.post("/api/v1/links", json(wish)).await
-    }
-
-    /// The same, with the choice whether its tabs relay.
+    /// A link with which others watch a stream.
     #[cfg(feature = "app")]
     pub(crate) async fn issue_link(
         &self,
-        request: &crate::api::http::links::LinkRequest,
+        request: &LinkRequest,
     ) -> Result<Changed<Written>, Failure> {
         self.post("/api/v1/links", json(request)).await
     }
@@ -208,18 +191,9 @@ impl Client {
         self.get("/api/v1/diagnoses").await
     }
 
-    /// Takes a link back.
-    ///
-    /// # Errors
-    /// If the node cannot be reached, or did not give it out.
-    pub async fn take_back(&self, wish: &TakeBack) -> Result<TakenBack, Failure> {
-        Ok(self.revoke(wish).await?.answer)
-    }
-
-    /// The same, with the reason if that is not stored.
+    /// Revokes a link that the node has given out.
     pub(crate) async fn revoke(&self, wish: &TakeBack) -> Result<Changed<TakenBack>, Failure> {
-        // Released nodes know only this route.
-        self.post("/api/v1/links/take-back", json(wish)).await
+        self.post("/api/v1/links/revoke", json(wish)).await
     }
 
     /// The learning tasks of the node's peer.

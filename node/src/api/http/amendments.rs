@@ -40,7 +40,6 @@ const ALIKE_BYTES: usize = 24;
 /// A change that the owner's operator wants. Keys are in hexadecimal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[non_exhaustive]
 pub enum Change {
     /// Let a key publish, or change its rate.
     AddPublisher {
@@ -61,7 +60,6 @@ pub enum Change {
 
 /// The network after an amendment.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Amended {
     /// Whether anything has changed.
     pub changed: bool,
@@ -75,7 +73,6 @@ pub struct Amended {
 
 /// A stream that may be published.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Certified {
     /// Its URI.
     pub uri: String,

@@ -18,10 +18,10 @@ use crate::{
     media::{
         archive::Kept,
         playback::{
-            Offered,
+            self, Offered,
             browser::{self, About, NoPart, Place},
             hls::Hls,
-            master_playlist, ts_body,
+            master_playlist,
         },
         quality::Quality,
         show::Phase,
@@ -234,7 +234,7 @@ impl FromRequestParts<Arc<Service>> for Chosen {
 
 async fn ts(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Response, Refused> {
     let player = service.playback().play(chosen.stream).await?;
-    let body = Body::from_stream(ts_body::bytes(player));
+    let body = Body::from_stream(playback::bytes(player));
     Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
 }
 

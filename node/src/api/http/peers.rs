@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 /// A peer that this one knows.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Around {
+pub struct KnownPeer {
     /// Its key, in hexadecimal.
     pub peer: String,
     /// Its cluster; `None` if it is in none of the clusters around.
@@ -25,13 +25,6 @@ pub struct Around {
     pub addresses: Vec<String>,
     /// Messages from it that were rejected.
     pub refused: u64,
-}
-
-/// The same with its part in the forests.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Related {
-    #[serde(flatten)]
-    pub around: Around,
     /// Why it is a partner, if it is a connected one.
     #[serde(default)]
     pub partner: Option<Partnership>,
@@ -43,7 +36,7 @@ pub(crate) struct Related {
     pub child_shards: usize,
 }
 
-pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Related>>, Failure> {
+pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<KnownPeer>>, Failure> {
     let status = state.service.handle().status().await?;
     let me = state.service.handle().id();
     let around = &status.around;
@@ -59,7 +52,7 @@ pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Relat
         let addresses = addresses.or(network.founder(peer).map(|founder| &founder.addresses));
         let addresses = addresses.or(status.addresses.get(&peer));
         let relation = status.relations.iter().find(|it| it.peer == peer);
-        let around = Around {
+        KnownPeer {
             peer: peer.to_string(),
             cluster: around.cluster_of(peer).map(|cluster| cluster.id),
             fellow: around.own.place(peer).is_some(),
@@ -67,9 +60,6 @@ pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Relat
             route: status.routes.get(&peer).cloned(),
             addresses: addresses.cloned().unwrap_or_default(),
             refused: refused.map_or(0, |kinds| kinds.values().sum()),
-        };
-        Related {
-            around,
             partner: relation.and_then(|it| it.partnership),
             parent_shards: relation.map_or(0, |it| it.parent_shards),
             child_shards: relation.map_or(0, |it| it.child_shards),

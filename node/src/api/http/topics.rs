@@ -224,7 +224,7 @@ async fn records(
         next: page.next,
         end: view.end(topic_log),
         closed: topic_log.closed,
-        topic_id: Some(topic_log.id),
+        topic_id: topic_log.id,
     }))
 }
 

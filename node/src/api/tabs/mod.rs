@@ -63,7 +63,6 @@ struct Shared {
 
 /// The tabs at a node.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TabsStatus {
     /// The tabs that verify a stream now.
     pub watching: usize,

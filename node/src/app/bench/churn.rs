@@ -202,11 +202,11 @@ impl Crowd {
         let g_max = options.peers.div_ceil(4).clamp(4, 24);
         let own_parameters = [
             format!("--peers={}", options.peers),
-            format!("--g-max={g_max}"),
-            format!("--g-min={}", g_max / 2),
+            format!("--cluster-max={g_max}"),
+            format!("--cluster-min={}", g_max / 2),
             // Slots are left for those who come.
-            format!("--n={}", g_max * 2),
-            format!("--k={}", g_max * 4 / 5),
+            format!("--shards={}", g_max * 2),
+            format!("--data-shards={}", g_max * 4 / 5),
             format!("--epoch-ms={}", options.epoch_ms),
             // Slow is not dead: at least twice an epoch.
             format!(

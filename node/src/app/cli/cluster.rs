@@ -30,7 +30,6 @@ pub(super) enum Command {
     /// Show the newest entries of the cluster's log
     Log(Log),
     /// Write a note into the cluster's log, and wait until the cluster has accepted it
-    #[command(alias = "propose")]
     Note(Note),
 }
 

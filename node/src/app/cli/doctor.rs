@@ -86,8 +86,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let (tabs_relay, is_between_shows) = channel
         .map(|it| (it.tabs_relay, !it.live))
         .unwrap_or_default();
-    // A node of an earlier release has no such list.
-    let diagnoses = node.diagnoses().await.unwrap_or_default();
+    let diagnoses = node.diagnoses().await?;
     let findings: Vec<Finding> = [links(&status)]
         .into_iter()
         .chain(seen.findings())

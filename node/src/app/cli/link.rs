@@ -38,12 +38,7 @@ pub(super) struct Arguments {
     #[command(flatten)]
     offer: Offer,
     /// Revoke this link; in a private channel its name will do
-    #[arg(
-        long,
-        alias = "take-back",
-        value_name = "LINK",
-        conflicts_with = "Offer"
-    )]
+    #[arg(long, value_name = "LINK", conflicts_with = "Offer")]
     revoke: Option<String>,
     /// List the links of a private channel
     #[arg(long, conflicts_with_all = ["Offer", "revoke"])]
@@ -155,25 +150,12 @@ fn tell_playlist(link: &str) {
     }
 }
 
-/// Older nodes refuse a site with a path. They are told the origin, and the path is added to their link.
-async fn issue(node: &Client, mut request: LinkRequest) -> Result<Changed<Written>, Failure> {
-    match (node.issue_link(&request).await, request.wish.site.take()) {
-        (Err(refusal), Some(site)) if refusal.error.contains("scheme and host alone") => {
-            request.wish.site = Some(Origin::split_path(&site).0.to_owned());
-            let mut written = node.issue_link(&request).await?;
-            written.answer.link = site + Origin::split_path(&written.answer.link).1;
-            Ok(written)
-        }
-        (answer, _) => answer,
-    }
-}
-
 /// Has a link written, and says who can open it.
 async fn give(node: &Client, request: LinkRequest) -> Result<Written, Failure> {
     let Changed {
         answer: written,
         not_stored,
-    } = issue(node, request).await?;
+    } = node.issue_link(&request).await?;
     not_stored.iter().for_each(|why| warn!("{why}"));
     let until = output::utc(u64::from(written.until_unix_s) * 1000);
     info!(

@@ -190,11 +190,6 @@ mod tests {
     use super::*;
     use clap::CommandFactory;
 
-    /// It compiles as long as the command line has its released auto traits.
-    fn _auto_traits(cli: Cli) -> impl std::panic::UnwindSafe + std::panic::RefUnwindSafe {
-        cli
-    }
-
     #[test]
     fn the_command_line_is_consistent_and_explained() {
         let mut command = Cli::command();

@@ -2,7 +2,7 @@
 
 use super::folder::NodeArguments;
 use crate::{
-    api::http::peers::Related,
+    api::http::peers::KnownPeer,
     config::{LogSettings, printable},
     error::Failure,
     transport::{Route, Way},
@@ -19,7 +19,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
-    let peers = arguments.node.connect(log).await?.related_peers().await?;
+    let peers = arguments.node.connect(log).await?.peers().await?;
     arguments.node.write(&peers, || match peers.is_empty() {
         true => "no other peers are known\n".to_owned(),
         false => text(&peers),
@@ -38,14 +38,11 @@ fn made(route: &Route) -> String {
 }
 
 /// Members of the own cluster first, then the others by cluster.
-fn text(peers: &[Related]) -> String {
-    let mut peers: Vec<&Related> = peers.iter().collect();
-    peers.sort_by_key(|Related { around, .. }| {
-        (!around.fellow, around.cluster.is_none(), around.cluster)
-    });
+fn text(peers: &[KnownPeer]) -> String {
+    let mut peers: Vec<&KnownPeer> = peers.iter().collect();
+    peers.sort_by_key(|peer| (!peer.fellow, peer.cluster.is_none(), peer.cluster));
     let mut text = String::new();
-    for related in peers {
-        let peer = &related.around;
+    for peer in peers {
         let place = match (peer.cluster, peer.fellow) {
             (Some(cluster), true) => format!("cluster {cluster} (own)"),
             (Some(cluster), false) => format!("cluster {cluster}"),
@@ -67,13 +64,10 @@ fn text(peers: &[Related]) -> String {
         if peer.refused > 0 {
             let _ = write!(text, ", {} of its messages rejected", peer.refused);
         }
-        if let Some(why) = related.partner {
+        if let Some(why) = peer.partner {
             let _ = write!(text, "; partner: {why}");
         }
-        for (role, shards) in [
-            ("parent", related.parent_shards),
-            ("child", related.child_shards),
-        ] {
+        for (role, shards) in [("parent", peer.parent_shards), ("child", peer.child_shards)] {
             if shards > 0 {
                 let _ = write!(text, "; {role} for {shards} of the shards");
             }

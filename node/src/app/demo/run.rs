@@ -15,7 +15,7 @@ use crate::{
     error::{Failure, Kind},
     media::ingest::{Format, Input, source},
     os::usage,
-    transport::limits,
+    transport,
 };
 use hamlet_overlay::{io::Segment, network::view::View};
 use rand_chacha::ChaCha12Rng;
@@ -60,7 +60,7 @@ pub async fn run(
         .filter_map(|founder| View::founding(&network, founder.id).map(|v| v.links(founder.id)))
         .map(|links| links.len())
         .sum();
-    limits::require_files_for(links)?;
+    transport::require_files_for(links)?;
     let http = TcpListener::bind(options.http).await.map_err(|error| {
         Failure::new(
             Kind::InUse,

@@ -18,7 +18,7 @@ use crate::{
     node::{builder::Builder, running::Node, testbed::Testbed},
     storage::data::Folder,
     tickets::Wanted,
-    transport::shape::LinkShape,
+    transport::LinkShape,
 };
 use hamlet_overlay::{base::identity::PeerId, io::Segment, network::genesis::Network};
 use rand_chacha::ChaCha12Rng;

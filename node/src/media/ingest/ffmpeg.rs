@@ -22,9 +22,6 @@ use tokio::{
 };
 use tracing::{debug, warn};
 
-#[doc(hidden)]
-pub use crate::media::ingest::{ffmpeg as complaint, ffmpeg as job};
-
 /// How much is read at once, in bytes.
 const READ_BYTES: usize = 64 * 1024;
 /// The longest line of its log that is read as one, in bytes; ffmpeg writes at most 1 KiB at once.

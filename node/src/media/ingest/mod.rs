@@ -44,12 +44,6 @@ mod trailers;
 mod transcoder;
 pub mod transport_stream;
 
-#[doc(hidden)]
-pub use {
-    crate::compat::publish, source as lead, transport_stream as limits,
-    transport_stream as segmenter,
-};
-
 use crate::{
     config::Rate,
     diagnosis::Diagnoses,
@@ -305,12 +299,6 @@ impl Publisher {
     /// Whether somebody is publishing.
     pub fn is_busy(&self) -> bool {
         self.numbers.try_lock().is_err()
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "use `max_rate`")]
-    pub async fn certificate(&self, asked: Option<Rate>) -> Option<Rate> {
-        self.max_rate(asked).await
     }
 
     /// The highest rate at which this peer may publish; `None` if it may not. Waits briefly for a roster that may allow the

@@ -1,10 +1,8 @@
 //! Finds out from the first seconds of a stream what browsers cannot play.
 
-use crate::media::{
-    playback::mp4::Remuxer,
-    ts::{packet::Packet, program::Program},
-};
+use crate::media::ts::{packet::Packet, program::Program};
 use bytes::BytesMut;
+use hamlet_media::mp4::Remuxer;
 use hamlet_overlay::io::Segment;
 use std::time::Duration;
 
@@ -110,6 +108,7 @@ mod tests {
         ts::{fixtures::VIDEO_PID, packet::PACKET_BYTES},
     };
     use futures::TryStreamExt;
+    use hamlet_media::mp4::Remuxer;
 
     #[tokio::test]
     async fn key_frames_may_be_far_apart() {

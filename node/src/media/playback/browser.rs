@@ -1,7 +1,6 @@
 //! A stream for browsers: fragments of MP4, and what a page is told of the stream.
 
 use super::{
-    mp4::{Audio, Fragment, Init, Remuxer, Video},
     player::{Channel, Player, Window},
     since,
     wanted::Viewers,
@@ -9,6 +8,7 @@ use super::{
 use crate::{config::Rate, media::show::SILENT};
 use bytes::{Bytes, BytesMut};
 use futures::{FutureExt, Stream, stream};
+use hamlet_media::mp4::{Audio, Fragment, Init, Remuxer, Video};
 use hamlet_overlay::io::Segment;
 use serde::Serialize;
 use std::{

@@ -22,15 +22,8 @@ mod proven;
 mod qualities;
 mod wanted;
 
-pub use hamlet_media::mp4;
-pub use player::{Played, Player};
+pub use player::{Played, Player, bytes};
 pub(crate) use {proven::Proven, qualities::Offered};
-
-/// The transport stream as it was published.
-#[doc(hidden)]
-pub mod ts_body {
-    pub use super::player::bytes;
-}
 
 use crate::{
     driver::{PeerHandle, Stopped},

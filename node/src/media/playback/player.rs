@@ -4,10 +4,11 @@
 //! which a decoder can start, so a slow player costs nothing but its own picture. [`bytes`] makes a transport stream of
 //! segments again, and announces gaps.
 
-use super::{mp4::Fragment, wanted::Viewer};
+use super::wanted::Viewer;
 use crate::media::ts::packet::{NULL_PID, PACKET_BYTES, Packet};
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, stream};
+use hamlet_media::mp4::Fragment;
 use hamlet_overlay::io::Segment;
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -136,9 +136,8 @@ pub struct Page {
     pub end: u64,
     /// Whether nothing follows that.
     pub closed: bool,
-    /// Tells the topic from earlier ones of its name; unknown with an older node.
-    #[serde(default)]
-    pub topic_id: Option<u64>,
+    /// Tells the topic from earlier ones of its name.
+    pub topic_id: u64,
 }
 
 impl Page {
@@ -147,8 +146,8 @@ impl Page {
     /// # Errors
     /// If the topic was deleted and created again.
     pub fn check_topic(&self, name: &str, known: &mut Option<u64>) -> Result<(), Failure> {
-        match std::mem::replace(known, self.topic_id).zip(self.topic_id) {
-            Some((before, now)) if before != now => Err(Failure::new(
+        match known.replace(self.topic_id) {
+            Some(before) if before != self.topic_id => Err(Failure::new(
                 Kind::Refused,
                 format!(
                     "topic {name} was deleted and created again; run this again to read the new one"

@@ -169,9 +169,8 @@ pub struct Overview {
     pub members: Vec<Member>,
     /// How many of them have to vote to delete a topic.
     pub votes_needed: usize,
-    /// Whether the limits of protocol version 3 hold; unknown with an older node.
-    #[serde(default)]
-    pub raised_limits: Option<bool>,
+    /// Whether the limits of protocol version 3 hold.
+    pub raised_limits: bool,
 }
 
 impl Overview {
@@ -199,7 +198,7 @@ impl Overview {
             writable: standing.has_quorum(),
             members: members.collect(),
             votes_needed: standing.keepers.honest(),
-            raised_limits: Some(ledger.has_raised_limits),
+            raised_limits: ledger.has_raised_limits,
         }
     }
 }

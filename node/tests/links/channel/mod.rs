@@ -20,8 +20,8 @@ mod replay;
 mod rival;
 mod secrets;
 mod shows;
+mod stored;
 mod studio;
-mod upgrade;
 
 use super::ask;
 use crate::support::{

@@ -7,7 +7,7 @@ use crate::support::{
     viewer::Viewer,
 };
 use hamlet_consensus::wire;
-use hamlet_node::data::{Folder, SecretKey};
+use hamlet_node::storage::data::{Folder, SecretKey};
 use hamlet_overlay::base::{
     digest::{Claim, Digest, leaf},
     identity::Ed25519Signer,

@@ -43,10 +43,6 @@ pub struct NewLink {
     pub with: Option<Vec<String>>,
 }
 
-#[doc(hidden)]
-#[deprecated(note = "use `NewLink`")]
-pub type Wish = NewLink;
-
 /// A new link, and whom its tabs relay to.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LinkRequest {

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 /// Whether others reach a node's port, and what its uplink carries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Connectivity {
     /// The addresses at which others have to reach it: those of its setting `address`, or else a founder's in the genesis.
     pub published: Vec<String>,

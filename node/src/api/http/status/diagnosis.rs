@@ -21,7 +21,6 @@ const FIRST_DIGEST: Duration = Duration::from_secs(5);
 
 /// How a peer receives a stream, and what it gives of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Reception {
     /// The measured rate in bits per second; 0 if it is unknown.
     pub bits_per_s: u64,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// A term of a network that has an owner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TermStatus {
     /// Its number; the genesis is term 0.
     pub number: u64,

@@ -58,65 +58,6 @@ fn directives(level: &str) -> String {
                 "warn,hamlet={level},hamlet_node={level},hamlet_overlay={level},mpeg2ts_reader=error,yamux=error"
             )
         }
-        _ => level
-            .split(',')
-            .map(with_moved)
-            .collect::<Vec<_>>()
-            .join(","),
-    }
-}
-
-/// Targets under which earlier releases logged, and where these modules are now.
-const MOVED: [(&str, &str); 20] = [
-    ("hamlet::", "hamlet_node::app::"),
-    ("hamlet_node::agreement", "hamlet_node::storage::journal"),
-    ("hamlet_node::bench", "hamlet_node::app::bench"),
-    ("hamlet_node::cli", "hamlet_node::app::cli"),
-    ("hamlet_node::control::client", "hamlet_node::api::client"),
-    ("hamlet_node::control", "hamlet_node::api::http"),
-    ("hamlet_node::data", "hamlet_node::storage::data"),
-    ("hamlet_node::demo", "hamlet_node::app::demo"),
-    ("hamlet_node::ingest", "hamlet_node::media::ingest"),
-    ("hamlet_node::journal", "hamlet_node::storage::journal"),
-    ("hamlet_node::kafka", "hamlet_node::api::kafka"),
-    ("hamlet_node::media::playback::mp4", "hamlet_media::mp4"),
-    ("hamlet_node::media::ts", "hamlet_media::ts"),
-    ("hamlet_node::playback::mp4", "hamlet_media::mp4"),
-    ("hamlet_node::playback", "hamlet_node::media::playback"),
-    ("hamlet_node::service", "hamlet_node::node"),
-    ("hamlet_node::tally", "hamlet_node::driver::tally"),
-    (
-        "hamlet_node::transport::swarm::port_mapping",
-        "hamlet_node::transport::swarm::nat::port_mapping",
-    ),
-    (
-        "hamlet_node::transport::swarm::relay",
-        "hamlet_node::transport::swarm::nat::relay",
-    ),
-    ("hamlet_node::ts", "hamlet_media::ts"),
-];
-
-/// A directive for its target's present name.
-fn with_moved(directive: &str) -> String {
-    let renamed =
-        |(old, new): &(&str, &str)| Some(format!("{new}{}", directive.trim().strip_prefix(old)?));
-    MOVED
-        .iter()
-        .find_map(renamed)
-        .unwrap_or_else(|| directive.to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn filters_for_earlier_releases_select_the_same_modules() {
-        assert_eq!(
-            directives(
-                "warn,hamlet_node::control::guard=debug, hamlet::flow=trace,hamlet_node::transport=info"
-            ),
-            "warn,hamlet_node::api::http::guard=debug,hamlet_node::app::flow=trace,hamlet_node::transport=info"
-        );
+        _ => level.to_owned(),
     }
 }

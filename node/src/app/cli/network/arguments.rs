@@ -37,10 +37,9 @@ pub struct Basics {
     /// Highest bit rate of a stream [default: 20Mbit for `init`, 4Mbit for `new`]
     #[arg(long, value_name = "RATE")]
     pub rate: Option<Rate>,
-    /// Protocol version at the beginning. From 2 on the first publisher owns the network unless it is closed, and older programs cannot
-    /// take part. Choose 0 for versions of hamlet without this option [default: 2; 3 if --admit is closed]
-    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(Rules).range(..=i64::from(RULES)))]
-    pub rules: Option<Rules>,
+    /// Give the network no owner: its clusters then admit peers by themselves, and publishers and rates are fixed. A closed network never has one
+    #[arg(long)]
+    pub no_owner: bool,
     /// Write the result as JSON to this file; - is standard output
     #[arg(long, value_name = "FILE")]
     pub json: Option<PathBuf>,
@@ -117,7 +116,7 @@ pub struct Recover {
     /// Include a peer that is up, though this one cannot reach it; may be repeated
     #[arg(long = "founder", value_name = "KEY@MULTIADDRESS", value_parser = parse_contact)]
     pub founders: Vec<Contact>,
-    /// Move a working network to this protocol version; with 2 this node's publisher becomes its owner, and older programs cannot take part
+    /// Move a working network to this protocol version; with 2 this node's publisher becomes its owner
     #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(Rules).range(1..=i64::from(RULES)))]
     pub rules: Option<Rules>,
     #[command(flatten)]

@@ -107,7 +107,7 @@ impl New {
         let draft = Draft {
             name: self.basics.name.clone(),
             admit: self.admit,
-            rules: self.basics.rules,
+            no_owner: self.basics.no_owner,
             tuning: &self.tuning,
         };
         let genesis = draft.genesis(&self.basics.path, own.chain(others).collect(), publishers)?;
@@ -175,7 +175,7 @@ impl Init {
         let new = NewNetwork {
             name: basics.name.clone(),
             admit: self.admit,
-            rules: basics.rules,
+            no_owner: basics.no_owner,
             host: self.host,
             port: basics.port,
             http_port: basics.http_port,
@@ -357,7 +357,7 @@ mod tests {
             ("--peers 28", 4, 7),
             ("--peers 128", 4, 32),
             ("--peers 129", 5, 25),
-            ("--peers 12 --g-max 4", 3, 4),
+            ("--peers 12 --cluster-max 4", 3, 4),
             ("--peers 12 --shards 8", 2, 6),
             ("--peers 30 --admit open", 1, 30),
         ] {
@@ -377,12 +377,13 @@ mod tests {
     }
 
     #[test]
-    fn a_network_has_an_owner_with_room_to_amend_it_unless_it_is_closed_or_old() {
+    fn a_network_has_an_owner_with_room_to_amend_it_unless_it_is_closed_or_wants_none() {
         for (words, rules, has_owner, mbit) in [
             ("--rate 40Mbit", 3, false, 100),
+            ("--no-owner", 3, false, 100),
             ("--admit open", 2, true, 100),
             ("--admit invited --rate 40Mbit", 2, true, 200),
-            ("--admit open --rules 1 --rate 40Mbit", 1, false, 100),
+            ("--admit open --no-owner --rate 40Mbit", 1, false, 100),
         ] {
             let network = network(words);
             let cap = network.parameters().total_bits_per_s / 1_000_000;

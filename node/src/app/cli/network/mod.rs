@@ -13,11 +13,9 @@ use clap::Subcommand;
 #[derive(Subcommand, Debug)]
 pub(super) enum Command {
     New(Box<New>),
-    #[command(alias = "found")]
     Init(Init),
     #[command(flatten)]
     Amend(amend::Command),
-    #[command(alias = "refound")]
     Recover(Recover),
 }
 

@@ -4,7 +4,7 @@ use super::{arguments::Recover, create::streams};
 use crate::{
     api::http::{
         cluster::{ClusterStatus, Part},
-        peers::Around,
+        peers::KnownPeer,
     },
     app::cli::output,
     config::LogSettings,
@@ -186,7 +186,7 @@ fn refuse_if_it_works(cluster: &ClusterStatus) -> Result<(), Failure> {
 }
 
 /// A peer as a founder of the new network, if it is reached and could not join by itself.
-fn left(old: &Network, peer: &Around) -> Option<Founder> {
+fn left(old: &Network, peer: &KnownPeer) -> Option<Founder> {
     let id: PeerId = peer.peer.parse().ok()?;
     let has_to = old.genesis().admission == Admission::Closed || old.cluster_of(id).is_some();
     let founder = || Founder {

@@ -132,12 +132,6 @@ async fn apply(folder: &Folder, archive: PathBuf, change: Change) -> Result<(), 
             .await
         {
             Err(failure) if failure.error == stores_nothing().error => None,
-            Err(failure) if failure.kind == Kind::Refused => {
-                return Err(Failure::new(
-                    Kind::InUse,
-                    "the node of this folder is of an earlier release; stop or restart it first",
-                ));
-            }
             changed => return changed,
         },
         lock => Some(lock?),

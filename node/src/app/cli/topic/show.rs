@@ -117,8 +117,8 @@ fn table(overview: &Overview) -> String {
     if !overview.writable {
         text += "\nnothing can be appended: too few members are up, or this peer is none\n";
     }
-    if overview.raised_limits == Some(false) {
-        text += "\nrecords may have 8 KiB until all members are up with a Hamlet that knows protocol version 3\n";
+    if !overview.raised_limits {
+        text += "\nrecords may have 8 KiB until all members are up, and the cluster has moved to protocol version 3\n";
     }
     if overview.members.iter().any(|member| member.parting) {
         text += "\nsome members leave once a quorum of the others holds all records:\n";

@@ -3,7 +3,7 @@
 //! The other tests open what earlier versions recorded. It is recorded by the version itself: run this in a
 //! work tree of it:
 //!
-//!     HAMLET_RECORD=FOLDER cargo test --workspace --test program -- --ignored upgrade::record::
+//!     HAMLET_RECORD=FOLDER cargo test --workspace --test program -- --ignored stored::record::
 
 use crate::support::town::{Town, run, wait};
 use hamlet_consensus::{
@@ -13,8 +13,8 @@ use hamlet_consensus::{
     vote::{SignedVote, Vote},
 };
 use hamlet_node::{
-    agreement::Journal,
-    data::{SecretKey, Store, genesis},
+    storage::data::{SecretKey, Store, genesis},
+    storage::journal::Journal,
 };
 use hamlet_overlay::{
     base::hash::{Hash, hex},
@@ -148,9 +148,18 @@ fn invite(town: &Town) {
 fn record() {
     let to = PathBuf::from(env::var("HAMLET_RECORD").expect("HAMLET_RECORD names a folder"));
     let town = Town::at(PORTS, PEERS);
-    let sizes = ["--g-min", "2", "--g-max", "7", "--n", "8", "--k", "3"];
+    let sizes = [
+        "--cluster-min",
+        "2",
+        "--cluster-max",
+        "7",
+        "--shards",
+        "8",
+        "--data-shards",
+        "3",
+    ];
     // Without an owner: a term would replace the places and logs that are recorded.
-    let others = ["--admit", "invited", "--epoch-ms", "1000", "--rules", "1"];
+    let others = ["--admit", "invited", "--epoch-ms", "1000", "--no-owner"];
     town.make(NEWCOMER, &[&sizes[..], &others].concat());
     let start = |peers: usize| -> Vec<_> {
         let nodes = (0..peers).map(|peer| town.node(peer)).collect();
@@ -167,7 +176,7 @@ fn record() {
     });
     for peer in 0..PEERS {
         let note = format!("peer {peer} is here");
-        wait(&note, || town.ask(peer, &["cluster", "propose", &note]));
+        wait(&note, || town.ask(peer, &["cluster", "note", &note]));
     }
     publisher.stop();
     nodes.into_iter().for_each(|node| node.stop());
@@ -187,7 +196,7 @@ fn record() {
     }
     // One cluster decides enough for its members to begin their records anew with a snapshot.
     wait("a snapshot", || {
-        let entry = town.ask(NEWCOMER, &["cluster", "propose", "on"])?;
+        let entry = town.ask(NEWCOMER, &["cluster", "note", "on"])?;
         (entry["height"].as_u64()? > 130).then_some(())
     });
     nodes.into_iter().for_each(|node| node.stop());

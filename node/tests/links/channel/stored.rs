@@ -1,4 +1,4 @@
-//! The folders of channels as releases wrote them; `tests/upgrade/README.md` says how.
+//! The folders of channels as releases wrote them; `tests/stored/README.md` says how.
 
 use super::{
     CLIP,
@@ -66,12 +66,12 @@ fn request(live: &Live, line: &str, header: &str, body: &str) -> Vec<u8> {
 
 #[test]
 fn a_released_channel_keeps_its_settings_shows_profile_and_bans() {
-    keeps_shows(include_bytes!("../../upgrade/7cd4bc3/shows.tar.gz"), 9_795);
+    keeps_shows(include_bytes!("../../stored/7cd4bc3/shows.tar.gz"), 9_795);
 }
 
 #[test]
 fn a_released_channel_keeps_what_it_offers_its_fixed_rate_and_its_moderators() {
-    let [now, before] = keeps_shows(include_bytes!("../../upgrade/6d23ded/shows.tar.gz"), 9_775);
+    let [now, before] = keeps_shows(include_bytes!("../../stored/6d23ded/shows.tar.gz"), 9_775);
     for part in ["adaptive_rate", "moderator_key"] {
         assert!(!before[part].is_null(), "{part}");
         assert_kept(&now[part], &before[part]);
@@ -145,7 +145,7 @@ fn keeps_shows(packed: &[u8], ports: u16) -> [Value; 2] {
 
 #[test]
 fn a_released_private_channel_keeps_its_links_revocations_and_switches() {
-    let packed = include_bytes!("../../upgrade/62e47f5/private.tar.gz");
+    let packed = include_bytes!("../../stored/62e47f5/private.tar.gz");
     let (mut live, [addresses, admin, revoked]) = unpack(
         packed,
         9_785,
@@ -165,7 +165,7 @@ fn a_released_private_channel_keeps_its_links_revocations_and_switches() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs ffmpeg and Chromium"]
 async fn a_released_channel_keeps_its_addresses_title_roster_and_video() {
-    let packed = include_bytes!("../../upgrade/50a57a4/channel.tar.gz");
+    let packed = include_bytes!("../../stored/50a57a4/channel.tar.gz");
     let (mut live, [addresses, amended]) =
         unpack(packed, 9_790, ["addresses.json", "amended.json"]);
 

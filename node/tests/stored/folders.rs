@@ -21,7 +21,7 @@ fn unpack(version: &Path) -> Town {
 
 #[test]
 fn what_was_stored_comes_back_and_the_peers_go_on() {
-    let version = Path::new("tests/upgrade/92780c1");
+    let version = Path::new("tests/stored/92780c1");
     let town = unpack(version);
     let expected = File::open(version.join("said.json")).unwrap();
     let expected: Value = serde_json::from_reader(expected).unwrap();
@@ -39,7 +39,7 @@ fn what_was_stored_comes_back_and_the_peers_go_on() {
     });
     for peer in 0..PEERS {
         let note = format!("peer {peer} goes on");
-        let entry = wait(&note, || town.ask(peer, &["cluster", "propose", &note]));
+        let entry = wait(&note, || town.ask(peer, &["cluster", "note", &note]));
         let before = &expected[format!("peer-{peer}")]["newest"][0]["number"];
         assert!(entry["number"].as_u64() > before.as_u64(), "{entry}");
     }

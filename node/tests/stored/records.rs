@@ -6,8 +6,8 @@ use hamlet_consensus::{
     wire::{decode, encode},
 };
 use hamlet_node::{
-    control::evidence::bytes,
-    journal::{Home, Met},
+    api::http::evidence::bytes,
+    storage::journal::{Home, Met},
 };
 use hamlet_overlay::{cluster::command::Nonce, network::evidence::Evidence};
 use std::collections::BTreeSet;

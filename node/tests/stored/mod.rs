@@ -1,0 +1,5 @@
+//! Folders of earlier versions open for ever.
+
+mod folders;
+mod record;
+mod records;
