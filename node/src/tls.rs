@@ -156,7 +156,7 @@ pub(crate) mod tests {
     pub fn renew(files: &CertificateFiles) -> CertificateDer<'static> {
         let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         fs::write(&files.certificate, made.cert.pem()).unwrap();
-        fs::write(&files.key, made.key_pair.serialize_pem()).unwrap();
+        fs::write(&files.key, made.signing_key.serialize_pem()).unwrap();
         made.cert.der().clone()
     }
 

@@ -3,6 +3,7 @@
 use crate::storage::data::database::{self, Unusable};
 use hamlet_topics::store::{Read, Rows, Store, StoreError, Stored};
 use redb::{
+    CompactionMode,
     CompactionError, Database, ReadOnlyTable, ReadableDatabase, ReadableTable, Table,
     TableDefinition,
 };
@@ -100,7 +101,7 @@ impl Disk {
 
     /// Gives unused space back to the file system. Returns `false` if somebody still reads.
     pub(super) fn compact(&mut self) -> Stored<bool> {
-        match self.database.compact() {
+        match self.database.compact(CompactionMode::Balanced) {
             Err(CompactionError::TransactionInProgress) => return Ok(false),
             compacted => compacted.map_err(failed)?,
         };

@@ -209,7 +209,7 @@ fn record() {
         all.insert(name.clone(), said(&town, peer));
         // Overwritten data would only take room in the repository.
         let mut database = Database::open(journal(&town, peer)).unwrap();
-        while database.compact().unwrap() {}
+        while database.compact(redb::CompactionMode::Balanced).unwrap() {}
         drop(database);
         let mut pack = Command::new("tar");
         pack.arg("-czf").arg(to.join(format!("{name}.tar.gz")));

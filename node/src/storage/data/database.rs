@@ -137,7 +137,7 @@ fn beside(path: &Path, ending: &str) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use redb::{Builder, ReadableDatabase, StorageBackend, TableDefinition};
+    use redb::{BackendError, Builder, ReadableDatabase, StorageBackend, TableDefinition};
     use std::{
         collections::BTreeSet,
         sync::{Arc, Mutex},
@@ -189,29 +189,29 @@ mod tests {
     }
 
     impl StorageBackend for File {
-        fn len(&self) -> io::Result<u64> {
+        fn len(&self) -> Result<u64, BackendError> {
             Ok(self.0.lock().unwrap().seen.len() as u64)
         }
 
-        fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
             let from = offset as usize;
             out.copy_from_slice(&self.0.lock().unwrap().seen[from..from + out.len()]);
             Ok(())
         }
 
-        fn set_len(&self, len: u64) -> io::Result<()> {
+        fn set_len(&self, len: u64) -> Result<(), BackendError> {
             self.0.lock().unwrap().seen.resize(len as usize, 0);
             Ok(())
         }
 
-        fn sync_data(&self) -> io::Result<()> {
+        fn sync_data(&self) -> Result<(), BackendError> {
             let mut state = self.0.lock().unwrap();
             state.step()?;
             state.write_back(1);
             Ok(())
         }
 
-        fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
             let mut state = self.0.lock().unwrap();
             state.step()?;
             let (from, to) = (offset as usize, offset as usize + data.len());
