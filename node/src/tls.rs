@@ -21,7 +21,7 @@ use tokio_rustls::{
     TlsAcceptor,
     rustls::{
         ServerConfig,
-        crypto::ring,
+        crypto::aws_lc_rs,
         pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
     },
 };
@@ -52,7 +52,7 @@ fn read(files: &CertificateFiles) -> Result<TlsAcceptor, Failure> {
     }
     let key = PrivateKeyDer::from_pem_file(&files.key);
     let key = key.map_err(|error| wrong(&files.key, &error))?;
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(aws_lc_rs::default_provider());
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
@@ -167,7 +167,7 @@ pub(crate) mod tests {
     ) -> io::Result<impl Stream> {
         let mut roots = RootCertStore::empty();
         roots.add(trusted).unwrap();
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(aws_lc_rs::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()

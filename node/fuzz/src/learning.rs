@@ -1,9 +1,9 @@
 //! Data and graphs to learn from, and the words that describe them.
 
 use hamlet_gossip_learning::{
+    data::{self, Dealing, Recipe, Synthetic},
     graph::{Graph, Spec, format},
     robust::Rule,
-    storage::data::{self, Dealing, Recipe, Synthetic},
 };
 
 fn texts<const N: usize>(texts: [&str; N]) -> Vec<Vec<u8>> {

@@ -3,9 +3,9 @@
 use crate::support::town::{Process, Town, run, wait};
 use hamlet_gossip_learning::{
     Rows,
+    data::{Reading, Source},
     model::Model,
     peer::Learned,
-    storage::data::{Reading, Source},
 };
 use hamlet_live_learning::task::Task;
 use hamlet_node::{

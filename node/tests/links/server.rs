@@ -32,7 +32,11 @@ impl Server {
         let folder = live.town.path("").display().to_string();
         let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         fs::write(live.town.path("fullchain.pem"), made.cert.pem()).unwrap();
-        fs::write(live.town.path("privkey.pem"), made.signing_key.serialize_pem()).unwrap();
+        fs::write(
+            live.town.path("privkey.pem"),
+            made.signing_key.serialize_pem(),
+        )
+        .unwrap();
         host.variables
             .push(("SSL_CERT_FILE", format!("{folder}fullchain.pem").leak()));
         live.host = host.clone();

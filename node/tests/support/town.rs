@@ -19,6 +19,8 @@ pub const TIMEOUT: Duration = Duration::from_secs(90);
 /// A network in a temporary folder.
 pub struct Town {
     folder: tempfile::TempDir,
+    /// The `hamlet` that commands from now on run.
+    pub program: PathBuf,
     pub peers: usize,
     pub http_port: u16,
     pub port: u16,
@@ -65,6 +67,7 @@ impl Town {
     pub fn at(ports: u16, peers: usize) -> Town {
         Town {
             folder: tempfile::tempdir().unwrap(),
+            program: hamlet(),
             peers,
             port: ports,
             http_port: ports + peers as u16,
@@ -108,7 +111,7 @@ impl Town {
 
     /// A `hamlet` command without anything from the environment.
     pub fn hamlet(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(hamlet());
+        let mut command = Command::new(&self.program);
         command.env_clear().args(words).stdin(Stdio::null());
         // The router of whoever runs the tests is none of theirs.
         command.env("HAMLET_NO_UPNP", "1");

@@ -137,7 +137,9 @@ fn beside(path: &Path, ending: &str) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use redb::{BackendError, Builder, ReadableDatabase, StorageBackend, TableDefinition};
+    use redb::{
+        BackendError, Builder, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
+    };
     use std::{
         collections::BTreeSet,
         sync::{Arc, Mutex},

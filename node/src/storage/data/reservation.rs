@@ -9,7 +9,7 @@
 use super::database::{self, Unusable};
 use crate::os::clock::now_unix_ms;
 use hamlet_overlay::{base::hash::Hash, network::view::SegmentNumber};
-use redb::{Database, ReadableDatabase, TableDefinition, TableError};
+use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 use std::{
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard, PoisonError},

@@ -169,7 +169,7 @@ async fn another_host_needs_https_and_lowers_its_rate_on_a_slow_uplink() {
     let issued = rcgen::generate_simple_self_signed([source.outside.clone()]).unwrap();
     let [certificate, key] = ["cert.pem", "key.pem"].map(|it| live.town.path(it));
     fs::write(&certificate, issued.cert.pem()).unwrap();
-    fs::write(&key, issued.key_pair.serialize_pem()).unwrap();
+    fs::write(&key, issued.signing_key.serialize_pem()).unwrap();
     let words = [
         "--tls-cert",
         certificate.to_str().unwrap(),

@@ -79,7 +79,7 @@ impl Lan {
     fn is_on_link(&mut self, ip: IpAddr) -> bool {
         self.subnets.take_if(|(at, _)| at.elapsed() > FRESH);
         let (_, subnets) = self.subnets.get_or_insert_with(|| {
-            let all = netdev::get_interfaces().into_iter().flat_map(|one| {
+            let all = netdev::interfaces().flat_map(|one| {
                 let v4 = one.ipv4.into_iter().map(Into::into);
                 v4.chain(one.ipv6.into_iter().map(Into::into))
             });

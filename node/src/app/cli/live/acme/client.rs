@@ -11,7 +11,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 use tokio::sync::watch;
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
 
 /// No limit of Let's Encrypt lasts longer.
 const LONGEST_WAIT: Duration = Duration::from_secs(7 * 86_400);
@@ -27,7 +27,7 @@ impl Client {
     /// It blocks, since it reads the system's root certificates.
     pub fn new() -> Result<Client, Error> {
         let roots = HttpsConnectorBuilder::new()
-            .with_provider_and_platform_verifier(ring::default_provider());
+            .with_provider_and_platform_verifier(aws_lc_rs::default_provider());
         let connector = roots
             .map_err(|it| Error::Other(it.into()))?
             .https_only()

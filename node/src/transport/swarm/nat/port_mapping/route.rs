@@ -15,7 +15,7 @@ impl Route {
     /// The default route, if this host has a private address on it. Sends nothing.
     pub(super) async fn current() -> Option<Route> {
         let find = || {
-            let gateway = *netdev::get_default_gateway().ok()?.ipv4.first()?;
+            let gateway = *netdev::default_gateway().ok()?.ipv4.first()?;
             let host = ip_towards((gateway, 1).into()).ok()?;
             is_private(host).then_some(Route { gateway, host })
         };
