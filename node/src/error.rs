@@ -1,6 +1,10 @@
-//! The error of the library and of commands: a message for people, and a kind for programs. `node/error_kinds.rs` converts
-//! the errors of all other modules.
+//! The error of the library and of commands: a message for people, and a kind for programs.
 
+use axum::{
+    Json,
+    http::StatusCode,
+    response::{IntoResponse, Response},
+};
 use serde::{Deserialize, Serialize};
 use std::{fmt, io};
 
@@ -72,6 +76,20 @@ impl Failure {
     }
 }
 
+/// Converts errors of these types into [`Failure`]s, each with a function that gives its [`Kind`].
+#[macro_export]
+macro_rules! kinds {
+    ($($error:ty => $kind:expr,)*) => {
+        $(impl From<$error> for $crate::error::Failure {
+            fn from(error: $error) -> Self {
+                let kind: fn(&$error) -> $crate::error::Kind = $kind;
+                Self::new(kind(&error), error)
+            }
+        })*
+    };
+}
+pub use kinds;
+
 /// Whether the disk is to blame for an error: it is full, over a quota, read-only, or failing.
 pub(crate) fn is_disk(error: &io::Error) -> bool {
     /// `EIO`, which has no kind of its own.
@@ -101,6 +119,20 @@ impl fmt::Display for Failure {
 }
 
 impl std::error::Error for Failure {}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        let status = match self.kind {
+            Kind::Failed | Kind::Configuration => StatusCode::INTERNAL_SERVER_ERROR,
+            Kind::InUse => StatusCode::CONFLICT,
+            Kind::Input => StatusCode::UNPROCESSABLE_ENTITY,
+            Kind::Unreachable => StatusCode::SERVICE_UNAVAILABLE,
+            Kind::Refused => StatusCode::NOT_FOUND,
+            Kind::Disk => StatusCode::INSUFFICIENT_STORAGE,
+        };
+        (status, Json(self)).into_response()
+    }
+}
 
 #[cfg(test)]
 mod tests {

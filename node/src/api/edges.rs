@@ -6,7 +6,7 @@
 //! * **withdrawal**: every second, the source names the last segment of a hidden or removed show that has stopped, and an edge serves
 //!   none up to that one. An edge that no longer gets answers serves nothing of a show that has stopped.
 
-use super::{channel::health::Delivery, service::Service};
+use super::{channel::health::Delivery, streaming::Streaming};
 use crate::{
     chat::{Cursor, History, Update},
     tickets::{Spare, Tickets},
@@ -55,8 +55,8 @@ struct Edges {
 }
 
 /// Talks until the node is gone.
-pub(crate) async fn talk(node: Weak<Service>) -> Option<()> {
-    let mut mail = node.upgrade()?.tickets()?.listen();
+pub(crate) async fn talk(node: Weak<Streaming>) -> Option<()> {
+    let mut mail = node.upgrade()?.tickets().listen();
     let (mut ticks, mut edges) = (interval(REPORT_EVERY), Edges::default());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut chat: Option<watch::Receiver<History>> = None;
@@ -66,20 +66,27 @@ pub(crate) async fn talk(node: Weak<Service>) -> Option<()> {
             Some(()) = async { chat.as_mut()?.changed().await.ok() } => Event::Chat,
             mail = mail.recv() => mail.map(|(from, body)| Event::Mail(from, body))?,
         };
-        let service = node.upgrade()?;
-        chat = chat.or_else(|| Some(service.chats().of(service.channel()?.stream()).subscribe()));
-        for (to, message) in edges.handle(&service, service.tickets()?, event).await {
-            Tickets::send(service.handle(), to, wire::encode(&message))
+        let streaming = node.upgrade()?;
+        chat = chat.or_else(|| {
+            Some(
+                streaming
+                    .chats()
+                    .of(streaming.channel()?.stream())
+                    .subscribe(),
+            )
+        });
+        for (to, message) in edges.handle(&streaming, streaming.tickets(), event).await {
+            Tickets::send(streaming.handle(), to, wire::encode(&message))
                 .await
                 .ok()?;
         }
     }
 }
 
-fn sources(service: &Service) -> Vec<(StreamNumber, PeerId)> {
+fn sources(streaming: &Streaming) -> Vec<(StreamNumber, PeerId)> {
     (0..)
         .zip(
-            service
+            streaming
                 .handle()
                 .network()
                 .publishers()
@@ -92,7 +99,7 @@ fn sources(service: &Service) -> Vec<(StreamNumber, PeerId)> {
 impl Edges {
     async fn handle(
         &mut self,
-        service: &Service,
+        streaming: &Streaming,
         tickets: &Tickets,
         event: Event,
     ) -> Vec<(PeerId, Message)> {
@@ -100,34 +107,34 @@ impl Edges {
             Event::Tick => {
                 let serving = tickets.serving();
                 self.reports.retain(|node, _| serving.contains(node));
-                if let Some(channel) = service.channel() {
+                if let Some(channel) = streaming.channel() {
                     channel.samples().elsewhere = self
                         .reports
                         .values()
                         .fold(Delivery::default(), |sum, it| sum + it.delivery);
                 }
                 for (&stream, _) in self.heard.iter().filter(|(_, at)| at.elapsed() > TIMEOUT) {
-                    let chat = service.chats().of(stream);
+                    let chat = streaming.chats().of(stream);
                     chat.send_if_modified(|it| std::mem::take(it) != History::default());
-                    if let Some(live) = service.playback().live(stream).await {
+                    if let Some(live) = streaming.playback().live(stream).await {
                         live.withdraw_if_stopped();
                     }
                 }
-                let withdrawn = service
+                let withdrawn = streaming
                     .channel()
-                    .and_then(|it| service.playback().withdrawn(it.stream()));
+                    .and_then(|it| streaming.playback().withdrawn(it.stream()));
                 let withdrawals = self
                     .reports
                     .keys()
                     .filter_map(|node| Some((*node, Message::Withdrawn(withdrawn?))));
-                let others = sources(service)
+                let others = sources(streaming)
                     .into_iter()
-                    .filter(|(_, it)| *it != service.handle().id());
+                    .filter(|(_, it)| *it != streaming.handle().id());
                 let reports = others.filter_map(|(stream, source)| {
                     let report = Report {
                         spare: tickets.spare(stream)?,
-                        delivery: service.tabs().delivery(),
-                        chat: service.chats().of(stream).borrow().cursor(),
+                        delivery: streaming.tabs().delivery(),
+                        chat: streaming.chats().of(stream).borrow().cursor(),
                     };
                     Some((source, Message::Report(report)))
                 });
@@ -136,10 +143,10 @@ impl Edges {
             Event::Chat => self
                 .reports
                 .iter_mut()
-                .filter_map(|(node, it)| Some((*node, it.answer(service)?)))
+                .filter_map(|(node, it)| Some((*node, it.answer(streaming)?)))
                 .collect(),
             Event::Mail(from, body) => Vec::from_iter(
-                self.hear(service, tickets, from, &body)
+                self.hear(streaming, tickets, from, &body)
                     .await
                     .map(|it| (from, it)),
             ),
@@ -149,30 +156,37 @@ impl Edges {
     /// Takes a message, and returns the answer.
     async fn hear(
         &mut self,
-        service: &Service,
+        streaming: &Streaming,
         tickets: &Tickets,
         from: PeerId,
         body: &[u8],
     ) -> Option<Message> {
-        let stream = || Some(sources(service).into_iter().find(|(_, it)| *it == from)?.0);
+        let stream = || {
+            Some(
+                sources(streaming)
+                    .into_iter()
+                    .find(|(_, it)| *it == from)?
+                    .0,
+            )
+        };
         match wire::decode(body).ok()? {
             Message::Report(report) if tickets.serving().contains(&from) => {
                 tickets.note_spare(from, report.spare);
                 self.reports.insert(from, report);
-                self.reports.get_mut(&from)?.answer(service)
+                self.reports.get_mut(&from)?.answer(streaming)
             }
             Message::Report(_) => None,
             Message::Chat(update) => {
                 let stream = stream()?;
                 self.heard.insert(stream, Instant::now());
-                service
+                streaming
                     .chats()
                     .of(stream)
                     .send_if_modified(|it| it.apply(update));
                 None
             }
             Message::Withdrawn(through) => {
-                service
+                streaming
                     .playback()
                     .withdraw_through(stream()?, through)
                     .await;
@@ -183,8 +197,8 @@ impl Edges {
 }
 
 impl Report {
-    fn answer(&mut self, service: &Service) -> Option<Message> {
-        let history = service.chats().of(service.channel()?.stream());
+    fn answer(&mut self, streaming: &Streaming) -> Option<Message> {
+        let history = streaming.chats().of(streaming.channel()?.stream());
         Some(Message::Chat(history.borrow().update(&mut self.chat)))
     }
 }

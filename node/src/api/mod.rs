@@ -2,7 +2,7 @@
 //!
 //! | module | what is in it |
 //! | --- | --- |
-//! | [`service`], [`peer_numbers`] | the running peer as all servers see it |
+//! | [`streaming`], [`peer_numbers`] | the running peer as all servers see it |
 //! | [`http`] | the HTTP server: page, players, commands and Durable Streams |
 //! | `tabs` | the browser tabs that verify and relay: their planners, and STUN |
 //! | `channel`, `audience`, `edges` | the channel of `hamlet live`, the count of its viewers, and the other nodes that serve them |
@@ -20,7 +20,7 @@ pub mod kafka;
 mod pacer;
 pub mod peer_numbers;
 pub(crate) mod recordings;
-pub mod service;
+pub mod streaming;
 pub(crate) mod tabs;
 pub(crate) mod unsaved;
 mod uplink;

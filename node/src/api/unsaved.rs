@@ -1,6 +1,6 @@
 //! Stores the streamer's changes that the disk has refused: title, keys, switches, bans, and which shows are hidden or pinned.
 
-use super::service::Service;
+use super::streaming::Streaming;
 use crate::{diagnosis::Diagnosis, tasks::blocking};
 use std::{sync::Weak, time::Duration};
 use tokio::time::sleep;
@@ -9,14 +9,14 @@ pub(crate) const RETRY: Duration = Duration::from_secs(2);
 
 /// Tries until the node is gone, and reports what lags behind.
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-pub(crate) async fn retry(node: Weak<Service>) -> Option<()> {
+pub(crate) async fn retry(node: Weak<Streaming>) -> Option<()> {
     let mut trouble = None;
     loop {
         sleep(RETRY).await;
-        let service = node.upgrade()?;
-        let (channel, diagnoses) = (service.channel().cloned(), service.diagnoses().clone());
-        let archives = service.recordings().map_or_else(Vec::new, |it| it.all());
-        drop(service);
+        let streaming = node.upgrade()?;
+        let (channel, diagnoses) = (streaming.channel().cloned(), streaming.diagnoses().clone());
+        let archives = streaming.recordings().map_or_else(Vec::new, |it| it.all());
+        drop(streaming);
         if channel.is_none() && archives.is_empty() {
             continue;
         }

@@ -3,11 +3,11 @@
 
 use super::history::{History, LENGTH, Message, Rules};
 use crate::{
+    api::http::visitor::Visitor,
     diagnosis::{Diagnoses, Raised},
     error::{Failure, Kind},
     storage::data::json,
     text::{one_line, printable},
-    tickets::Visitor,
 };
 use data_encoding::BASE64;
 use hamlet_overlay::base::{bucket::Bucket, hash::Domain, identity::Ed25519Signer, time::Time};

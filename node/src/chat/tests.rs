@@ -201,7 +201,7 @@ fn a_released_ban_of_an_ipv6_subnet_holds_for_its_home() {
         name: "Bob".into(),
         text: "a".into(),
     };
-    let from = crate::tickets::Visitor::at("2001:db8:0:9::1".parse().unwrap());
+    let from = crate::api::http::visitor::Visitor::at("2001:db8:0:9::1".parse().unwrap());
     assert_eq!(
         open(folder.path()).0.post(1, "", &post, Some(from.0)),
         Err(Refusal::Banned)

@@ -11,7 +11,6 @@ mod time;
 pub mod uri;
 mod visitors;
 
-pub use crate::text::{mistake, printable, read_text};
 pub use address::{check_address, parse_address, parse_contact, parse_listener};
 pub use file::{ConfigError, ConfigFile, EXAMPLE, LogFormat};
 pub(crate) use listeners::addresses;

@@ -2,8 +2,7 @@
 
 use super::Rate;
 use clap::Args;
-use hamlet_overlay::base::duration;
-use hamlet_overlay::network::admission::MAX_BITS;
+use hamlet_overlay::{base::duration, network::admission::MAX_BITS};
 use std::str::FromStr;
 
 /// Who may join a network.

@@ -10,6 +10,7 @@ mod addresses;
     reason = "at the start, or off the runtime"
 )]
 mod amendments;
+mod error_kinds;
 mod handle;
 mod outage;
 mod peer_cache;

@@ -148,7 +148,7 @@ impl Learning {
     /// As those of [`Learning::join`].
     #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
     pub fn carry(&self, text: &str, floor: Floor) -> Result<Progress, Failure> {
-        let task = Task::read(text, self.network.id())?;
+        let task = Task::read(text, self.network.id()).map_err(wrong)?;
         if !task.terms.is_own() {
             let problem = "this task has a model of Hamlet's own: `hamlet learn join TASK --data FILE` takes part";
             return Err(Failure::new(Kind::Refused, problem));
@@ -218,7 +218,7 @@ impl Learning {
         let key = SecretKey::read(&Folder::at(&self.folder).key())?;
         let terms = Terms::of_own(own, unix_ms(), &self.handle.network());
         let signer = Ed25519Signer::from_secret(&key.secret());
-        Ok(Task::sign(terms, &self.network, &signer)?)
+        Task::sign(terms, &self.network, &signer).map_err(wrong)
     }
 
     /// Takes in the work that the owner of a task's model has `done`, and waits a while for the next request.
@@ -343,8 +343,12 @@ fn note_kept(part: &mut Participant, outcome: Result<(), Failure>) {
 /// # Errors
 /// When it is no task, was changed, or belongs to another network.
 pub fn read_task(text: &[u8], network: Hash) -> Result<Task, Failure> {
-    let text = text::decode(text).map_err(|error| TaskError::NotATask(error.to_string()))?;
-    Ok(Task::read(&text, network)?)
+    let text = text::decode(text).map_err(|error| wrong(TaskError::NotATask(error.to_string())))?;
+    Task::read(&text, network).map_err(wrong)
+}
+
+fn wrong(error: TaskError) -> Failure {
+    Failure::new(Kind::Input, error)
 }
 
 /// Reads a table of rows, whatever program saved it.
@@ -375,7 +379,7 @@ fn rows(terms: &Terms, data: Option<&Path>) -> Result<(Rows, Vec<String>), Failu
         return Ok(no_rows(terms));
     };
     let name = path.display().to_string();
-    Ok(terms.rows(&table(path)?, &name)?)
+    terms.rows(&table(path)?, &name).map_err(wrong)
 }
 
 fn no_part(task: Hash) -> Failure {

@@ -1,10 +1,8 @@
 //! Stops a node when it is dropped, and frees its folder only then.
 
+use super::parts::Parts;
 use crate::{
-    api::{
-        http::{Access, Server},
-        service::Service,
-    },
+    api::http::{Access, Server},
     driver::PeerHandle,
     media::ingest::Publisher,
     storage::data::{Folder, FolderError, Lock},
@@ -40,9 +38,9 @@ pub(super) async fn lock(folder: &Folder) -> Result<Lock, FolderError> {
 }
 
 /// What has been started of a node.
-pub(super) struct Parts {
+pub(super) struct Started {
     handle: PeerHandle,
-    pub service: Option<Arc<Service>>,
+    pub parts: Option<Arc<Parts>>,
     /// It has the store of segment numbers open.
     pub publisher: Weak<Publisher>,
     pub kafka: JoinSet<()>,
@@ -51,16 +49,16 @@ pub(super) struct Parts {
     pub control: JoinSet<()>,
     /// Whether its end is logged.
     pub logs: bool,
-    /// Stops the service when the peer has left its network.
+    /// Stops the parts when the peer has left its network.
     leaving: JoinSet<()>,
     lock: Lock,
 }
 
-impl Parts {
+impl Started {
     async fn stop(mut self) {
         self.leaving.shutdown().await;
-        match self.service {
-            Some(service) => service.stop().await,
+        match self.parts {
+            Some(parts) => parts.stop().await,
             None => self.handle.shutdown().await,
         }
         self.kafka.shutdown().await;
@@ -84,15 +82,15 @@ impl Parts {
 /// Owns the parts of a node, also of one whose start fails or is cancelled.
 pub(super) struct Guard {
     /// Taken when they are stopped.
-    parts: Option<Parts>,
+    started: Option<Started>,
     runtime: Handle,
 }
 
 impl Guard {
     pub fn new(lock: Lock, handle: PeerHandle) -> Guard {
-        let parts = Parts {
+        let started = Started {
             handle,
-            service: None,
+            parts: None,
             publisher: Weak::new(),
             kafka: JoinSet::new(),
             http: None,
@@ -102,41 +100,41 @@ impl Guard {
             lock,
         };
         Guard {
-            parts: Some(parts),
+            started: Some(started),
             runtime: Handle::current(),
         }
     }
 
-    pub fn parts(&mut self) -> &mut Parts {
-        self.parts
+    pub fn started(&mut self) -> &mut Started {
+        self.started
             .as_mut()
             .expect("only the guard's end takes them")
     }
 
-    /// For a node whose owner does not wait for [`Service::ended`].
+    /// For a node whose owner does not wait for [`Parts::left`].
     pub fn stop_after_leaving(&mut self) {
-        let parts = self.parts();
-        if let Some(service) = parts.service.clone() {
-            parts.leaving.spawn(async move {
-                service.ended().await;
-                service.stop().await;
+        let started = self.started();
+        if let Some(parts) = started.parts.clone() {
+            started.leaving.spawn(async move {
+                parts.left.notified().await;
+                parts.stop().await;
             });
         }
     }
 
     pub fn server(&self) -> Option<&Server> {
-        Some(&self.parts.as_ref()?.http.as_ref()?.0)
+        Some(&self.started.as_ref()?.http.as_ref()?.0)
     }
 
     pub fn token(&self) -> Option<&crate::api::http::Token> {
-        Some(self.parts.as_ref()?.http.as_ref()?.1.token())
+        Some(self.started.as_ref()?.http.as_ref()?.1.token())
     }
 
     /// Stops the parts in a task of their own, which goes on if nobody waits for it.
     pub fn stop(&mut self) -> Option<tokio::task::JoinHandle<()>> {
-        let (parts, stopping) = (self.parts.take()?, STOPPING.subscribe());
+        let (started, stopping) = (self.started.take()?, STOPPING.subscribe());
         Some(self.runtime.spawn(async move {
-            parts.stop().await;
+            started.stop().await;
             drop(stopping);
         }))
     }

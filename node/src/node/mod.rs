@@ -8,15 +8,15 @@
 //! | `testbed` | how a demonstration's nodes differ |
 //! | `running`, `guard` | the running node, and how it stops |
 //! | `publisher`, `subscription`, `topic` | what programs do with it |
-//! | `error_kinds` | the errors of all modules as one type |
+//! | `parts` | what its status and a stop need of its parts |
 
 pub(crate) mod admission;
 pub(crate) mod builder;
-mod error_kinds;
 mod event_log;
 pub(crate) mod founding;
 mod guard;
 pub(crate) mod join;
+pub mod parts;
 mod port;
 pub(crate) mod publisher;
 pub(crate) mod running;

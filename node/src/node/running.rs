@@ -3,12 +3,12 @@
 use super::{
     admission,
     guard::Guard,
+    parts::Parts,
     publisher::Publisher,
     subscription::Subscription,
     topic::{NewTopic, Topic},
 };
 use crate::{
-    api::service::Service,
     config::uri::StreamUri,
     error::{Failure as Error, Kind},
     media::ingest,
@@ -26,7 +26,7 @@ use std::{
 /// stops it in the background, and then frees its data folder. Call [`shutdown`](Node::shutdown) before the runtime ends:
 /// otherwise its last segments may not be sent, and its neighbours notice its end only by a timeout.
 pub struct Node {
-    pub(super) service: Arc<Service>,
+    pub(super) parts: Arc<Parts>,
     pub(super) publisher: Weak<ingest::Publisher>,
     pub(super) http_address: Option<SocketAddr>,
     pub(super) signer: Ed25519Signer,
@@ -36,7 +36,7 @@ pub struct Node {
 impl Node {
     /// Its public key, in hexadecimal.
     pub fn key(&self) -> String {
-        self.service.handle().id().to_string()
+        self.parts.handle().id().to_string()
     }
 
     /// The address with which others [join](crate::Builder::join) its network: `hamlet:NETWORK/KEY@MULTIADDRESS`, that of the
@@ -45,7 +45,7 @@ impl Node {
     /// # Errors
     /// If the network is closed.
     pub fn join_address(&self) -> Result<String, Error> {
-        let network = self.service.network();
+        let network = self.parts.numbers.network();
         let address = StreamUri::of(network, 0).and_then(|uri| uri.address(network));
         let text = "peers cannot join this network by themselves; operators add them with `hamlet member add`";
         address.ok_or_else(|| Error::new(Kind::Refused, text))
@@ -64,7 +64,7 @@ impl Node {
         let key = key
             .parse::<PeerId>()
             .map_err(|error| Error::new(Kind::Input, error))?;
-        Ok(admission::invite(self.service.network(), &self.signer, key)?.to_string())
+        Ok(admission::invite(self.parts.numbers.network(), &self.signer, key)?.to_string())
     }
 
     /// The publisher of this node's stream.
@@ -77,7 +77,7 @@ impl Node {
     /// # Errors
     /// If the network has several; the message lists them for [`subscribe_to`](Node::subscribe_to).
     pub async fn subscribe(&self) -> Result<Subscription, Error> {
-        Subscription::begin(&self.service, None).await
+        Subscription::begin(&self.parts.streaming, None).await
     }
 
     /// Receives the stream with this URI, `hamlet:NETWORK/KEY`, or this join address.
@@ -88,7 +88,7 @@ impl Node {
         let uri = uri
             .parse()
             .map_err(|error| Error::new(Kind::Input, error))?;
-        Subscription::begin(&self.service, Some(uri)).await
+        Subscription::begin(&self.parts.streaming, Some(uri)).await
     }
 
     /// Creates a topic in this node's cluster, or opens it if it is there with the same settings. A name has 1 to 100 letters,
@@ -97,7 +97,7 @@ impl Node {
     /// # Errors
     /// If the network is not closed, the cluster has no quorum, or the topic exists with other settings.
     pub async fn create_topic(&self, name: &str, settings: NewTopic) -> Result<Topic, Error> {
-        Topic::create(self.service.topics(), name, settings).await
+        Topic::create(&self.parts.topics, name, settings).await
     }
 
     /// Opens a topic of this node's cluster, whichever member has created it. It waits up to 10 s for a quorum.
@@ -105,23 +105,23 @@ impl Node {
     /// # Errors
     /// If there is none of this name, or this node does not have it and the cluster has no quorum.
     pub async fn topic(&self, name: &str) -> Result<Topic, Error> {
-        Topic::open(self.service.topics(), name).await
+        Topic::open(&self.parts.topics, name).await
     }
 
     /// Stops the node, and waits until it has told its neighbours and freed its data folder.
     pub async fn shutdown(self) {
         let Node {
-            service, mut guard, ..
+            parts, mut guard, ..
         } = self;
-        drop(service);
+        drop(parts);
         if let Some(stopping) = guard.stop() {
             // It fails only if the runtime ends.
             let _ = stopping.await;
         }
     }
 
-    pub(crate) fn service(&self) -> &Arc<Service> {
-        &self.service
+    pub(crate) fn parts(&self) -> &Arc<Parts> {
+        &self.parts
     }
 }
 

@@ -4,15 +4,16 @@ use super::{
     admission::{credential, may_only_watch},
     event_log::log_events,
     guard::{Guard, lock},
+    parts::Parts,
     running::Node,
     testbed::Testbed,
 };
 use crate::{
     api::{
-        audience, edges,
         http::{self, Access, Server},
         kafka,
-        service::Service,
+        peer_numbers::PeerNumbers,
+        streaming::Streaming,
         unsaved,
     },
     config::{
@@ -26,7 +27,7 @@ use crate::{
     media::ingest,
     os::sockets,
     storage::data::{Folder, PrivateFileError, Reservation, genesis},
-    tasks::{blocking, spawn_vital},
+    tasks::blocking,
     tickets::{self, Room, Tickets},
     topics::Topics,
     transport::swarm::{explain, ip_towards},
@@ -148,42 +149,47 @@ impl Node {
         })?;
         let handle = driver::start(config).await?;
         let mut guard = Guard::new(lock, handle.clone());
-        let publisher = ingest::Publisher::new(&network, handle.clone(), numbers);
-        let publisher = Arc::new(publisher.signing(Ed25519Signer::from_secret(&key.secret())));
+        let signer = || Ed25519Signer::from_secret(&key.secret());
+        let publisher = Arc::new(ingest::Publisher::new(
+            &network,
+            handle.clone(),
+            numbers,
+            signer(),
+        ));
         let tickets = tickets.in_folder(folder, is_private, publisher.diagnoses());
-        let tickets = Arc::new(tickets.following(handle.terms()));
-        spawn_vital("tickets", tickets.clone().talk(handle.clone()));
-        guard.parts().publisher = Arc::downgrade(&publisher);
-        let service = Service::new(network.clone(), handle.clone(), registry, Some(publisher));
+        guard.started().publisher = Arc::downgrade(&publisher);
         let stun = match http {
             Http::ForCommands { of_viewers, .. } => Some(of_viewers),
             _ => listener.as_ref().and_then(|it| stun_address(settings, it)),
         };
-        let service = service.with_stun(testbed.map(|it| it.stun).or(stun));
-        let mut service = service.with_store(trouble).with_tickets(tickets);
+        let stun = testbed.map(|it| it.stun).or(stun);
+        let streaming = Streaming::start(handle.clone(), publisher, trouble, tickets, stun);
+        let (mut learning, mut topics) = (None, Topics::without("a demonstration has no topics"));
         if testbed.is_none() {
-            guard.parts().logs = true;
+            guard.started().logs = true;
             log_events(&handle, network.genesis().admission == Admission::Closed);
-            let learning = Learning::start(handle.clone(), network.clone(), folder.path()).await?;
-            let signer = Ed25519Signer::from_secret(&key.secret());
-            let path = folder.topics(network.id());
-            let topics = Topics::start(&handle, &network, path, signer).await?;
-            service = service.with_learning(learning).with_topics(topics);
+            learning = Some(Learning::start(handle.clone(), network.clone(), folder.path()).await?);
+            topics =
+                Topics::start(&handle, &network, folder.topics(network.id()), signer()).await?;
         }
-        let service = Arc::new(service);
-        guard.parts().service = Some(service.clone());
-        spawn_vital("edges", edges::talk(Arc::downgrade(&service)));
-        spawn_vital("storing", unsaved::retry(Arc::downgrade(&service)));
-        spawn_vital("the audience", audience::count(Arc::downgrade(&service)));
+        let parts = Arc::new(Parts {
+            streaming: streaming.clone(),
+            topics,
+            learning,
+            numbers: Arc::new(PeerNumbers::new(network.clone())),
+            registry,
+            left: Arc::default(),
+        });
+        guard.started().parts = Some(parts.clone());
         for uri in &settings.play {
-            match uri.find(&service.handle().network()) {
-                Ok(stream) => service.playback().receive(stream).await?,
-                Err(_) => drop(tokio::spawn(receive_once_added(service.clone(), *uri))),
+            match uri.find(&handle.network()) {
+                Ok(stream) => streaming.playback().receive(stream).await?,
+                Err(_) => drop(tokio::spawn(receive_once_added(streaming.clone(), *uri))),
             }
         }
         if let Some(address) = settings.kafka {
-            let gateway = kafka::serve(address, settings, folder, &service);
-            guard.parts().kafka = gateway.await?;
+            let gateway = kafka::serve(address, settings, folder, &handle, parts.topics.clone());
+            guard.started().kafka = gateway.await?;
         }
         let mut http_address = None;
         if let Some(listener) = listener {
@@ -196,29 +202,29 @@ impl Node {
             // Before the server opens: a command that reaches it needs the token.
             let access = Access::new(listener.local_addr().map_err(failed)?, token.clone());
             if let Err(error) = access.write(folder) {
-                let written = write_later(access.clone(), folder.clone(), &service, &error);
-                guard.parts().control.spawn(written);
+                let written = write_later(access.clone(), folder.clone(), &streaming, &error);
+                guard.started().control.spawn(written);
             }
-            let routes = |base, token| http::routes(service.clone(), base, token);
+            let routes = |base, token| http::routes::routes(parts.clone(), base, token);
             let server = match certificate {
                 Some(files) => Server::open_secured(listener, files, Some(token), routes)?,
                 None => Server::open(listener, Some(token), routes).map_err(failed)?,
             };
             http_address = Some(server.address());
-            guard.parts().http = Some((server, access));
+            guard.started().http = Some((server, access));
         }
         Ok(Node {
-            service,
-            publisher: guard.parts().publisher.clone(),
+            parts,
+            publisher: guard.started().publisher.clone(),
             http_address,
-            signer: Ed25519Signer::from_secret(&key.secret()),
+            signer: signer(),
             guard,
         })
     }
 
     /// Logs the network, the peer, and where to play streams.
     pub(crate) fn log_start(&self) {
-        let network = &*self.service.handle().network();
+        let network = &*self.parts.handle().network();
         let server = self.guard.server();
         let parameters = network.parameters();
         // A log that is kept gets no token.
@@ -231,7 +237,7 @@ impl Node {
             term = network.roster().map(|roster| roster.number()),
             "network"
         );
-        info!(peer = %self.service.handle().id(), segment_ms = parameters.segment_ms, "the node is running");
+        info!(peer = %self.parts.handle().id(), segment_ms = parameters.segment_ms, "the node is running");
         for stream in uri::certified(network) {
             if let Some(uri) = StreamUri::of(network, stream) {
                 let address = uri.address(network);
@@ -260,10 +266,10 @@ impl Node {
 fn write_later(
     access: Access,
     folder: Folder,
-    service: &Service,
+    streaming: &Streaming,
     error: &PrivateFileError,
 ) -> impl Future<Output = ()> + use<> {
-    let trouble = service.diagnoses().raise(Diagnosis::new(
+    let trouble = streaming.diagnoses().raise(Diagnosis::new(
         Reason::NotStored,
         format!("commands cannot reach this node: {error}"),
         "make room on that disk, or check it. Commands then work again",
@@ -281,18 +287,18 @@ fn write_later(
 }
 
 /// Receives a stream from the term on in which the owner adds its publisher.
-async fn receive_once_added(service: Arc<Service>, uri: StreamUri) -> Result<(), Stopped> {
-    if let Err(unknown) = service.choose(Some(uri)).await {
+async fn receive_once_added(streaming: Arc<Streaming>, uri: StreamUri) -> Result<(), Stopped> {
+    if let Err(unknown) = streaming.choose(Some(uri)).await {
         warn!("{unknown}. It is received once the owner adds that key");
     }
-    let mut terms = service.handle().terms();
+    let mut terms = streaming.handle().terms();
     let stream = loop {
         if let Ok(stream) = uri.find(&terms.borrow_and_update()) {
             break stream;
         }
         terms.changed().await.map_err(|_| Stopped)?;
     };
-    service.playback().receive(stream).await
+    streaming.playback().receive(stream).await
 }
 
 /// The address at which browsers reach the node, as far as it can be known.

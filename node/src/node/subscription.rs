@@ -1,7 +1,7 @@
 //! Receiving a stream.
 
 use crate::{
-    api::service::Service,
+    api::streaming::Streaming,
     config::uri::StreamUri,
     error::Failure,
     media::playback::{Played, Player},
@@ -35,11 +35,11 @@ pub struct Segment {
 
 impl Subscription {
     pub(super) async fn begin(
-        service: &Service,
+        streaming: &Streaming,
         uri: Option<StreamUri>,
     ) -> Result<Subscription, Failure> {
-        let stream = service.choose(uri).await?;
-        Ok(Subscription(service.playback().play(stream).await?))
+        let stream = streaming.choose(uri).await?;
+        Ok(Subscription(streaming.playback().play(stream).await?))
     }
 
     /// The next segment. It waits while the source publishes nothing, and is `None` once the node has stopped.

@@ -1,5 +1,6 @@
 //! A mistake in a file that people write: where it is, and what to do.
 
+use crate::error::{Kind, kinds};
 use std::{
     fmt,
     path::{Path, PathBuf},
@@ -89,6 +90,10 @@ impl fmt::Display for Mistake {
 }
 
 impl std::error::Error for Mistake {}
+
+kinds! {
+    Mistake => |_| Kind::Configuration,
+}
 
 #[cfg(test)]
 mod tests {

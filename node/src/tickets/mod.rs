@@ -27,6 +27,7 @@ pub(crate) use download::Download;
 pub use seats::{Room, Viewer};
 
 use crate::{
+    api::http::visitor::Visitor,
     config::Origin,
     driver,
     error::{Failure, Kind},
@@ -53,7 +54,6 @@ use std::{
     cmp::Reverse,
     collections::BTreeMap,
     fmt,
-    net::{IpAddr, Ipv6Addr},
     path::PathBuf,
     sync::{Mutex, PoisonError},
     time::{Duration, Instant},
@@ -117,20 +117,6 @@ struct State {
     sent_bytes: u64,
     /// Takes the messages between a channel's nodes.
     listener: Option<mpsc::Sender<(PeerId, Vec<u8>)>>,
-}
-
-/// The public address from which a request has come to a channel's port.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Visitor(pub IpAddr);
-
-impl Visitor {
-    /// What counts as one: an IPv4 address, or the IPv6 /56 that a home gets.
-    pub fn at(address: IpAddr) -> Visitor {
-        Visitor(match address.to_canonical() {
-            IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & (u128::MAX << 72)).into(),
-            ip => ip,
-        })
-    }
 }
 
 /// Seats at a node.

@@ -3,9 +3,8 @@
 use crate::storage::data::database::{self, Unusable};
 use hamlet_topics::store::{Read, Rows, Store, StoreError, Stored};
 use redb::{
-    CompactionMode,
-    CompactionError, Database, ReadOnlyTable, ReadableDatabase, ReadableTable, Table,
-    TableDefinition,
+    CompactionError, CompactionMode, Database, ReadOnlyTable, ReadableDatabase, ReadableTable,
+    Table, TableDefinition,
 };
 use std::{
     path::Path,

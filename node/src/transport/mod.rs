@@ -17,6 +17,7 @@ pub mod counters;
 pub mod link;
 pub mod swarm;
 
+use crate::error::{Kind, kinds};
 use counters::TransportReport;
 use hamlet_overlay::{
     base::{identity::PeerId, wire::Frame},
@@ -275,6 +276,21 @@ pub fn require_files_for(links: usize) -> Result<(), TransportError> {
         });
     }
     Ok(())
+}
+
+impl TransportError {
+    /// What kind of failure it is.
+    pub fn kind(&self) -> Kind {
+        match self {
+            TransportError::Listen { .. } => Kind::InUse,
+            TransportError::Address { .. } => Kind::Configuration,
+            TransportError::FileLimit { .. } | TransportError::Io(_) => Kind::Failed,
+        }
+    }
+}
+
+kinds! {
+    TransportError => TransportError::kind,
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! The owner's changes to publishers, rates and bans.
 
 use super::{
-    api::{ApiState, Body, Refused, bad_request, read, require_token},
-    status::{TermStatus, term::banned},
+    answer::{Body, Caller, Refused, bad_request, read},
+    status::{TermStatus, diagnosis::banned},
 };
 use crate::{
     config::{
@@ -12,7 +12,7 @@ use crate::{
     driver::{PeerHandle, Stopped},
     error::{Failure, Kind},
 };
-use axum::{Json, extract::State, http::HeaderMap};
+use axum::{Json, extract::State};
 use hamlet_overlay::{
     base::identity::PeerId,
     network::{
@@ -81,13 +81,12 @@ pub struct Certified {
 }
 
 pub(super) async fn amend(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+    State(handle): State<PeerHandle>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<Amended>, Refused> {
-    require_token(&state, &headers, "amending the network")?;
-    let handle = state.service.handle();
-    let known = known_keys(handle).await?;
+    caller.require_token("amending the network")?;
+    let known = known_keys(&handle).await?;
     let key = |text: String| {
         let key = text.parse().map_err(bad_request)?;
         Ok::<_, Refused>(unless_mistyped(key, &known)?)
@@ -116,7 +115,7 @@ pub(super) async fn amend(
         );
         return Err(Failure::new(Kind::Refused, text).into());
     }
-    Ok(Json(carry_out(handle, amendment).await?))
+    Ok(Json(carry_out(&handle, amendment).await?))
 }
 
 /// The keys of the members, the publishers, the banned and the peers that are connected.

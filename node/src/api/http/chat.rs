@@ -3,15 +3,14 @@
 //! The WebSocket carries [`Update`](crate::chat::Update)s in JSON; the first has all messages. A reader sends nothing.
 
 use super::{
-    api::{Body, Refused, bad_request, read, refused, with_status},
-    links,
+    answer::{Body, Refused, bad_request, read, with_status},
+    refusal::refused,
 };
 use crate::{
-    api::service::Service,
+    api::{http::visitor::Visitor, streaming::Streaming},
     chat::{Cursor, History, Refusal, UPDATE_BYTES},
     config::Origin,
     error::{Failure, Kind},
-    tickets::Visitor,
 };
 use axum::{
     Extension,
@@ -45,24 +44,24 @@ pub(super) struct Request {
 }
 
 pub(super) async fn connect(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     request: Result<Query<Request>, QueryRejection>,
     from: Option<Extension<Visitor>>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, Refused> {
-    let (tickets, from) = (links::tickets(&service)?.clone(), from.map(|it| it.0.0));
+    let (tickets, from) = (streaming.tickets().clone(), from.map(|it| it.0.0));
     let ticket = tickets
         .accept(&request.map_err(bad_request)?.ticket)
         .map_err(refused)?;
-    let mut history = service.chats().of(ticket.terms.stream).subscribe();
+    let mut history = streaming.chats().of(ticket.terms.stream).subscribe();
     if !history.borrow().is_open() {
         return Err(Failure::new(Kind::Refused, "this node has no chat for the stream").into());
     }
     // Tabs at an edge without the chat read at the source.
-    let audience = service
+    let audience = streaming
         .channel()
         .map_or(0, |it| it.status().audience as usize);
-    let reader = service
+    let reader = streaming
         .chats()
         .readers
         .admit(from, tickets.viewers().max(audience));
@@ -72,7 +71,7 @@ pub(super) async fn connect(
             "the chat has too many readers; try again later",
         )
     })?;
-    let tabs = service.tabs().clone();
+    let tabs = streaming.tabs().clone();
     let upgrade = upgrade
         .max_message_size(MAX_FRAME_BYTES)
         .max_frame_size(MAX_FRAME_BYTES)
@@ -119,9 +118,9 @@ async fn send(
 }
 
 /// Whether a request comes from a program, or from a page of one of the channel's nodes. Other sites would post from their visitors' addresses.
-fn is_from_channel(service: &Service, headers: &HeaderMap) -> Result<bool, Failure> {
+fn is_from_channel(streaming: &Streaming, headers: &HeaderMap) -> Result<bool, Failure> {
     let text = |name| headers.get(name).map(|it| it.to_str().unwrap_or_default());
-    let (Some(origin), tickets) = (text(header::ORIGIN), links::tickets(service)?) else {
+    let (Some(origin), tickets) = (text(header::ORIGIN), streaming.tickets()) else {
         return Ok(true);
     };
     let mut sites = tickets
@@ -136,19 +135,19 @@ fn is_from_channel(service: &Service, headers: &HeaderMap) -> Result<bool, Failu
 }
 
 pub(super) async fn post(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     from: Option<Extension<Visitor>>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Refused> {
-    if !is_from_channel(&service, &headers)? {
+    if !is_from_channel(&streaming, &headers)? {
         return Err(with_status(
             StatusCode::FORBIDDEN,
             Kind::Refused,
             "Open the channel's own page to write.",
         ));
     }
-    let channel = service.own_channel()?;
+    let channel = streaming.own_channel()?;
     let Err(why) = channel.chat()?.post(
         channel.now_unix_ms(),
         &channel.name(),

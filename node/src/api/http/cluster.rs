@@ -1,20 +1,23 @@
 //! The state of agreement in the peer's own cluster, and what operators can do in it.
 
 use super::{
-    api::{ApiState, Body, Refused, bad_request, read, require_token},
+    answer::{Body, Caller, Refused, bad_request, read},
     log,
 };
 use crate::{
-    driver::AgreementStatus,
+    driver::{AgreementStatus, PeerHandle},
     error::{Failure, Kind},
     storage::data::card,
 };
-use axum::{Json, extract::State, http::HeaderMap};
+use axum::{
+    Json, Router,
+    extract::State,
+    routing::{get, post},
+};
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
-    cluster,
     cluster::{
-        Agreed,
+        self, Agreed,
         command::{ClusterCommand, LogEntry, MAX_NOTE_BYTES, Motion},
         entry::{Act, MembershipChange},
     },
@@ -22,9 +25,15 @@ use hamlet_overlay::{
     network::genesis::Model,
 };
 use serde::{Deserialize, Serialize};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 use tokio::{
-    sync::broadcast::{Receiver, error::RecvError},
+    sync::{
+        Notify,
+        broadcast::{Receiver, error::RecvError},
+    },
     time::timeout,
 };
 
@@ -102,8 +111,22 @@ impl From<cluster::Part> for Part {
     }
 }
 
-async fn agreement(state: &ApiState) -> Result<AgreementStatus, Failure> {
-    Ok(state.service.handle().agreement().await?)
+/// The routes. `has_left` is notified once the peer has left its network.
+pub(super) fn routes(handle: PeerHandle, has_left: Arc<Notify>) -> Router {
+    Router::new()
+        .route(
+            "/api/v1/leave",
+            post(leave).with_state((handle.clone(), has_left)),
+        )
+        .route("/api/v1/cluster", get(show))
+        .route("/api/v1/cluster/log", get(log))
+        .route("/api/v1/cluster/members", post(want))
+        .route("/api/v1/cluster/notes", post(note))
+        .with_state(handle)
+}
+
+async fn agreement(handle: &PeerHandle) -> Result<AgreementStatus, Failure> {
+    Ok(handle.agreement().await?)
 }
 
 fn no_part(status: AgreementStatus) -> Failure {
@@ -121,9 +144,9 @@ fn no_part(status: AgreementStatus) -> Failure {
     Failure::new(Kind::Refused, text)
 }
 
-pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<ClusterStatus>, Failure> {
-    let status = agreement(&state).await?;
-    let me = state.service.handle().id();
+async fn show(State(handle): State<PeerHandle>) -> Result<Json<ClusterStatus>, Failure> {
+    let status = agreement(&handle).await?;
+    let me = handle.id();
     let Some(standing) = status.standing.clone() else {
         return Err(no_part(status));
     };
@@ -135,7 +158,7 @@ pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<ClusterSt
         heard_ms: heard.map(ago),
     });
     Ok(Json(ClusterStatus {
-        term: (state.service.handle().network().roster()).map_or(0, |roster| roster.number()),
+        term: (handle.network().roster()).map_or(0, |roster| roster.number()),
         cluster: standing.cluster,
         epoch: standing.epoch,
         part: standing.part.into(),
@@ -150,10 +173,8 @@ pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<ClusterSt
     }))
 }
 
-pub(super) async fn log(
-    State(state): State<ApiState>,
-) -> Result<Json<Vec<log::LogEntry>>, Failure> {
-    let status = agreement(&state).await?;
+async fn log(State(handle): State<PeerHandle>) -> Result<Json<Vec<log::LogEntry>>, Failure> {
+    let status = agreement(&handle).await?;
     let part = status.standing.as_ref().map(|standing| standing.part);
     if part != Some(cluster::Part::Member) {
         return Err(no_part(status));
@@ -163,12 +184,12 @@ pub(super) async fn log(
     ))
 }
 
-pub(super) async fn note(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+async fn note(
+    State(handle): State<PeerHandle>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<log::LogEntry>, Refused> {
-    require_token(&state, &headers, "writing into the log")?;
+    caller.require_token("writing into the log")?;
     let body = body.map_err(bad_request)?;
     let text = match std::str::from_utf8(&body) {
         Ok(text) if (1..=MAX_NOTE_BYTES).contains(&text.len()) => text.to_owned(),
@@ -182,7 +203,7 @@ pub(super) async fn note(
         text,
         written_unix_ms: now.map_or(0, |now| now.as_millis() as u64),
     };
-    Ok(Json(decide(&state, log_entry).await?))
+    Ok(Json(decide(&handle, log_entry).await?))
 }
 
 /// How a peer left the network.
@@ -194,20 +215,19 @@ pub struct Left {
     pub epoch: u64,
 }
 
-pub(super) async fn leave(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+async fn leave(
+    State((handle, has_left)): State<(PeerHandle, Arc<Notify>)>,
+    caller: Caller,
 ) -> Result<Json<Left>, Refused> {
-    require_token(&state, &headers, "leaving the network")?;
-    let left = go(&state).await?;
+    caller.require_token("leaving the network")?;
+    let left = go(&handle).await?;
     // Outside of a cluster the peer serves nobody, so the node stops after this answer.
-    state.service.end();
+    has_left.notify_one();
     Ok(Json(left))
 }
 
 /// Makes the peer leave, and waits until its cluster goes on without it.
-async fn go(state: &ApiState) -> Result<Left, Failure> {
-    let handle = state.service.handle();
+async fn go(handle: &PeerHandle) -> Result<Left, Failure> {
     let mut events = handle.events();
     let outside = |status: &AgreementStatus| {
         let standing = status.standing.as_ref();
@@ -261,26 +281,25 @@ pub enum Wanted {
     Remove(String),
 }
 
-pub(super) async fn want(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+async fn want(
+    State(handle): State<PeerHandle>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<log::LogEntry>, Refused> {
-    require_token(&state, &headers, "changing the members")?;
+    caller.require_token("changing the members")?;
     let wanted: Wanted = read(body)?;
     let motion = match wanted {
         Wanted::Add(text) => {
-            let network = state.service.network().id();
+            let network = handle.network().id();
             Motion::Add(Box::new(card::parse(&text, network).map_err(bad_request)?))
         }
         Wanted::Remove(key) => Motion::Remove(key.parse().map_err(bad_request)?),
     };
-    Ok(Json(decide(&state, LogEntry::Wants(motion)).await?))
+    Ok(Json(decide(&handle, LogEntry::Wants(motion)).await?))
 }
 
 /// Submits something to the cluster, and waits until it is in the log.
-async fn decide(state: &ApiState, log_entry: LogEntry) -> Result<log::LogEntry, Failure> {
-    let handle = state.service.handle();
+async fn decide(handle: &PeerHandle, log_entry: LogEntry) -> Result<log::LogEntry, Failure> {
     let submitted = async {
         loop {
             // Listens first: it may be decided at once.
@@ -288,7 +307,7 @@ async fn decide(state: &ApiState, log_entry: LogEntry) -> Result<log::LogEntry, 
             let Some(command) = handle.say(log_entry.clone()).await? else {
                 return Err(no_part(handle.agreement().await?));
             };
-            if let Some(entry) = entered(state, events, &log_entry, &command).await? {
+            if let Some(entry) = entered(handle, events, &log_entry, &command).await? {
                 return Ok(entry);
             }
         }
@@ -307,12 +326,12 @@ async fn decide(state: &ApiState, log_entry: LogEntry) -> Result<log::LogEntry, 
 
 /// The entry that a command becomes; `None` if its term ends first.
 async fn entered(
-    state: &ApiState,
+    handle: &PeerHandle,
     mut events: Receiver<(Time, Event)>,
     log_entry: &LogEntry,
     command: &ClusterCommand,
 ) -> Result<Option<log::LogEntry>, Failure> {
-    let (me, id) = (state.service.handle().id(), command.id());
+    let (me, id) = (handle.id(), command.id());
     loop {
         match events.recv().await {
             Ok((_, Event::Agreed(Agreed::Entry(entry)))) if is_of(&entry.act, me, log_entry) => {
@@ -328,7 +347,7 @@ async fn entered(
             Ok(_) => {}
             // The entry may be among the missed events.
             Err(RecvError::Lagged(_)) => {
-                let status = agreement(state).await?;
+                let status = agreement(handle).await?;
                 let mut entries = status.entries.iter().rev();
                 if let Some(entry) = entries.find(|entry| is_of(&entry.act, me, log_entry)) {
                     return Ok(Some(log::LogEntry::from(entry)));

@@ -1,16 +1,17 @@
 //! The one list of what is wrong at a node, for `doctor` and the admin page. The log has each entry when it appears.
 
-use super::{api::ApiState, status::diagnosis::diagnose};
-use crate::{api::service::Service, diagnosis::Diagnosis, error::Failure};
+use super::status::diagnosis::diagnose;
+use crate::{api::streaming::Streaming, diagnosis::Diagnosis, error::Failure};
 use axum::{Json, extract::State};
+use std::sync::Arc;
 
 /// Those that parts of the node have raised, and that of a channel's stream.
-pub(super) async fn all(service: &Service) -> Result<Vec<Diagnosis>, Failure> {
-    let mut all = service.diagnoses().list();
-    if let Some(channel) = service.channel() {
-        let status = service.handle().status().await?;
+pub(super) async fn all(streaming: &Streaming) -> Result<Vec<Diagnosis>, Failure> {
+    let mut all = streaming.diagnoses().list();
+    if let Some(channel) = streaming.channel() {
+        let status = streaming.handle().status().await?;
         all.extend(
-            diagnose(service, &status, channel.stream())
+            diagnose(streaming, &status, channel.stream())
                 .await
                 .filter(|it| !it.reason.is_idle()),
         );
@@ -18,6 +19,8 @@ pub(super) async fn all(service: &Service) -> Result<Vec<Diagnosis>, Failure> {
     Ok(all)
 }
 
-pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Diagnosis>>, Failure> {
-    all(&state.service).await.map(Json)
+pub(super) async fn list(
+    State(streaming): State<Arc<Streaming>>,
+) -> Result<Json<Vec<Diagnosis>>, Failure> {
+    all(&streaming).await.map(Json)
 }

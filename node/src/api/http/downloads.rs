@@ -1,13 +1,16 @@
 //! Keeps the page's files and replays within what live video leaves of the uplink, and sends no file twice.
 
 use super::{
-    api::with_status,
-    guard::CHANNEL_DOWNLOADS,
+    answer::with_status,
+    guard::{CHANNEL_DOWNLOADS, RECORDINGS},
     page,
     proxy::{FORWARDED_FOR, OnHost},
-    recordings,
 };
-use crate::{api::service::Service, error::Kind, tickets::Visitor, transport::swarm::is_local};
+use crate::{
+    api::{http::visitor::Visitor, streaming::Streaming},
+    error::Kind,
+    transport::swarm::is_local,
+};
 use axum::{
     body::{Body, to_bytes},
     extract::{ConnectInfo, Request, State},
@@ -35,13 +38,13 @@ pub(super) enum Clients {
 
 /// The middleware.
 pub(super) async fn pace(
-    State((service, paced)): State<(Arc<Service>, Clients)>,
+    State((streaming, paced)): State<(Arc<Streaming>, Clients)>,
     request: Request,
     next: Next,
 ) -> Response {
     let places = match request.uri().path() {
         "/replay" => REPLAY_PLACES,
-        path if path.starts_with(recordings::FOLDER) => 2 * REPLAY_PLACES,
+        path if path.starts_with(RECORDINGS) => 2 * REPLAY_PLACES,
         path if page::is_file(path) || CHANNEL_DOWNLOADS.contains(&path) => 1,
         _ => return next.run(request).await,
     };
@@ -53,7 +56,7 @@ pub(super) async fn pace(
     let to = to
         .filter(|ip| may_be_remote || !is_local(*ip))
         .map(|ip| Visitor::at(ip).0);
-    let (Some(to), tabs) = (to, service.tabs().clone()) else {
+    let (Some(to), tabs) = (to, streaming.tabs().clone()) else {
         let (head, bytes) = answer(request, next).await;
         return Response::from_parts(head, bytes.into());
     };

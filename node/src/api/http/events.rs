@@ -11,8 +11,8 @@ use super::{
     trace::{Tracer, Watch},
 };
 use crate::{
-    api::service::Service,
     error::{Failure, Kind},
+    node::parts::Parts,
 };
 use axum::response::{
     IntoResponse, Response, Sse,
@@ -94,12 +94,12 @@ pub fn ticks() -> tokio::time::Interval {
 
 /// Sends events until the node stops or the page is closed.
 pub(super) async fn follow(
-    service: &Service,
+    parts: &Parts,
     base: &str,
     token: Option<&Token>,
     channel: Channel,
 ) -> Result<(), Gone> {
-    let (numbers, handle) = (service.numbers().clone(), service.handle().clone());
+    let (numbers, handle) = (parts.numbers.clone(), parts.handle().clone());
     numbers.meet([handle.id()]);
     let me = numbers.number(handle.id()).unwrap_or_default();
     let mut tracer = Tracer::new(numbers, 1);
@@ -110,7 +110,7 @@ pub(super) async fn follow(
         tokio::select! {
             (by, seen) = watch.next() => tracer.saw(by, seen),
             _ = ticks.tick() => {
-                let Ok(status) = Status::of(service, base).await else {
+                let Ok(status) = Status::of(parts, base).await else {
                     return Ok(());
                 };
                 channel.send("status", &status.opened_by(token)).await?;

@@ -1,7 +1,9 @@
 //! The peer's evidence: who provably cheated, how, and until when it is barred.
 
-use super::api::ApiState;
-use crate::{driver::AgreementStatus, error::Failure};
+use crate::{
+    driver::{AgreementStatus, PeerHandle},
+    error::Failure,
+};
 use axum::{Json, extract::State};
 use hamlet_overlay::{
     base::hash::hex,
@@ -71,13 +73,13 @@ pub fn bytes(text: &str) -> Option<Vec<u8>> {
     crate::text::from_hex(text)
 }
 
-pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Proof>>, Failure> {
-    let status = state.service.handle().agreement().await?;
+pub(super) async fn list(State(handle): State<PeerHandle>) -> Result<Json<Vec<Proof>>, Failure> {
+    let status = handle.agreement().await?;
     Ok(Json(Proof::all(&status)))
 }
 
 /// The roster of the peer's term in hexadecimal, against which evidence is checked; `None` in term 0.
-pub(super) async fn roster(State(state): State<ApiState>) -> Json<Option<String>> {
-    let network = state.service.handle().network();
+pub(super) async fn roster(State(handle): State<PeerHandle>) -> Json<Option<String>> {
+    let network = handle.network();
     Json(network.roster().map(|roster| hex(&roster.encode())))
 }

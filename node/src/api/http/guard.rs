@@ -7,7 +7,7 @@
 //! A loopback address is not the owner: other accounts and reverse proxies reach it too. So without the token only a stream that is no secret
 //! and the node's figures can be read there, and no topic. On any other address the node does not know its own names, and every request needs
 //! the token. The page's own files and the health checks never do. Players cannot send headers, so a `GET` may have the token in its address: `?token=…`. With a ticket there,
-//! `?ticket=…`, a request gets as far as the stream, where the ticket is [checked](super::media), and nowhere else. It may come from any
+//! `?ticket=…`, a request gets as far as the stream, where the ticket is checked, and nowhere else. It may come from any
 //! page, as may one for the page of a link: people click links elsewhere, and go on watching at other nodes.
 
 use super::{
@@ -16,7 +16,6 @@ use super::{
     people::NoRoute,
     plain::{self, Exposed},
     proxy::is_forwarded,
-    recordings,
 };
 use crate::{
     config::{Origin, Visitors},
@@ -41,6 +40,9 @@ use tokio::time::timeout;
 
 /// On a public channel's port this route needs no ticket, nor does the playlist of a recording.
 pub(super) const PLAYLIST: &str = "/hls/live.m3u8";
+/// The beginning of the paths of recordings, and the name of their playlists.
+pub(super) const RECORDINGS: &str = "/hls/shows/";
+pub(super) const RECORDING_PLAYLIST: &str = "index.m3u8";
 /// What else everybody may download there, beside the files of pages.
 pub(super) const CHANNEL_DOWNLOADS: [&str; 7] = [
     "/about.json",
@@ -134,7 +136,7 @@ pub(super) async fn for_viewers(
             path,
             "/admin.json" | "/admin.key" | "/download" | "/studio.ws"
         );
-    let is_playlist = path == PLAYLIST || recordings::is_playlist(path);
+    let is_playlist = path == PLAYLIST || is_playlist_of_recording(path);
     let is_stream =
         (has_ticket(request.uri()) || is_playlist) && takes_tickets(request.method(), path);
     if !is_open && !is_stream {
@@ -351,6 +353,10 @@ pub(super) fn takes_tickets(method: &Method, path: &str) -> bool {
             path,
             "/live.mp4" | "/live.json" | "/live.ws" | "/chat.ws" | "/replay"
         ) || path.starts_with("/hls/"))
+}
+
+pub(super) fn is_playlist_of_recording(path: &str) -> bool {
+    path.starts_with(RECORDINGS) && path.ends_with(RECORDING_PLAYLIST)
 }
 
 /// Whether there is a ticket in an address.

@@ -1,12 +1,16 @@
 //! The learning tasks of the node.
 
-use super::api::{ApiState, Body, Refused, bad_request, read, require_token};
+use super::answer::{Body, Caller, Refused, bad_request, read};
 use crate::{
     error::{Failure, Kind},
     learning::Learning,
     tasks::blocking,
 };
-use axum::{Json, extract::State, http::HeaderMap};
+use axum::{
+    Json, Router,
+    extract::State,
+    routing::{get, post},
+};
 use hamlet_gossip_learning::peer::{Answer as Done, Request};
 use hamlet_live_learning::{
     participant::{Answer, Floor, Progress},
@@ -14,7 +18,7 @@ use hamlet_live_learning::{
 };
 use hamlet_overlay::base::hash::{Hash, unhex};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 /// A request about a task.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -48,48 +52,58 @@ pub struct Steps {
     pub done: Option<Done>,
 }
 
+/// The peers of a demonstration have none.
+type Tasks = Option<Arc<Learning>>;
+
+pub(super) fn routes(tasks: Tasks) -> Router {
+    Router::new()
+        .route("/api/v1/learning", get(show).post(join))
+        .route("/api/v1/learning/ask", post(ask))
+        .route("/api/v1/learning/carry", post(carry))
+        .route("/api/v1/learning/new", post(write))
+        .route("/api/v1/learning/steps", post(steps))
+        .route("/api/v1/learning/leave", post(leave))
+        .with_state(tasks)
+}
+
 async fn on_disk(
-    state: &ApiState,
+    state: &Tasks,
     change: impl FnOnce(&Learning) -> Result<Progress, Failure> + Send + 'static,
 ) -> Result<Progress, Failure> {
-    let learning = state.service.learning().cloned().ok_or_else(nobody)?;
+    let learning = state.clone().ok_or_else(nobody)?;
     blocking(move || change(&learning)).await
 }
 
-pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<Vec<Progress>>, Failure> {
+async fn show(State(state): State<Tasks>) -> Result<Json<Vec<Progress>>, Failure> {
     Ok(Json(learning(&state)?.progress()))
 }
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-pub(super) async fn join(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+async fn join(
+    State(state): State<Tasks>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<Progress>, Refused> {
-    require_token(&state, &headers, "joining a learning task")?;
+    caller.require_token("joining a learning task")?;
     let task = read::<About>(body)?.name()?;
     Ok(Json(on_disk(&state, move |it| it.join(task)).await?))
 }
 
 /// Writes a task for a model of the user's own.
-pub(super) async fn write(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<String, Refused> {
-    require_token(&state, &headers, "writing a learning task")?;
+async fn write(State(state): State<Tasks>, caller: Caller, body: Body) -> Result<String, Refused> {
+    caller.require_token("writing a learning task")?;
     let own = read::<Own>(body)?;
     Ok(learning(&state)?.write_own(own)?.text())
 }
 
 /// Passes on the models of a task, while their owner learns beside the node.
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-pub(super) async fn carry(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+async fn carry(
+    State(state): State<Tasks>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<Progress>, Refused> {
-    require_token(&state, &headers, "joining a learning task")?;
+    caller.require_token("joining a learning task")?;
     let Carried { text, floor } = read(body)?;
     Ok(Json(
         on_disk(&state, move |it| it.carry(&text, floor)).await?,
@@ -97,34 +111,34 @@ pub(super) async fn carry(
 }
 
 /// Takes in the work of a model's owner, and answers with the next request to it; `null` if that takes long.
-pub(super) async fn steps(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+async fn steps(
+    State(state): State<Tasks>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<Option<Request>>, Refused> {
-    require_token(&state, &headers, "learning beside the node")?;
+    caller.require_token("learning beside the node")?;
     let Steps { task, done } = read(body)?;
     let task = name(&task)?;
     Ok(Json(learning(&state)?.request(task, done).await?))
 }
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-pub(super) async fn leave(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+async fn leave(
+    State(state): State<Tasks>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<Progress>, Refused> {
-    require_token(&state, &headers, "leaving a learning task")?;
+    caller.require_token("leaving a learning task")?;
     let task = read::<About>(body)?.name()?;
     Ok(Json(on_disk(&state, move |it| it.leave(task)).await?))
 }
 
-pub(super) async fn ask(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+async fn ask(
+    State(state): State<Tasks>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<Answer>, Refused> {
-    require_token(&state, &headers, "asking the models")?;
+    caller.require_token("asking the models")?;
     let about: About = read(body)?;
     Ok(Json(learning(&state)?.ask(about.name()?, &about.question)?))
 }
@@ -148,12 +162,8 @@ fn name(task: &str) -> Result<Hash, Refused> {
     name.ok_or_else(|| bad_request("the name of a task is 64 hexadecimal digits"))
 }
 
-fn learning(state: &ApiState) -> Result<&Learning, Failure> {
-    state
-        .service
-        .learning()
-        .map(|learning| &**learning)
-        .ok_or_else(nobody)
+fn learning(state: &Tasks) -> Result<&Learning, Failure> {
+    state.as_deref().ok_or_else(nobody)
 }
 
 fn nobody() -> Failure {

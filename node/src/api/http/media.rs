@@ -1,18 +1,21 @@
 //! Serves players: those with read access to this node, and those with a ticket for one stream.
 
 use super::{
-    api::{NO_STORE, PLACE, Refused, bad_request, refused, with_status},
+    answer::{NO_STORE, Refused, bad_request, with_status},
     chat,
     guard::{PLAYLIST, TokenInAddress, takes_tickets},
     page,
     proxy::OnHost,
-    recordings, replay, segments,
-    status::{Reason, diagnosis::diagnose},
+    recordings,
+    refusal::refused,
+    replay, segments,
+    status::diagnosis::diagnose,
     tabs,
 };
 use crate::{
-    api::service::Service,
+    api::streaming::Streaming,
     config::uri::StreamUri,
+    diagnosis::Reason,
     driver::Stopped,
     error::{Failure, Kind},
     media::{
@@ -49,10 +52,12 @@ use tokio::time::timeout;
 
 /// How long a request waits for a stream that has not begun; then the client has to ask again.
 const TIMEOUT: Duration = Duration::from_secs(20);
+/// The place where the next part begins.
+pub(super) const PLACE: HeaderName = HeaderName::from_static("x-hamlet-place");
 const PLAYLIST_FILE: &str = "live.m3u8";
 
 /// The routes of players. All of them are about one peer, so they can be nested under any path.
-pub fn router(service: Arc<Service>) -> Router {
+pub fn router(streaming: Arc<Streaming>) -> Router {
     Router::new()
         .route("/live.ts", get(ts))
         .route("/live.mp4", get(mp4))
@@ -65,7 +70,7 @@ pub fn router(service: Arc<Service>) -> Router {
         .route("/replay", get(replay::read))
         .route("/segments", get(by_segments))
         .merge(page::player())
-        .with_state(service)
+        .with_state(streaming)
 }
 
 /// How long a lower rate takes to make room for a player, and how often that looks whether it has.
@@ -92,15 +97,16 @@ struct Admitted {
 }
 
 impl Chosen {
-    async fn hls(&self, service: &Service) -> Result<Arc<Hls>, Stopped> {
-        service.playback().hls_of(self.stream, self.player).await
+    async fn hls(&self, streaming: &Streaming) -> Result<Arc<Hls>, Stopped> {
+        streaming.playback().hls_of(self.stream, self.player).await
     }
 
     /// Counts what is sent to a viewer by link.
-    fn charge(&self, service: &Service, bytes: usize) -> Result<(), Failure> {
+    fn charge(&self, streaming: &Streaming, bytes: usize) -> Result<(), Failure> {
         let seat = self.admitted.as_ref().and_then(|admitted| admitted.seat);
-        if let Some((tickets, viewer)) = service.tickets().zip(seat) {
-            tickets
+        if let Some(viewer) = seat {
+            streaming
+                .tickets()
                 .charge(viewer, bytes)
                 .map_err(|why| Failure::new(Kind::Unreachable, why))?;
         }
@@ -127,15 +133,15 @@ struct Choice {
 
 impl Choice {
     /// Checks the ticket, if there is one. A viewer needs a seat, unless it only asks about the stream.
-    fn admit(&self, service: &Service, parts: &Parts) -> Result<Option<Admitted>, Refused> {
+    fn admit(&self, streaming: &Streaming, parts: &Parts) -> Result<Option<Admitted>, Refused> {
         let Some(ticket) = &self.ticket else {
             return Ok(None);
         };
         let path = parts.uri.path();
-        let tickets = service
-            .tickets()
-            .filter(|_| takes_tickets(&parts.method, path));
-        let tickets = tickets.ok_or_else(|| refused(Refusal::Foreign))?;
+        if !takes_tickets(&parts.method, path) {
+            return Err(refused(Refusal::Foreign));
+        }
+        let tickets = streaming.tickets();
         let ticket = tickets.accept(ticket).map_err(refused)?;
         if path == PLAYLIST && self.player.is_none() {
             let player = getrandom::u32().map_err(|error| Failure::new(Kind::Failed, error))?;
@@ -152,7 +158,7 @@ impl Choice {
                 viewer.ok_or_else(|| bad_request("with a link, name `player` and `after`"))?;
             let from = parts.extensions.get().copied();
             if from.is_some() {
-                tickets.note_freed_by_tabs(service.tabs().expect_player());
+                tickets.note_freed_by_tabs(streaming.tabs().expect_player());
             }
             seat = Some(tickets.seat_from(&ticket, viewer, from).map_err(refused)?);
         }
@@ -162,41 +168,37 @@ impl Choice {
     /// The same, but a player of HLS waits for a lower rate that is on its way. VLC and ffmpeg never ask again after a refusal.
     async fn admit_once_lowered(
         &self,
-        service: &Service,
+        streaming: &Streaming,
         parts: &Parts,
     ) -> Result<Option<Admitted>, Refused> {
         let is_hls = parts.uri.path().starts_with("/hls/");
         for tries in 0..LOWERED_WITHIN.as_millis() / ADMIT_EVERY.as_millis() {
-            match self.admit(service, parts) {
+            match self.admit(streaming, parts) {
                 Err(refused)
-                    if is_hls
-                        && refused.is_temporary()
-                        && service.tickets().is_some_and(|it| it.makes_room()) => {}
+                    if is_hls && refused.is_temporary() && streaming.tickets().makes_room() => {}
                 admitted => {
-                    if let Some(tickets) =
-                        service.tickets().filter(|_| tries > 0 && admitted.is_ok())
-                    {
-                        tickets.forget_refusal();
+                    if tries > 0 && admitted.is_ok() {
+                        streaming.tickets().forget_refusal();
                     }
                     return admitted;
                 }
             }
             tokio::time::sleep(ADMIT_EVERY).await;
         }
-        self.admit(service, parts)
+        self.admit(streaming, parts)
     }
 }
 
-impl FromRequestParts<Arc<Service>> for Chosen {
+impl FromRequestParts<Arc<Streaming>> for Chosen {
     type Rejection = Refused;
 
     async fn from_request_parts(
         parts: &mut Parts,
-        service: &Arc<Service>,
+        streaming: &Arc<Streaming>,
     ) -> Result<Chosen, Refused> {
-        let choice = Query::<Choice>::from_request_parts(parts, service).await;
+        let choice = Query::<Choice>::from_request_parts(parts, streaming).await;
         let Query(choice) = choice.map_err(bad_request)?;
-        let network = service.network();
+        let network = streaming.handle().network();
         let key = choice
             .stream
             .as_ref()
@@ -216,10 +218,10 @@ impl FromRequestParts<Arc<Service>> for Chosen {
             .map(place)
             .transpose()
             .map_err(bad_request)?;
-        let admitted = choice.admit_once_lowered(service, parts).await?;
+        let admitted = choice.admit_once_lowered(streaming, parts).await?;
         let stream = match &admitted {
             Some(admitted) => admitted.ticket.terms.stream,
-            None => service.choose(uri).await?,
+            None => streaming.choose(uri).await?,
         };
         Ok(Chosen {
             stream,
@@ -232,8 +234,8 @@ impl FromRequestParts<Arc<Service>> for Chosen {
     }
 }
 
-async fn ts(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Response, Refused> {
-    let player = service.playback().play(chosen.stream).await?;
+async fn ts(State(streaming): State<Arc<Streaming>>, chosen: Chosen) -> Result<Response, Refused> {
+    let player = streaming.playback().play(chosen.stream).await?;
     let body = Body::from_stream(playback::bytes(player));
     Ok(([(header::CONTENT_TYPE, "video/mp2t"), NO_STORE], body).into_response())
 }
@@ -242,17 +244,17 @@ async fn ts(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Respo
 const CODECS: HeaderName = HeaderName::from_static("x-hamlet-codecs");
 
 async fn by_segments(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     chosen: Chosen,
 ) -> Result<Response, Refused> {
-    let player = service.playback().play(chosen.stream).await?;
+    let player = streaming.playback().play(chosen.stream).await?;
     let body = Body::from_stream(segments::encode(player));
     let content_type = (header::CONTENT_TYPE, "application/octet-stream");
     Ok(([content_type, NO_STORE], body).into_response())
 }
 
-async fn mp4(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Response, Refused> {
-    let browser = service.playback().browser(chosen.stream).await?;
+async fn mp4(State(streaming): State<Arc<Streaming>>, chosen: Chosen) -> Result<Response, Refused> {
+    let browser = streaming.playback().browser(chosen.stream).await?;
     let unsupported = |error| with_status(StatusCode::UNSUPPORTED_MEDIA_TYPE, Kind::Input, error);
     if let Some(after) = chosen.part {
         let part = browser.part(after, chosen.behind, chosen.player).await;
@@ -261,7 +263,7 @@ async fn mp4(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Resp
             NoPart::Anew => with_status(StatusCode::GONE, Kind::Refused, error),
             NoPart::Unsupported(error) => unsupported(error),
         })?;
-        chosen.charge(&service, part.bytes.len())?;
+        chosen.charge(&streaming, part.bytes.len())?;
         let place = [(PLACE, part.place.to_string())];
         return Ok((headers(part.codecs), place, part.bytes).into_response());
     }
@@ -308,18 +310,26 @@ struct Description {
     chat: bool,
 }
 
-async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Response, Refused> {
-    let browser = service.playback().browser(chosen.stream).await?;
-    let network = service.handle().network();
+async fn about(
+    State(streaming): State<Arc<Streaming>>,
+    chosen: Chosen,
+) -> Result<Response, Refused> {
+    let browser = streaming.playback().browser(chosen.stream).await?;
+    let network = streaming.handle().network();
     let publisher = network.publishers().get(usize::from(chosen.stream));
     let hosts = chosen
         .admitted
         .into_iter()
         .flat_map(|it| it.ticket.terms.hosts);
-    let others = hosts.filter(|host| !host.is(service.handle().id()));
+    let others = hosts.filter(|host| !host.is(streaming.handle().id()));
     let mut about = browser.about(publisher.map_or(0, |one| one.max_bits_per_s));
     if about.says.is_none() && about.state != browser::State::Playing {
-        let diagnosis = diagnose(&service, &service.handle().status().await?, chosen.stream).await;
+        let diagnosis = diagnose(
+            &streaming,
+            &streaming.handle().status().await?,
+            chosen.stream,
+        )
+        .await;
         // The state says that a stream has paused, and a source needs no peers to show its own.
         let explains = |reason| match reason {
             Reason::NotPublishing => about.state != browser::State::Silent,
@@ -329,8 +339,10 @@ async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Re
             .filter(|found| explains(found.reason))
             .map(|found| found.says);
     }
-    let (show, qualities) = service.playback().show(chosen.stream).await;
-    let channel = service.channel().filter(|it| it.stream() == chosen.stream);
+    let (show, qualities) = streaming.playback().show(chosen.stream).await;
+    let channel = streaming
+        .channel()
+        .filter(|it| it.stream() == chosen.stream);
     let (show, ended_unix_ms, phase) = match channel.map(|channel| channel.status()) {
         Some(status) => (
             Some((status.title, status.audience)),
@@ -339,7 +351,7 @@ async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Re
         ),
         None => {
             let has_ended = show.is_some() && about.state == browser::State::Silent;
-            let heard = service
+            let heard = streaming
                 .playback()
                 .heard()
                 .await
@@ -353,7 +365,7 @@ async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Re
         }
     };
     // A page takes what is kept for the show that it plays.
-    let archive = service
+    let archive = streaming
         .archive(chosen.stream)
         .filter(|it| it.is_recording() || about.state != browser::State::Playing);
     let (title, audience) = show.unzip();
@@ -364,7 +376,7 @@ async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Re
         phase,
         qualities,
         kept: archive.and_then(|it| it.kept()),
-        chat: service.chats().of(chosen.stream).borrow().is_open(),
+        chat: streaming.chats().of(chosen.stream).borrow().is_open(),
         about,
         newest_unix_ms: browser.newest_unix_ms(),
         now_unix_ms: UNIX_EPOCH.elapsed().map_or(0, |it| it.as_millis() as u64),
@@ -374,7 +386,7 @@ async fn about(State(service): State<Arc<Service>>, chosen: Chosen) -> Result<Re
 }
 
 async fn playlist(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     RawQuery(query): RawQuery,
     token: Option<Extension<TokenInAddress>>,
     chosen: Chosen,
@@ -386,25 +398,32 @@ async fn playlist(
         true => String::new(),
         false => format!("?{}", query.join("&")),
     };
-    with_playlist(&service, chosen.stream, async |qualities: Vec<Offered>| {
-        let playlist = match qualities.is_empty() || chosen.quality.is_some() {
-            true => chosen.hls(&service).await?.playlist(&query).await,
-            false => master_playlist::of_qualities(&qualities, PLAYLIST_FILE, &query),
-        };
-        chosen.charge(&service, playlist.len()).map(|()| playlist)
-    })
+    with_playlist(
+        &streaming,
+        chosen.stream,
+        async |qualities: Vec<Offered>| {
+            let playlist = match qualities.is_empty() || chosen.quality.is_some() {
+                true => chosen.hls(&streaming).await?.playlist(&query).await,
+                false => master_playlist::of_qualities(&qualities, PLAYLIST_FILE, &query),
+            };
+            chosen.charge(&streaming, playlist.len()).map(|()| playlist)
+        },
+    )
     .await
 }
 
 /// A master playlist that leads one new player to a ticket's stream. With a redirect instead, a player that reloads its
 /// first address would count as a new viewer each time.
-pub(super) async fn playlist_for(service: &Service, ticket: &Ticket) -> Result<Response, Refused> {
+pub(super) async fn playlist_for(
+    streaming: &Streaming,
+    ticket: &Ticket,
+) -> Result<Response, Refused> {
     let player = getrandom::u32().map_err(|error| Failure::new(Kind::Failed, error))?;
     let (query, stream) = (
         format!("?ticket={ticket}&player={player}"),
         ticket.terms.stream,
     );
-    with_playlist(service, stream, async |qualities: Vec<Offered>| {
+    with_playlist(streaming, stream, async |qualities: Vec<Offered>| {
         if !qualities.is_empty() {
             return Ok(master_playlist::of_qualities(
                 &qualities,
@@ -412,7 +431,7 @@ pub(super) async fn playlist_for(service: &Service, ticket: &Ticket) -> Result<R
                 &query,
             ));
         }
-        let reception = service.handle().receptions().await?.remove(&stream);
+        let reception = streaming.handle().receptions().await?.remove(&stream);
         Ok(master_playlist::of_one(
             reception.map_or(0, |it| it.bits_per_s),
             PLAYLIST_FILE,
@@ -424,13 +443,13 @@ pub(super) async fn playlist_for(service: &Service, ticket: &Ticket) -> Result<R
 
 /// Answers with the playlist that `write` makes of a stream's qualities, which its first keyframe names.
 async fn with_playlist<F: Future<Output = Result<String, Failure>>>(
-    service: &Service,
+    streaming: &Streaming,
     stream: StreamNumber,
     write: impl FnOnce(Vec<Offered>) -> F,
 ) -> Result<Response, Refused> {
     let playlist = async {
-        service.playback().begun(stream).await?;
-        write(service.playback().show(stream).await.1).await
+        streaming.playback().begun(stream).await?;
+        write(streaming.playback().show(stream).await.1).await
     };
     let playlist = timeout(TIMEOUT, playlist)
         .await
@@ -440,12 +459,12 @@ async fn with_playlist<F: Future<Output = Result<String, Failure>>>(
 }
 
 async fn media(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     Path(name): Path<String>,
     on_host: Option<Extension<OnHost>>,
     chosen: Chosen,
 ) -> Result<Response, Refused> {
-    let hls = chosen.hls(&service).await?;
+    let hls = chosen.hls(&streaming).await?;
     let sequence = name.strip_suffix(".ts").and_then(|name| name.parse().ok());
     let (parts, plays) = sequence
         .and_then(|sequence| hls.media_in(sequence, chosen.quality))
@@ -454,12 +473,13 @@ async fn media(
                 "this part of the stream is no longer available; ask for /hls/live.m3u8 again";
             Failure::new(Kind::Refused, error)
         })?;
-    let visit = (service.playback().visits(chosen.stream, chosen.player)).await?;
+    let visit = (streaming.playback().visits(chosen.stream, chosen.player)).await?;
     let seat = chosen.admitted.as_ref().and_then(|it| it.seat);
-    let pieces = match seat.zip(service.tickets().cloned()) {
-        Some((viewer, tickets)) => {
+    let pieces = match seat {
+        Some(viewer) => {
+            let tickets = streaming.tickets().clone();
             let download = Download::begin(tickets, viewer, on_host.is_some(), parts, plays);
-            chosen.charge(&service, download.bytes())?;
+            chosen.charge(&streaming, download.bytes())?;
             download.send().left_stream()
         }
         None => stream::iter(parts).right_stream(),

@@ -1,11 +1,10 @@
 //! The metrics of a node for Prometheus: its own, collected when they are asked for, and those of libp2p.
 
-use super::status::{
-    Halted, Reason, Reception, Status, StreamState, StreamStatus, standstill::members_up,
-};
+use super::status::{Halted, Reception, Status, StreamState, StreamStatus, standstill::members_up};
 use crate::{
-    api::service::Service,
+    diagnosis::Reason,
     driver::{AgreementStatus, Stopped},
+    node::parts::Parts,
     topics::json::Overview,
     transport::counters::TransportReport,
 };
@@ -37,21 +36,22 @@ struct Facts {
 ///
 /// # Errors
 /// If its peer has stopped.
-pub async fn text(service: &Service, base: &str, shows_topics: bool) -> Result<String, Stopped> {
-    let agreement = service.handle().agreement().await?;
+pub async fn text(parts: &Parts, base: &str, shows_topics: bool) -> Result<String, Stopped> {
+    let agreement = parts.handle().agreement().await?;
     let facts = Facts {
-        topics: service
-            .topics()
+        topics: parts
+            .topics
             .view()
             .ok()
             .filter(|_| shows_topics)
             .map(|view| Overview::of(&view))
             .unwrap_or_default(),
-        transport: service.handle().status().await?.transport,
-        status: Status::of(service, base).await?,
-        members_up: members_up(&agreement, service.handle().id()),
-        learning: service
-            .learning()
+        transport: parts.handle().status().await?.transport,
+        status: Status::of(parts, base).await?,
+        members_up: members_up(&agreement, parts.handle().id()),
+        learning: parts
+            .learning
+            .as_ref()
             .map_or_else(Vec::new, |learning| learning.progress()),
         agreement,
     };
@@ -60,7 +60,7 @@ pub async fn text(service: &Service, base: &str, shows_topics: bool) -> Result<S
         .register_collector(Box::new(facts));
     let mut text = String::new();
     // Writing into memory does not fail.
-    let _ = text::encode_registry(&mut text, service.registry())
+    let _ = text::encode_registry(&mut text, &parts.registry)
         .and_then(|()| text::encode(&mut text, &own));
     Ok(text)
 }

@@ -1,7 +1,6 @@
 //! The peers that this one knows.
 
-use super::api::ApiState;
-use crate::{error::Failure, transport::Route};
+use crate::{driver::PeerHandle, error::Failure, transport::Route};
 use axum::{Json, extract::State};
 use hamlet_overlay::network::draw::Partnership;
 use serde::{Deserialize, Serialize};
@@ -36,11 +35,13 @@ pub struct KnownPeer {
     pub child_shards: usize,
 }
 
-pub(super) async fn list(State(state): State<ApiState>) -> Result<Json<Vec<KnownPeer>>, Failure> {
-    let status = state.service.handle().status().await?;
-    let me = state.service.handle().id();
+pub(super) async fn list(
+    State(handle): State<PeerHandle>,
+) -> Result<Json<Vec<KnownPeer>>, Failure> {
+    let status = handle.status().await?;
+    let me = handle.id();
     let around = &status.around;
-    let network = state.service.network();
+    let network = &status.network;
     let mut peers: BTreeSet<_> = status.links.iter().map(|link| link.peer).collect();
     peers.extend(around.clusters().flat_map(|cluster| cluster.members()));
     peers.remove(&me);

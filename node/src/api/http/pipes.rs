@@ -1,7 +1,10 @@
 //! The status of the pipes that run beside this node, which they report every second.
 
-use super::api::{ApiState, Body, Refused, read, require_token};
-use axum::{Extension, Json, Router, extract::State, http::HeaderMap, routing::get};
+use super::{
+    answer::{Body, Caller, Refused, read},
+    topic_routes::ApiState,
+};
+use axum::{Extension, Json, Router, extract::State, routing::get};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
@@ -57,11 +60,11 @@ async fn list(Extension(reports): Extension<Reports>) -> Json<Vec<Report>> {
 async fn take(
     State(state): State<ApiState>,
     Extension(reports): Extension<Reports>,
-    headers: HeaderMap,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<()>, Refused> {
-    require_token(&state, &headers, "reporting on a pipe")?;
-    let (mut report, view) = (read::<Report>(body)?, state.service.topics().view()?);
+    caller.require_token("reporting on a pipe")?;
+    let (mut report, view) = (read::<Report>(body)?, state.topics.view()?);
     let (topic_log, agreed) = (view.topic_log(&report.from)?, view.agreed(&report.from));
     let cursor = agreed.and_then(|topic| topic.cursors.get(&report.cursor));
     report.lag_records = view

@@ -1,7 +1,7 @@
 //! Plain HTTP across the Internet, where everybody on the path reads a secret. Routes that take one refuse such requests.
 
 use super::{
-    api::{Refused, with_status},
+    answer::{Refused, with_status},
     proxy::{TrustedProxies, is_forwarded},
 };
 use crate::{error::Kind, transport::swarm::is_local};

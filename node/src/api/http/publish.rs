@@ -1,23 +1,19 @@
 //! Publishes the body of a request.
 
-use super::{
-    access::{Token, unauthorized},
-    api::{ApiState, Refused, bad_request},
-};
+use super::answer::{Caller, Refused, bad_request};
 use crate::{
+    api::streaming::Streaming,
     config::Rate,
-    error::{Failure, Kind},
     media::ingest::{Format, Input, Published},
 };
 use axum::{
     Json,
     body::Body,
     extract::{Query, State, rejection::QueryRejection},
-    http::HeaderMap,
 };
 use futures::{StreamExt, future::ready, stream};
 use serde::Deserialize;
-use std::{io, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 use tokio::{sync::mpsc, time::timeout};
 
 /// How long to go on reading a body after its request was answered.
@@ -32,21 +28,17 @@ pub(super) struct Publishing {
 }
 
 pub(super) async fn publish(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+    State(streaming): State<Arc<Streaming>>,
+    caller: Caller,
     query: Result<Query<Publishing>, QueryRejection>,
     body: Body,
 ) -> Result<Json<Published>, Refused> {
-    if !Token::is_carried(state.token.as_ref(), &headers) {
-        return Err(Refused::with(unauthorized(
-            "publishing needs the token in the file `token` of the node's data folder",
-        )));
-    }
+    caller.require_token("publishing")?;
     let Query(Publishing { format, rate }) = query.map_err(bad_request)?;
-    let Some(publisher) = state.service.publisher() else {
-        return Err(Failure::new(Kind::Refused, "this node does not publish").into());
-    };
-    let published = publisher.publish(lingering(body), format, rate).await;
+    let published = streaming
+        .publisher()
+        .publish(lingering(body), format, rate)
+        .await;
     Ok(Json(published.inspect_err(|error| {
         tracing::info!("publishing has stopped: {error}")
     })?))

@@ -3,11 +3,14 @@
 //! A playlist has what is stored when it is asked for, so that of a running show ends too.
 
 use super::{
-    api::{NO_STORE, Refused, bad_request, refused},
-    gzip, replay,
+    answer::{NO_STORE, Refused, bad_request},
+    guard::{RECORDING_PLAYLIST, RECORDINGS},
+    gzip,
+    refusal::refused,
+    replay,
 };
 use crate::{
-    api::service::Service,
+    api::{http::visitor::Visitor, streaming::Streaming},
     error::{Failure, Kind},
     media::{
         archive::{Archive, Kept, Part, Position},
@@ -16,7 +19,7 @@ use crate::{
     },
     storage::data::Ticket,
     tasks::blocking,
-    tickets::{Refusal, Tickets, Visitor},
+    tickets::{Refusal, Tickets},
 };
 use axum::{
     Extension,
@@ -31,9 +34,6 @@ use serde::Deserialize;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
-/// The beginning of their paths, and the name of a playlist.
-pub(super) const FOLDER: &str = "/hls/shows/";
-const PLAYLIST: &str = "index.m3u8";
 /// Players load ahead as fast as they can, and skip what is refused. So a request that is early for its viewer's rate waits this long.
 const TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY: Duration = Duration::from_millis(200);
@@ -45,17 +45,13 @@ pub(super) struct Request {
     quality: Option<Quality>,
 }
 
-pub(super) fn is_playlist(path: &str) -> bool {
-    path.starts_with(FOLDER) && path.ends_with(PLAYLIST)
-}
-
 /// The path of a show's playlist.
 pub(super) fn playlist_of(number: u64) -> String {
-    format!("{FOLDER}{number}/{PLAYLIST}")
+    format!("{RECORDINGS}{number}/{RECORDING_PLAYLIST}")
 }
 
 pub(super) async fn send(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     from: Option<Extension<Visitor>>,
     headers: HeaderMap,
     path: Result<Path<(u64, String)>, PathRejection>,
@@ -63,20 +59,20 @@ pub(super) async fn send(
 ) -> Result<Response, Refused> {
     let (Path((number, file)), Query(request)) =
         (path.map_err(bad_request)?, request.map_err(bad_request)?);
-    let tickets = service.tickets().ok_or_else(|| refused(Refusal::Foreign))?;
+    let tickets = streaming.tickets();
     let ticket = tickets.accept(&request.ticket).map_err(refused)?;
-    let archive = service.archive(ticket.terms.stream).ok_or_else(missing)?;
+    let archive = streaming.archive(ticket.terms.stream).ok_or_else(missing)?;
     let show = archive.offered().into_iter().find(|it| it.number == number);
     let player = match request.player {
         Some(player) => player,
-        None if file == PLAYLIST => {
+        None if file == RECORDING_PLAYLIST => {
             let random = getrandom::u32().map_err(|error| Failure::new(Kind::Failed, error));
             random?.into()
         }
         None => return Err(bad_request("with a link, name `player`")),
     };
     let reading = Reading {
-        service: &service,
+        streaming: &streaming,
         tickets,
         ticket,
         player,
@@ -85,7 +81,7 @@ pub(super) async fn send(
         show: show.ok_or_else(missing)?,
         quality: request.quality,
     };
-    if file != PLAYLIST {
+    if file != RECORDING_PLAYLIST {
         let first = file.strip_suffix(".ts").and_then(|it| it.parse().ok());
         let first = first.ok_or_else(missing)?;
         let bytes = reading.within_budget(|| reading.media(first)).await?;
@@ -112,7 +108,7 @@ fn missing() -> Failure {
 
 /// A player's request for a show.
 struct Reading<'a> {
-    service: &'a Service,
+    streaming: &'a Streaming,
     tickets: &'a Tickets,
     ticket: Ticket,
     player: u64,
@@ -135,7 +131,7 @@ impl Reading<'_> {
                 .admit_replay(&self.ticket, self.player, self.from, bytes, bits_per_s)
         };
         loop {
-            replay::require_room(self.service, bits_per_s)?;
+            replay::require_room(self.streaming, bits_per_s)?;
             let admitted = match admit(0) {
                 Ok(()) => {
                     let bytes = read().await.ok_or_else(missing)?;
@@ -152,7 +148,7 @@ impl Reading<'_> {
     }
 
     async fn media(&self, first: u64) -> Option<Vec<u8>> {
-        let stream = self.service.stream_for_tabs(self.ticket.terms.stream)?;
+        let stream = self.streaming.stream_for_tabs(self.ticket.terms.stream)?;
         let (archive, number, quality) = (self.archive.clone(), self.show.number, self.quality);
         blocking(move || {
             let segments = archive.read_part(number, first)?.into_iter();
@@ -171,14 +167,18 @@ impl Reading<'_> {
             None => {
                 let qualities = blocking(move || qualities(&archive, &show)).await;
                 if !qualities.is_empty() {
-                    return Some(master_playlist::of_qualities(&qualities, PLAYLIST, &query));
+                    return Some(master_playlist::of_qualities(
+                        &qualities,
+                        RECORDING_PLAYLIST,
+                        &query,
+                    ));
                 }
             }
         }
         if is_new {
             return Some(master_playlist::of_one(
                 self.show.bits_per_s,
-                PLAYLIST,
+                RECORDING_PLAYLIST,
                 &query,
             ));
         }
@@ -216,7 +216,7 @@ fn qualities(archive: &Archive, show: &Kept) -> Vec<Offered> {
 fn media_playlist(parts: &[Part], query: &str) -> String {
     let longest = parts.iter().map(|it| it.duration).max().unwrap_or_default();
     let mut text = format!(
-        "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-PLAYLIST-TYPE:VOD\n#EXT-X-TARGETDURATION:{}\n#EXT-X-MEDIA-SEQUENCE:0\n",
+        "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-RECORDING_PLAYLIST-TYPE:VOD\n#EXT-X-TARGETDURATION:{}\n#EXT-X-MEDIA-SEQUENCE:0\n",
         longest.as_secs() + 1
     );
     for (place, part) in parts.iter().enumerate() {

@@ -1,22 +1,23 @@
 //! Stored segments for tabs, as [`hamlet_tabs::replay`] encodes them, and changes to stored shows.
 
-use super::api::{
-    self, ApiState, Body, NO_STORE, PLACE, Refused, bad_request, refused, require_token,
+use super::{
+    answer::{self, Body, Caller, NO_STORE, Refused, bad_request},
+    media::PLACE,
+    refusal::refused,
 };
 use crate::{
-    api::service::Service,
+    api::{http::visitor::Visitor, streaming::Streaming},
     error::{Failure, Kind},
     media::{
         archive::{Action, Position},
         quality::{self, Quality, Rendition},
     },
     tasks::blocking,
-    tickets::{Refusal, Visitor},
 };
 use axum::{
     Extension, Json,
     extract::{Query, State, rejection::QueryRejection},
-    http::{HeaderMap, StatusCode},
+    http::StatusCode,
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
@@ -48,7 +49,7 @@ pub(super) struct Request {
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn read(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     from: Option<Extension<Visitor>>,
     request: Result<Query<Request>, QueryRejection>,
 ) -> Result<Response, Refused> {
@@ -58,12 +59,12 @@ pub(super) async fn read(
         (None, Some(unix_ms)) => Position::At { unix_ms },
         _ => return Err(bad_request("name either `at_unix_ms` or `after`")),
     };
-    let tickets = service.tickets().ok_or_else(|| refused(Refusal::Foreign))?;
+    let tickets = streaming.tickets();
     let ticket = tickets.accept(&request.ticket).map_err(refused)?;
     let number = ticket.terms.stream;
-    let (archive, stream) = service
+    let (archive, stream) = streaming
         .archive(number)
-        .zip(service.stream_for_tabs(number))
+        .zip(streaming.stream_for_tabs(number))
         .ok_or_else(stores_nothing)?;
     let is_offered = |wanted| archive.offered().iter().any(|it| it.number == wanted);
     if !request.show.is_none_or(is_offered) {
@@ -76,7 +77,7 @@ pub(super) async fn read(
     let Some(bits_per_s) = show.map(|it| it.bits_per_s) else {
         return Ok((StatusCode::NO_CONTENT, [NO_STORE]).into_response());
     };
-    require_room(&service, bits_per_s)?;
+    require_room(&streaming, bits_per_s)?;
     let admit = |bytes| {
         tickets
             .admit_replay(
@@ -95,7 +96,7 @@ pub(super) async fn read(
     };
     let signed = stored
         .into_iter()
-        .map(|it| for_tabs(&service, number, stream, it, request.quality));
+        .map(|it| for_tabs(&streaming, number, stream, it, request.quality));
     let Some(signed) = signed.collect::<Option<Vec<_>>>() else {
         return Ok((StatusCode::NO_CONTENT, [NO_STORE]).into_response());
     };
@@ -107,27 +108,27 @@ pub(super) async fn read(
 /// A stored segment as tabs can verify it. They know only this network, so the source signs anew what it has signed in one that this
 /// follows; other nodes cannot.
 fn for_tabs(
-    service: &Service,
+    streaming: &Streaming,
     number: StreamNumber,
     stream: Stream,
     stored: (Claim, Bytes),
     wanted: Option<Quality>,
 ) -> Option<Signed> {
-    let network = service.handle().network();
+    let network = streaming.handle().network();
     let source = network.publishers().get(usize::from(number))?.stream;
     let mut followed = network.genesis().follows.iter();
     let is_earlier = followed.any(|it| stored.0.verify(source, *it, &Ed25519Verifier));
     let (stream, mut claim, payload) = in_quality(stream, stored, wanted);
     if is_earlier {
-        let signer = service.publisher()?.signer()?;
+        let signer = streaming.publisher().signer();
         claim = (signer.id() == source).then(|| claim.signed_anew(stream.domain(), signer))?;
     }
     Some((stream, claim, payload))
 }
 
 /// Refuses a replay of this rate unless live video leaves that much of the uplink.
-pub(super) fn require_room(service: &Service, bits_per_s: u64) -> Result<(), Failure> {
-    let spare = service.tabs().spare_bits_per_s();
+pub(super) fn require_room(streaming: &Streaming, bits_per_s: u64) -> Result<(), Failure> {
+    let spare = streaming.tabs().spare_bits_per_s();
     if spare.is_some_and(|spare| spare < bits_per_s) {
         let why = "the streamer's uplink is short, and live video comes first; the replay goes on when there is room";
         return Err(Failure::new(Kind::Unreachable, why));
@@ -177,8 +178,8 @@ pub(crate) struct Change {
 impl Change {
     /// It blocks.
     #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-    pub(super) fn apply(self, service: &Service) -> Result<(), Failure> {
-        service
+    pub(super) fn apply(self, streaming: &Streaming) -> Result<(), Failure> {
+        streaming
             .archive(self.stream)
             .ok_or_else(stores_nothing)?
             .change(self.number, self.action)
@@ -186,11 +187,11 @@ impl Change {
 }
 
 pub(super) async fn change(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+    State(streaming): State<Arc<Streaming>>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<()>, Refused> {
-    require_token(&state, &headers, "changing a show")?;
-    let change: Change = api::read(body)?;
-    Ok(Json(blocking(move || change.apply(&state.service)).await?))
+    caller.require_token("changing a show")?;
+    let change: Change = answer::read(body)?;
+    Ok(Json(blocking(move || change.apply(&streaming)).await?))
 }

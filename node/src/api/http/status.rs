@@ -5,20 +5,18 @@ pub(super) mod diagnosis;
 pub(super) mod standstill;
 pub(super) mod term;
 
-pub use crate::{
-    api::tabs::TabsStatus,
-    diagnosis::{Diagnosis, Reason},
-};
 pub use connectivity::Connectivity;
 pub use diagnosis::Reception;
 pub use standstill::{Halted, Standstill};
 pub use term::TermStatus;
 
 use crate::{
-    api::{peer_numbers::PeerNumber, service::Service},
+    api::{peer_numbers::PeerNumber, tabs::TabsStatus},
     config::uri::StreamUri,
+    diagnosis::{Diagnosis, Reason},
     driver::{PeerStatus, Stopped},
     media::playback::Heard,
+    node::parts::Parts,
     transport::{Way, swarm::REMEDY},
 };
 use diagnosis::{STALLED, diagnose};
@@ -224,23 +222,23 @@ impl Status {
     ///
     /// # Errors
     /// If its peer has stopped.
-    pub async fn of(service: &Service, base: &str) -> Result<Status, Stopped> {
-        let status = service.handle().status().await?;
-        let agreement = service.handle().agreement().await?;
-        let heard = service.playback().heard().await;
+    pub async fn of(parts: &Parts, base: &str) -> Result<Status, Stopped> {
+        let status = parts.handle().status().await?;
+        let agreement = parts.handle().agreement().await?;
+        let heard = parts.streaming.playback().heard().await;
         let network = &*status.network.clone();
         let genesis = network.genesis();
-        service.meet(&status.around);
+        parts.meet(&status.around);
         let (peers, clusters) = size(network, &status);
         let running = Duration::from_millis(status.running_ms);
-        let standstill = standstill::all(service, &status.report, &agreement, running);
+        let standstill = standstill::all(&parts.streaming, &status.report, &agreement, running);
         let twin = status.transport.twin.as_ref();
         let mut findings = Vec::new();
         for stream in (0..=StreamNumber::MAX).take(network.publishers().len()) {
-            let diagnosis = diagnose(service, &status, stream).await;
+            let diagnosis = diagnose(&parts.streaming, &status, stream).await;
             findings.push((diagnosis, Reception::of(&status, stream)));
         }
-        let connectivity = Connectivity::of(&status, service.handle().id());
+        let connectivity = Connectivity::of(&status, parts.handle().id());
         let (report, external) = (status.report, status.external_addresses.first());
         let stream = |number: StreamNumber, source: PeerId| {
             let counted = report.streams.get(&number).cloned().unwrap_or_default();
@@ -261,7 +259,7 @@ impl Status {
                 idle,
             };
             let state = state(&counted, heard, &waiting);
-            let own = source == service.handle().id();
+            let own = source == parts.handle().id();
             // The genesis has the address that the source had when the network was created.
             let address = uri.address(network).map(|first| match external {
                 Some(now) if own => format!("{uri}@{now}"),
@@ -284,11 +282,11 @@ impl Status {
                 delivered: counted.delivered,
                 delivered_bytes: counted.delivered_bytes,
                 repaired: counted.repaired,
-                late: service.tally().late(number),
+                late: parts.streaming.tally().late(number),
                 skipped: counted.skipped,
                 buffered: counted.buffered,
                 silent_slots: counted.silent_slots,
-                restore_ms: service.tally().median(number).map(ms),
+                restore_ms: parts.streaming.tally().median(number).map(ms),
                 delay_ms: heard.and_then(|heard| heard.delay).map(ms),
                 idle_ms: idle.map(ms),
                 stopped: counted.stopped,
@@ -304,7 +302,7 @@ impl Status {
         let links = status.links.iter().filter_map(|link| {
             let refused = report.refused_from.get(&link.peer);
             Some(Link {
-                peer: service.numbers().number(link.peer)?,
+                peer: parts.numbers.number(link.peer)?,
                 connected: link.connected,
                 way: status.routes.get(&link.peer).map(|route| route.way),
                 refused: refused.map_or(0, |kinds| kinds.values().sum()),
@@ -318,7 +316,7 @@ impl Status {
         let sent_bytes = report.sent_bytes.values().sum();
         Ok(Status {
             connectivity,
-            tabs: service.tabs().status(),
+            tabs: parts.streaming.tabs().status(),
             version: hamlet_version::VERSION.into(),
             network: NetworkStatus {
                 id: network.id().to_string(),

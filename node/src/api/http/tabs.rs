@@ -12,12 +12,13 @@
 //! | `{"status": …, "error": …}` | if the node ends the session, since scripts cannot read an HTTP error |
 
 use super::{
-    api::{Refused, bad_request},
+    answer::{Refused, bad_request},
     proxy::OnHost,
 };
 use crate::{
     api::{
-        service::Service,
+        http::visitor::Visitor,
+        streaming::Streaming,
         tabs::{Closed, Member, Sockets, StunAddress, Tabs},
     },
     media::{
@@ -25,7 +26,7 @@ use crate::{
         quality::Quality,
     },
     storage::data::Ticket,
-    tickets::{Denial, Refusal, Tickets, Viewer, Visitor, audience_of},
+    tickets::{Denial, Refusal, Tickets, Viewer, audience_of},
 };
 use axum::{
     Extension,
@@ -151,7 +152,7 @@ impl From<Closed> for End {
 }
 
 pub(super) async fn connect(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     request: Result<Query<Request>, QueryRejection>,
     from: Option<Extension<Visitor>>,
     on_host: Option<Extension<OnHost>>,
@@ -164,9 +165,12 @@ pub(super) async fn connect(
         .read_buffer_size(MAX_TO_NODE_BYTES);
     Ok(upgrade.on_upgrade(async move |mut socket| {
         if let Some((secret, number)) = request.session.zip(request.socket) {
-            service.tabs().switchboard.connect(secret, (number, socket));
+            streaming
+                .tabs()
+                .switchboard
+                .connect(secret, (number, socket));
         } else if let Err(End::Refused(why)) =
-            serve(service, &mut socket, request, from, is_on_host).await
+            serve(streaming, &mut socket, request, from, is_on_host).await
         {
             let status = match why.is_temporary() {
                 true => StatusCode::SERVICE_UNAVAILABLE,
@@ -200,7 +204,7 @@ impl Drop for Seat {
 
 struct Session<'a> {
     /// A session must not keep a node from stopping.
-    service: Weak<Service>,
+    streaming: Weak<Streaming>,
     tabs: Arc<Tabs>,
     sockets: Sockets<'a>,
     ticket: Ticket,
@@ -230,13 +234,13 @@ struct Feed {
 }
 
 async fn serve(
-    service: Arc<Service>,
+    streaming: Arc<Streaming>,
     socket: &mut WebSocket,
     request: Request,
     from: Option<Visitor>,
     is_on_host: bool,
 ) -> Result<(), End> {
-    let tickets = service.tickets().ok_or(Refusal::Foreign)?.clone();
+    let tickets = streaming.tickets().clone();
     let ticket = tickets.accept(&request.ticket)?;
     let number = request.player.or_else(|| getrandom::u64().ok());
     let viewer = tickets.seat_tab(&ticket, number.ok_or(End::Closed)?, from)?;
@@ -248,8 +252,8 @@ async fn serve(
     };
 
     let mut session = Session {
-        service: Arc::downgrade(&service),
-        tabs: service.tabs().clone(),
+        streaming: Arc::downgrade(&streaming),
+        tabs: streaming.tabs().clone(),
         sockets: Sockets::new(socket, request.bundles),
         ticket,
         seat,
@@ -259,13 +263,13 @@ async fn serve(
         is_own: false,
         pings: 0,
         detached_checks: 0,
-        stun: service.tabs().stun().await,
-        begun: service.tabs().now(),
+        stun: streaming.tabs().stun().await,
+        begun: streaming.tabs().now(),
         lagged_at: None,
         request_at: Instant::now(),
         wanted: None,
     };
-    drop(service);
+    drop(streaming);
     session.send_heartbeat(Condition::default());
     session.send_time(session.begun);
     let behind = Duration::from_millis(request.delay_ms.into());
@@ -307,15 +311,18 @@ async fn serve(
 impl Session<'_> {
     /// Begins a quality, this far behind its newest segment.
     async fn feed(&mut self, wanted: Option<Quality>, behind: Duration) -> Result<Feed, End> {
-        let (service, number) = (
-            self.service.upgrade().ok_or(End::Closed)?,
+        let (streaming, number) = (
+            self.streaming.upgrade().ok_or(End::Closed)?,
             self.ticket.terms.stream,
         );
-        let stream = service.stream_for_tabs(number).ok_or(Refusal::Foreign)?;
-        let proven = service.playback().proven(number, wanted, behind).await;
+        let stream = streaming.stream_for_tabs(number).ok_or(Refusal::Foreign)?;
+        let proven = streaming.playback().proven(number, wanted, behind).await;
         let (player, quality) = proven.map_err(|_| End::Closed)?;
         let mut id = self.ticket.terms.id;
-        if service.channel().is_some_and(|it| it.forbids_relaying(id)) {
+        if streaming
+            .channel()
+            .is_some_and(|it| it.forbids_relaying(id))
+        {
             // Alone in its audience, it is paired with nobody.
             id = getrandom::u64().map_err(|_| End::Closed)?;
         }
@@ -327,7 +334,7 @@ impl Session<'_> {
             self.from.map(|it| it.0),
             self.is_on_host,
         );
-        let source = service
+        let source = streaming
             .handle()
             .network()
             .publishers()
@@ -335,7 +342,7 @@ impl Session<'_> {
             .map(|it| it.stream);
         // To the page that is no quality to choose.
         let quality = quality.filter(|it| *it != ADAPTIVE);
-        let is_source = source == Some(service.handle().id());
+        let is_source = source == Some(streaming.handle().id());
         let text = json!({ "quality": quality, "is_source": is_source, "version": COMPACT });
         self.sockets.send_json(text);
         Ok(Feed {
@@ -436,7 +443,7 @@ impl Session<'_> {
                 .tabs
                 .spare_bits_per_s()
                 .map(|it| it.saturating_add(condition.bits_per_s)),
-            lowered_bits_per_s: (self.service.upgrade()).and_then(|it| it.adaptive()?.lowered()),
+            lowered_bits_per_s: (self.streaming.upgrade()).and_then(|it| it.adaptive()?.lowered()),
             session: secret.map(|it| it.to_string()),
             extra_sockets: extra_sockets.unwrap_or(0),
         };

@@ -1,6 +1,9 @@
 //! Topics in JSON: all that commands, pipes and the page do with them.
 
-use super::api::{ApiState, Body, Refused, bad_request, read, require_token, with_status};
+use super::{
+    answer::{Body, Caller, Refused, bad_request, read, with_status},
+    topic_routes::ApiState,
+};
 use crate::{
     error::{Failure, Kind},
     topics::{TopicError, Topics, json, receipt::ReceiptFile},
@@ -8,7 +11,7 @@ use crate::{
 use axum::{
     Json, Router,
     extract::{Path, Query, State, rejection::QueryRejection},
-    http::{HeaderMap, StatusCode},
+    http::StatusCode,
     routing::{get, post},
 };
 use data_encoding::HEXLOWER;
@@ -46,23 +49,23 @@ pub(super) fn routes() -> Router<ApiState> {
 }
 
 async fn list(State(state): State<ApiState>) -> Answer<json::Overview> {
-    Ok(Json(json::Overview::of(&*state.service.topics().view()?)))
+    Ok(Json(json::Overview::of(&*state.topics.view()?)))
 }
 
 async fn show(State(state): State<ApiState>, Path(name): Path<String>) -> Answer<json::Topic> {
-    let view = state.service.topics().view()?;
+    let view = state.topics.view()?;
     Ok(Json(json::Topic::of(&view, view.topic_log(&name)?)))
 }
 
 async fn create(
     state: State<ApiState>,
     Path(name): Path<String>,
-    headers: HeaderMap,
+    caller: Caller,
     body: Body,
 ) -> Answer<json::Topic> {
-    require_token(&state, &headers, "creating a topic")?;
+    caller.require_token("creating a topic")?;
     let policy = Policy::try_from(read::<json::Settings>(body)?).map_err(bad_request)?;
-    let topics = state.service.topics();
+    let topics = &state.topics;
     match topics
         .write(vec![Action::Create(name.clone(), Box::new(policy.clone()))])
         .await
@@ -77,36 +80,27 @@ async fn create(
 async fn delete(
     state: State<ApiState>,
     Path(name): Path<String>,
-    headers: HeaderMap,
+    caller: Caller,
 ) -> Answer<json::Overview> {
-    require_token(&state, &headers, "deleting a topic")?;
-    state
-        .service
-        .topics()
-        .write(vec![Action::Delete(name)])
-        .await?;
+    caller.require_token("deleting a topic")?;
+    state.topics.write(vec![Action::Delete(name)]).await?;
     list(state).await
 }
 
-async fn release(state: State<ApiState>, headers: HeaderMap, body: Body) -> Answer<json::Overview> {
-    require_token(&state, &headers, "changing the members")?;
+async fn release(state: State<ApiState>, caller: Caller, body: Body) -> Answer<json::Overview> {
+    caller.require_token("changing the members")?;
     let member = read::<String>(body)?.parse().map_err(bad_request)?;
     let overview = list(state.clone()).await?;
     state
-        .service
-        .handle()
+        .handle
         .say(LogEntry::Topics(Box::new(TopicCommand::Release(member))))
         .await?;
     Ok(overview)
 }
 
-async fn change(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
-    body: Body,
-) -> Answer<json::Done> {
-    require_token(&state, &headers, "writing to a topic")?;
-    let (topics, change) = (state.service.topics(), read::<json::Change>(body)?);
+async fn change(State(state): State<ApiState>, caller: Caller, body: Body) -> Answer<json::Done> {
+    caller.require_token("writing to a topic")?;
+    let (topics, change) = (&state.topics, read::<json::Change>(body)?);
     let mut actions: Vec<_> = change.cursor.into_iter().map(Action::Move).collect();
     for append in change.appends {
         let unchanged_from = unchanged_from(topics, &append).await?;
@@ -206,11 +200,7 @@ async fn records(
                 && topic_log.offsets.next > offset.unwrap_or(topic_log.offsets.first)
     };
     let longest = Duration::from_millis(wait_ms.min(WAIT_MS_MAX));
-    let view = state
-        .service
-        .topics()
-        .wait_for(&name, longest, has_more)
-        .await?;
+    let view = state.topics.wait_for(&name, longest, has_more).await?;
     let topic_log = view.topic_log(&name)?;
     retained(topic_log, offset.unwrap_or(u64::MAX))?;
     let page = view.read(&name, move |topic_log, store| {
@@ -257,7 +247,7 @@ async fn keys(
         Some(page) => HEXLOWER.decode(page.as_bytes()).map_err(bad_request)?,
         None => key.or(from).unwrap_or_default().into_bytes(),
     };
-    let view = state.service.topics().table(&name).await?;
+    let view = state.topics.table(&name).await?;
     let found = view.read(&name, move |topic_log, store| {
         topic_log.range_within(store, &from, to.as_deref(), PAGE_KEYS, KEYS_BYTES)
     });
@@ -282,7 +272,7 @@ async fn receipt(
     Path(name): Path<String>,
     asked: Asked<Offsets>,
 ) -> Answer<ReceiptFile> {
-    let (topics, Query(offsets)) = (state.service.topics(), asked.map_err(bad_request)?);
+    let (topics, Query(offsets)) = (&state.topics, asked.map_err(bad_request)?);
     let end = topics
         .view()
         .map_err(TopicError::from)
@@ -297,7 +287,7 @@ async fn receipt(
         })
         .await?;
     let parts = vec![part.ok_or_else(|| no_record(&name, offsets.first))?];
-    let way = state.service.handle().way().await?;
+    let way = state.handle.way().await?;
     Ok(Json(ReceiptFile::new(
         name,
         offsets,
@@ -315,8 +305,7 @@ async fn origin(
     Path(name): Path<String>,
     asked: Asked<At>,
 ) -> Answer<Option<json::Origin>> {
-    let (view, Query(At { offset })) =
-        (state.service.topics().view()?, asked.map_err(bad_request)?);
+    let (view, Query(At { offset })) = (state.topics.view()?, asked.map_err(bad_request)?);
     let leaf = view
         .read(&name, move |topic_log, store| {
             topic_log.leaf_at(store, offset)

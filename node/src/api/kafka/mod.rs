@@ -25,10 +25,12 @@ mod sasl;
 mod wire;
 
 use crate::{
-    api::{http::Token, service::Service},
+    api::http::Token,
     config::Settings,
+    driver::PeerHandle,
     error::{Failure, Kind},
     storage::data::Folder,
+    topics::Topics,
     transport::swarm::explain,
 };
 use brokers::Brokers;
@@ -78,13 +80,13 @@ pub(crate) async fn serve(
     address: SocketAddr,
     settings: &Settings,
     folder: &Folder,
-    service: &Service,
+    handle: &PeerHandle,
+    topics: Topics,
 ) -> Result<JoinSet<()>, Failure> {
     if !address.ip().is_loopback() {
         let text = "the gateway has no TLS, so kafka takes a loopback address only, such as 127.0.0.1:9092; from elsewhere come by ssh -L";
         return Err(Failure::new(Kind::Configuration, text));
     }
-    let topics = service.topics().clone();
     if let Err(Failure {
         kind: Kind::Refused,
         error,
@@ -124,9 +126,9 @@ pub(crate) async fn serve(
         broker: Broker {
             topics,
             brokers: brokers.clone(),
-            network: service.network().id(),
+            network: handle.network().id(),
             policy: Policy {
-                owner: Some(service.handle().id()),
+                owner: Some(handle.id()),
                 keep_ms: settings.kafka_keep.map(|keep| keep.as_millis() as u64),
                 ..Policy::default()
             },

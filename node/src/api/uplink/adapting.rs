@@ -1,7 +1,7 @@
 //! Drives the [rate control](hamlet_tabs::adaptive) of a channel.
 
 use crate::{
-    api::{channel::Switch, service::Service},
+    api::{channel::Switch, streaming::Streaming},
     driver::PeerStatus,
 };
 use hamlet_tabs::adaptive::{RateControl, StreamRateControl};
@@ -20,27 +20,27 @@ impl Adapting {
     }
 
     /// Chooses the rate of the stream itself. A recording would get that too, so none is lowered while one runs.
-    pub fn update_for_nodes(&mut self, service: &Service, peer: &PeerStatus) -> Option<()> {
-        let (channel, lowering) = (service.channel()?, service.publisher()?.lowering()?);
-        let floor = service.adaptive()?.settings.floor_bits_per_s;
+    pub fn update_for_nodes(&mut self, streaming: &Streaming, peer: &PeerStatus) -> Option<()> {
+        let (channel, lowering) = (streaming.channel()?, streaming.publisher().lowering()?);
+        let floor = streaming.adaptive()?.settings.floor_bits_per_s;
         let may_lower = channel.is_on(Switch::AdaptiveRate) && !channel.is_on(Switch::Recording);
         let new = || StreamRateControl::new(floor);
         self.for_nodes = may_lower.then(|| self.for_nodes.take().unwrap_or_else(new));
         let carried = (peer.receptions.get(&channel.stream())).and_then(|it| it.carried_percent);
         // Tabs and players get the lowered stream too, so nodes decide only if they are over a third of the audience.
         let nodes = peer.links.iter().filter(|it| it.connected).count();
-        let others = service.tabs().supply().audience() + service.tickets()?.players();
+        let others = streaming.tabs().supply().audience() + streaming.tickets().players();
         let carried = carried.filter(|_| 2 * nodes > others);
         let control = self.for_nodes.as_mut().zip(lowering.own_bits_per_s());
-        let (now, sent) = (service.tabs().now(), lowering.lowered());
+        let (now, sent) = (streaming.tabs().now(), lowering.lowered());
         lowering.want(control.and_then(|(it, own)| it.update(now, carried, own, sent)));
         Some(())
     }
 
     /// Chooses the rate for tabs and players. The hub has just been told of this upload for players.
-    pub fn update(&mut self, service: &Service, for_players: u64) -> Option<()> {
-        let (channel, adaptive) = (service.channel()?, service.adaptive()?);
-        let (tickets, tabs) = (service.tickets()?, service.tabs());
+    pub fn update(&mut self, streaming: &Streaming, for_players: u64) -> Option<()> {
+        let (channel, adaptive) = (streaming.channel()?, streaming.adaptive()?);
+        let (tickets, tabs) = (streaming.tickets(), streaming.tabs());
         let (players, planned) = tickets.paths_of_players();
         tabs.note_players(players, planned);
         let own = tickets.own_rate(channel.stream());

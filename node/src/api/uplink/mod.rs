@@ -7,7 +7,7 @@ mod adapting;
 mod assumed;
 mod meter;
 
-use super::service::Service;
+use super::streaming::Streaming;
 use crate::driver::PeerStatus;
 use adapting::Adapting;
 use assumed::{Assumed, Signs};
@@ -27,8 +27,8 @@ pub(super) struct Uplink {
 }
 
 impl Uplink {
-    pub fn update(&mut self, service: &Service, peer: &PeerStatus) -> Option<()> {
-        let (tickets, tabs, now) = (service.tickets()?, service.tabs(), Instant::now());
+    pub fn update(&mut self, streaming: &Streaming, peer: &PeerStatus) -> Option<()> {
+        let (tickets, tabs, now) = (streaming.tickets(), streaming.tabs(), Instant::now());
         let (summary, for_players) = (tabs.summary(), tickets.planned_for_players());
         let to_viewers = self.to_viewers.take(now, tickets.sent_bytes());
         let to_players = to_viewers.saturating_sub(summary.load_bits_per_s);
@@ -69,8 +69,8 @@ impl Uplink {
         if let Some(begun) = failed_probe {
             tickets.end_probe(begun);
         }
-        self.adapting.update_for_nodes(service, peer);
-        self.adapting.update(service, for_players)
+        self.adapting.update_for_nodes(streaming, peer);
+        self.adapting.update(streaming, for_players)
     }
 
     fn planned(&self, signs: &Signs) -> Option<u64> {

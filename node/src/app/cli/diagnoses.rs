@@ -1,6 +1,9 @@
 //! Logs why there is no video, while a command runs.
 
-use crate::api::http::status::{Reason, Status, StreamStatus};
+use crate::{
+    api::http::status::{Status, StreamStatus},
+    diagnosis::Reason,
+};
 use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 use tokio::time::sleep;
 use tracing::{info, warn};

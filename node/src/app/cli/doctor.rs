@@ -6,11 +6,11 @@ use super::folder::NodeArguments;
 use crate::{
     api::{
         client::Client,
-        http::status::{Halted, Reason, Status, StreamStatus},
+        http::status::{Halted, Status, StreamStatus},
         tabs::TabsStatus,
     },
     config::LogSettings,
-    diagnosis::Diagnosis,
+    diagnosis::{Diagnosis, Reason},
     error::{Failure, Kind},
     media::ingest::ffmpeg,
     transport::require_files_for,

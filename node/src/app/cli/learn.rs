@@ -20,8 +20,7 @@ use hamlet_live_learning::{
     participant::{Answer, Floor, Progress},
     task::{NewTask, ROWS_LEAST, Task},
 };
-use hamlet_overlay::base::duration;
-use hamlet_overlay::base::identity::Ed25519Signer;
+use hamlet_overlay::base::{duration, identity::Ed25519Signer};
 use std::{
     collections::BTreeMap,
     fmt::Write as _,
@@ -194,7 +193,8 @@ impl New {
             without: &self.without,
             round: self.round,
         };
-        let task = Task::of(&survey, &wish, now, &network, &signer)?;
+        let task = Task::of(&survey, &wish, now, &network, &signer)
+            .map_err(|error| Failure::new(Kind::Input, error))?;
         fs::write(&self.output, task.text())
             .map_err(|error| cannot("write", &self.output, &error))?;
         let mut text = format!(

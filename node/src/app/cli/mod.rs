@@ -34,9 +34,10 @@ mod transfer;
 mod watch;
 
 use crate::{
-    config::{LogSettings, printable},
+    config::LogSettings,
     error::{EXIT_CODES, Failure, Kind},
     tasks,
+    text::printable,
 };
 use clap::{Parser, Subcommand};
 use futures::future::LocalBoxFuture;

@@ -3,9 +3,9 @@
 use super::{diagnoses, folder::FolderArguments, logs};
 use crate::{
     api::{
-        http::status::{Reason, Status, StreamStatus},
+        http::status::{Status, StreamStatus},
         recordings::Switches,
-        service::Service,
+        streaming::Streaming,
         tabs::StunAddress,
     },
     config::{
@@ -13,6 +13,7 @@ use crate::{
         keep::{Keep, parse_keep},
         uri,
     },
+    diagnosis::Reason,
     error::{Failure, Kind},
     media::archive::Retention,
     node::{join, running::Node, start::Http},
@@ -68,24 +69,26 @@ impl ServingArguments {
         }
     }
 
-    pub async fn apply(&self, service: &Service, folder: &Folder) -> Result<(), Failure> {
+    pub async fn apply(&self, streaming: &Streaming, folder: &Folder) -> Result<(), Failure> {
         if let Some(stun) = &self.stun {
-            service.tabs().announce_stun(stun);
+            streaming.tabs().announce_stun(stun);
         }
         let options = Switches {
             records: self.retention().is_set(),
             offers: self.offer_shows,
         };
-        let recordings = service.open_recordings(folder.clone(), self.retention());
-        let channel = service.channel().map(|it| (it.stream(), Switches::of(it)));
-        for stream in uri::certified(&service.handle().network()) {
+        let recordings = streaming.open_recordings(folder.clone(), self.retention());
+        let channel = streaming
+            .channel()
+            .map(|it| (it.stream(), Switches::of(it)));
+        for stream in uri::certified(&streaming.handle().network()) {
             let own = channel.filter(|(own, _)| *own == stream);
             let switches = own.map_or(options, |(_, it)| it);
             recordings
-                .switch(service.playback(), stream, switches)
+                .switch(streaming.playback(), stream, switches)
                 .await?;
         }
-        let mut diagnoses = service.diagnoses().list().into_iter();
+        let mut diagnoses = streaming.diagnoses().list().into_iter();
         if diagnoses.any(|it| it.reason == Reason::NotRecording) {
             return Ok(());
         }
@@ -133,15 +136,18 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         interrupted = &mut interrupted => return interrupted.map_err(failed),
     };
     if arguments.mute {
-        node.service().handle().mute().await?;
+        node.parts().handle().mute().await?;
     }
-    arguments.serving.apply(node.service(), &folder).await?;
+    arguments
+        .serving
+        .apply(&node.parts().streaming, &folder)
+        .await?;
     node.log_start();
-    let status = async || Status::of(node.service(), "").await.ok();
+    let status = async || Status::of(node.parts(), "").await.ok();
     let interrupted = tokio::select! {
         never = diagnoses::log(status, matters) => match never {},
         interrupted = &mut interrupted => interrupted,
-        () = node.service().ended() => Ok(()),
+        () = node.parts().left.notified() => Ok(()),
     };
     node.shutdown().await;
     interrupted.map_err(failed)

@@ -1,9 +1,9 @@
 //! Results, on standard output or in files.
 
 use crate::{
-    config::printable,
     error::{Failure, Kind},
     os::{disk, terminal::has_colours},
+    text::printable,
 };
 use qrcode::{EcLevel, QrCode, render::unicode::Dense1x2};
 use serde::Serialize;

@@ -3,8 +3,9 @@
 use super::folder::NodeArguments;
 use crate::{
     api::http::peers::KnownPeer,
-    config::{LogSettings, printable},
+    config::LogSettings,
     error::Failure,
+    text::printable,
     transport::{Route, Way},
 };
 use clap::Args;

@@ -109,7 +109,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
                 let published = publisher.publish_at(input, format, rate).await?;
                 Ok::<_, Failure>((published, has_reached_anybody(&node, &published).await?))
             };
-            let status = async || Status::of(node.service(), "").await.ok();
+            let status = async || Status::of(node.parts(), "").await.ok();
             let published = tokio::select! {
                 published = publishing => published.map(Some),
                 never = diagnoses::log(status, |stream| stream.own) => match never {},
@@ -161,7 +161,7 @@ impl Arguments {
             true => BEFORE_LIVE,
             false => BEFORE_FILE,
         };
-        let _ = timeout(most, delivery::connected(node.service().handle())).await;
+        let _ = timeout(most, delivery::connected(node.parts().handle())).await;
     }
 
     /// Prints a link to the stream, if that is wanted.
@@ -244,11 +244,11 @@ impl Arguments {
 
 /// Whether a peer or a player has got anything from a node that is about to stop. Waits a moment for players.
 async fn has_reached_anybody(node: &Node, published: &Published) -> Result<bool, Failure> {
-    let heard = node.service().playback().heard().await;
+    let heard = node.parts().streaming.playback().heard().await;
     if heard.values().any(|it| it.players > 0) {
         sleep(FOR_PLAYERS).await;
     }
-    let report = node.service().handle().status().await?.report;
+    let report = node.parts().handle().status().await?.report;
     let has_played = |it: &StreamReport| it.published > 0 && it.delivered > 0;
     Ok(published.peers_with_end > 0
         || report.sent_bytes.get(&Class::Live) > Some(&0)

@@ -3,8 +3,9 @@
 use super::folder::NodeArguments;
 use crate::{
     api::http::status::{Status, StreamStatus, TermStatus},
-    config::{LogSettings, Rate, printable},
+    config::{LogSettings, Rate},
     error::Failure,
+    text::printable,
     transport::Way,
 };
 use clap::Args;

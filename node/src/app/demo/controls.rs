@@ -103,7 +103,7 @@ impl Runtime {
         let peer = &mut self.peers[place];
         let done = match started {
             Ok(node) => {
-                peer.handle = node.service().handle().clone();
+                peer.handle = node.parts().handle().clone();
                 peer.role = Role::Returned;
                 let segments = peer.handle.subscribe(STREAM).await?;
                 self.watchers.spawn(take_and_forget(segments));

@@ -133,7 +133,7 @@ async fn network(Shared(state): Shared<ApiState>) -> Json<NetworkMap> {
         .into_values()
         .filter_map(|entry| entry.running)
     {
-        if let Ok(status) = running.service.handle().status().await {
+        if let Ok(status) = running.parts.handle().status().await {
             known.push(status);
         }
     }
@@ -171,7 +171,7 @@ async fn follow(state: &ApiState, focus: Option<PeerNumber>, channel: Channel) -
                 for (peer, entry) in table.all() {
                     let Some(running) = entry.running else { continue };
                     if watched.insert(peer, running.serial) != Some(running.serial) {
-                        watch.look_at(peer, running.service.handle());
+                        watch.look_at(peer, running.parts.handle());
                     }
                 }
             }
@@ -208,8 +208,8 @@ fn number(term: &Option<TermStatus>) -> Option<u64> {
 }
 
 async fn status(running: Option<&Running>) -> Option<Status> {
-    let Running { service, base, .. } = running?;
-    Status::of(service, base).await.ok()
+    let Running { parts, base, .. } = running?;
+    Status::of(parts, base).await.ok()
 }
 
 fn row(

@@ -4,10 +4,9 @@ use crate::{
     api::{
         http,
         peer_numbers::{PeerNumber, PeerNumbers},
-        service::Service,
     },
     driver::Clock,
-    node::running::Node,
+    node::{parts::Parts, running::Node},
 };
 use axum::Router;
 use hamlet_overlay::{base::identity::PeerId, network::genesis::Network};
@@ -61,7 +60,7 @@ pub struct Entry {
 /// A running peer.
 #[derive(Clone)]
 pub struct Running {
-    pub service: Arc<Service>,
+    pub parts: Arc<Parts>,
     pub routes: Router,
     /// The URL of the routes.
     pub base: String,
@@ -105,12 +104,12 @@ impl PeerTable {
     }
 
     pub fn insert(&self, node: &Node, state: State) {
-        let service = node.service().clone();
-        let number = self.number(service.handle().id());
+        let parts = node.parts().clone();
+        let number = self.number(parts.handle().id());
         let base = format!("{}/peers/{number}", self.base);
         let running = Running {
-            routes: http::routes(service.clone(), base.clone(), None),
-            service,
+            routes: http::routes::routes(parts.clone(), base.clone(), None),
+            parts,
             base,
             serial: *self.changes.borrow(),
         };

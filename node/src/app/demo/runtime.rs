@@ -233,7 +233,7 @@ impl Runtime {
     pub(super) async fn enter(&mut self, plan: Plan, role: Role) -> Result<(), Failure> {
         let fault = (role == Role::Silent).then_some(Fault::Silent);
         let node = plan.builder(fault).open().await?;
-        let handle = node.service().handle().clone();
+        let handle = node.parts().handle().clone();
         match role {
             Role::Source => {}
             Role::Receiver(number) => {
@@ -331,7 +331,7 @@ impl Runtime {
             site: server.url().parse().ok(),
             with: None,
         };
-        let (_, link) = links::issue(&front.service, wanted, true)?;
+        let (_, link) = links::issue(&front.parts.streaming, wanted, true)?;
         Ok(format!(
             "page     http://{}/#{}   <- open this in a browser\n\n\
              network  {} with {} peers in {} clusters, h = {}, k = {} of n = {}\n\

@@ -27,6 +27,7 @@ pub mod certificate;
 pub mod container;
 mod cut_clock;
 pub(crate) mod delivery;
+mod error_kinds;
 pub mod ffmpeg;
 mod headroom;
 pub(crate) mod ladder;
@@ -149,7 +150,7 @@ pub struct Publisher {
     /// Becomes true when publishing has to end.
     closed: watch::Sender<bool>,
     /// Signs the headers of qualities.
-    signer: Option<Ed25519Signer>,
+    signer: Ed25519Signer,
     about: watch::Sender<Option<About>>,
     /// Of the next source.
     origin: watch::Sender<Option<Origin>>,
@@ -221,13 +222,18 @@ pub enum PublishFailure {
 
 impl Publisher {
     /// The publisher of the peer with this handle.
-    pub fn new(network: &Network, handle: PeerHandle, numbers: Reservation) -> Publisher {
+    pub fn new(
+        network: &Network,
+        handle: PeerHandle,
+        numbers: Reservation,
+        signer: Ed25519Signer,
+    ) -> Publisher {
         Publisher {
             parameters: *network.parameters(),
             handle,
             numbers: Mutex::new(Numbers::new(numbers)),
             closed: watch::Sender::new(false),
-            signer: None,
+            signer,
             about: watch::Sender::new(None),
             origin: watch::Sender::new(None),
             lowering: OnceLock::new(),
@@ -237,14 +243,8 @@ impl Publisher {
         }
     }
 
-    /// Lets it add trailers to segments, with the peer's key.
-    pub(crate) fn signing(self, signer: Ed25519Signer) -> Publisher {
-        let signer = Some(signer);
-        Publisher { signer, ..self }
-    }
-
-    pub(crate) fn signer(&self) -> Option<&Ed25519Signer> {
-        self.signer.as_ref()
+    pub(crate) fn signer(&self) -> &Ed25519Signer {
+        &self.signer
     }
 
     /// Lets the rate of the sources from now on be lowered.
@@ -364,7 +364,7 @@ impl Publisher {
         }
         let mut options = Options::new(format, rate, &self.parameters, allowed);
         let has_room = options.limits.bytes_max > 2 * trailers::MAX_BYTES;
-        let mut trailers = (self.signer.as_ref())
+        let mut trailers = Some(&self.signer)
             .filter(|_| format != Format::Bytes && has_room)
             .and_then(|signer| Trailers::new(&self.handle.network(), signer));
         if trailers.is_some() {

@@ -108,7 +108,6 @@ mod tests {
         ts::{fixtures::VIDEO_PID, packet::PACKET_BYTES},
     };
     use futures::TryStreamExt;
-    use hamlet_media::mp4::Remuxer;
 
     #[tokio::test]
     async fn key_frames_may_be_far_apart() {

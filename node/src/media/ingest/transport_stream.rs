@@ -5,11 +5,13 @@ pub use crate::media::ts::segmenter::{Limits, Piece, SEGMENT_MAX, Segmenter};
 use super::{
     Format, IngestError, Input, Options, Outlet, Summary, padding::Padding, preview::Preview,
 };
-use crate::diagnosis::{Diagnosis, Raised, Reason};
-use crate::media::ts::{
-    packet::{Framer, Item, NULL_PID, Packet},
-    program::{Elementary, Program, Step},
-    trailer,
+use crate::{
+    diagnosis::{Diagnosis, Raised, Reason},
+    media::ts::{
+        packet::{Framer, Item, NULL_PID, Packet},
+        program::{Elementary, Program, Step},
+        trailer,
+    },
 };
 use futures::StreamExt;
 use std::time::Duration;

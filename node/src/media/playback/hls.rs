@@ -15,11 +15,13 @@
 //! 6. The playlist ends when its show is over. The next show's playlist has nothing of this one.
 
 use super::player::{self, Channel, Played, Player};
-use crate::media::quality::{Quality, Rendition};
-use crate::media::show::OVER;
-use crate::media::ts::{
-    packet::{PACKET_BYTES, PTS_HZ, PTS_WRAP, Packet},
-    program::{Elementary, Tables},
+use crate::media::{
+    quality::{Quality, Rendition},
+    show::OVER,
+    ts::{
+        packet::{PACKET_BYTES, PTS_HZ, PTS_WRAP, Packet},
+        program::{Elementary, Tables},
+    },
 };
 use bytes::Bytes;
 use hamlet_overlay::io::Segment;

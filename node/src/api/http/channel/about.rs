@@ -2,11 +2,7 @@
 
 use super::parameter;
 use crate::{
-    api::{
-        channel::Channel,
-        http::{links, recordings},
-        service::Service,
-    },
+    api::{channel::Channel, http::recordings, streaming::Streaming},
     error::{Failure, Kind},
     media::archive::Kept,
 };
@@ -47,12 +43,12 @@ fn listed(mut shows: Vec<Kept>, named: Option<u64>) -> Vec<Kept> {
 }
 
 pub(super) async fn about(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     uri: Uri,
 ) -> Result<Response, Failure> {
     let named = parameter(&uri, "show").and_then(|it| it.parse().ok());
-    let channel = service.own_channel()?;
-    let archive = service.archive(channel.stream());
+    let channel = streaming.own_channel()?;
+    let archive = streaming.archive(channel.stream());
     let mut about = describe(channel);
     about["shows"] = json!(archive.and_then(|it| {
         Some(listed(it.offered(), named)).filter(|shows| it.is_recording() || !shows.is_empty())
@@ -65,8 +61,8 @@ pub(super) async fn about(
     Ok(([(header::CACHE_CONTROL, caching)], Json(about)).into_response())
 }
 
-pub(super) async fn picture(State(service): State<Arc<Service>>) -> Result<Response, Failure> {
-    let channel = service.own_channel()?;
+pub(super) async fn picture(State(streaming): State<Arc<Streaming>>) -> Result<Response, Failure> {
+    let channel = streaming.own_channel()?;
     let caching = if channel.is_private() {
         "private, max-age=86400"
     } else {
@@ -85,10 +81,10 @@ pub(super) async fn picture(State(service): State<Arc<Service>>) -> Result<Respo
 
 /// The page's title and Open Graph tags, for clients that run no scripts: messengers, and players such as yt-dlp.
 /// They are those of the recording with this number, if viewers get it.
-pub(super) fn preview(service: &Service, recording: Option<u64>) -> Result<String, Failure> {
-    let (channel, site) = (service.own_channel()?, links::tickets(service)?.site()?);
+pub(super) fn preview(streaming: &Streaming, recording: Option<u64>) -> Result<String, Failure> {
+    let (channel, site) = (streaming.own_channel()?, streaming.tickets().site()?);
     let recording = recording.and_then(|number| {
-        let offered = service.archive(channel.stream())?.offered();
+        let offered = streaming.archive(channel.stream())?.offered();
         offered.into_iter().find(|it| it.number == number)
     });
     let (show, query, video) = match recording {

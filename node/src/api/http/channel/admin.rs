@@ -8,7 +8,7 @@ use crate::{
             profile::{MAX_PICTURE_BYTES, Profile},
         },
         http::{
-            api::{self, NO_STORE, Refused, with_status},
+            answer::{self, NO_STORE, Refused, with_status},
             diagnoses,
             links::{
                 self,
@@ -18,7 +18,7 @@ use crate::{
             replay,
         },
         recordings::Switches,
-        service::Service,
+        streaming::Streaming,
     },
     chat::{Cursor, Moderation},
     error::{Failure, Kind},
@@ -68,14 +68,14 @@ impl Role {
     }
 }
 
-impl FromRequestParts<Arc<Service>> for Role {
+impl FromRequestParts<Arc<Streaming>> for Role {
     type Rejection = Refused;
 
     async fn from_request_parts(
         parts: &mut Parts,
-        service: &Arc<Service>,
+        streaming: &Arc<Streaming>,
     ) -> Result<Role, Refused> {
-        role(service.own_channel()?, &parts.headers).ok_or_else(|| {
+        role(streaming.own_channel()?, &parts.headers).ok_or_else(|| {
             forbidden("This address lacks the right key. Open the whole one that `hamlet channel --addresses` prints after \"admin\", or ask the streamer for a new link.")
         })
     }
@@ -118,10 +118,10 @@ enum Change {
 
 /// Gives the streamer's key to the browser that `--open` has started with a token that works once.
 pub(super) async fn key(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let channel = service.own_channel()?;
+    let channel = streaming.own_channel()?;
     let token = headers.get("x-hamlet-key").and_then(|it| it.to_str().ok());
     match token.and_then(|it| channel.redeem(it)) {
         Some(Pass::Admin) => Ok(([NO_STORE], channel.admin_key()).into_response()),
@@ -132,15 +132,15 @@ pub(super) async fn key(
 }
 
 pub(super) async fn show(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     role: Role,
 ) -> Result<Response, Failure> {
-    let channel = service.own_channel()?;
+    let channel = streaming.own_channel()?;
     let mut all = match role {
-        Role::Streamer => overview(&service, channel).await?,
+        Role::Streamer => overview(&streaming, channel).await?,
         Role::Moderator => json!({ "chat": channel.chat().is_ok() }),
     };
-    let (chats, now) = (service.chats(), channel.now_unix_ms());
+    let (chats, now) = (streaming.chats(), channel.now_unix_ms());
     let history = chats
         .of(channel.stream())
         .borrow()
@@ -161,20 +161,20 @@ pub(super) async fn show(
 }
 
 /// What only the streamer sees.
-async fn overview(service: &Service, channel: &Channel) -> Result<Value, Failure> {
+async fn overview(streaming: &Streaming, channel: &Channel) -> Result<Value, Failure> {
     let (archive, health) = (
-        service.archive(channel.stream()),
-        health(service, channel).await?,
+        streaming.archive(channel.stream()),
+        health(streaming, channel).await?,
     );
     let (status, setup) = (channel.status(), channel.setup().clone());
     let mut all = about::describe(channel);
-    all["site"] = links::public_site(service)?.into();
+    all["site"] = links::public_site(streaming)?.into();
     all["advice"] = json!(health.advice());
-    all["diagnoses"] = json!(diagnoses::all(service).await?);
+    all["diagnoses"] = json!(diagnoses::all(streaming).await?);
     all["recording"] = archive.as_ref().is_some_and(|it| it.is_recording()).into();
     all["offer_shows"] = channel.is_on(Switch::OfferShows).into();
     all["adaptive_rate"] = json!(
-        service
+        streaming
             .adaptive()
             .map(|_| channel.is_on(Switch::AdaptiveRate))
     );
@@ -188,9 +188,9 @@ async fn overview(service: &Service, channel: &Channel) -> Result<Value, Failure
     all["if_forwarded"] = setup.if_forwarded.into();
     all["forwards_ports"] = channel.forwards_ports().into();
     all["free_bytes"] = setup.free_bytes.into();
-    all["links"] = json!(private::list(service).ok());
-    all["own_fragment"] = private::own_fragment(service).into();
-    all["page_fragment"] = private::page_fragment(service).into();
+    all["links"] = json!(private::list(streaming).ok());
+    all["own_fragment"] = private::own_fragment(streaming).into();
+    all["page_fragment"] = private::page_fragment(streaming).into();
     all["moderator_key"] = channel.moderator_key().into();
     Ok(all)
 }
@@ -213,13 +213,13 @@ fn is_from_this_machine(from: IpAddr, headers: &HeaderMap) -> bool {
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn change(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     ConnectInfo(from): ConnectInfo<SocketAddr>,
     role: Role,
     headers: HeaderMap,
-    body: api::Body,
+    body: answer::Body,
 ) -> Result<Response, Refused> {
-    let (channel, change) = (service.own_channel()?.clone(), api::read(body)?);
+    let (channel, change) = (streaming.own_channel()?.clone(), answer::read(body)?);
     if !matches!(&change, Change::Chat(it) if !matches!(it, Moderation::Say(_))) {
         role.require_streamer()?;
     }
@@ -237,15 +237,15 @@ pub(super) async fn change(
                 number,
                 action,
             };
-            blocking(move || change.apply(&service)).await?;
+            blocking(move || change.apply(&streaming)).await?;
         }
         Change::Chat(moderation) => blocking(move || channel.moderate(moderation)).await?,
         Change::Switch { name, on } => {
-            if let Some(recordings) = service.recordings()
+            if let Some(recordings) = streaming.recordings()
                 && let Some(switches) = Switches::of(&channel).with(name, on)
             {
                 recordings
-                    .switch(service.playback(), stream, switches)
+                    .switch(streaming.playback(), stream, switches)
                     .await?;
             }
             blocking(move || channel.switch(name, on)).await?;
@@ -258,12 +258,12 @@ pub(super) async fn change(
             relaying,
         } => {
             let wanted = Wanted::for_all(stream, Duration::from_secs(seconds));
-            private::create(&service, name, wanted, relaying)?;
-            if let Some(why) = links::store(&service).await {
+            private::create(&streaming, name, wanted, relaying)?;
+            if let Some(why) = links::store(&streaming).await {
                 return answer(json!({ "not_stored": why }));
             }
         }
-        Change::Revoke(name) => return answer(json!(links::revoke(&service, &name).await?)),
+        Change::Revoke(name) => return answer(json!(links::revoke(&streaming, &name).await?)),
         Change::Download(number) => {
             let token = channel.allow_once(Pass::Download(number))?;
             return answer(json!({ "address": format!("download?token={token}") }));
@@ -290,7 +290,7 @@ pub(super) async fn change(
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn set_picture(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     role: Role,
     body: Body,
 ) -> Result<StatusCode, Refused> {
@@ -303,7 +303,7 @@ pub(super) async fn set_picture(
         )
     };
     let bytes = to_bytes(body, MAX_PICTURE_BYTES).await.map_err(too_long)?;
-    let channel = service.own_channel()?.clone();
+    let channel = streaming.own_channel()?.clone();
     blocking(move || channel.change_identity(|it| it.set_picture(&bytes))).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -1,17 +1,17 @@
 //! Recordings as files. A browser cannot send a header with a download, so the admin page first gets a token for one request.
 
 use crate::{
-    api::channel::Pass,
     api::{
+        channel::Pass,
         http::{
-            api::{NO_STORE, Refused, bad_request, with_status},
+            answer::{NO_STORE, Refused, bad_request, with_status},
             replay::stores_nothing,
+            visitor::Visitor,
         },
-        service::Service,
+        streaming::Streaming,
     },
     error::{Failure, Kind},
     media::archive::{Archive, Mp4Export},
-    tickets::Visitor,
 };
 use axum::{
     Extension,
@@ -46,16 +46,16 @@ type Parts = mpsc::Sender<Result<Bytes, Failure>>;
 
 /// Sends a show as MP4 or, if that cannot hold its codecs, as MPEG-TS.
 pub(super) async fn send(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     from: Option<Extension<Visitor>>,
     request: Result<Query<Request>, QueryRejection>,
 ) -> Result<Response, Refused> {
-    let channel = service.own_channel()?;
+    let channel = streaming.own_channel()?;
     let Some(Pass::Download(number)) = channel.redeem(&request.map_err(bad_request)?.token) else {
         let text = "This download has expired. Start it again on the admin page.";
         return Err(with_status(StatusCode::FORBIDDEN, Kind::Refused, text));
     };
-    let archive = service
+    let archive = streaming
         .archive(channel.stream())
         .ok_or_else(stores_nothing)?;
     let ((first, mut rest), extension, media_type) =
@@ -68,7 +68,7 @@ pub(super) async fn send(
             ),
         };
     let parts = stream::iter([Ok(first)]).chain(stream::poll_fn(move |cx| rest.poll_recv(cx)));
-    let (tabs, to) = (service.tabs().clone(), from.map(|it| it.0.0));
+    let (tabs, to) = (streaming.tabs().clone(), from.map(|it| it.0.0));
     let paced = parts
         .flat_map(|it| stream::iter(pieces(it)))
         .then(move |piece| {

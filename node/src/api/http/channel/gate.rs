@@ -4,11 +4,12 @@ use super::admin::{Role, role};
 use crate::{
     api::{
         http::{
-            api::{Refused, refused, with_status},
-            links, page,
+            answer::{Refused, with_status},
+            page,
             plain::{self, Exposed},
+            refusal::refused,
         },
-        service::Service,
+        streaming::Streaming,
     },
     error::Kind,
     tickets::{Refusal, links::Link},
@@ -35,11 +36,11 @@ struct Shown {
 /// Middleware that refuses every other request to a private channel, unless it has the ticket of a link or the streamer's key.
 /// Handlers find the `Link` among the request's extensions.
 pub(super) async fn admit(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     mut request: Request,
     next: Next,
 ) -> Result<Response, Refused> {
-    let (channel, path) = (service.own_channel()?, request.uri().path());
+    let (channel, path) = (streaming.own_channel()?, request.uri().path());
     let shown = role(channel, request.headers());
     if request.extensions().get::<Exposed>().is_some() {
         if shown == Some(Role::Streamer) || matches!(path, "/admin.key" | "/studio.ws") {
@@ -61,7 +62,7 @@ pub(super) async fn admit(
         let text = "This channel is private. Open the whole link that you were given.";
         with_status(StatusCode::FORBIDDEN, Kind::Refused, text)
     })?;
-    let tickets = links::tickets(&service)?;
+    let tickets = streaming.tickets();
     let ticket = tickets.accept(&ticket).map_err(refused)?;
     if ticket.terms.stream != channel.stream() {
         return Err(refused(Refusal::Foreign));

@@ -3,20 +3,19 @@
 use crate::{
     api::{
         channel::{Channel, health::Health},
-        http::links,
-        service::Service,
+        streaming::Streaming,
     },
     error::Failure,
 };
 
-pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Health, Failure> {
-    let (tickets, peer) = (links::tickets(service)?, service.handle().status().await?);
-    let encoder = service
+pub(crate) async fn health(streaming: &Streaming, channel: &Channel) -> Result<Health, Failure> {
+    let (tickets, peer) = (streaming.tickets(), streaming.handle().status().await?);
+    let encoder = streaming
         .playback()
         .reading(channel.stream())
         .await
         .filter(|_| channel.status().live);
-    let tabs = service.tabs().status();
+    let tabs = streaming.tabs().status();
     let [to_viewers, to_peers] = channel.samples().uploads(
         channel.now_unix_ms(),
         [tickets.sent_bytes(), peer.transport.sent_bytes_total()],
@@ -24,13 +23,16 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
     let fitting_bits_per_s = tabs
         .fitting_bits_per_s
         .into_iter()
-        .chain(service.fitting_for_peers(&peer))
+        .chain(streaming.fitting_for_peers(&peer))
         .chain((peer.receptions.get(&channel.stream())).and_then(|it| it.fitting_bits_per_s))
         .min();
-    let for_nodes = service.publisher().and_then(|it| it.lowering());
+    let for_nodes = streaming.publisher().lowering();
     let for_nodes = for_nodes.and_then(|it| it.own_bits_per_s().zip(it.lowered()));
     let (own, for_nodes) = for_nodes.unzip();
-    let lowered_bits_per_s = service.adaptive().and_then(|it| it.lowered()).or(for_nodes);
+    let lowered_bits_per_s = streaming
+        .adaptive()
+        .and_then(|it| it.lowered())
+        .or(for_nodes);
     let (now, is_short) = (channel.now_unix_ms(), fitting_bits_per_s.is_some());
     let was_short = (channel.samples()).note_shortage(now, is_short, lowered_bits_per_s);
     Ok(Health {
@@ -45,11 +47,11 @@ pub(crate) async fn health(service: &Service, channel: &Channel) -> Result<Healt
             .then(|| tickets.owed_to_peers()),
         fitting_bits_per_s,
         was_short,
-        store_trouble: service.store_trouble(),
+        store_trouble: streaming.store_trouble(),
         is_full: tickets.is_full(channel.stream(), channel.relays),
         refuses_players: tickets.refuses_players(),
         tabs_relay: channel.relays,
         unreached_stun_port: tabs.unreached_stun_port,
-        delivery: service.tabs().delivery() + channel.samples().elsewhere,
+        delivery: streaming.tabs().delivery() + channel.samples().elsewhere,
     })
 }

@@ -12,16 +12,16 @@ mod studio;
 pub(crate) use health::health;
 
 use super::{
-    api::{ApiState, Body, NO_STORE, Refused, bad_request, read, require_token},
+    answer::{Body, Caller, NO_STORE, Refused, bad_request, read},
     chat, downloads,
-    guard::{PLAYLIST, has_ticket},
+    guard::{PLAYLIST, has_ticket, is_playlist_of_recording},
     links::{self, private::Listed},
     media, page, recordings,
 };
 use crate::{
     api::{
         channel::{ChannelStatus, addresses::Addresses},
-        service::Service,
+        streaming::Streaming,
     },
     error::{Failure, Kind},
     storage::data::Ticket,
@@ -58,7 +58,7 @@ pub(crate) struct Change {
 }
 
 /// The routes for viewers, for browsers that publish, and for the streamer's page.
-pub(crate) fn routes(service: Arc<Service>) -> Router {
+pub(crate) fn routes(streaming: Arc<Streaming>) -> Router {
     Router::new()
         .route("/", get(front_page))
         .route("/channel.json", get(ticket))
@@ -72,18 +72,18 @@ pub(crate) fn routes(service: Arc<Service>) -> Router {
         .route("/download", get(download::send))
         .route("/studio", get(page::studio))
         .route("/studio.ws", get(studio::connect))
-        .with_state(service.clone())
-        .merge(media::router(service.clone()))
+        .with_state(streaming.clone())
+        .merge(media::router(streaming.clone()))
         .merge(page::files())
         .layer(middleware::from_fn_with_state(
-            (service.clone(), downloads::Clients::All),
+            (streaming.clone(), downloads::Clients::All),
             downloads::pace,
         ))
         .layer(middleware::from_fn_with_state(
-            service.clone(),
+            streaming.clone(),
             first_playlist,
         ))
-        .layer(middleware::from_fn_with_state(service, gate::admit))
+        .layer(middleware::from_fn_with_state(streaming, gate::admit))
 }
 
 /// The value of a parameter in a query.
@@ -94,13 +94,13 @@ fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<&'a str> {
 
 /// Middleware that gives a ticket and a number to a new player.
 async fn first_playlist(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     link: Option<Extension<Link>>,
     mut request: Request,
     next: Next,
 ) -> Result<Response, Refused> {
-    if recordings::is_playlist(request.uri().path()) && !has_ticket(request.uri()) {
-        let (uri, ticket) = (request.uri(), issue(&service, link)?.0);
+    if is_playlist_of_recording(request.uri().path()) && !has_ticket(request.uri()) {
+        let (uri, ticket) = (request.uri(), issue(&streaming, link)?.0);
         let address = format!(
             "{}?ticket={ticket}&{}",
             uri.path(),
@@ -114,21 +114,24 @@ async fn first_playlist(
         None => !has_ticket(request.uri()),
     };
     match request.uri().path() == PLAYLIST && is_new {
-        true => media::playlist_for(&service, &issue(&service, link)?.0).await,
+        true => media::playlist_for(&streaming, &issue(&streaming, link)?.0).await,
         false => Ok(next.run(request).await),
     }
 }
 
 /// A ticket for the channel, and the fragment of its link. That of a private channel expires with the viewer's link, and is revoked with it.
-fn issue(service: &Service, link: Option<Extension<Link>>) -> Result<(Ticket, String), Failure> {
-    let (channel, tickets) = (service.own_channel()?, links::tickets(service)?);
+fn issue(
+    streaming: &Streaming,
+    link: Option<Extension<Link>>,
+) -> Result<(Ticket, String), Failure> {
+    let (channel, tickets) = (streaming.own_channel()?, streaming.tickets());
     if let Some(Extension(link)) = link {
         let relays = channel.relays && !link.server_only;
         let ticket = match link.follows_nodes {
             true => tickets.renew(&link.ticket, relays)?,
             false => link.ticket,
         };
-        let fragment = links::fragment(service, &ticket, relays)?;
+        let fragment = links::fragment(streaming, &ticket, relays)?;
         return Ok((ticket, fragment));
     }
     if channel.is_private() {
@@ -142,7 +145,7 @@ fn issue(service: &Service, link: Option<Extension<Link>>) -> Result<(Ticket, St
         let id = channel.ticket_id();
         let ticket = tickets.write_as(id, wanted, channel.relays)?;
         if tickets.check_again(&ticket) != Err(Refusal::TakenBack.into()) {
-            let fragment = links::fragment(service, &ticket, channel.relays)?;
+            let fragment = links::fragment(streaming, &ticket, channel.relays)?;
             return Ok((ticket, fragment));
         }
         channel.replace_ticket_id(id);
@@ -150,7 +153,7 @@ fn issue(service: &Service, link: Option<Extension<Link>>) -> Result<(Ticket, St
 }
 
 async fn front_page(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     ConnectInfo(from): ConnectInfo<SocketAddr>,
     uri: Uri,
     headers: HeaderMap,
@@ -159,7 +162,7 @@ async fn front_page(
     // A NAT gives its own address to those behind it who open the public one.
     let host = text(header::HOST).and_then(|it| it.parse::<SocketAddr>().ok());
     if host.is_none_or(|host| host.ip() != from.ip().to_canonical()) {
-        service.own_channel()?.visited_from(from.ip());
+        streaming.own_channel()?.visited_from(from.ip());
     }
     let show = parameter(&uri, "show").and_then(|it| it.parse().ok());
     let agent = text(header::USER_AGENT);
@@ -168,19 +171,19 @@ async fn front_page(
         // Relative, since a reverse proxy may have stripped its own path.
         return Ok(Redirect::temporary(playlist.trim_start_matches('/')).into_response());
     }
-    if service.own_channel()?.is_private() {
+    if streaming.own_channel()?.is_private() {
         return Ok(page::watch(headers).await);
     }
-    Ok(page::channel(&headers, &about::preview(&service, show)?))
+    Ok(page::channel(&headers, &about::preview(&streaming, show)?))
 }
 
 async fn ticket(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     link: Option<Extension<Link>>,
 ) -> Result<Response, Failure> {
     let is_private = link.is_some();
     let is_unlisted = link.as_ref().is_some_and(|it| it.name.is_empty());
-    let ((ticket, fragment), tickets) = (issue(&service, link)?, links::tickets(&service)?);
+    let ((ticket, fragment), tickets) = (issue(&streaming, link)?, streaming.tickets());
     let first = tickets.balance(ticket.terms.stream, &tickets.serving());
     let answer = json!({
         "fragment": fragment,
@@ -192,26 +195,28 @@ async fn ticket(
     Ok(([NO_STORE], Json(answer)).into_response())
 }
 
-pub(super) async fn show(State(state): State<ApiState>) -> Result<Json<ChannelStatus>, Failure> {
-    Ok(Json(state.service.own_channel()?.status()))
+pub(super) async fn show(
+    State(streaming): State<Arc<Streaming>>,
+) -> Result<Json<ChannelStatus>, Failure> {
+    Ok(Json(streaming.own_channel()?.status()))
 }
 
 pub(super) async fn addresses(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+    State(streaming): State<Arc<Streaming>>,
+    caller: Caller,
 ) -> Result<Json<Addresses>, Refused> {
-    require_token(&state, &headers, "showing the channel's secrets")?;
-    Ok(Json(current_addresses(&state.service)?))
+    caller.require_token("showing the channel's secrets")?;
+    Ok(Json(current_addresses(&streaming)?))
 }
 
 /// The channel's addresses with their secrets, as they are now.
-pub(crate) fn current_addresses(service: &Service) -> Result<Addresses, Failure> {
-    let (channel, tickets) = (service.own_channel()?, links::tickets(service)?);
+pub(crate) fn current_addresses(streaming: &Streaming) -> Result<Addresses, Failure> {
+    let (channel, tickets) = (streaming.own_channel()?, streaming.tickets());
     let main = tickets
         .links(|it| it.named(MAIN_LINK).cloned())
         .ok()
         .flatten();
-    let main = main.map(|it| Listed::of(service, &it)).transpose()?;
+    let main = main.map(|it| Listed::of(streaming, &it)).transpose()?;
     let link = main
         .as_ref()
         .and_then(|it| Some((it.link.split_once('#')?.1, it.until_unix_s)));
@@ -220,13 +225,13 @@ pub(crate) fn current_addresses(service: &Service) -> Result<Addresses, Failure>
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
 pub(super) async fn change(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+    State(streaming): State<Arc<Streaming>>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<ChannelStatus>, Refused> {
-    require_token(&state, &headers, "changing the title")?;
+    caller.require_token("changing the title")?;
     let Change { title } = read(body)?;
-    let channel = state.service.own_channel()?.clone();
+    let channel = streaming.own_channel()?.clone();
     Ok(Json(
         blocking(move || channel.set_title(&title).map(|()| channel.status())).await?,
     ))

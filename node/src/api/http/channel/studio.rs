@@ -12,10 +12,10 @@ use crate::{
     api::{
         channel::{Recording, Switch},
         http::{
-            api::{NO_STORE, Refused, bad_request, with_status},
+            answer::{NO_STORE, Refused, bad_request, with_status},
             links::private::page_fragment,
         },
-        service::Service,
+        streaming::Streaming,
     },
     error::Kind,
     media::ingest::senders::pipe,
@@ -51,7 +51,7 @@ pub(super) struct Request {
 }
 
 pub(super) async fn connect(
-    State(service): State<Arc<Service>>,
+    State(streaming): State<Arc<Streaming>>,
     request: Result<Query<Request>, QueryRejection>,
     headers: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
@@ -62,12 +62,12 @@ pub(super) async fn connect(
         .or(headers.get("x-hamlet-key"));
     let named = named.and_then(|it| it.to_str().ok()?.rsplit([',', ' ']).next());
     let key = request.key.as_deref().or(named).unwrap_or_default();
-    let studio = service.own_channel()?.studio(key);
+    let studio = streaming.own_channel()?.studio(key);
     // Without the ticket a socket would stay open, outside the limits on connections.
     let studio =
         studio.ok_or_else(|| with_status(StatusCode::FORBIDDEN, Kind::Refused, NO_TICKET))?;
     let Ok(upgrade) = upgrade else {
-        let fragment = page_fragment(&service).map(|it| [("x-hamlet-fragment", it)]);
+        let fragment = page_fragment(&streaming).map(|it| [("x-hamlet-fragment", it)]);
         return Ok((StatusCode::NO_CONTENT, [NO_STORE], fragment, ()).into_response());
     };
     let upgrade = upgrade
@@ -75,7 +75,7 @@ pub(super) async fn connect(
         .max_message_size(MAX_MESSAGE_BYTES)
         .max_frame_size(MAX_MESSAGE_BYTES);
     Ok(upgrade.on_upgrade(async move |mut socket| {
-        if let Some(error) = receive(&service, &mut socket, studio, request.h264).await {
+        if let Some(error) = receive(&streaming, &mut socket, studio, request.h264).await {
             let text = Message::text(json!({ "error": error }).to_string());
             // It is closed in any case.
             let _ = timeout(LINGER, async {
@@ -90,20 +90,20 @@ pub(super) async fn connect(
 }
 
 /// The rate to which the browser itself has to fall. A recording of the show is never made worse.
-fn most_bits_per_s(service: &Service) -> Option<u64> {
-    service
+fn most_bits_per_s(streaming: &Streaming) -> Option<u64> {
+    streaming
         .channel()
         .filter(|it| !it.is_on(Switch::Recording))?;
     let both = [
-        &service.adaptive()?.settings.lowering,
-        service.publisher()?.lowering()?,
+        &streaming.adaptive()?.settings.lowering,
+        streaming.publisher().lowering()?,
     ];
     both.into_iter().filter_map(|it| it.unmet()).min()
 }
 
 /// Passes a recording on. Returns why it ends, unless the browser has ended it.
 async fn receive(
-    service: &Service,
+    streaming: &Streaming,
     socket: &mut WebSocket,
     studio: mpsc::Sender<Recording>,
     is_h264: bool,
@@ -122,7 +122,7 @@ async fn receive(
             );
         }
         let answer =
-            most_bits_per_s(service).map_or(json!({}), |it| json!({ "most_bits_per_s": it }));
+            most_bits_per_s(streaming).map_or(json!({}), |it| json!({ "most_bits_per_s": it }));
         timeout(TIMEOUT, socket.send(Message::text(answer.to_string())))
             .await
             .ok()?

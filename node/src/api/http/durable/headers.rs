@@ -2,7 +2,7 @@
 
 use super::content::type_of;
 use crate::{
-    api::http::api::{Refused, bad_request},
+    api::http::answer::{Refused, bad_request},
     topics::json,
 };
 use axum::http::HeaderMap;

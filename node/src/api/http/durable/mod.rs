@@ -6,7 +6,7 @@ mod order;
 mod read;
 mod write;
 
-use super::api::ApiState;
+use super::topic_routes::ApiState;
 use axum::{Extension, Router, middleware::map_response, response::Response, routing::put};
 
 pub(super) fn routes() -> Router<ApiState> {

@@ -6,7 +6,8 @@ use super::{
 };
 use crate::{
     api::http::{
-        api::{ApiState, Refused, bad_request},
+        answer::{Refused, bad_request},
+        topic_routes::ApiState,
         topics::retained,
     },
     error::{Failure, Kind},
@@ -66,7 +67,7 @@ pub(super) async fn head(
     State(state): State<ApiState>,
     Path(path): Path<String>,
 ) -> Result<HeaderMap, Refused> {
-    let view = state.service.topics().view()?;
+    let view = state.topics.view()?;
     Ok(view
         .topic_log(&name_for(&path))
         .map(|topic_log| about(topic_log, view.end(topic_log)))?)
@@ -78,7 +79,7 @@ pub(super) async fn get(
     headers: HeaderMap,
     asked: Result<Query<Asked>, QueryRejection>,
 ) -> Result<Response, Refused> {
-    let (topics, Query(asked)) = (state.service.topics().clone(), asked.map_err(bad_request)?);
+    let (topics, Query(asked)) = (state.topics.clone(), asked.map_err(bad_request)?);
     let topic_log = topics.view()?.topic_log(&name_for(&path))?.clone();
     let offset = match asked.offset.as_deref() {
         None if asked.live.is_some() => return Err(bad_request("with live, name an offset")),

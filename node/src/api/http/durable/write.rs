@@ -6,7 +6,10 @@ use super::{
     order::Order,
 };
 use crate::{
-    api::http::api::{ApiState, Body, Refused, bad_request, require_token, with_status},
+    api::http::{
+        answer::{Body, Caller, Refused, bad_request, with_status},
+        topic_routes::ApiState,
+    },
     error::Kind,
     topics::{TopicError, name_for},
 };
@@ -22,10 +25,11 @@ pub(super) async fn create(
     State(state): State<ApiState>,
     Path(path): Path<String>,
     uri: Uri,
+    caller: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Refused> {
-    require_token(&state, &headers, "creating a topic")?;
+    caller.require_token("creating a topic")?;
     let name = name_for(&path);
     if headers.contains_key("stream-forked-from") {
         return Err(with_status(
@@ -35,9 +39,9 @@ pub(super) async fn create(
         ));
     }
     let content_type = text(&headers, "content-type")?.unwrap_or("application/octet-stream");
-    let (life, closes, topics) = (life(&headers)?, closes(&headers), state.service.topics());
+    let (life, closes, topics) = (life(&headers)?, closes(&headers), &state.topics);
     let policy = Policy {
-        owner: Some(state.service.handle().id()),
+        owner: Some(state.handle.id()),
         content_type: Some(content_type.to_owned()),
         life,
         ..Policy::default()
@@ -86,16 +90,13 @@ pub(super) async fn append(
     State(state): State<ApiState>,
     Extension(order): Extension<Order>,
     Path(path): Path<String>,
+    caller: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Refused> {
-    require_token(&state, &headers, "writing to a topic")?;
+    caller.require_token("writing to a topic")?;
     let name = name_for(&path);
-    let (topics, body, closes) = (
-        state.service.topics(),
-        body.map_err(bad_request)?,
-        closes(&headers),
-    );
+    let (topics, body, closes) = (&state.topics, body.map_err(bad_request)?, closes(&headers));
     let topic_log = topics.view()?.topic_log(&name)?.clone();
     let (producer, only_closes) = (producer(&headers)?, closes && body.is_empty());
     if !only_closes && !topic_log.closed {
@@ -181,12 +182,12 @@ fn answer(
 pub(super) async fn delete(
     State(state): State<ApiState>,
     Path(path): Path<String>,
-    headers: HeaderMap,
+    caller: Caller,
 ) -> Result<StatusCode, Refused> {
-    require_token(&state, &headers, "deleting a topic")?;
+    caller.require_token("deleting a topic")?;
     let name = name_for(&path);
-    let topics = state.service.topics();
-    if topics.view()?.topic_log(&name)?.policy.owner != Some(state.service.handle().id()) {
+    let topics = &state.topics;
+    if topics.view()?.topic_log(&name)?.policy.owner != Some(state.handle.id()) {
         let text =
             "this topic does not belong to this member; operators vote with `hamlet topic delete`";
         return Err(with_status(

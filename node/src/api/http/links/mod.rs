@@ -2,17 +2,17 @@
 
 pub(crate) mod private;
 
-use super::api::{ApiState, Body, Refused, bad_request, read, require_token};
+use super::answer::{Body, Caller, Refused, bad_request, read};
 use crate::{
-    api::service::Service,
+    api::streaming::Streaming,
     config::{Origin, uri::StreamUri},
     diagnosis::Diagnosis,
     error::{Failure, Kind},
     storage::data::Ticket,
     tasks::blocking,
-    tickets::{Tickets, Wanted},
+    tickets::Wanted,
 };
-use axum::{Json, extract::State, http::HeaderMap};
+use axum::{Json, extract::State};
 use data_encoding::BASE64URL_NOPAD;
 use hamlet_overlay::base::identity::PeerId;
 use private::{Listed, Relaying};
@@ -101,8 +101,8 @@ pub(crate) struct Changed<T> {
 
 /// Stores the changes of the links, and returns why that fails. It waits only a moment for a disk that hangs.
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-pub(super) async fn store(service: &Service) -> Option<String> {
-    let tickets = service.tickets()?.clone();
+pub(super) async fn store(streaming: &Streaming) -> Option<String> {
+    let tickets = streaming.tickets().clone();
     let why = match timeout(STORING, blocking(move || tickets.save())).await {
         Ok(saved) => saved.err()?.error,
         Err(_) => "the disk does not respond".to_owned(),
@@ -112,14 +112,14 @@ pub(super) async fn store(service: &Service) -> Option<String> {
 
 /// Writes a ticket, and its link.
 pub(crate) fn issue(
-    service: &Service,
+    streaming: &Streaming,
     wanted: Wanted,
     relays: bool,
 ) -> Result<(Ticket, String), Failure> {
-    let ticket = tickets(service)?.write_for(wanted, relays)?;
+    let ticket = streaming.tickets().write_for(wanted, relays)?;
     let (site, fragment) = (
         &ticket.terms.hosts[0].site,
-        fragment(service, &ticket, relays)?,
+        fragment(streaming, &ticket, relays)?,
     );
     let link = format!("{site}/w#{fragment}");
     Ok((ticket, link))
@@ -127,52 +127,47 @@ pub(crate) fn issue(
 
 /// The fragment of a link: after the ticket and a dot come a byte that says whether tabs relay, and the stream's fingerprint.
 pub(super) fn fragment(
-    service: &Service,
+    streaming: &Streaming,
     ticket: &Ticket,
     relays: bool,
 ) -> Result<String, Failure> {
-    let stream = service.stream_for_tabs(ticket.terms.stream);
+    let stream = streaming.stream_for_tabs(ticket.terms.stream);
     let stream = stream.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;
     let suffix = BASE64URL_NOPAD.encode(&[&[relays.into()], &stream.fingerprint()[..]].concat());
     Ok(format!("{ticket}.{suffix}"))
 }
 
-pub(super) fn tickets(service: &Service) -> Result<&Arc<Tickets>, Failure> {
-    let tickets = service.tickets();
-    tickets.ok_or_else(|| Failure::new(Kind::Refused, "this peer gives out no links"))
-}
-
 /// The site that others open: the one that the router forwards, or else the node's own.
-pub(super) fn public_site(service: &Service) -> Result<String, Failure> {
-    let forwarded = service.own_channel()?.setup().forwarded.clone();
-    forwarded.map_or_else(|| Ok(tickets(service)?.site()?.to_string()), Ok)
+pub(super) fn public_site(streaming: &Streaming) -> Result<String, Failure> {
+    let forwarded = streaming.own_channel()?.setup().forwarded.clone();
+    forwarded.map_or_else(|| Ok(streaming.tickets().site()?.to_string()), Ok)
 }
 
 pub(super) async fn write(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+    State(streaming): State<Arc<Streaming>>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<Changed<Written>>, Refused> {
-    require_token(&state, &headers, "giving out a link")?;
+    caller.require_token("giving out a link")?;
     let LinkRequest {
         wish,
         relaying,
         name,
     } = read(body)?;
-    let network = state.service.network();
+    let network = streaming.handle().network();
     let key = wish.stream.map(|key| key.parse::<PeerId>()).transpose();
     let uri = key.map_err(bad_request)?.map(|stream| StreamUri {
         network: network.id(),
         stream,
     });
-    let stream = state.service.choose(uri).await?;
+    let stream = streaming.choose(uri).await?;
     let with = wish.with.map(|keys| {
         keys.iter()
             .map(|key| key.parse::<PeerId>())
             .collect::<Result<_, _>>()
     });
     let site = wish.site.as_deref().map(Origin::with_path).transpose();
-    let running = Duration::from_millis(state.service.handle().status().await?.running_ms);
+    let running = Duration::from_millis(streaming.handle().status().await?.running_ms);
     sleep(GATHERING.saturating_sub(running)).await;
     let wanted = Wanted {
         stream,
@@ -181,18 +176,18 @@ pub(super) async fn write(
         site: site.map_err(bad_request)?,
         with: with.transpose().map_err(bad_request)?,
     };
-    let is_private = tickets(&state.service)?.is_private(stream);
+    let is_private = streaming.tickets().is_private(stream);
     let (ticket, link) = if is_private {
-        let link = private::create(&state.service, name.unwrap_or_default(), wanted, relaying)?;
-        (link.ticket.clone(), Listed::of(&state.service, &link)?.link)
+        let link = private::create(&streaming, name.unwrap_or_default(), wanted, relaying)?;
+        (link.ticket.clone(), Listed::of(&streaming, &link)?.link)
     } else if name.is_some() || relaying.across_links {
         let text = "only the links of a private channel (`hamlet live --private`) have names, and can relay to each other";
         return Err(Failure::new(Kind::Input, text).into());
     } else {
-        issue(&state.service, wanted, !relaying.server_only)?
+        issue(&streaming, wanted, !relaying.server_only)?
     };
     // The first viewer need not wait for it.
-    state.service.playback().browser(stream).await?;
+    streaming.playback().browser(stream).await?;
     let hosts = &ticket.terms.hosts;
     let nodes = hosts.iter().map(|host| Seats {
         site: host.site.clone(),
@@ -204,33 +199,36 @@ pub(super) async fn write(
         nodes: nodes.collect(),
     };
     let not_stored = match is_private {
-        true => store(&state.service).await,
+        true => store(&streaming).await,
         false => None,
     };
     Ok(Json(Changed { answer, not_stored }))
 }
 
 pub(super) async fn list(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+    State(streaming): State<Arc<Streaming>>,
+    caller: Caller,
 ) -> Result<Json<Vec<Listed>>, Refused> {
-    require_token(&state, &headers, "listing links")?;
-    Ok(Json(private::list(&state.service)?))
+    caller.require_token("listing links")?;
+    Ok(Json(private::list(&streaming)?))
 }
 
 pub(super) async fn take_back(
-    State(state): State<ApiState>,
-    headers: HeaderMap,
+    State(streaming): State<Arc<Streaming>>,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<Changed<TakenBack>>, Refused> {
-    require_token(&state, &headers, "revoking a link")?;
+    caller.require_token("revoking a link")?;
     let TakeBack { link } = read(body)?;
-    Ok(Json(revoke(&state.service, &link).await?))
+    Ok(Json(revoke(&streaming, &link).await?))
 }
 
 /// Revokes a link, and waits a moment for its nodes to confirm. In a private channel a name revokes all links that have had it.
-pub(super) async fn revoke(service: &Service, text: &str) -> Result<Changed<TakenBack>, Refused> {
-    let (tickets, begun) = (tickets(service)?, Instant::now());
+pub(super) async fn revoke(
+    streaming: &Streaming,
+    text: &str,
+) -> Result<Changed<TakenBack>, Refused> {
+    let (tickets, begun) = (streaming.tickets(), Instant::now());
     let revoked = match (tickets.links(|it| it.tickets_named(text)), text.parse()) {
         (Ok(named), _) if !named.is_empty() => named,
         (_, Ok(ticket)) => vec![ticket],
@@ -242,7 +240,7 @@ pub(super) async fn revoke(service: &Service, text: &str) -> Result<Changed<Take
         (Err(_), Err(error)) => return Err(bad_request(error)),
     };
     revoked.iter().try_for_each(|it| tickets.revoke(it))?;
-    let not_stored = store(service).await;
+    let not_stored = store(streaming).await;
     let unconfirmed = || {
         let mut sites = Vec::from_iter(revoked.iter().flat_map(|it| tickets.unconfirmed(it)));
         sites.sort();

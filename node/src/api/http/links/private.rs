@@ -1,7 +1,7 @@
 //! The named links of a private channel.
 
 use crate::{
-    api::service::Service,
+    api::streaming::Streaming,
     error::Failure,
     tickets::{
         COMMON_AUDIENCE, LONGEST, Wanted, audience_of,
@@ -34,16 +34,16 @@ pub(crate) struct Relaying {
 }
 
 impl Listed {
-    pub(crate) fn of(service: &Service, link: &Link) -> Result<Listed, Failure> {
-        let relays = relays(service) && !link.server_only;
+    pub(crate) fn of(streaming: &Streaming, link: &Link) -> Result<Listed, Failure> {
+        let relays = relays(streaming) && !link.server_only;
         let named = &link.ticket.terms.hosts[0].site;
-        let page = match service.channel() {
-            Some(_) if link.follows_nodes => super::public_site(service)? + "/",
+        let page = match streaming.channel() {
+            Some(_) if link.follows_nodes => super::public_site(streaming)? + "/",
             Some(_) => format!("{named}/"),
             // A plain node in the channel's folder has only the page of links.
-            None => format!("{}/w", super::tickets(service)?.site()?),
+            None => format!("{}/w", streaming.tickets().site()?),
         };
-        let fragment = super::fragment(service, &link.ticket, relays)?;
+        let fragment = super::fragment(streaming, &link.ticket, relays)?;
         Ok(Listed {
             name: link.name.clone(),
             link: format!("{page}#{fragment}"),
@@ -55,57 +55,61 @@ impl Listed {
 }
 
 /// Whether this start lets tabs relay.
-fn relays(service: &Service) -> bool {
-    service.channel().is_none_or(|it| it.relays)
+fn relays(streaming: &Streaming) -> bool {
+    streaming.channel().is_none_or(|it| it.relays)
 }
 
 /// The links that work, the oldest first.
-pub(crate) fn list(service: &Service) -> Result<Vec<Listed>, Failure> {
-    let links: Vec<Link> = super::tickets(service)?.links(|it| it.valid().cloned().collect())?;
-    links.iter().map(|it| Listed::of(service, it)).collect()
+pub(crate) fn list(streaming: &Streaming) -> Result<Vec<Listed>, Failure> {
+    let links: Vec<Link> = streaming
+        .tickets()
+        .links(|it| it.valid().cloned().collect())?;
+    links.iter().map(|it| Listed::of(streaming, it)).collect()
 }
 
 /// The fragment of the link with which the streamer's own tools open a private channel.
-pub(crate) fn own_fragment(service: &Service) -> Option<String> {
-    super::fragment(service, &service.tickets()?.own_ticket()?, false).ok()
+pub(crate) fn own_fragment(streaming: &Streaming) -> Option<String> {
+    super::fragment(streaming, &streaming.tickets().own_ticket()?, false).ok()
 }
 
 /// The fragment under which the streamer opens the channel's page: that of a listed link, which may be passed on, if there is any.
-pub(crate) fn page_fragment(service: &Service) -> Option<String> {
-    let longest = list(service)
+pub(crate) fn page_fragment(streaming: &Streaming) -> Option<String> {
+    let longest = list(streaming)
         .ok()?
         .into_iter()
         .max_by_key(|it| it.until_unix_s);
     let listed = longest.and_then(|it| Some(it.link.split_once('#')?.1.to_owned()));
-    listed.or_else(|| own_fragment(service))
+    listed.or_else(|| own_fragment(streaming))
 }
 
 /// The link that `hamlet live` prints, which is created if it is missing or has expired.
-pub(crate) fn main_link(service: &Service) -> Result<Link, Failure> {
-    let known = super::tickets(service)?.links(|it| it.named(MAIN_LINK).cloned())?;
-    let wanted = Wanted::for_all(service.own_channel()?.stream(), LONGEST);
+pub(crate) fn main_link(streaming: &Streaming) -> Result<Link, Failure> {
+    let known = streaming
+        .tickets()
+        .links(|it| it.named(MAIN_LINK).cloned())?;
+    let wanted = Wanted::for_all(streaming.own_channel()?.stream(), LONGEST);
     known.map_or_else(
-        || create(service, MAIN_LINK.to_owned(), wanted, Relaying::default()),
+        || create(streaming, MAIN_LINK.to_owned(), wanted, Relaying::default()),
         Ok,
     )
 }
 
 /// The channel's page; for a private channel with the secret of its main link, unless that is revoked.
-pub(crate) fn link_to_watch(service: &Service) -> Result<String, Failure> {
-    match super::tickets(service)?.links(|it| it.named(MAIN_LINK).cloned()) {
-        Ok(Some(link)) => Ok(Listed::of(service, &link)?.link),
-        _ => Ok(super::public_site(service)? + "/"),
+pub(crate) fn link_to_watch(streaming: &Streaming) -> Result<String, Failure> {
+    match streaming.tickets().links(|it| it.named(MAIN_LINK).cloned()) {
+        Ok(Some(link)) => Ok(Listed::of(streaming, &link)?.link),
+        _ => Ok(super::public_site(streaming)? + "/"),
     }
 }
 
 /// Creates a link. An empty name is replaced by a number.
 pub(crate) fn create(
-    service: &Service,
+    streaming: &Streaming,
     name: String,
     mut wanted: Wanted,
     relaying: Relaying,
 ) -> Result<Link, Failure> {
-    let tickets = super::tickets(service)?;
+    let tickets = streaming.tickets();
     let follows_nodes = wanted.viewers.is_none() && wanted.site.is_none() && wanted.with.is_none();
     // The page learns of the other nodes later, which keeps the link short.
     wanted.with.get_or_insert_with(|| match follows_nodes {
@@ -114,7 +118,7 @@ pub(crate) fn create(
     });
     let server_only = relaying.server_only;
     let id = random_id(relaying.across_links && !server_only)?;
-    let ticket = tickets.write_as(id, wanted, relays(service) && !server_only)?;
+    let ticket = tickets.write_as(id, wanted, relays(streaming) && !server_only)?;
     tickets.add_link(Link {
         name,
         ticket,

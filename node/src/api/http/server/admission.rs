@@ -5,7 +5,7 @@
 //! is: if all are busy, the one that arrives is refused.
 
 use super::limits::Limits;
-use crate::tickets::Visitor;
+use crate::api::http::visitor::Visitor;
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     net::IpAddr,

@@ -7,9 +7,9 @@ use crate::{
     api::http::{
         plain::{self, Encrypted, Route},
         proxy::{OnHost, is_forwarded},
+        visitor::Visitor,
     },
     os::sockets,
-    tickets::Visitor,
     tls::{self, Stream},
     transport::swarm::is_local,
 };

@@ -1,14 +1,16 @@
 //! Why there is no video: the one diagnosis that `doctor`, `status`, `publish`, `watch`, the log and the pages all show.
 
-use super::term::banned;
 use crate::{
-    api::{channel::health::rounded, service::Service},
+    api::{channel::health::rounded, streaming::Streaming},
     config::Rate,
     diagnosis::{Diagnosis, Reason},
     driver::PeerStatus,
     media::ingest::certificate,
 };
-use hamlet_overlay::network::view::StreamNumber;
+use hamlet_overlay::{
+    base::identity::PeerId,
+    network::{genesis::Network, view::StreamNumber},
+};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -81,6 +83,11 @@ impl Reception {
     }
 }
 
+/// The keys that the owner has banned.
+pub(in crate::api::http) fn banned(network: &Network) -> &[PeerId] {
+    network.roster().map_or(&[], |roster| roster.banned())
+}
+
 fn is_recent(ago_ms: Option<u64>) -> bool {
     ago_ms.is_some_and(|ms| Duration::from_millis(ms) < STALLED)
 }
@@ -125,12 +132,12 @@ struct Symptoms {
 
 /// Why a stream does not play at this node, or does not leave it; `None` if nothing is wrong.
 pub(in crate::api::http) async fn diagnose(
-    service: &Service,
+    streaming: &Streaming,
     status: &PeerStatus,
     stream: StreamNumber,
 ) -> Option<Diagnosis> {
     let network = &status.network;
-    if banned(network).contains(&service.handle().id()) {
+    if banned(network).contains(&streaming.handle().id()) {
         let remedy = "ask the owner to run `hamlet network unban` with this key";
         return Reason::Banned.because("the network's owner has banned this peer's key", remedy);
     }
@@ -149,7 +156,7 @@ pub(in crate::api::http) async fn diagnose(
         let remedy = "the owner can add it again with `hamlet network publisher add`";
         return Reason::Removed.because("the network's owner has removed its publisher", remedy);
     }
-    let (playback, tally) = (service.playback(), service.tally());
+    let (playback, tally) = (streaming.playback(), streaming.tally());
     let reading = playback.reading(stream).await;
     let symptoms = Symptoms {
         reception: Reception::of(status, stream),
@@ -157,12 +164,12 @@ pub(in crate::api::http) async fn diagnose(
         k: network.parameters().k,
         how_to_raise: certificate::how_to_raise(network, publisher.stream),
         connected: status.transport.connections,
-        has_viewers: service.tickets().is_some_and(|it| it.viewers() > 0),
+        has_viewers: streaming.tickets().viewers() > 0,
         wants_source: status
             .links
             .iter()
             .any(|link| link.peer == publisher.stream),
-        member_for: status.around.own.place(service.handle().id()).map(|_| {
+        member_for: status.around.own.place(streaming.handle().id()).map(|_| {
             let running = Duration::from_millis(status.running_ms);
             tally.first_epoch().map_or(running, |at| at.elapsed())
         }),
@@ -174,22 +181,24 @@ pub(in crate::api::http) async fn diagnose(
             .is_some_and(|at| at.elapsed() < 2 * LATELY),
         playable: (playback.heard().await.get(&stream)).is_some_and(|heard| heard.playable),
         publishes: (tally.published(stream)).is_some_and(|at| at.elapsed() < STALLED),
-        drops: (service.publisher().and_then(|it| it.dropped()))
+        drops: streaming
+            .publisher()
+            .dropped()
             .is_some_and(|at| at.elapsed() < LATELY),
         fitting: [
-            service.fitting_for_peers(status),
-            service.tabs().status().fitting_bits_per_s,
+            streaming.fitting_for_peers(status),
+            streaming.tabs().status().fitting_bits_per_s,
         ]
         .into_iter()
         .flatten()
         .min(),
-        uplink: service.tickets().and_then(|it| it.assumed_uplink()),
+        uplink: streaming.tickets().assumed_uplink(),
         is_downlink_short: (status.receptions.get(&stream)).is_some_and(|it| it.is_downlink_short),
         audience_carries: (status.receptions.get(&stream)).and_then(|it| it.fitting_bits_per_s),
         denies: (status.receptions.get(&stream))
             .is_some_and(|known| known.last_denied.is_some_and(|ago| ago < STALLED)),
     };
-    match publisher.stream == service.handle().id() {
+    match publisher.stream == streaming.handle().id() {
         true => symptoms.at_source(),
         false => symptoms.at_viewer(),
     }

@@ -1,6 +1,6 @@
 //! Finds out what is stuck at a node, and why. It goes on once its reason is gone; restarting the node would not help.
 
-use crate::{api::service::Service, driver::AgreementStatus};
+use crate::{api::streaming::Streaming, driver::AgreementStatus};
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
     cluster::{Part, Standing},
@@ -61,47 +61,46 @@ impl fmt::Display for Standstill {
 }
 
 pub(super) fn all(
-    service: &Service,
+    streaming: &Streaming,
     report: &Report,
     agreement: &AgreementStatus,
     running: Duration,
 ) -> Vec<Standstill> {
-    let ends_with_term = service.network().owner().is_some() && agreement.failed.is_none();
+    let ends_with_term =
+        streaming.handle().network().owner().is_some() && agreement.failed.is_none();
     let next = match ends_with_term {
         true => "; while the owner's node is up, it deals new clusters within about a minute",
         false => "",
     };
     // An owner counts its store as lost at every start, and its next roster ends that.
     let waits = |standing: &Standing| standing.part == Part::Waiting;
-    let is_owner = service.network().owner() == Some(service.handle().id());
+    let is_owner = streaming.handle().network().owner() == Some(streaming.handle().id());
     let is_usual =
         is_owner && agreement.failed.is_none() && agreement.standing.as_ref().is_some_and(waits);
-    let agreement = of_agreement(agreement, service.handle().id(), running).filter(|_| !is_usual);
+    let agreement = of_agreement(agreement, streaming.handle().id(), running).filter(|_| !is_usual);
     let agreement = agreement.map(|why| Standstill {
         what: Halted::Agreement,
         soon: false,
         why: why + next,
         ends_with_term,
     });
-    stream(service, report)
+    stream(streaming, report)
         .into_iter()
         .chain(agreement)
         .collect()
 }
 
-fn stream(service: &Service, report: &Report) -> Option<Standstill> {
-    let me = service.handle().id();
-    let network = service.handle().network();
+fn stream(streaming: &Streaming, report: &Report) -> Option<Standstill> {
+    let me = streaming.handle().id();
+    let network = streaming.handle().network();
     let mut publishers = network.publishers().iter();
     let number = publishers.position(|one| one.stream == me && one.max_bits_per_s > 0)? as u16;
     let stopped = report.streams.get(&number);
     let stopped = stopped.and_then(|counted| counted.stopped.as_ref());
-    let idle = service.tally().published(number).map(|at| at.elapsed());
+    let idle = streaming.tally().published(number).map(|at| at.elapsed());
     // Without a source no segment is numbered, and so nobody would notice when there is space again.
-    let is_busy = service
-        .publisher()
-        .is_some_and(|publisher| publisher.is_busy());
-    let trouble = service.store_trouble().filter(|_| is_busy);
+    let is_busy = streaming.publisher().is_busy();
+    let trouble = streaming.store_trouble().filter(|_| is_busy);
     let goes_on = idle.is_some_and(|idle| idle < IDLE);
     let why = match (stopped, trouble, idle) {
         (Some(why), ..) => format!("it has ended for good: {why}"),

@@ -1,5 +1,6 @@
 //! The term that a node is in, and why it began.
 
+use super::diagnosis::banned;
 use hamlet_overlay::{base::identity::PeerId, network::genesis::Network};
 use serde::{Deserialize, Serialize};
 
@@ -43,9 +44,4 @@ impl TermStatus {
             banned_keys: banned(network).iter().map(PeerId::to_string).collect(),
         })
     }
-}
-
-/// The keys that the owner has banned.
-pub(in crate::api::http) fn banned(network: &Network) -> &[PeerId] {
-    network.roster().map_or(&[], |roster| roster.banned())
 }

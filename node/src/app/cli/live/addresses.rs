@@ -4,7 +4,7 @@ use super::{Arguments, host::Host};
 use crate::{
     api::{
         channel::{Channel, Pass, Sources},
-        service::Service,
+        streaming::Streaming,
     },
     config::Settings,
     error::{Failure, Kind},
@@ -44,8 +44,8 @@ pub(super) fn peer_port(folder: &Folder, wanted: Option<u16>) -> Result<u16, Fai
     Err(Failure::new(Kind::Configuration, text))
 }
 
-pub(super) fn own_stream(service: &Service) -> Result<StreamNumber, Failure> {
-    let (network, me) = (service.handle().network(), service.handle().id());
+pub(super) fn own_stream(streaming: &Streaming) -> Result<StreamNumber, Failure> {
+    let (network, me) = (streaming.handle().network(), streaming.handle().id());
     let own = (0..)
         .zip(network.publishers())
         .find(|(_, it)| it.stream == me);
@@ -81,16 +81,16 @@ impl Arguments {
     /// Tells the channel its addresses, for the admin page and for commands.
     pub(super) fn note_addresses(
         &self,
-        service: &Service,
+        streaming: &Streaming,
         settings: &Settings,
         web_port: u16,
         encoder: Option<&Address>,
     ) -> Result<(), Failure> {
-        let (host, channel) = (self.host(), service.own_channel()?);
+        let (host, channel) = (self.host(), streaming.own_channel()?);
         let [address, _] = host.multiaddresses(peer_port(&self.folder.folder(), None)?);
         let join = Contact {
-            network: Some(service.network().id()),
-            peer: service.handle().id(),
+            network: Some(streaming.handle().network().id()),
+            peer: streaming.handle().id(),
             address,
         };
         // Browsers give the camera only to pages of HTTPS or of their own machine, and keys are safe only there.

@@ -1,7 +1,7 @@
 //! Raises the diagnoses of a channel that come from its figures, and keeps its free disk space up to date.
 
 use crate::{
-    api::{channel::Channel, http::channel::health, service::Service},
+    api::{channel::Channel, http::channel::health, streaming::Streaming},
     diagnosis::{Diagnosis, Raised, Reason},
     os::disk,
     storage::data::Folder,
@@ -13,16 +13,16 @@ use tracing::info;
 
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-pub(super) async fn run(service: &Service, channel: &Channel) -> Infallible {
+pub(super) async fn run(streaming: &Streaming, channel: &Channel) -> Infallible {
     let (mut serving, mut raised) = (Vec::new(), Vec::<Raised>::new());
     loop {
         sleep(LOOK_EVERY).await;
-        let mut found = health(service, channel)
+        let mut found = health(streaming, channel)
             .await
             .map(|it| it.diagnoses())
             .unwrap_or_default();
         let before = std::mem::take(&mut serving);
-        for (node, site) in service.tickets().map(|it| it.chosen()).unwrap_or_default() {
+        for (node, site) in streaming.tickets().chosen() {
             match site {
                 Ok(site) if !before.contains(&node) => {
                     info!("{node} serves the channel too, at {site}")
@@ -41,7 +41,7 @@ pub(super) async fn run(service: &Service, channel: &Channel) -> Infallible {
         }
         let now = found
             .into_iter()
-            .map(|it| service.diagnoses().raise(it))
+            .map(|it| streaming.diagnoses().raise(it))
             .collect();
         drop(std::mem::replace(&mut raised, now));
     }

@@ -1,7 +1,7 @@
 //! Keeps a private channel supplied with its main link.
 
 use crate::{
-    api::{http::links::private::main_link, service::Service},
+    api::{http::links::private::main_link, streaming::Streaming},
     diagnosis::{Diagnosis, Raised, Reason},
     tickets::{links::Link, unix_s},
 };
@@ -16,19 +16,19 @@ pub(super) struct MainLink(Option<Result<Link, Raised>>);
 
 impl MainLink {
     /// Finds or creates it.
-    pub fn of(service: &Service) -> MainLink {
-        let is_private = service.channel().is_some_and(|it| it.is_private());
+    pub fn of(streaming: &Streaming) -> MainLink {
+        let is_private = streaming.channel().is_some_and(|it| it.is_private());
         MainLink(is_private.then(|| {
-            main_link(service).map_err(|error| {
+            main_link(streaming).map_err(|error| {
                 let mut why = Diagnosis::of(Reason::NoLink, error);
                 why.says = format!("the main link cannot be created: {}", why.says);
-                service.diagnoses().raise(why)
+                streaming.diagnoses().raise(why)
             })
         }))
     }
 
     /// Creates another when it has expired, or could not be created. Revoking it creates none.
-    pub async fn renew(mut self, service: &Service) -> Infallible {
+    pub async fn renew(mut self, streaming: &Streaming) -> Infallible {
         while let Some(link) = &self.0 {
             sleep(LOOK_EVERY).await;
             if link
@@ -37,7 +37,7 @@ impl MainLink {
             {
                 continue;
             }
-            self = MainLink::of(service);
+            self = MainLink::of(streaming);
             if matches!(self.0, Some(Ok(_))) {
                 warn!(
                     "the channel has a new main link; the admin page and `hamlet link --list` show it"

@@ -31,7 +31,7 @@ use crate::{
             proxy::{TrustedProxies, parse_network},
             status::{Status, StreamStatus},
         },
-        service::Service,
+        streaming::Streaming,
     },
     chat::Room,
     config::{ConfigFile, LogSettings, Overrides, Rate, Settings},
@@ -220,14 +220,14 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
             running.insert(arguments.start(http, address.port(), acme.as_ref()).await?);
         let renewal = async {
             match &acme {
-                Some(acme) => acme.renew(node.service().diagnoses()).await,
+                Some(acme) => acme.renew(node.parts().streaming.diagnoses()).await,
                 None => pending().await,
             }
         };
         tokio::select! {
             ended = arguments.serve(node, settings, listener, &router, forwarding) => ended,
             never = renewal => match never {},
-            () = node.service().ended() => Ok(()),
+            () = node.parts().left.notified() => Ok(()),
         }
     };
     let ended = tokio::select! {
@@ -401,8 +401,8 @@ impl Arguments {
             settings.addresses = host.multiaddresses(port).into();
         }
         let node = Node::start(&folder, &settings, http).await?;
-        if let Some(tickets) = node.service().tickets().filter(|_| !is_limited) {
-            tickets.follow_load();
+        if !is_limited {
+            node.parts().streaming.tickets().follow_load();
         }
         Ok((node, settings))
     }
@@ -412,9 +412,9 @@ impl Arguments {
         Ok(Ed25519Signer::from_secret(&key.secret()))
     }
 
-    fn chat(&self, service: &Service, settings: &Settings) -> Result<Room, Failure> {
-        let (folder, number) = (self.folder.folder(), addresses::own_stream(service)?);
-        let stream = service.stream_for_tabs(number);
+    fn chat(&self, streaming: &Streaming, settings: &Settings) -> Result<Room, Failure> {
+        let (folder, number) = (self.folder.folder(), addresses::own_stream(streaming)?);
+        let stream = streaming.stream_for_tabs(number);
         let stream =
             stream.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;
         Ok(Room::open(
@@ -425,8 +425,8 @@ impl Arguments {
                 .map(ToString::to_string)
                 .unwrap_or_default(),
             (stream, self.signer()?),
-            service.chats().of(number),
-            service.diagnoses(),
+            streaming.chats().of(number),
+            streaming.diagnoses(),
         ))
     }
 
@@ -443,20 +443,18 @@ impl Arguments {
         router: &Router,
         forwarding: watch::Sender<bool>,
     ) -> Result<(), Failure> {
-        let (folder, service) = (self.folder.folder(), node.service());
-        let stream = addresses::own_stream(service)?;
+        let (folder, streaming) = (self.folder.folder(), &node.parts().streaming);
+        let stream = addresses::own_stream(streaming)?;
         if !self.source.has_qualities() {
-            let (ffmpeg, diagnoses) = (&self.source.ffmpeg, service.diagnoses());
+            let (ffmpeg, diagnoses) = (&self.source.ffmpeg, streaming.diagnoses());
             let lowering = |viewers| Lowering::new(viewers, ffmpeg.clone(), diagnoses.clone());
-            if let Some(publisher) = service.publisher() {
-                publisher.lower_by(lowering("nodes"));
-            }
+            streaming.publisher().lower_by(lowering("nodes"));
             let settings = adaptive::Settings {
                 lowering: lowering("viewers"),
                 floor_bits_per_s: self.min_rate.map_or(FLOOR_BITS_PER_S, |it| it.bits_per_s),
                 signer: self.signer()?,
             };
-            service.adapt(stream, settings).await?;
+            streaming.adapt(stream, settings).await?;
         }
         let options = Options {
             is_private: self.is_private()?,
@@ -473,16 +471,15 @@ impl Arguments {
             stream,
             options,
             forwarding,
-            self.chat(service, settings)?,
-            service.diagnoses(),
+            self.chat(streaming, settings)?,
+            streaming.diagnoses(),
         )?;
-        let channel = service.open_channel(channel);
-        if let Some(tickets) = service.tickets() {
-            let needs_https = channel.is_private() && !settings.visitors.plain_http;
-            tickets.choose(self.with.clone(), needs_https);
-            if channel.is_private() {
-                tickets.set_own_link(stream, channel.own_link_id());
-            }
+        let channel = streaming.open_channel(channel);
+        let tickets = streaming.tickets().clone();
+        let needs_https = channel.is_private() && !settings.visitors.plain_http;
+        tickets.choose(self.with.clone(), needs_https);
+        if channel.is_private() {
+            tickets.set_own_link(stream, channel.own_link_id());
         }
         if let Some(title) = &self.title {
             // It is a valid title. If the disk refuses it, that becomes a diagnosis.
@@ -493,10 +490,10 @@ impl Arguments {
         } else if self.chat {
             info!("the chat is off; the admin page switches it on");
         }
-        self.serving.apply(service, &folder).await?;
+        self.serving.apply(streaming, &folder).await?;
         // The first viewer need not wait for it.
-        service.playback().receive(stream).await?;
-        service.publisher().inspect(|it| it.prepare());
+        streaming.playback().receive(stream).await?;
+        streaming.publisher().prepare();
         let certificate = settings.certificate()?.map(Certificate::read).transpose()?;
         let is_guarded = certificate.is_some() || channel.is_private();
         let encryption = Encryption {
@@ -504,7 +501,10 @@ impl Arguments {
             is_required: is_guarded && !settings.visitors.plain_http,
         };
         let shows = Shows::open(self, node, channel, recordings, encryption).await?;
-        let (routes, sites) = (channel::routes(service.clone()), &settings.visitors.origins);
+        let (routes, sites) = (
+            channel::routes(streaming.clone()),
+            &settings.visitors.origins,
+        );
         let route = Route {
             proxies: TrustedProxies::new(self.trusted_proxy.clone()),
             proxy_encrypts: settings.site.as_ref().is_some_and(|it| it.is_secure()),
@@ -512,18 +512,18 @@ impl Arguments {
         };
         let _server =
             Server::open_for_viewers(listener, settings.certificate()?, sites, route, routes)?;
-        let main_link = MainLink::of(service);
-        self.note_addresses(service, settings, router.web_port, shows.encoder())?;
+        let main_link = MainLink::of(streaming);
+        self.note_addresses(streaming, settings, router.web_port, shows.encoder())?;
         router.begin(channel).await;
         if self.open {
             addresses::open_admin_page(channel)?;
         }
-        let (json, tickets) = (self.json.clone(), service.tickets().cloned());
-        let (addresses, named) = (channel::current_addresses(service)?, folder.clone());
+        let json = self.json.clone();
+        let (addresses, named) = (channel::current_addresses(streaming)?, folder.clone());
         // A terminal that is paused holds up no show.
         let printed = blocking(move || {
             // The link is to outlast a crash from when it is printed. A failure has become a diagnosis.
-            let _ = tickets.map(|it| it.save());
+            let _ = tickets.save();
             match json {
                 Some(path) => output::json(&path, &addresses),
                 None if io::stdout().is_terminal() => print(&addresses),
@@ -537,16 +537,16 @@ impl Arguments {
             let may_read = self.source.input.as_deref() != Some(Path::new("-"));
             consent::ask(channel, may_read).await
         };
-        let status = async || Status::of(service, "").await.ok();
+        let status = async || Status::of(node.parts(), "").await.ok();
         let on_air = shows.on_air();
         tokio::select! {
             failure = asked => Err(failure),
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => match never {},
             never = router.follow(channel) => match never {},
-            never = on_show::follow(self.on_show.as_deref(), service, on_air) => match never {},
-            never = main_link.renew(service) => match never {},
-            never = checkup::run(service, channel) => match never {},
+            never = on_show::follow(self.on_show.as_deref(), streaming, on_air) => match never {},
+            never = main_link.renew(streaming) => match never {},
+            never = checkup::run(streaming, channel) => match never {},
             never = checkup::watch_disk(&folder, channel) => match never {},
         }
     }

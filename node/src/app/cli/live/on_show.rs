@@ -1,7 +1,7 @@
 //! `--on-show`: a program that runs when a show begins and when it is over.
 
 use crate::{
-    api::{http::links::private::link_to_watch, service::Service},
+    api::{http::links::private::link_to_watch, streaming::Streaming},
     media::show::{Phase, Source},
 };
 use std::{
@@ -60,7 +60,7 @@ fn is_executable(_: &Path) -> bool {
 /// A show that has begun. It is over when this is dropped.
 struct Show<'a> {
     program: &'a Path,
-    service: &'a Service,
+    streaming: &'a Streaming,
     source: Source,
     title: String,
 }
@@ -82,7 +82,7 @@ impl Show<'_> {
             ("HAMLET_TITLE", &self.title),
             (
                 "HAMLET_LINK",
-                &link_to_watch(self.service).unwrap_or_default(),
+                &link_to_watch(self.streaming).unwrap_or_default(),
             ),
         ]);
         command
@@ -123,10 +123,10 @@ impl Drop for Show<'_> {
 /// Follows the [shows](crate::media::show) of the channel, whose `source` is on the air. Dropping this ends the last.
 pub(super) async fn follow(
     program: Option<&Path>,
-    service: &Service,
+    streaming: &Streaming,
     source: watch::Receiver<Option<Source>>,
 ) -> Infallible {
-    let Some((program, channel)) = program.zip(service.channel()) else {
+    let Some((program, channel)) = program.zip(streaming.channel()) else {
         pending().await
     };
     let (mut show, mut was_live) = (None::<Show>, false);
@@ -144,7 +144,7 @@ pub(super) async fn follow(
             (None, Some(source)) => {
                 let begun = Show {
                     program,
-                    service,
+                    streaming,
                     source,
                     title: status.title,
                 };

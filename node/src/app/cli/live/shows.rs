@@ -72,10 +72,8 @@ impl<'a> Shows<'a> {
         mut recordings: mpsc::Receiver<Recording>,
         encryption: Encryption,
     ) -> Result<Shows<'a>, Failure> {
-        let (source, diagnoses) = (&arguments.source, node.service().diagnoses());
-        if let Some(publisher) = node.service().publisher() {
-            publisher.raise_rate_as_needed();
-        }
+        let (source, diagnoses) = (&arguments.source, node.parts().streaming.diagnoses());
+        node.parts().streaming.publisher().raise_rate_as_needed();
         let allowed = node.publisher().allowed_rate(source.needed_rate()).await?;
         source.check(allowed).await?;
         let name = source.input.as_deref().and_then(Path::to_str);
@@ -207,10 +205,9 @@ impl<'a> Shows<'a> {
             };
             info!("live from {}", name(from));
             self.on_air.send_replace(Some(from));
-            if let Some(publisher) = self.node.service().publisher() {
-                publisher.announce(self.channel.about());
-                publisher.introduce(from);
-            }
+            let ingest = self.node.parts().streaming.publisher();
+            ingest.announce(self.channel.about());
+            ingest.introduce(from);
             let on_air = OnAir(self.channel);
             let published = tokio::select! {
                 published = publisher.publish_show(Box::pin(input.clone()), format, self.arguments.source.rate) => published,

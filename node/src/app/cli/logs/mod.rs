@@ -3,8 +3,9 @@
 mod queue;
 
 use crate::{
-    config::{ConfigFile, DEFAULT_LOG, LogFormat, LogSettings, printable},
+    config::{ConfigFile, DEFAULT_LOG, LogFormat, LogSettings},
     os::terminal::has_colours,
+    text::printable,
 };
 use queue::Queue;
 use std::{io, sync::LazyLock};

@@ -1,11 +1,13 @@
 //! Warns if ffmpeg is slower than real time.
 
-use crate::diagnosis::{Diagnoses, Diagnosis, Raised, Reason};
-use crate::media::{
-    ingest::Input,
-    ts::{
-        packet::{Framer, Item},
-        program::Program,
+use crate::{
+    diagnosis::{Diagnoses, Diagnosis, Raised, Reason},
+    media::{
+        ingest::Input,
+        ts::{
+            packet::{Framer, Item},
+            program::Program,
+        },
     },
 };
 use futures::{TryStreamExt, stream};

@@ -2,43 +2,23 @@
 
 use crate::{
     config::{ConfigError, uri::WrongStream},
-    driver::{PublishError, StartError, Stopped},
+    driver::{StartError, Stopped},
     error::{
-        Failure,
         Kind::{self, *},
-        kind_of,
+        kind_of, kinds,
     },
-    media::ingest::{IngestError, PublishFailure, live::ffmpeg::FfmpegError, source::SourceError},
     storage::{
         data::{FolderError, KeyError, PrivateFileError, StoreError, genesis::GenesisFileError},
         journal::JournalError,
     },
-    text::mistake::Mistake,
-    transport::TransportError,
 };
-use hamlet_live_learning::task::TaskError;
-
-macro_rules! kinds {
-    ($($error:ty => $kind:expr,)*) => {
-        $(impl From<$error> for Failure {
-            fn from(error: $error) -> Failure {
-                let kind: fn(&$error) -> Kind = $kind;
-                Failure::new(kind(&error), error)
-            }
-        })*
-    };
-}
 
 kinds! {
     ConfigError => |_| Configuration,
-    IngestError => |_| Input,
-    Mistake => |_| Configuration,
     Stopped => |_| Unreachable,
-    TaskError => |_| Input,
     WrongStream => |_| Refused,
     PrivateFileError => private_file,
     JournalError => journal,
-    TransportError => transport,
     FolderError => |error| match error {
         FolderError::InUse(_) => InUse,
         FolderError::Missing(_) => Configuration,
@@ -60,20 +40,7 @@ kinds! {
         StartError::NotAFounder { .. } | StartError::NoCluster { .. } => Configuration,
         StartError::Journal(error) => journal(error),
         StartError::Thread(_) => Failed,
-        StartError::Transport(error) => transport(error),
-    },
-    SourceError => |error| match error {
-        SourceError::File { .. } | SourceError::Address(_) => Input,
-        SourceError::Listen { .. } | SourceError::Ffmpeg(FfmpegError::Listen { .. }) => InUse,
-        SourceError::Ffmpeg(_) => Failed,
-    },
-    PublishFailure => |error| match error {
-        PublishFailure::Store(StoreError::Disk { .. }) => Disk,
-        PublishFailure::Ingest(_) => Input,
-        PublishFailure::Peer(PublishError::Refused(_)) | PublishFailure::Rate { .. } => Refused,
-        PublishFailure::Peer(PublishError::Stopped(_)) => Unreachable,
-        PublishFailure::Store(_) => Failed,
-        PublishFailure::Busy => InUse,
+        StartError::Transport(error) => error.kind(),
     },
 }
 
@@ -90,13 +57,5 @@ fn journal(error: &JournalError) -> Kind {
         JournalError::Damaged { .. } | JournalError::Start(_) => Configuration,
         JournalError::Disk { .. } => Disk,
         JournalError::Io { .. } => Failed,
-    }
-}
-
-fn transport(error: &TransportError) -> Kind {
-    match error {
-        TransportError::Listen { .. } => InUse,
-        TransportError::Address { .. } => Configuration,
-        TransportError::FileLimit { .. } | TransportError::Io(_) => Failed,
     }
 }

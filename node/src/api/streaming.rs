@@ -1,13 +1,12 @@
-//! A running peer with its publisher, its players and its figures.
+//! The state that the routes and tasks of streaming share.
 
 use crate::{
-    api::{channel::Channel, peer_numbers::PeerNumbers, recordings::Recordings, tabs::Tabs},
+    api::{audience, channel::Channel, edges, recordings::Recordings, tabs::Tabs, unsaved},
     chat::Chats,
     config::uri::{self, StreamUri, WrongStream},
     diagnosis::Diagnoses,
     driver::{PeerHandle, PeerStatus, Stopped, tally::Tally},
     error::{Failure, Kind},
-    learning::Learning,
     media::{
         archive::{Archive, Retention},
         ingest::Publisher,
@@ -17,113 +16,68 @@ use crate::{
         },
     },
     storage::data::Folder,
-    tasks::blocking,
+    tasks::{blocking, spawn_vital},
     tickets::Tickets,
-    topics::Topics,
 };
-use hamlet_overlay::network::{
-    genesis::Network,
-    view::{Epoch, StreamNumber},
-};
+use hamlet_overlay::network::{genesis::Network, view::StreamNumber};
 use hamlet_tabs::stream::Stream;
-use prometheus_client::registry::Registry;
 use std::{
     net::SocketAddr,
     sync::{Arc, OnceLock},
     time::Duration,
 };
-use tokio::{
-    sync::{Notify, watch},
-    time::timeout,
-};
+use tokio::{sync::watch, time::timeout};
 use tracing::warn;
 
 /// How long a stop waits for recordings and the channel to be on disk.
 const STORE_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// A running peer with its publisher, its players and its figures.
+/// The part of a node that publishes video and serves it to viewers. Every node has it; only `hamlet live` opens a channel in it.
 #[derive(Debug)]
-pub struct Service {
-    numbers: Arc<PeerNumbers>,
+pub struct Streaming {
     handle: PeerHandle,
     playback: Playback,
     tally: Tally,
-    registry: Registry,
-    publisher: Option<Arc<Publisher>>,
-    learning: Option<Arc<Learning>>,
-    tickets: Option<Arc<Tickets>>,
+    publisher: Arc<Publisher>,
+    /// Why the numbers of its segments cannot be stored, if they cannot.
+    store_trouble: watch::Receiver<Option<String>>,
+    tickets: Arc<Tickets>,
     tabs: Arc<Tabs>,
     chats: Chats,
+    // A command opens these once the node runs, since they depend on its stream.
     channel: OnceLock<Arc<Channel>>,
     adaptive: OnceLock<Arc<Adaptive>>,
     recordings: OnceLock<Recordings>,
-    diagnoses: Diagnoses,
-    topics: Topics,
-    /// Why the numbers of its segments cannot be stored, if they cannot.
-    store: Option<watch::Receiver<Option<String>>>,
-    ended: Notify,
 }
 
-impl Service {
-    /// A service around a running peer. `registry` holds the metrics of its transport; nobody can publish without a publisher.
-    pub fn new(
-        network: Arc<Network>,
+impl Streaming {
+    /// Starts it around a running peer. Tabs get STUN at the address `stun`.
+    pub fn start(
         handle: PeerHandle,
-        registry: Registry,
-        publisher: Option<Arc<Publisher>>,
-    ) -> Service {
-        Service {
-            numbers: Arc::new(PeerNumbers::new(network)),
+        publisher: Arc<Publisher>,
+        store_trouble: watch::Receiver<Option<String>>,
+        tickets: Tickets,
+        stun: Option<SocketAddr>,
+    ) -> Arc<Streaming> {
+        let tickets = Arc::new(tickets.following(handle.terms()));
+        spawn_vital("tickets", tickets.clone().talk(handle.clone()));
+        let streaming = Arc::new(Streaming {
             playback: Playback::new(handle.clone(), UNWATCHED),
             tally: Tally::follow(&handle),
-            registry,
             handle,
-            diagnoses: publisher
-                .as_ref()
-                .map(|it| it.diagnoses().clone())
-                .unwrap_or_default(),
             publisher,
-            learning: None,
-            tickets: None,
-            tabs: Arc::new(Tabs::new(None)),
+            store_trouble,
+            tickets,
+            tabs: Arc::new(Tabs::new(stun)),
             chats: Chats::default(),
             channel: OnceLock::new(),
             adaptive: OnceLock::new(),
             recordings: OnceLock::new(),
-            topics: Topics::without("a demonstration has no topics"),
-            store: None,
-            ended: Notify::new(),
-        }
-    }
-
-    /// Adds a report of trouble with the store that keeps the numbers of segments.
-    pub fn with_store(self, trouble: watch::Receiver<Option<String>>) -> Service {
-        Service {
-            store: Some(trouble),
-            ..self
-        }
-    }
-
-    /// Adds the peer's learning tasks.
-    pub fn with_learning(self, learning: Arc<Learning>) -> Service {
-        Service {
-            learning: Some(learning),
-            ..self
-        }
-    }
-
-    /// Adds the tickets with which others watch.
-    pub fn with_tickets(self, tickets: Arc<Tickets>) -> Service {
-        Service {
-            tickets: Some(tickets),
-            ..self
-        }
-    }
-
-    /// Serves STUN to tabs at this address.
-    pub(crate) fn with_stun(self, address: Option<SocketAddr>) -> Service {
-        let tabs = Arc::new(Tabs::new(address));
-        Service { tabs, ..self }
+        });
+        spawn_vital("edges", edges::talk(Arc::downgrade(&streaming)));
+        spawn_vital("storing", unsaved::retry(Arc::downgrade(&streaming)));
+        spawn_vital("the audience", audience::count(Arc::downgrade(&streaming)));
+        streaming
     }
 
     /// The browser tabs that verify streams here.
@@ -165,7 +119,7 @@ impl Service {
 
     /// The rate of a stream that would fit the peer's uplink. It concerns nobody while the rate adapts for all viewers.
     pub(crate) fn fitting_for_peers(&self, peer: &PeerStatus) -> Option<u64> {
-        let adapts = self.tickets().is_some_and(|it| it.adapts());
+        let adapts = self.tickets.adapts();
         let has_peers = peer.links.iter().any(|it| it.connected);
         peer.uplink
             .fitting_bits_per_s
@@ -184,7 +138,7 @@ impl Service {
                 folder,
                 retention,
                 self.handle.clone(),
-                self.diagnoses.clone(),
+                self.diagnoses().clone(),
             )
         };
         self.recordings.get_or_init(open)
@@ -200,7 +154,7 @@ impl Service {
     }
 
     pub(crate) fn diagnoses(&self) -> &Diagnoses {
-        &self.diagnoses
+        self.publisher.diagnoses()
     }
 
     /// A stream as tabs know it.
@@ -213,34 +167,14 @@ impl Service {
         Some(Stream::new(network.id(), source.stream, code.k, code.n))
     }
 
-    /// Adds the topics of the peer's cluster.
-    pub fn with_topics(self, topics: Topics) -> Service {
-        Service { topics, ..self }
-    }
-
-    /// The topics of the peer's cluster.
-    pub fn topics(&self) -> &Topics {
-        &self.topics
-    }
-
     /// The tickets with which others watch.
-    pub fn tickets(&self) -> Option<&Arc<Tickets>> {
-        self.tickets.as_ref()
-    }
-
-    /// The peer's learning tasks; a demonstration's peers have none.
-    pub fn learning(&self) -> Option<&Arc<Learning>> {
-        self.learning.as_ref()
+    pub fn tickets(&self) -> &Arc<Tickets> {
+        &self.tickets
     }
 
     /// Why segments cannot be numbered, if they cannot.
     pub fn store_trouble(&self) -> Option<String> {
-        self.store.as_ref()?.borrow().clone()
-    }
-
-    /// The network as its genesis defines it; [`PeerHandle::network`] has the present publishers and clusters.
-    pub fn network(&self) -> &Network {
-        self.numbers.network()
+        self.store_trouble.borrow().clone()
     }
 
     /// The stream of this URI in the present term, or the one that needs no name. Waits a moment for a roster that may add it.
@@ -251,18 +185,6 @@ impl Service {
         let is_known =
             |network: &Network| !matches!(uri::choose(uri, network), Err(WrongStream::Key { .. }));
         uri::choose(uri, &*self.handle.network_once(is_known).await)
-    }
-
-    /// The numbers of peers.
-    pub fn numbers(&self) -> &Arc<PeerNumbers> {
-        &self.numbers
-    }
-
-    /// Gives numbers to this peer and to those in its own and neighbouring clusters.
-    pub fn meet(&self, around: &Epoch) {
-        let clusters = around.clusters();
-        let members = clusters.flat_map(|cluster| cluster.members().iter().copied());
-        self.numbers.meet(members.chain([self.handle.id()]));
     }
 
     /// The peer.
@@ -280,43 +202,20 @@ impl Service {
         &self.tally
     }
 
-    /// The metrics of its transport, for Prometheus.
-    pub fn registry(&self) -> &Registry {
-        &self.registry
+    /// The publisher of this peer's stream.
+    pub fn publisher(&self) -> &Publisher {
+        &self.publisher
     }
 
-    /// The publisher of this peer's stream, if it may publish.
-    pub fn publisher(&self) -> Option<&Publisher> {
-        self.publisher.as_deref()
-    }
-
-    /// Tells whoever runs the peer that it has left the network.
-    pub fn end(&self) {
-        self.ended.notify_one();
-    }
-
-    /// Waits for [`end`](Service::end).
-    pub async fn ended(&self) {
-        self.ended.notified().await;
-    }
-
-    /// Stops the peer, and ends its players' streams.
-    pub async fn stop(&self) {
-        if let Some(publisher) = &self.publisher {
-            publisher.close().await;
-        }
-        if let Some(learning) = &self.learning {
-            learning.keep().await;
-        }
-        self.handle.shutdown().await;
-        self.topics.stopped().await;
+    /// Waits until links, the channel and recordings are on disk. Call it after the peer has stopped.
+    pub async fn store(&self) {
         let stored = async {
             let (tickets, channel) = (self.tickets.clone(), self.channel().cloned());
             let archives = self.recordings().map_or_else(Vec::new, |it| it.all());
             #[expect(clippy::disallowed_methods, reason = "off the runtime")]
             let failures = blocking(move || {
                 let decisions = archives.iter().map(|it| it.save_decisions());
-                let others = [tickets.map(|it| it.save()), channel.map(|it| it.save())];
+                let others = [Some(tickets.save()), channel.map(|it| it.save())];
                 Vec::from_iter(
                     decisions
                         .chain(others.into_iter().flatten())
