@@ -76,61 +76,12 @@
 //! commands and options: `network init` and `network new` are [`Builder::create`] here, `node --join` is [`Builder::join`], and
 //! `--format bytes` is [`Publisher::publish_reader`].
 
-// Only the program opens a channel. The build with the program finds the code that is really unused.
-#![cfg_attr(not(feature = "app"), allow(dead_code))]
-// Modules with this exception block only at the start, in commands, or on threads of their own: see clippy.toml.
-#![cfg_attr(test, allow(clippy::disallowed_methods, unfulfilled_lint_expectations))]
-
-#[doc(hidden)]
-pub mod api;
-#[cfg(feature = "app")]
-#[doc(hidden)]
-#[allow(clippy::disallowed_methods)]
-pub mod app;
-mod chat;
-#[doc(hidden)]
-#[allow(clippy::disallowed_methods)]
-pub mod config;
-mod diagnosis;
-#[doc(hidden)]
-pub mod driver;
-mod error;
-#[doc(hidden)]
-pub mod learning;
-#[doc(hidden)]
-pub mod media;
-#[doc(hidden)]
-#[allow(clippy::disallowed_methods)]
-pub mod node;
-#[allow(clippy::disallowed_methods)]
-mod os;
-#[doc(hidden)]
-#[allow(clippy::disallowed_methods)]
-pub mod storage;
-mod tasks;
-#[doc(hidden)]
-#[allow(clippy::disallowed_methods)]
-pub mod text;
-#[doc(hidden)]
-pub mod tickets;
-mod tls;
-#[doc(hidden)]
-#[allow(clippy::disallowed_methods)]
-pub mod topics;
-#[doc(hidden)]
-pub mod transport;
-
 #[doc(inline)]
 pub use {
-    config::Rate,
-    error::{Failure as Error, Kind as ErrorKind},
-    media::ingest::{Format, Published, Summary as SourceSummary},
-    node::{
-        builder::Builder,
-        founding::NewNetwork,
-        publisher::Publisher,
-        running::Node,
-        subscription::{Segment, Subscription},
-        topic::{NewTopic, Record, Topic},
+    hamlet_base::error::{Failure as Error, Kind as ErrorKind},
+    hamlet_peer::config::Rate,
+    hamlet_runtime::{
+        Builder, NewNetwork, NewTopic, Node, Publisher, Record, Segment, Subscription, Topic,
     },
+    hamlet_video::ingest::{Format, Published, Summary as SourceSummary},
 };

@@ -1,7 +1,7 @@
 //! The `hamlet` command.
 
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
-use hamlet_node::app::cli::Cli;
+use hamlet_cli::commands::Cli;
 use std::{io::Write, process::ExitCode};
 
 /// Every packet and frame is allocated on one thread and freed on another, which the system's allocator does slowly.

@@ -1,10 +1,8 @@
 //! Input from programs and web pages on this machine.
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
-use hamlet_node::api::http::{
-    guard,
-    segments::{Decoder, Head, Part},
-};
+use hamlet_channel::routes::segments::{Decoder, Head, Part};
+use hamlet_http::guard;
 
 const NODE: ([u8; 4], u16) = ([127, 0, 0, 1], 8420);
 

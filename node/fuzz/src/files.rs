@@ -1,17 +1,16 @@
 //! Input from people, and files that others send them.
 
 use super::peers::network_of;
-use hamlet_node::{
-    config::uri::StreamUri,
-    config::{ConfigFile, EXAMPLE, Rate},
-    storage::data::{Host, Terms, Ticket, genesis},
-};
 use hamlet_overlay::{
     base::{
         hash::Hash,
         identity::{Ed25519Signer, Signer},
     },
     network::{genesis::Network, view::View},
+};
+use hamlet_peer::{
+    config::{ConfigFile, EXAMPLE, Rate, uri::StreamUri},
+    storage::data::{Host, Terms, Ticket, genesis},
 };
 use std::path::Path;
 

@@ -7,7 +7,6 @@ use hamlet_consensus::{
     vote::{SignedVote, Vote},
     wire::encode,
 };
-use hamlet_node::transport::link::{self, FrameReader};
 use hamlet_overlay::{
     base::{
         digest::{Digest, Equivocation, Header, Tree, leaf, root_of_path},
@@ -32,6 +31,7 @@ use hamlet_overlay::{
         walk::{Batch, Walk},
     },
 };
+use hamlet_transport::link::{self, FrameReader};
 
 /// Signs nothing and believes everything, so that a search gets past signatures, which it cannot forge.
 pub struct Gullible(pub PeerId);

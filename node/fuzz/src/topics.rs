@@ -226,7 +226,7 @@ pub fn kafka_requests() -> Vec<Vec<u8>> {
         batch.len() as u8,
     ];
     let produce = with_checksum(&[&header(0, 2)[..], &[0, 1, 0, 0, 0, 9], &topic, &batch].concat());
-    assert_eq!(hamlet_node::api::kafka::count_records(&produce), Some(1));
+    assert_eq!(hamlet_broker::kafka::count_records(&produce), Some(1));
     let keys = [1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 18, 22, 32];
     let others = keys.into_iter().flat_map(|key| {
         [[0; 4], [0, 0, 0, 1]].map(|field| [header(key, 1), field.repeat(16)].concat())
@@ -252,6 +252,6 @@ fn with_checksum(request: &[u8]) -> Vec<u8> {
 
 /// A request holds no more records than a change can.
 pub fn kafka(bytes: &[u8]) {
-    let count = hamlet_node::api::kafka::count_records(&with_checksum(bytes));
+    let count = hamlet_broker::kafka::count_records(&with_checksum(bytes));
     assert!(count <= Some(hamlet_topics::replica::MAX_WRITE_BYTES));
 }

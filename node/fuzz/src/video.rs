@@ -1,19 +1,19 @@
 //! Input from sources of video.
 
 use bytes::Bytes;
-use hamlet_media::mp4::Remuxer;
-use hamlet_node::media::{
-    ingest::{
-        CLIP,
-        looping::Joiner,
-        transport_stream::{Limits, Segmenter},
-    },
+use hamlet_media::{
+    mp4::Remuxer,
     ts::{
         packet::{Framer, Item, PACKET_BYTES, Packet},
         program::{Clock, Tables},
     },
 };
 use hamlet_overlay::io::Segment;
+use hamlet_video::ingest::{
+    CLIP,
+    looping::Joiner,
+    transport_stream::{Limits, Segmenter},
+};
 use std::time::Duration;
 
 /// Pieces of the bundled clip: with and without its tables, cut within a packet, with bytes in front; and

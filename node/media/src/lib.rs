@@ -17,4 +17,4 @@ pub mod sps;
 pub mod ts;
 
 #[cfg(test)]
-const CLIP: &[u8] = include_bytes!("../../assets/clip.ts");
+const CLIP: &[u8] = include_bytes!("../../video/assets/clip.ts");

@@ -6,7 +6,7 @@ use crate::support::{
     town::{Peer, Process, TIMEOUT, Town, ask, free_ports, run, wait},
     wall_clock::{sleep_until, window},
 };
-use hamlet_node::media::ingest::CLIP;
+use hamlet_video::ingest::CLIP;
 use serde_json::Value;
 use std::{
     cell::Cell,

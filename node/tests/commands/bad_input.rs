@@ -86,7 +86,7 @@ fn an_input_that_is_not_mpeg_ts() {
     wait("the node", || town.status(0));
     fails(publish(), 5, &parts);
     let cut = town.path("cut.ts");
-    let clip = hamlet_node::media::ingest::CLIP;
+    let clip = hamlet_video::ingest::CLIP;
     fs::write(&cut, &clip[..188 * 100 + 50]).unwrap();
     let mut command = town.on(0, &["publish", "--json", "-"]);
     command.arg(&cut);
@@ -142,7 +142,7 @@ fn a_publisher_over_its_rate() {
     let node = town.node(0);
     wait("the node", || town.status(0));
     let clip = town.path("clip.ts");
-    fs::write(&clip, hamlet_node::media::ingest::CLIP).unwrap();
+    fs::write(&clip, hamlet_video::ingest::CLIP).unwrap();
     let publish = |words: &[&str]| {
         let mut command = town.on(0, &["publish"]);
         command.arg(&clip).args(words);

@@ -2,8 +2,8 @@
 #![cfg(target_os = "linux")]
 
 use crate::support::town::{Process, Town, free_ports, limited, run, text, wait};
-use hamlet_node::storage::data::{Reservation, Store};
 use hamlet_overlay::base::hash::Hash;
+use hamlet_peer::storage::data::{Reservation, Store};
 use rlimit::{INFINITY, Resource, setrlimit};
 use serde_json::Value;
 use std::{env, net::UdpSocket, path::Path, process::Command};

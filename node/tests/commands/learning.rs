@@ -8,10 +8,8 @@ use hamlet_gossip_learning::{
     peer::Learned,
 };
 use hamlet_live_learning::task::Task;
-use hamlet_node::{
-    learning::{read_task, store::Store},
-    storage::data::genesis,
-};
+use hamlet_peer::storage::data::genesis;
+use hamlet_runtime::learning::{read_task, store::Store};
 use serde_json::Value;
 use std::{collections::BTreeMap, fs, io::Read, path::Path, thread::sleep, time::Duration};
 

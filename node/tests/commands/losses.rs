@@ -4,7 +4,7 @@ use crate::support::{
     live::Live,
     town::{Process, Town, run, wait},
 };
-use hamlet_node::media::ingest::CLIP;
+use hamlet_video::ingest::CLIP;
 use serde_json::Value;
 use std::{fs, path::Path};
 

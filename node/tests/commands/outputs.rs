@@ -29,7 +29,7 @@ fn an_output_is_no_input_no_video_and_nothing_that_a_node_stores() {
     let [table, video, link, result] =
         ["t.csv", "show.ts", "link", "result.json"].map(|it| town.path(it));
     fs::write(&table, "x,y\n1,2\n2,4\n").unwrap();
-    fs::copy("assets/clip.ts", &video).unwrap();
+    fs::copy("video/assets/clip.ts", &video).unwrap();
     symlink(&table, &link).unwrap();
 
     let new = [

@@ -6,7 +6,7 @@ use crate::support::{
     tools::hamlet,
     town::{Town, run, wait},
 };
-use hamlet_node::config::EXAMPLE;
+use hamlet_peer::config::EXAMPLE;
 use serde_json::Value;
 use std::{
     collections::BTreeSet,
@@ -204,8 +204,11 @@ fn the_reference_lists_every_setting_and_route() {
         Some(format!("`{name}`"))
     });
     let code = [
-        include_str!("../../src/api/http/mod.rs"),
-        include_str!("../../src/api/http/media.rs"),
+        include_str!("../../runtime/src/routes/mod.rs"),
+        include_str!("../../runtime/src/routes/cluster.rs"),
+        include_str!("../../runtime/src/learning/routes.rs"),
+        include_str!("../../channel/src/routes/mod.rs"),
+        include_str!("../../channel/src/routes/media.rs"),
     ];
     let routes = code.iter().flat_map(|code| code.split(".route(\"").skip(1));
     let routes = routes.filter_map(|rest| rest.split('"').next().map(str::to_owned));

@@ -5,7 +5,7 @@ use crate::support::{
     tools::{hamlet, npm_packages, tool},
     wall_clock::{now, since},
 };
-use hamlet_node::app::bench::{
+use hamlet_cli::bench::{
     browser::{Browser, Page},
     playback,
 };
@@ -26,7 +26,7 @@ use tokio::{
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Pictures that come before and after the source was away: more than before alone.
 const PICTURES: &str = "240";
-const CLIP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/assets/clip.ts");
+const CLIP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/video/assets/clip.ts");
 
 /// Limits the demonstrations that run at a time: each has encoders, players or a browser beside it, and on a busy machine
 /// packets of a source get lost.

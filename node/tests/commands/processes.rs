@@ -3,7 +3,7 @@
 
 use crate::support::town::{Process, Town, wait};
 use futures::StreamExt;
-use hamlet_node::media::ingest::source;
+use hamlet_video::ingest::source;
 use std::{
     fs,
     io::Write,
@@ -16,7 +16,7 @@ use std::{
 /// How many processes run a peer.
 const PEERS: usize = 10;
 /// How much is published: 16 s of the clip, and as much of any bytes.
-const TS_BYTES: usize = 2 * hamlet_node::media::ingest::CLIP.len();
+const TS_BYTES: usize = 2 * hamlet_video::ingest::CLIP.len();
 const RAW_BYTES: usize = 800_000;
 
 /// Bytes in which every stretch of sixteen occurs once, so that a piece tells where it belongs.

@@ -1,8 +1,8 @@
 //! Stored shows that something has happened to.
 
 use crate::support::town::{Process, Town, run, wait};
-use hamlet_node::storage::data::Folder;
 use hamlet_overlay::base::identity::Ed25519Verifier;
+use hamlet_peer::storage::data::Folder;
 use hamlet_tabs::{replay::verify, stream::Stream};
 use std::{
     fs,

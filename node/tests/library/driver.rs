@@ -1,8 +1,10 @@
 //! Whole peers over real connections: streams pass, peers die and come back.
 
 use crate::peers::*;
-use hamlet_node::{driver::PublishError, media::playback::Playback, transport::TransportKind};
 use hamlet_overlay::io;
+use hamlet_peer::driver::PublishError;
+use hamlet_transport::TransportKind;
+use hamlet_video::playback::Playback;
 use std::time::Duration;
 use tokio::time::timeout;
 

@@ -3,15 +3,13 @@
 
 use crate::peers::*;
 use futures::{AsyncReadExt, AsyncWriteExt, StreamExt};
-use hamlet_node::{
-    driver::PeerHandle,
-    transport::{TransportKind, swarm::protocol_names},
-};
 use hamlet_overlay::{
     base::{identity::PeerId, wire::MAX_FRAME_BYTES},
     io::Refusal,
     network::{genesis::Network, view::View},
 };
+use hamlet_peer::driver::PeerHandle;
+use hamlet_transport::{TransportKind, swarm::protocol_names};
 use libp2p::{
     Multiaddr, Stream, StreamProtocol, SwarmBuilder, identity, noise, swarm::SwarmEvent, tcp, yamux,
 };

@@ -1,10 +1,6 @@
 //! Small networks of real peers on the loopback address.
 
 use bytes::Bytes;
-use hamlet_node::{
-    driver::{self, Clock, DriverConfig, PeerHandle, StartError},
-    transport::{TransportError, TransportKind},
-};
 use hamlet_overlay::{
     base::{
         hash::Hash,
@@ -16,6 +12,8 @@ use hamlet_overlay::{
         lineage::RULES,
     },
 };
+use hamlet_peer::driver::{self, Clock, DriverConfig, PeerHandle, StartError};
+use hamlet_transport::{TransportError, TransportKind};
 use std::{
     net::{TcpListener, UdpSocket},
     sync::Arc,

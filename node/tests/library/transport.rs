@@ -1,11 +1,6 @@
 //! The transport by itself: real sockets on the loopback address, both protocols.
 
 use bytes::Bytes;
-use hamlet_node::transport::{
-    LinkShape, Parcel, Transport, TransportEvent, TransportKind, Way,
-    counters::TransportReport,
-    swarm::{Swarm, SwarmConfig, introduction, protocol_names},
-};
 use hamlet_overlay::{
     base::{
         hash::Hash,
@@ -14,6 +9,11 @@ use hamlet_overlay::{
     },
     io::Class,
     message::{FIRST_VERSION, VERSION, Version},
+};
+use hamlet_transport::{
+    LinkShape, Parcel, Transport, TransportEvent, TransportKind, Way,
+    counters::TransportReport,
+    swarm::{Swarm, SwarmConfig, introduction, protocol_names},
 };
 use std::{collections::BTreeMap, net::TcpListener, time::Duration};
 use tokio::{net::TcpStream, time::timeout};

@@ -132,14 +132,16 @@ impl End {
 }
 
 mod tests {
-    use crate::lines::{
-        line::{CABLE, Line, OVERSEAS},
-        network::Network,
-        tcp,
-    };
-    use crate::support::{
-        benchmark::target,
-        wall_clock::{now, since},
+    use crate::{
+        lines::{
+            line::{CABLE, Line, OVERSEAS},
+            network::Network,
+            tcp,
+        },
+        support::{
+            benchmark::target,
+            wall_clock::{now, since},
+        },
     };
 
     #[test]

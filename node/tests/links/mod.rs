@@ -11,7 +11,7 @@ use crate::support::{
     town::{Process, Town, run, wait},
     viewer::TIMEOUT,
 };
-use hamlet_node::app::bench::browser::Browser;
+use hamlet_cli::bench::browser::Browser;
 use serde_json::Value;
 use std::{
     io::{Read, Write},

@@ -8,7 +8,7 @@ use crate::support::{
     viewer::until,
     wall_clock::{now, since},
 };
-use hamlet_node::app::bench::browser::{Browser, Page};
+use hamlet_cli::bench::browser::{Browser, Page};
 use serde_json::json;
 use std::time::{Duration, Instant};
 use tokio::{

@@ -3,7 +3,7 @@
 use super::encoder::make;
 use crate::support::town::run;
 use futures::TryStreamExt;
-use hamlet_node::media::ingest::Input;
+use hamlet_video::ingest::Input;
 use std::{fs, future::ready, process::Command, time::Duration};
 use tempfile::{NamedTempFile, TempPath};
 use tokio::time::timeout;

@@ -16,8 +16,8 @@ use crate::support::{
     town::{free_ports, wait},
 };
 use encoder::{Encoder, PICTURES, SOUND, X264, make};
-use hamlet_node::media::ingest::{self, source};
 use hamlet_overlay::network::genesis::Parameters;
+use hamlet_video::ingest::{self, source};
 use stage::Stage;
 use std::{
     net::{TcpListener, UdpSocket},

@@ -7,7 +7,7 @@ use super::{
     stage::Stage,
 };
 use crate::support::tools::tool;
-use hamlet_node::media::ingest::{ffmpeg::Encoding, live::ffmpeg::listen_and_encode};
+use hamlet_video::ingest::{ffmpeg::Encoding, live::ffmpeg::listen_and_encode};
 use std::{
     io::{Read, Write},
     net::TcpStream,

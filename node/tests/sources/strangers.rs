@@ -8,7 +8,7 @@ use crate::support::{
     town::{Town, free_ports, run, wait},
 };
 use futures::StreamExt;
-use hamlet_node::media::ingest::{CLIP, live::ffmpeg::listen};
+use hamlet_video::ingest::{CLIP, live::ffmpeg::listen};
 use std::{fs, io::Write, process::Command, time::Duration};
 use tokio::time::timeout;
 

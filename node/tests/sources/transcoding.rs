@@ -7,7 +7,7 @@ use super::{
 };
 use crate::support::tools::{tool, write_script};
 use futures::{StreamExt, stream};
-use hamlet_node::media::ingest::{ffmpeg::Encoding, live};
+use hamlet_video::ingest::{ffmpeg::Encoding, live};
 use std::{
     path::{Path, PathBuf},
     time::Duration,

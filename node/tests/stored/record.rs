@@ -12,16 +12,16 @@ use hamlet_consensus::{
     identity::Signer,
     vote::{SignedVote, Vote},
 };
-use hamlet_node::{
-    storage::data::{SecretKey, Store, genesis},
-    storage::journal::Journal,
-};
 use hamlet_overlay::{
     base::hash::{Hash, hex},
     network::{
         admission::Credential,
         evidence::{Evidence, Votes},
     },
+};
+use hamlet_peer::storage::{
+    data::{SecretKey, Store, genesis},
+    journal::Journal,
 };
 use redb::{Database, Key, ReadableDatabase, ReadableTable, TableDefinition, Value as Stored};
 use serde_json::{Value, json};

@@ -5,11 +5,9 @@ use hamlet_consensus::{
     succession::{Handover, Way},
     wire::{decode, encode},
 };
-use hamlet_node::{
-    api::http::evidence::bytes,
-    storage::journal::{Home, Met},
-};
 use hamlet_overlay::{cluster::command::Nonce, network::evidence::Evidence};
+use hamlet_peer::storage::journal::{Home, Met};
+use hamlet_runtime::routes::evidence::bytes;
 use std::collections::BTreeSet;
 
 fn again<T: serde::Serialize + serde::de::DeserializeOwned>(bytes: &[u8]) -> Vec<u8> {

@@ -4,7 +4,7 @@ use super::{
     hosts::Host,
     tools::{tool, write_script},
 };
-use hamlet_node::app::bench::browser::{Browser, Page};
+use hamlet_cli::bench::browser::{Browser, Page};
 use serde_json::Value;
 use std::{
     path::Path,

@@ -2,7 +2,7 @@
 
 use super::replicas::{ReplicaSet, ballast, lines};
 use crate::support::town::{Town, run, wait};
-use hamlet_node::storage::data::genesis;
+use hamlet_peer::storage::data::genesis;
 use serde_json::Value;
 use std::{fs, io::Write};
 

@@ -1,16 +1,18 @@
 //! The source is on a home line.
 
 use super::{SCORED_S, WARM_UP_S};
-use crate::lines::{
-    line::{CABLE, Line, MOBILE, OVERSEAS, WIFI},
-    network::Network,
-    score::Delays,
-    show::{Node, Show},
-    tcp,
-};
-use crate::support::{
-    benchmark::target,
-    wall_clock::{now, sleep_until, window},
+use crate::{
+    lines::{
+        line::{CABLE, Line, MOBILE, OVERSEAS, WIFI},
+        network::Network,
+        score::Delays,
+        show::{Node, Show},
+        tcp,
+    },
+    support::{
+        benchmark::target,
+        wall_clock::{now, sleep_until, window},
+    },
 };
 use std::{env, thread};
 

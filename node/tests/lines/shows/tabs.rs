@@ -1,16 +1,18 @@
 //! The audience watches in browsers.
 
 use super::{SCORED_S, WARM_UP_S};
-use crate::lines::{
-    line::{CABLE, Line, MOBILE, OVERSEAS, SERVER, WIFI},
-    network::Network,
-    score::Screen,
-    show::Show,
-    tcp,
-};
-use crate::support::{
-    benchmark::target,
-    wall_clock::{Window, window},
+use crate::{
+    lines::{
+        line::{CABLE, Line, MOBILE, OVERSEAS, SERVER, WIFI},
+        network::Network,
+        score::Screen,
+        show::Show,
+        tcp,
+    },
+    support::{
+        benchmark::target,
+        wall_clock::{Window, window},
+    },
 };
 
 fn watch<const N: usize>(

@@ -1,16 +1,18 @@
 //! One viewer has a bad line or a busy processor.
 
 use super::{SCORED_S, WARM_UP_S};
-use crate::lines::{
-    line::{CABLE, Line, SERVER, WIFI},
-    network::Network,
-    show::Show,
-    tcp,
-};
-use crate::support::{
-    benchmark::target,
-    hosts::Nat,
-    wall_clock::{now, sleep_until, window},
+use crate::{
+    lines::{
+        line::{CABLE, Line, SERVER, WIFI},
+        network::Network,
+        show::Show,
+        tcp,
+    },
+    support::{
+        benchmark::target,
+        hosts::Nat,
+        wall_clock::{now, sleep_until, window},
+    },
 };
 use std::thread;
 

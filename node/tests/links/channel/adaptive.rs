@@ -1,14 +1,16 @@
 //! The bit rate follows what the upload carries to all.
 
 use super::admin::{overview, switch};
-use crate::links::ask;
-use crate::support::{
-    benchmark::{target, within},
-    hosts::Host,
-    live::Live,
-    town::{Process, ask as ask_node, run, wait},
-    viewer::{PLAYS, Viewer},
-    wall_clock::{now, since},
+use crate::{
+    links::ask,
+    support::{
+        benchmark::{target, within},
+        hosts::Host,
+        live::Live,
+        town::{Process, ask as ask_node, run, wait},
+        viewer::{PLAYS, Viewer},
+        wall_clock::{now, since},
+    },
 };
 use socket2::SockRef;
 use std::{

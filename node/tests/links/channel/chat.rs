@@ -1,11 +1,13 @@
 //! The streamer's page and the chat, at two nodes.
 
 use super::MARKUP;
-use crate::links::ask;
-use crate::support::{
-    live::Live,
-    town::{self, free_ports, wait},
-    viewer::{PLAYS, SMALL, Viewer},
+use crate::{
+    links::ask,
+    support::{
+        live::Live,
+        town::{self, free_ports, wait},
+        viewer::{PLAYS, SMALL, Viewer},
+    },
 };
 
 /// Stands in for a node that repeats each message as the streamer's, with the last signature that it has seen.

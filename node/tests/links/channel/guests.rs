@@ -1,9 +1,11 @@
 //! Anybody may join a channel's network, but only the streamer decides who serves its page.
 
-use crate::links::ask;
-use crate::support::{
-    live::Live,
-    town::{self, wait},
+use crate::{
+    links::ask,
+    support::{
+        live::Live,
+        town::{self, wait},
+    },
 };
 use serde_json::{Value, json};
 

@@ -37,7 +37,7 @@ use std::{
 };
 
 const MARKUP: &str = "<img src=x onerror=alert(1)> & \"Grüße\"";
-pub const CLIP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/assets/clip.ts");
+pub const CLIP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/video/assets/clip.ts");
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs ffmpeg and Chromium"]

@@ -81,7 +81,16 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 
 /// Every string in the sources of the HTTP server that looks like a path, so that a new route is among them.
 fn routes() -> BTreeSet<String> {
-    let sources = files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/api/http"));
+    let folders = [
+        "channel/src/routes",
+        "http/src",
+        "runtime/src",
+        "topics/src/routes",
+        "web/src",
+    ];
+    let sources = folders
+        .map(|it| files(&Path::new(env!("CARGO_MANIFEST_DIR")).join(it)))
+        .concat();
     let mut routes = BTreeSet::new();
     for source in sources.iter().map(|it| fs::read_to_string(it).unwrap()) {
         let is_path = |it: &&str| {

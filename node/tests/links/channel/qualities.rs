@@ -1,13 +1,15 @@
 //! Qualities, and lines that are too slow for the best.
 
-use crate::links::ask;
-use crate::support::{
-    benchmark::{target, within},
-    hosts::{Host, Internet},
-    live::Live,
-    town::run,
-    viewer::{PLAYS, Viewer},
-    wall_clock::window,
+use crate::{
+    links::ask,
+    support::{
+        benchmark::{target, within},
+        hosts::{Host, Internet},
+        live::Live,
+        town::run,
+        viewer::{PLAYS, Viewer},
+        wall_clock::window,
+    },
 };
 use std::time::{Duration, Instant};
 

@@ -7,11 +7,11 @@ use crate::support::{
     viewer::Viewer,
 };
 use hamlet_consensus::wire;
-use hamlet_node::storage::data::{Folder, SecretKey};
 use hamlet_overlay::base::{
     digest::{Claim, Digest, leaf},
     identity::Ed25519Signer,
 };
+use hamlet_peer::storage::data::{Folder, SecretKey};
 use std::{fs, path::PathBuf, time::Duration};
 
 const REPLAYS: &str = "player.state().replay && player.state().state === 'playing'";

@@ -101,7 +101,7 @@ fn the_ticket_for_playlists_expires_within_hours_and_gets_no_other_that_lasts() 
         let ticket = ticket
             .as_str()
             .unwrap()
-            .parse::<hamlet_node::storage::data::Ticket>();
+            .parse::<hamlet_peer::storage::data::Ticket>();
         u64::from(ticket.unwrap().terms.until_unix_s)
     };
     let entry = enter(ticket_of(live.address("watch")));

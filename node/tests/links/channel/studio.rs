@@ -1,15 +1,17 @@
 //! Going live from a browser.
 
 use super::adaptive::three_players;
-use crate::links::ask;
-use crate::support::{
-    benchmark::target,
-    hosts::{Host, Internet},
-    live::{DELAY_MS, Live},
-    tools::tool,
-    town::wait,
-    viewer::{PLAYS, SMALL, Viewer},
-    wall_clock::{now, since},
+use crate::{
+    links::ask,
+    support::{
+        benchmark::target,
+        hosts::{Host, Internet},
+        live::{DELAY_MS, Live},
+        tools::tool,
+        town::wait,
+        viewer::{PLAYS, SMALL, Viewer},
+        wall_clock::{now, since},
+    },
 };
 use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
 

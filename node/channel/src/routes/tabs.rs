@@ -1,0 +1,477 @@
+//! The WebSocket of a tab that verifies the stream of a link.
+//!
+//! Binary messages are those of [`hamlet_tabs::message`], or bundles of them. Text messages are JSON; a tab's are [`TabRequest`]s.
+//!
+//! | from the node | when |
+//! | --- | --- |
+//! | `{"quality": …, "is_source": …, "version": …}` | before the first message of each quality |
+//! | a [`Heartbeat`] | every second, since scripts do not see pings; every five while other tabs bring everything |
+//! | `{"sent_ms": …}` | before each segment; the tab learns the queuing delay of its downlink from it |
+//! | `{"via": …}` | in place of a shard that comes on an extra [socket](Sockets) |
+//! | `{"padding": …, "left": …}` | [`PADDINGS`] in a row, as a probe |
+//! | `{"status": …, "error": …}` | if the node ends the session, since scripts cannot read an HTTP error |
+
+use crate::{
+    streaming::Streaming,
+    tabs::{Closed, Member, Sockets, StunAddress, Tabs},
+    tickets::{Denial, Refusal, Tickets, Viewer, audience_of},
+};
+use axum::{
+    Extension,
+    extract::{
+        Query, State,
+        rejection::QueryRejection,
+        ws::{Message, WebSocket, WebSocketUpgrade},
+    },
+    http::StatusCode,
+    response::Response,
+};
+use futures::FutureExt;
+use hamlet_http::{
+    answer::{Refused, bad_request},
+    proxy::OnHost,
+    visitor::Visitor,
+};
+use hamlet_overlay::{base::time::Time, network::view::SegmentNumber};
+use hamlet_peer::storage::data::Ticket;
+use hamlet_tabs::{
+    hub::{Bottleneck, Condition},
+    message::{COMPACT, MAX_TO_NODE_BYTES},
+    stream::ADAPTIVE,
+};
+use hamlet_video::{
+    playback::{Player, Proven},
+    quality::Quality,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::{
+    future::poll_fn,
+    sync::{Arc, Weak},
+    task::{Context, Poll},
+    time::Duration,
+};
+use tokio::{
+    sync::oneshot::{self, error::TryRecvError},
+    time::{Instant, MissedTickBehavior, interval, timeout},
+};
+
+/// How often the ticket and the viewer limit are checked, and the tab is pinged.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// A tab that gets nothing else from the node is pinged at one check in this many.
+const DETACHED_CHECKS: u8 = 5;
+/// How long a tab may send nothing, or take nothing.
+const TIMEOUT: Duration = Duration::from_secs(8);
+/// A probe has this many messages, and at most this many bytes.
+const PADDINGS: usize = 8;
+const MAX_PROBE_BYTES: usize = 256 << 10;
+/// The rate limit on a tab's requests: their interval, and the burst.
+const REQUEST_EVERY: Duration = Duration::from_millis(250);
+const REQUESTS_AT_ONCE: u32 = 8;
+/// A tab gets extra sockets if it lags at two checks within this time.
+const LAGS_WITHIN: Duration = Duration::from_secs(3);
+
+/// How a session fares. Released pages take every text message that they do not know for one of these.
+#[derive(Serialize)]
+struct Heartbeat {
+    stun_host: Option<String>,
+    stun_port: Option<u16>,
+    /// Whether nothing of the uplink is left for the tab.
+    waits: bool,
+    bottleneck: Option<Bottleneck>,
+    /// The highest rate that the uplink has for it, if that was short lately.
+    room_bits_per_s: Option<u64>,
+    /// The rate that it gets, while that is lower than the stream's own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lowered_bits_per_s: Option<u64>,
+    /// The secret with which it may open this many extra sockets.
+    session: Option<String>,
+    extra_sockets: usize,
+}
+
+/// A tab's text message.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum TabRequest {
+    /// This quality, from the next keyframe on.
+    Quality(Quality),
+    /// This many bytes of padding, to measure its downlink with.
+    Probe(usize),
+    /// That its delays be put down to its processor.
+    Busy,
+    /// That it be counted as rebuffering.
+    Stalled,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Request {
+    ticket: String,
+    /// How far behind the newest segment to begin, in milliseconds.
+    #[serde(default)]
+    delay_ms: u32,
+    /// The lowest with video, unless the stream has this one.
+    quality: Option<Quality>,
+    /// A tab that connects again under the same number keeps its seat.
+    player: Option<u64>,
+    /// The tab's [version](hamlet_tabs::message::VERSION).
+    #[serde(default)]
+    version: u8,
+    /// Whether it takes several shards in one message.
+    #[serde(default)]
+    bundles: bool,
+    /// For an extra socket, the secret of its session and its number.
+    session: Option<u64>,
+    socket: Option<u8>,
+}
+
+/// Why a session ends.
+enum End {
+    Refused(Denial),
+    /// The tab is gone, too slow, or broke the protocol; or the node stops.
+    Closed,
+}
+
+impl From<Refusal> for End {
+    fn from(refusal: Refusal) -> End {
+        End::Refused(refusal.into())
+    }
+}
+
+impl From<Denial> for End {
+    fn from(denial: Denial) -> End {
+        End::Refused(denial)
+    }
+}
+
+impl From<Closed> for End {
+    fn from(_: Closed) -> End {
+        End::Closed
+    }
+}
+
+pub(super) async fn connect(
+    State(streaming): State<Arc<Streaming>>,
+    request: Result<Query<Request>, QueryRejection>,
+    from: Option<Extension<Visitor>>,
+    on_host: Option<Extension<OnHost>>,
+    upgrade: WebSocketUpgrade,
+) -> Result<Response, Refused> {
+    let Query(request) = request.map_err(bad_request)?;
+    let (from, is_on_host) = (from.map(|it| it.0), on_host.is_some());
+    let upgrade = (upgrade.max_message_size(MAX_TO_NODE_BYTES))
+        .max_frame_size(MAX_TO_NODE_BYTES)
+        .read_buffer_size(MAX_TO_NODE_BYTES);
+    Ok(upgrade.on_upgrade(async move |mut socket| {
+        if let Some((secret, number)) = request.session.zip(request.socket) {
+            streaming
+                .tabs()
+                .switchboard
+                .connect(secret, (number, socket));
+        } else if let Err(End::Refused(why)) =
+            serve(streaming, &mut socket, request, from, is_on_host).await
+        {
+            let status = match why.is_temporary() {
+                true => StatusCode::SERVICE_UNAVAILABLE,
+                false => StatusCode::FORBIDDEN,
+            };
+            let text = json!({ "status": status.as_u16(), "error": why.to_string() });
+            let farewell = async {
+                socket.send(Message::text(text.to_string())).await?;
+                socket.send(Message::Close(None)).await
+            };
+            // It is closed in any case.
+            let _ = timeout(TIMEOUT, farewell).await;
+        }
+    }))
+}
+
+/// A place under the viewer limit, until this is dropped.
+struct Seat {
+    tickets: Arc<Tickets>,
+    viewer: Viewer,
+    lost: oneshot::Receiver<()>,
+}
+
+impl Drop for Seat {
+    fn drop(&mut self) {
+        if self.lost.try_recv() == Err(TryRecvError::Empty) {
+            self.tickets.release(self.viewer);
+        }
+    }
+}
+
+struct Session<'a> {
+    /// A session must not keep a node from stopping.
+    streaming: Weak<Streaming>,
+    tabs: Arc<Tabs>,
+    sockets: Sockets<'a>,
+    ticket: Ticket,
+    seat: Seat,
+    version: u8,
+    from: Option<Visitor>,
+    is_on_host: bool,
+    /// Whether it was the streamer's own tab at the last check.
+    is_own: bool,
+    /// The pings that it has not answered, and the checks in a row at which it was detached.
+    pings: u64,
+    detached_checks: u8,
+    stun: Option<StunAddress>,
+    begun: Time,
+    lagged_at: Option<Time>,
+    /// The state of the rate limit on its requests, and the quality that it gets from the next keyframe on.
+    request_at: Instant,
+    wanted: Option<Quality>,
+}
+
+/// A tab's part in one quality.
+struct Feed {
+    player: Player<Proven>,
+    member: Member,
+    /// The keyframe with which another quality begins, once all before it is sent.
+    ends_at: Option<SegmentNumber>,
+}
+
+async fn serve(
+    streaming: Arc<Streaming>,
+    socket: &mut WebSocket,
+    request: Request,
+    from: Option<Visitor>,
+    is_on_host: bool,
+) -> Result<(), End> {
+    let tickets = streaming.tickets().clone();
+    let ticket = tickets.accept(&request.ticket)?;
+    let number = request.player.or_else(|| getrandom::u64().ok());
+    let viewer = tickets.seat_tab(&ticket, number.ok_or(End::Closed)?, from)?;
+    let lost = tickets.occupy(viewer);
+    let seat = Seat {
+        tickets,
+        viewer,
+        lost,
+    };
+
+    let mut session = Session {
+        streaming: Arc::downgrade(&streaming),
+        tabs: streaming.tabs().clone(),
+        sockets: Sockets::new(socket, request.bundles),
+        ticket,
+        seat,
+        version: request.version,
+        from,
+        is_on_host,
+        is_own: false,
+        pings: 0,
+        detached_checks: 0,
+        stun: streaming.tabs().stun().await,
+        begun: streaming.tabs().now(),
+        lagged_at: None,
+        request_at: Instant::now(),
+        wanted: None,
+    };
+    drop(streaming);
+    session.send_heartbeat(Condition::default());
+    session.send_time(session.begun);
+    let behind = Duration::from_millis(request.delay_ms.into());
+    let mut feed = session.feed(request.quality, behind).await?;
+    feed.player = feed.player.within(session.tabs.backlog());
+    let (mut checks, mut heard) = (interval(CHECK_EVERY), Instant::now());
+    checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        if let Some(keyframe) = feed.ends_at.filter(|_| !feed.member.has_video()) {
+            // Its share of the uplink is free for the next quality.
+            drop(feed.member);
+            let wanted = session.wanted.take();
+            feed = session.feed(wanted, Duration::ZERO).await?;
+            feed.player = feed.player.past(keyframe.saturating_sub(1));
+        }
+        tokio::select! {
+            biased;
+            _ = checks.tick() => session.check(&feed, heard)?,
+            played = feed.player.next(), if feed.ends_at.is_none() => {
+                let segment = played.ok_or(End::Closed)?.piece;
+                match session.wanted.is_some() && segment.random_access {
+                    true => feed.ends_at = Some(segment.coded.number),
+                    false => feed.member.offer(&segment.coded, segment.bytes),
+                }
+            }
+            message = poll_fn(|cx| session.poll_exchange(cx, &feed.member)) => {
+                heard = Instant::now();
+                match message? {
+                    Message::Binary(bytes) => feed.member.receive(&bytes).map_err(|_| End::Closed)?,
+                    Message::Text(text) => session.grant(&feed.member, &text)?,
+                    Message::Pong(_) if session.take_ping() => {}
+                    _ => return Err(End::Closed),
+                }
+            }
+        }
+    }
+}
+
+impl Session<'_> {
+    /// Begins a quality, this far behind its newest segment.
+    async fn feed(&mut self, wanted: Option<Quality>, behind: Duration) -> Result<Feed, End> {
+        let (streaming, number) = (
+            self.streaming.upgrade().ok_or(End::Closed)?,
+            self.ticket.terms.stream,
+        );
+        let stream = streaming.stream_for_tabs(number).ok_or(Refusal::Foreign)?;
+        let proven = streaming.playback().proven(number, wanted, behind).await;
+        let (player, quality) = proven.map_err(|_| End::Closed)?;
+        let mut id = self.ticket.terms.id;
+        if streaming
+            .channel()
+            .is_some_and(|it| it.forbids_relaying(id))
+        {
+            // Alone in its audience, it is paired with nobody.
+            id = getrandom::u64().map_err(|_| End::Closed)?;
+        }
+        let link = ((number, audience_of(id)), quality);
+        let member = self.tabs.join(
+            link,
+            stream.in_quality(quality),
+            self.version,
+            self.from.map(|it| it.0),
+            self.is_on_host,
+        );
+        let source = streaming
+            .handle()
+            .network()
+            .publishers()
+            .get(usize::from(number))
+            .map(|it| it.stream);
+        // To the page that is no quality to choose.
+        let quality = quality.filter(|it| *it != ADAPTIVE);
+        let is_source = source == Some(streaming.handle().id());
+        let text = json!({ "quality": quality, "is_source": is_source, "version": COMPACT });
+        self.sockets.send_json(text);
+        Ok(Feed {
+            player,
+            member,
+            ends_at: None,
+        })
+    }
+
+    fn grant(&mut self, member: &Member, request: &str) -> Result<(), End> {
+        let now = Instant::now();
+        self.request_at = self.request_at.max(now) + REQUEST_EVERY;
+        // A tab awaits one probe before it asks for the next.
+        let has_room = self
+            .sockets
+            .unflushed()
+            .is_none_or(|(_, bytes)| bytes < 2 * MAX_PROBE_BYTES);
+        let request = serde_json::from_str(request).ok();
+        match request.filter(|_| self.request_at <= now + REQUEST_EVERY * REQUESTS_AT_ONCE) {
+            Some(TabRequest::Busy) => member.note_busy(),
+            Some(TabRequest::Stalled) => member.note_stall(),
+            Some(TabRequest::Quality(quality)) => self.wanted = Some(quality),
+            Some(TabRequest::Probe(bytes @ ..=MAX_PROBE_BYTES)) if has_room => {
+                self.charge(bytes)?;
+                let padding = " ".repeat(bytes / PADDINGS);
+                for left in (0..PADDINGS).rev() {
+                    self.sockets
+                        .send_json(json!({ "padding": padding, "left": left }));
+                }
+            }
+            _ => return Err(End::Closed),
+        }
+        Ok(())
+    }
+
+    fn charge(&self, bytes: usize) -> Result<(), Refusal> {
+        match self.is_own {
+            true => self.seat.tickets.charge_seat(self.seat.viewer, bytes),
+            false => self.seat.tickets.charge(self.seat.viewer, bytes),
+        }
+    }
+
+    /// Whether a ping was unanswered.
+    fn take_ping(&mut self) -> bool {
+        let was_unanswered = self.pings > 0;
+        self.pings = self.pings.saturating_sub(1);
+        was_unanswered
+    }
+
+    fn check(&mut self, feed: &Feed, heard: Instant) -> Result<(), End> {
+        let is_stuck = self
+            .sockets
+            .unflushed()
+            .is_some_and(|(since, _)| since.elapsed() > TIMEOUT);
+        if is_stuck || heard.elapsed() > TIMEOUT {
+            return Err(End::Closed);
+        }
+        let Seat {
+            tickets, viewer, ..
+        } = &self.seat;
+        let condition = feed.member.condition();
+        self.is_own = condition.is_own;
+        tickets.check_again(&self.ticket)?;
+        if condition.waits && tickets.is_overfull() {
+            return Err(Refusal::Full.into());
+        }
+        tickets.seat_tab(&self.ticket, viewer.1, self.from)?;
+        let lags =
+            std::mem::replace(&mut self.lagged_at, condition.lagged_at).zip(condition.lagged_at);
+        if self.version >= 1
+            && lags.is_some_and(|(before, last)| before < last && last < before + LAGS_WITHIN)
+        {
+            self.sockets
+                .widen(&self.tabs.switchboard, condition.bits_per_s);
+        }
+        let checks = if condition.is_detached {
+            self.detached_checks
+        } else {
+            0
+        };
+        self.detached_checks = (checks + u8::from(condition.is_detached)) % DETACHED_CHECKS;
+        if checks == 0 {
+            self.pings += 1;
+            self.sockets.ping();
+            self.send_heartbeat(condition);
+        }
+        Ok(())
+    }
+
+    fn send_heartbeat(&mut self, condition: Condition) {
+        let (secret, extra_sockets) = self.sockets.granted().unzip();
+        let heartbeat = Heartbeat {
+            stun_host: self.stun.as_ref().and_then(|it| it.host.clone()),
+            stun_port: self.stun.as_ref().map(|it| it.port),
+            waits: condition.waits,
+            bottleneck: condition.bottleneck,
+            room_bits_per_s: self
+                .tabs
+                .spare_bits_per_s()
+                .map(|it| it.saturating_add(condition.bits_per_s)),
+            lowered_bits_per_s: (self.streaming.upgrade()).and_then(|it| it.adaptive()?.lowered()),
+            session: secret.map(|it| it.to_string()),
+            extra_sockets: extra_sockets.unwrap_or(0),
+        };
+        self.sockets.send_json(json!(heartbeat));
+    }
+
+    fn send_time(&mut self, at: Time) {
+        let sent_ms = at.since(self.begun).as_millis() as u64;
+        self.sockets.send_json(json!({ "sent_ms": sent_ms }));
+    }
+
+    /// Sends as much as the sockets take, until the tab says something.
+    fn poll_exchange(&mut self, cx: &mut Context, member: &Member) -> Poll<Result<Message, End>> {
+        if self.seat.lost.poll_unpin(cx).is_ready() {
+            return Poll::Ready(Err(End::Closed));
+        }
+        while self.sockets.poll_ready(cx)?.is_ready()
+            && let Poll::Ready(outgoing) = member.poll_next(cx)
+        {
+            if let Some(at) = outgoing.offered {
+                self.send_time(at);
+            }
+            match outgoing.payload_bytes {
+                0 => self.sockets.send(Message::Binary(outgoing.message)),
+                bytes => {
+                    self.charge(bytes)?;
+                    self.sockets.send_shard(outgoing.message)?;
+                }
+            }
+        }
+        self.sockets.poll_receive(cx).map_err(End::from)
+    }
+}

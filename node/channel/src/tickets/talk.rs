@@ -1,0 +1,282 @@
+//! What nodes tell each other about tickets.
+//!
+//! * **offers** of seats, and numbers of viewers, go to the connected sources.
+//! * **links**: a source answers each offer with the list of its private channel, and sends it again when it changes.
+//! * **notices** go to everybody until all nodes in their tickets have confirmed them. A node that offers seats gets all notices of the source
+//!   that have not expired, since a ticket may have named it at any time.
+
+use super::{
+    Offer, Tickets, USUAL_SEATS,
+    access::{Name, is_writer},
+    notices::Notice,
+    unix_s,
+};
+use hamlet_consensus::wire;
+use hamlet_overlay::{
+    base::identity::PeerId,
+    message::{Channel, Version},
+};
+use hamlet_peer::{
+    config::Origin,
+    driver::{PeerHandle, Stopped},
+};
+use serde::{Deserialize, Serialize};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+use tokio::{
+    sync::mpsc,
+    time::{MissedTickBehavior, interval},
+};
+
+/// How often to look for new links, and after how many looks seats and notices are told again.
+const LOOK: Duration = Duration::from_secs(1);
+const OFFER_EVERY: u64 = 5;
+const NOTICES_EVERY: u64 = 60;
+/// The most notices for one node at a time: a reader that falls behind misses some.
+const NOTICES_AT_ONCE: usize = 32;
+/// The first versions of the peers' messages that have [`Message::Edge`] and [`Message::Links`].
+const EDGES: Version = 8;
+const LINKS: Version = 10;
+/// The most messages of edges that wait, and the longest from a node that is no source.
+const WAITING: usize = 64;
+const MAX_REPORT_BYTES: usize = 2048;
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum Message {
+    Offer {
+        site: String,
+        seats: u16,
+    },
+    Notice(Notice),
+    /// Only for a source that announces an audience: released nodes do not know it.
+    Viewers(u16),
+    /// Between the nodes of a channel, from [`EDGES`] on.
+    Edge(Vec<u8>),
+    /// The ids of the sender's links, if it has a private channel. From [`LINKS`] on.
+    Links(Option<BTreeSet<u64>>),
+}
+
+/// Messages, each with those who get it.
+pub(super) type Mail = Vec<(Vec<PeerId>, Message)>;
+
+/// What a node knows of the connected ones.
+#[derive(Default)]
+pub(super) struct Talk {
+    linked: Vec<PeerId>,
+    /// Those of them that do not know [`Message::Links`].
+    older: BTreeSet<PeerId>,
+    looks: u64,
+    /// Those who sent nonsense are not heard until the next look.
+    muted: BTreeSet<PeerId>,
+    /// Those who have made an offer since the last look.
+    unanswered: BTreeSet<PeerId>,
+    /// The notices that each has got since they were last repeated.
+    told: BTreeMap<PeerId, BTreeSet<Name>>,
+}
+
+impl Tickets {
+    /// What other nodes [send](Tickets::send) from now on. A reader that falls behind misses some.
+    pub fn listen(&self) -> mpsc::Receiver<(PeerId, Vec<u8>)> {
+        let (listener, mail) = mpsc::channel(WAITING);
+        self.state().listener = Some(listener);
+        mail
+    }
+
+    /// Sends a message to another node of a channel, if that is connected and knows such messages.
+    pub async fn send(handle: &PeerHandle, to: PeerId, body: Vec<u8>) -> Result<(), Stopped> {
+        if !handle.understanding(EDGES).await?.contains(&to) {
+            return Ok(());
+        }
+        handle
+            .send(
+                Channel::Tickets,
+                vec![to],
+                wire::encode(&Message::Edge(body)).into(),
+            )
+            .await
+    }
+
+    /// Talks with linked nodes, follows the rates of the streams, and stores changes, until the peer stops.
+    pub async fn talk(self: Arc<Self>, handle: PeerHandle) -> Result<(), Stopped> {
+        tokio::select! {
+            stopped = self.exchange(&handle) => stopped,
+            never = self.keep_saving() => match never {},
+        }
+    }
+
+    async fn exchange(&self, handle: &PeerHandle) -> Result<(), Stopped> {
+        let mut mail = handle.listen(Channel::Tickets).await?;
+        let (mut talk, mut changed) = (Talk::default(), self.changed.subscribe());
+        let mut looks = interval(LOOK);
+        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let messages = tokio::select! {
+                _ = looks.tick() => {
+                    for (stream, reception) in handle.receptions().await? {
+                        self.state().rates.measure(stream, reception.bits_per_s);
+                    }
+                    let linked = handle.listeners().await?;
+                    talk.look(self, linked, &handle.understanding(LINKS).await?)
+                }
+                _ = changed.changed() => talk.announce(self),
+                mail = mail.recv() => {
+                    let (from, body) = mail.ok_or(Stopped)?;
+                    talk.hear(self, from, &body)
+                }
+            };
+            for (to, message) in messages.into_iter().filter(|(to, _)| !to.is_empty()) {
+                let body = wire::encode(&message).into();
+                handle.send(Channel::Tickets, to, body).await?;
+            }
+        }
+    }
+
+    fn is_publisher(&self, node: PeerId) -> bool {
+        self.publishers().iter().any(|it| it.stream == node)
+    }
+}
+
+impl Talk {
+    /// Takes the connected nodes, and those of them that know [`Message::Links`].
+    pub fn look(&mut self, tickets: &Tickets, linked: Vec<PeerId>, newer: &[PeerId]) -> Mail {
+        let older = linked.iter().copied().filter(|it| !newer.contains(it));
+        let were_older = std::mem::replace(&mut self.older, older.collect());
+        let before = std::mem::replace(&mut self.linked, linked);
+        let linked = &self.linked;
+        self.looks += 1;
+        self.muted.clear();
+        let repeats = self.looks.is_multiple_of(NOTICES_EVERY);
+        self.told.retain(|node, _| linked.contains(node));
+
+        let unanswered = Vec::from_iter(std::mem::take(&mut self.unanswered));
+        let mut mail = vec![self.links(tickets, unanswered)];
+        let mut state = tickets.state();
+        state.offers.retain(|node, _| linked.contains(node));
+        state.spares.retain(|node, _| linked.contains(node));
+        state.audience.connected(linked);
+        for (source, ids) in &mut state.access.private {
+            ids.take_if(|_| !linked.contains(source));
+        }
+        let audiences = state.audience.own.clone().into_iter();
+        drop(state);
+        // A source of an earlier release has only notices. One look may have caught a connection as it ended.
+        for source in self.older.intersection(&were_older) {
+            tickets.hear_links(*source, None);
+        }
+
+        let audiences = audiences.filter(|(source, _)| linked.contains(source));
+        mail.extend(audiences.map(|(source, viewers)| (vec![source], Message::Viewers(viewers))));
+        let is_due = |it: &&PeerId| self.looks.is_multiple_of(OFFER_EVERY) || !before.contains(it);
+        for &source in linked.iter().filter(is_due) {
+            if let Some(Offer { site, seats }) = tickets.offer_to(source) {
+                let site = site.to_string();
+                mail.push((vec![source], Message::Offer { site, seats }));
+            }
+        }
+        let notices = self.notices(tickets);
+        if repeats && notices.is_empty() {
+            self.told.clear();
+        }
+        mail.extend(notices);
+        mail
+    }
+
+    /// Tells the connected nodes that a ticket has become valid or invalid.
+    pub fn announce(&mut self, tickets: &Tickets) -> Mail {
+        let offering: Vec<PeerId> = tickets.state().offers.keys().copied().collect();
+        let mut mail = vec![self.links(tickets, offering)];
+        mail.extend(self.notices(tickets));
+        mail
+    }
+
+    /// The list of links, for those of these nodes that can read it.
+    fn links(&self, tickets: &Tickets, mut to: Vec<PeerId>) -> (Vec<PeerId>, Message) {
+        to.retain(|it| self.linked.contains(it) && !self.older.contains(it));
+        (to, Message::Links(tickets.state().access.ids()))
+    }
+
+    /// The next notices that each connected node has to get. Earlier releases keep 256, so those that expire last come first.
+    fn notices(&mut self, tickets: &Tickets) -> Mail {
+        let (state, now) = (tickets.state(), unix_s());
+        let notices = state.access.notices.values();
+        let mut notices: Vec<(&Notice, bool)> = notices
+            .filter(|it| it.ticket.terms.until_unix_s > now)
+            .map(|it| (it, !it.unconfirmed().is_empty()))
+            .collect();
+        notices.sort_by_key(|(it, _)| Reverse(it.ticket.terms.until_unix_s));
+        let mut mail = Mail::new();
+        for &node in &self.linked {
+            let (offers, told) = (
+                state.offers.contains_key(&node),
+                self.told.entry(node).or_default(),
+            );
+            let due = notices
+                .iter()
+                .filter(|(it, is_open)| *is_open || offers && is_writer(tickets.me(), &it.ticket))
+                .filter(|(it, _)| told.insert(it.ticket.name()))
+                .take(NOTICES_AT_ONCE);
+            mail.extend(due.map(|(it, _)| (vec![node], Message::Notice((*it).clone()))));
+        }
+        mail
+    }
+
+    /// Takes a message.
+    pub fn hear(&mut self, tickets: &Tickets, from: PeerId, body: &[u8]) -> Mail {
+        if self.muted.contains(&from) {
+            return Mail::new();
+        }
+        self.answer(tickets, from, body).unwrap_or_else(|_| {
+            self.muted.insert(from);
+            Mail::new()
+        })
+    }
+
+    fn answer(
+        &mut self,
+        tickets: &Tickets,
+        from: PeerId,
+        body: &[u8],
+    ) -> Result<Mail, wire::Malformed> {
+        let mut mail = Mail::new();
+        match wire::decode(body)? {
+            Message::Offer { site, seats } => {
+                let site = Origin::with_path(&site).map_err(|_| wire::Malformed)?;
+                tickets.state().offers.insert(from, Offer { site, seats });
+                self.unanswered.insert(from);
+            }
+            Message::Links(ids) if tickets.is_publisher(from) => tickets.hear_links(from, ids),
+            Message::Links(_) => {}
+            Message::Viewers(viewers) => {
+                // The source signs the sum.
+                let viewers = match tickets.is_stranger(from) {
+                    true => viewers.min(USUAL_SEATS),
+                    false => viewers,
+                };
+                tickets.state().audience.report(from, viewers);
+            }
+            Message::Edge(body) => {
+                let is_source = tickets.is_publisher(from);
+                let state = tickets.state();
+                let is_heard =
+                    is_source || state.chosen.contains(&from) && body.len() <= MAX_REPORT_BYTES;
+                if let Some(listener) = state.listener.as_ref().filter(|_| is_heard) {
+                    // The next report makes up for it.
+                    let _ = listener.try_send((from, body));
+                }
+            }
+            // News goes on to everybody, and a sender who knows less is told the rest.
+            Message::Notice(told) => {
+                let (known, is_news) = tickets.hear(&told).ok_or(wire::Malformed)?;
+                let others = self.linked.iter().copied();
+                let mut to: Vec<PeerId> = others.filter(|it| is_news && *it != from).collect();
+                to.extend((known.unconfirmed().len() < told.unconfirmed().len()).then_some(from));
+                mail.push((to, Message::Notice(known)));
+            }
+        }
+        Ok(mail)
+    }
+}

@@ -1,0 +1,617 @@
+//! `hamlet live`
+
+mod acme;
+mod addresses;
+mod checkup;
+mod consent;
+#[allow(clippy::disallowed_methods)]
+pub(super) mod file;
+mod host;
+mod listen;
+mod main_link;
+mod on_show;
+mod router;
+mod shows;
+
+use super::{
+    addresses::{print, print_for_log},
+    diagnoses,
+    folder::FolderArguments,
+    logs,
+    node::ServingArguments,
+    output,
+    source::SourceArguments,
+};
+use acme::Acme;
+use axum::http::Uri;
+use clap::{Arg, Args, builder::FalseyValueParser};
+use hamlet_base::{
+    error::{Failure, Kind},
+    os::signals,
+    tasks::blocking,
+};
+use hamlet_channel::{
+    channel::{Channel, Options, Switch, parse_title},
+    chat::Room,
+    routes::channel,
+    streaming::Streaming,
+    tickets::most_viewers,
+};
+use hamlet_http::{
+    Server,
+    plain::Route,
+    proxy::{TrustedProxies, parse_network},
+};
+use hamlet_overlay::base::identity::{Ed25519Signer, PeerId};
+use hamlet_peer::{
+    config::{ConfigFile, LogSettings, Overrides, Rate, Settings, network::Admit},
+    storage::data::{Folder, FolderError, SecretKey, genesis},
+    tls::Certificate,
+};
+use hamlet_runtime::{
+    founding::Founding,
+    running::Node,
+    start::Http,
+    status::{Status, StreamStatus},
+};
+use hamlet_tabs::adaptive::FLOOR_BITS_PER_S;
+use hamlet_transport::swarm::explain;
+use hamlet_video::{
+    ingest::{live::Encryption, lowering::Lowering},
+    playback::adaptive,
+};
+use host::Host;
+use ipnet::IpNet;
+use listen::WebAddress;
+use main_link::MainLink;
+use router::Router;
+use shows::Shows;
+use std::{
+    collections::BTreeMap,
+    future::pending,
+    io::{self, IsTerminal},
+    net::{Ipv4Addr, SocketAddr, UdpSocket},
+    path::{Path, PathBuf},
+};
+use tokio::{net::TcpListener, sync::watch};
+use tracing::{info, warn};
+
+/// A lower upload limit or rate, in bits per second, has most likely lost its unit.
+const LEAST_UPLOAD: u64 = 100_000;
+
+const EXAMPLES: &str = "\
+Examples:
+  hamlet live --title 'Friday night'        waits for OBS, or for a browser with a camera
+  hamlet live --chat --keep-shows 5         with a chat and recordings
+  hamlet live --private                     only for those who have a secret link
+  hamlet live --clip                        a test video
+  hamlet live film.mp4 --qualities 720p,360p --keep 2h
+  hamlet live --host tv.example.org --acme --rtmp 0.0.0.0:1935     on a server";
+
+/// What `-h` shows.
+const FOR_STREAMERS: [&str; 13] = [
+    "input",
+    "private",
+    "clip",
+    "qualities",
+    "title",
+    "chat",
+    "keep_shows",
+    "forward_ports",
+    "host",
+    "acme",
+    "rtmp",
+    "folder",
+    "upload_limit",
+];
+
+fn shorten_help(option: Arg) -> Arg {
+    let is_shown = FOR_STREAMERS.contains(&option.get_id().as_str());
+    option.hide_short_help(!is_shown)
+}
+
+/// Go live: run a channel, and print the link to watch it
+///
+/// The first time, this creates a network that anybody may join, unless it is --private. It runs the node until Ctrl-C, serves the channel's page, and
+/// publishes the input. It also takes an encoder such as OBS, and a browser with a camera: whoever begins to send takes over until it stops. Between
+/// shows the page says when the last one ended. The same command always gives the same addresses. Their secrets are printed only to a terminal;
+/// `hamlet channel --addresses` shows them too. Behind a router, it asks once whether to open the channel to the Internet.
+///
+/// Inputs are those of `hamlet publish`. The admin page that it prints has the show's health, your profile and moderation. Options can also stand in
+/// hamlet.toml, below `[live]`: see `hamlet config example`.
+#[derive(Args, Debug)]
+#[command(after_help = EXAMPLES, mut_arg("repeat", |repeat| repeat.requires("input")), mut_args(shorten_help))]
+pub(super) struct Arguments {
+    #[command(flatten)]
+    source: SourceArguments,
+    /// Title of the show [default: the last one]
+    #[arg(long, value_name = "TEXT", value_parser = parse_title, allow_hyphen_values = true)]
+    title: Option<String>,
+    /// Create a private channel: viewers need a secret link, and nodes an invitation. It stays private for good. See `hamlet link`
+    #[arg(long)]
+    private: bool,
+    /// Replace the keys of OBS, the camera, the chat overlay and the admin page, and revoke the moderators' link. Viewers' links stay
+    #[arg(long)]
+    new_keys: bool,
+    /// Open the admin page in a browser
+    #[arg(long)]
+    open: bool,
+    /// Open the channel to the Internet without the question: ask the router to forward its ports
+    #[arg(long, env = "HAMLET_FORWARD_PORTS", value_parser = FalseyValueParser::new())]
+    forward_ports: bool,
+    /// Let viewers chat; you moderate on the admin page
+    #[arg(long)]
+    chat: bool,
+    /// Run this program when a show begins and when it is over, with HAMLET_EVENT (begin or end), HAMLET_TITLE, HAMLET_LINK and HAMLET_SOURCE. No shell reads it
+    #[arg(long, value_name = "COMMAND", value_parser = on_show::parse_program)]
+    on_show: Option<PathBuf>,
+    #[command(flatten)]
+    serving: ServingArguments,
+    /// Never lower the bit rate. Otherwise ffmpeg encodes the video anew while the upload does not carry it to all
+    #[arg(long)]
+    fixed_rate: bool,
+    /// Lower the bit rate no further than this; then newcomers wait [default: 400kbit]
+    #[arg(long, value_name = "RATE", value_parser = parse_min_rate)]
+    min_rate: Option<Rate>,
+    /// Keep the page's tabs from relaying to each other, so that viewers do not learn each other's IP addresses
+    #[arg(long)]
+    server_only: bool,
+    /// Let this node serve the channel's viewers too, while it is connected and sets --viewers. It learns their IP addresses. May be repeated
+    #[arg(long, value_name = "KEY", value_delimiter = ',')]
+    with: Vec<PeerId>,
+    /// IP address or DNS name at which others reach this machine [default: its own IP address]
+    #[arg(long, value_name = "HOST")]
+    host: Option<Host>,
+    /// Serve HTTPS: get and renew a certificate for --host from Let's Encrypt, whose terms of service you thereby accept. Needs port 80
+    #[arg(long)]
+    acme: bool,
+    /// ACME directory of the certificate authority
+    #[arg(long, env = "HAMLET_ACME_DIRECTORY", value_name = "URL", default_value = acme::LETS_ENCRYPT, value_parser = acme::parse_directory)]
+    acme_directory: Uri,
+    /// Reverse proxy whose X-Forwarded-For names the viewer: an IP address, or a network such as 10.0.0.0/8. May be repeated
+    #[arg(long, env = "HAMLET_TRUSTED_PROXY", value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_network)]
+    trusted_proxy: Vec<IpNet>,
+    /// Port of the channel's page: TCP, and UDP for STUN [default: 8480; 443 with --acme]
+    #[arg(long, value_name = "PORT")]
+    web_port: Option<u16>,
+    /// Serve the page only on this IP address, for example 127.0.0.1 behind a reverse proxy. STUN stays on all [default: all addresses]
+    #[arg(long, env = "HAMLET_WEB_LISTEN", value_name = "ADDRESS")]
+    web_listen: Option<WebAddress>,
+    /// Port for viewers who run a node, both UDP and TCP. It is chosen once, when the network is created [default: 4711]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    port: Option<u16>,
+    /// Port on 127.0.0.1 to which OBS sends
+    #[arg(long, value_name = "PORT", default_value_t = 1935, value_parser = clap::value_parser!(u16).range(1..))]
+    rtmp_port: u16,
+    /// Address to which OBS on another machine sends, for example 0.0.0.0:1935. With a certificate it takes RTMPS, and from the Internet only that
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_rtmp, conflicts_with = "rtmp_port")]
+    rtmp: Option<SocketAddr>,
+    /// Write the addresses as JSON to this file, instead of printing them; - is standard output
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    #[command(flatten)]
+    folder: FolderArguments,
+    #[command(flatten, next_help_heading = "Node")]
+    overrides: Overrides,
+}
+
+#[expect(clippy::disallowed_methods, reason = "only at the start")]
+pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<(), Failure> {
+    let arguments = given.resolve()?;
+    logs::begin(log, &arguments.folder.config()?);
+    let interrupted = signals::interrupted();
+    refuse_running(&arguments.folder.folder())?;
+    arguments.refuse_shared_port()?;
+    let is_private = arguments.is_private()?;
+    let misnamed = arguments.folder.config_path().with_added_extension("txt");
+    if misnamed.exists() {
+        warn!("{} is not read; save it without .txt", misnamed.display());
+    }
+    let acme = arguments.acme()?;
+    let (listener, address) = arguments.listen()?;
+    let forwarding = watch::Sender::new(false);
+    let router = Router::of(
+        &arguments,
+        address.port(),
+        is_private,
+        forwarding.subscribe(),
+    )
+    .await?;
+    let http = Http::ForCommands {
+        of_viewers: address,
+        forwards_ports: forwarding.subscribe(),
+    };
+    let mut running = None;
+    let channel = async {
+        let (node, settings) =
+            running.insert(arguments.start(http, address.port(), acme.as_ref()).await?);
+        let renewal = async {
+            match &acme {
+                Some(acme) => acme.renew(node.parts().streaming.diagnoses()).await,
+                None => pending().await,
+            }
+        };
+        tokio::select! {
+            ended = arguments.serve(node, settings, listener, &router, forwarding) => ended,
+            never = renewal => match never {},
+            () = node.parts().left.notified() => Ok(()),
+        }
+    };
+    let ended = tokio::select! {
+        ended = channel => ended,
+        interrupted = interrupted => interrupted.map_err(|error| Failure::new(Kind::Failed, error)),
+    };
+    if let Some((node, _)) = running {
+        node.shutdown().await;
+    }
+    router.close().await;
+    ended
+}
+
+impl Arguments {
+    fn host(&self) -> Host {
+        self.host.clone().unwrap_or_else(Host::this)
+    }
+
+    /// The port for peers, if the network is still to be created.
+    fn new_peer_port(&self) -> u16 {
+        self.port.unwrap_or(4711)
+    }
+
+    /// Whether the folder's channel is private, or the new one is to be.
+    #[expect(clippy::disallowed_methods, reason = "only at the start")]
+    fn is_private(&self) -> Result<bool, Failure> {
+        let folder = self.folder.folder();
+        if !folder.genesis().exists() {
+            return Ok(self.private);
+        }
+        let is_private = genesis::is_private(&folder.genesis())?;
+        if self.private && !is_private {
+            let text = format!(
+                "the network in {} was created without --private, and cannot be made private: its viewers' nodes and tickets would stay valid. Create a private channel in a new folder: hamlet live --private --folder FOLDER",
+                folder.path().display()
+            );
+            return Err(Failure::new(Kind::Configuration, text));
+        }
+        Ok(is_private)
+    }
+
+    /// Whether the page is kept from the Internet: a private channel leaves its own network only encrypted.
+    fn is_kept_local(&self, settings: &Settings, is_private: bool) -> bool {
+        let is_secure = settings.site.as_ref().is_some_and(|it| it.is_secure());
+        let has_https = is_secure || self.acme || settings.tls_cert.is_some();
+        is_private && !has_https && !settings.visitors.plain_http
+    }
+
+    fn settings(&self) -> Result<Settings, Failure> {
+        Ok(Settings::resolve(&self.overrides, self.folder.config()?))
+    }
+
+    fn acme(&self) -> Result<Option<Acme>, Failure> {
+        let settings = self.settings()?;
+        let Some(name) = self.acme_name(&settings)? else {
+            return Ok(None);
+        };
+        let site = settings
+            .site
+            .unwrap_or(self.host().site(self.web_port(), true)?);
+        Acme::start(&self.folder.folder(), name, &self.acme_directory, site).map(Some)
+    }
+
+    /// Otherwise the second would blame another program.
+    fn refuse_shared_port(&self) -> Result<(), Failure> {
+        let ports = [
+            ("--web-port", Some(self.web_port())),
+            ("--port", self.port),
+            ("--http", Some(self.settings()?.http.port())),
+            (
+                "RTMP",
+                (!self.source.clip && self.source.input.is_none())
+                    .then(|| self.rtmp.map_or(self.rtmp_port, |it| it.port())),
+            ),
+            ("--acme", self.acme.then_some(acme::CHALLENGE_PORT)),
+        ];
+        let mut taken = BTreeMap::new();
+        for (option, port) in ports {
+            if let Some(port @ 1..) = port
+                && let Some(other) = taken.insert(port, option)
+            {
+                return Err(Failure::new(
+                    Kind::InUse,
+                    format!("{other} and {option} both have port {port}; each needs its own"),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// The name for which a certificate is to be ordered.
+    fn acme_name(&self, settings: &Settings) -> Result<Option<&str>, Failure> {
+        let has_certificate = settings.certificate()?.is_some();
+        let problem = match &self.host {
+            _ if !self.acme => return Ok(None),
+            _ if has_certificate => {
+                "acme (on the command line or in hamlet.toml) gets a certificate of its own; leave it out, or tls_cert and tls_key"
+            }
+            Some(Host::Name(name)) => return Ok(Some(name)),
+            _ => "--acme needs this machine's DNS name, for example --host tv.example.org",
+        };
+        Err(Failure::new(Kind::Configuration, problem))
+    }
+
+    /// Creates the network if the folder has none, and starts its node.
+    #[expect(clippy::disallowed_methods, reason = "only at the start")]
+    async fn start(
+        &self,
+        http: Http,
+        web_port: u16,
+        acme: Option<&Acme>,
+    ) -> Result<(Node, Settings), Failure> {
+        let (folder, host) = (self.folder.folder(), self.host());
+        // First, since it fails on a wrong DNS record, which the genesis would keep.
+        let certificate = match acme {
+            Some(acme) => Some(acme.certificate().await?),
+            None => None,
+        };
+        if !folder.genesis().exists() {
+            let port = self.new_peer_port();
+            // The network keeps it for good.
+            let any = (Ipv4Addr::UNSPECIFIED, port);
+            let free = UdpSocket::bind(any).and_then(|_| std::net::TcpListener::bind(any));
+            free.map_err(|error| cannot_listen(&error, port, "--port"))?;
+            let admit = if self.private {
+                Admit::Invited
+            } else {
+                Admit::Open
+            };
+            let network = Founding {
+                is_private: self.private,
+                host: host.ip().await?,
+                port,
+                ..Founding::admitting(admit)
+            };
+            network.create(&folder)?;
+            let path = folder.path().display();
+            match self.private {
+                true => info!("created a private channel in {path}"),
+                false => {
+                    info!("created a public channel in {path}: anybody who reaches it can watch")
+                }
+            }
+        }
+        let port = addresses::peer_port(&folder, self.port)?;
+        let mut settings = self.settings()?;
+        if let Some(file) = certificate {
+            (settings.tls_cert, settings.tls_key) = (Some(file.clone()), Some(file));
+        }
+        // Creating the network has written its listeners there, whatever --config names.
+        if settings.listen.is_none() && self.folder.config_path() != folder.config() {
+            settings.listen = ConfigFile::read(&folder.config())
+                .ok()
+                .and_then(|it| it.listen);
+        }
+        let is_limited = settings.viewers.is_some();
+        settings.viewers.get_or_insert_with(most_viewers);
+        if let Some(limit) = settings
+            .upload_limit
+            .filter(|it| it.bits_per_s < LEAST_UPLOAD)
+        {
+            warn!(
+                "an upload limit of {limit}/s is too low for any viewer; write its unit, for example 20Mbit"
+            );
+        }
+        self.warn_of_bypass(&settings);
+        if settings.site.is_none() {
+            let bound = self.web_ip().filter(|_| self.host.is_none()).map(Host::Ip);
+            let mut named = bound.unwrap_or(host.clone());
+            if self.is_kept_local(&settings, self.is_private()?) {
+                named = named.within_lan().await;
+            }
+            settings.site = Some(named.site(web_port, settings.tls_cert.is_some())?);
+        }
+        if settings.addresses.is_empty() && self.host.is_some() {
+            settings.addresses = host.multiaddresses(port).into();
+        }
+        let node = Node::start(&folder, &settings, http).await?;
+        if !is_limited {
+            node.parts().streaming.tickets().follow_load();
+        }
+        Ok((node, settings))
+    }
+
+    fn signer(&self) -> Result<Ed25519Signer, Failure> {
+        let key = SecretKey::read(&self.folder.folder().key())?;
+        Ok(Ed25519Signer::from_secret(&key.secret()))
+    }
+
+    fn chat(&self, streaming: &Streaming, settings: &Settings) -> Result<Room, Failure> {
+        let (folder, number) = (self.folder.folder(), addresses::own_stream(streaming)?);
+        let stream = streaming.stream_for_tabs(number);
+        let stream =
+            stream.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;
+        Ok(Room::open(
+            folder.chat(),
+            settings
+                .site
+                .as_ref()
+                .map(ToString::to_string)
+                .unwrap_or_default(),
+            (stream, self.signer()?),
+            streaming.chats().of(number),
+            streaming.diagnoses(),
+        ))
+    }
+
+    /// Runs the channel until a source that was named fails.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "at the start, or off the runtime"
+    )]
+    async fn serve(
+        &self,
+        node: &Node,
+        settings: &Settings,
+        listener: TcpListener,
+        router: &Router,
+        forwarding: watch::Sender<bool>,
+    ) -> Result<(), Failure> {
+        let (folder, streaming) = (self.folder.folder(), &node.parts().streaming);
+        let stream = addresses::own_stream(streaming)?;
+        if !self.source.has_qualities() {
+            let (ffmpeg, diagnoses) = (&self.source.ffmpeg, streaming.diagnoses());
+            let lowering = |viewers| Lowering::new(viewers, ffmpeg.clone(), diagnoses.clone());
+            streaming.publisher().lower_by(lowering("nodes"));
+            let settings = adaptive::Settings {
+                lowering: lowering("viewers"),
+                floor_bits_per_s: self.min_rate.map_or(FLOOR_BITS_PER_S, |it| it.bits_per_s),
+                signer: self.signer()?,
+            };
+            streaming.adapt(stream, settings).await?;
+        }
+        let options = Options {
+            is_private: self.is_private()?,
+            relays: !self.server_only,
+            chat: self.chat,
+            recording: self.serving.retention().is_set(),
+            offer_shows: self.serving.offer_shows,
+            fixed_rate: self.fixed_rate,
+            new_keys: self.new_keys,
+            forward_ports: self.forward_ports,
+        };
+        let (channel, recordings) = Channel::open(
+            &folder,
+            stream,
+            options,
+            forwarding,
+            self.chat(streaming, settings)?,
+            streaming.diagnoses(),
+        )?;
+        let channel = streaming.open_channel(channel);
+        let tickets = streaming.tickets().clone();
+        let needs_https = channel.is_private() && !settings.visitors.plain_http;
+        tickets.choose(self.with.clone(), needs_https);
+        if channel.is_private() {
+            tickets.set_own_link(stream, channel.own_link_id());
+        }
+        if let Some(title) = &self.title {
+            // It is a valid title. If the disk refuses it, that becomes a diagnosis.
+            let _ = channel.set_title(title);
+        }
+        if channel.is_on(Switch::Chat) {
+            info!("the chat is on; moderate it on the admin page");
+        } else if self.chat {
+            info!("the chat is off; the admin page switches it on");
+        }
+        self.serving.apply(streaming, &folder).await?;
+        // The first viewer need not wait for it.
+        streaming.playback().receive(stream).await?;
+        streaming.publisher().prepare();
+        let certificate = settings.certificate()?.map(Certificate::read).transpose()?;
+        let is_guarded = certificate.is_some() || channel.is_private();
+        let encryption = Encryption {
+            certificate,
+            is_required: is_guarded && !settings.visitors.plain_http,
+        };
+        let shows = Shows::open(self, node, channel, recordings, encryption).await?;
+        let (routes, sites) = (
+            channel::routes(streaming.clone()),
+            &settings.visitors.origins,
+        );
+        let route = Route {
+            proxies: TrustedProxies::new(self.trusted_proxy.clone()),
+            proxy_encrypts: settings.site.as_ref().is_some_and(|it| it.is_secure()),
+            allows_plain_http: settings.visitors.plain_http,
+        };
+        let _server =
+            Server::open_for_viewers(listener, settings.certificate()?, sites, route, routes)?;
+        let main_link = MainLink::of(streaming);
+        self.note_addresses(streaming, settings, router.web_port, shows.encoder())?;
+        router.begin(channel).await;
+        if self.open {
+            addresses::open_admin_page(channel)?;
+        }
+        let json = self.json.clone();
+        let (addresses, named) = (channel::current_addresses(streaming)?, folder.clone());
+        // A terminal that is paused holds up no show.
+        let printed = blocking(move || {
+            // The link is to outlast a crash from when it is printed. A failure has become a diagnosis.
+            let _ = tickets.save();
+            match json {
+                Some(path) => output::json(&path, &addresses),
+                None if io::stdout().is_terminal() => print(&addresses),
+                None => print_for_log(addresses, &named),
+            }
+        });
+        let asked = async {
+            if let Err(failure) = printed.await {
+                return failure;
+            }
+            let may_read = self.source.input.as_deref() != Some(Path::new("-"));
+            consent::ask(channel, may_read).await
+        };
+        let status = async || Status::of(node.parts(), "").await.ok();
+        let on_air = shows.on_air();
+        tokio::select! {
+            failure = asked => Err(failure),
+            failure = shows.publish() => Err(failure),
+            never = diagnoses::log(status, matters) => match never {},
+            never = router.follow(channel) => match never {},
+            never = on_show::follow(self.on_show.as_deref(), streaming, on_air) => match never {},
+            never = main_link.renew(streaming) => match never {},
+            never = checkup::run(streaming, channel) => match never {},
+            never = checkup::watch_disk(&folder, channel) => match never {},
+        }
+    }
+}
+
+/// Whether a stream's diagnosis is logged.
+fn matters(stream: &StreamStatus) -> bool {
+    stream.own
+        && !stream
+            .diagnosis
+            .as_ref()
+            .is_some_and(|it| it.reason.is_idle())
+}
+
+fn refuse_running(folder: &Folder) -> Result<(), Failure> {
+    let Err(FolderError::InUse(path)) = folder.lock() else {
+        return Ok(());
+    };
+    let text = format!(
+        "{}: a node runs in this folder already; stop it first, change its title with `hamlet channel --title`, or name another --folder",
+        path.display()
+    );
+    Err(Failure::new(Kind::InUse, text))
+}
+
+fn parse_min_rate(text: &str) -> Result<Rate, String> {
+    match text.parse::<Rate>().map_err(|it| it.to_string())? {
+        rate if rate.bits_per_s < LEAST_UPLOAD => {
+            Err("that is too low for video; write its unit, as in 600kbit".to_owned())
+        }
+        rate => Ok(rate),
+    }
+}
+
+fn parse_rtmp(text: &str) -> Result<SocketAddr, &'static str> {
+    let address = text
+        .trim()
+        .parse::<SocketAddr>()
+        .ok()
+        .filter(|it| it.port() > 0);
+    address.ok_or("write an IP address of this machine and a port; 0.0.0.0:1935 listens on all")
+}
+
+fn cannot_listen(error: &io::Error, port: u16, option: &str) -> Failure {
+    let kind = match error.kind() {
+        io::ErrorKind::AddrInUse => Kind::InUse,
+        _ => Kind::Configuration,
+    };
+    Failure::new(
+        kind,
+        format!(
+            "cannot listen on port {port}: {} ({option})",
+            explain(error)
+        ),
+    )
+}
