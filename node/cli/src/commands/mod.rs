@@ -215,4 +215,25 @@ mod tests {
         check(&command);
         assert_eq!(hamlet_help::flaws(&mut command), [""; 0]);
     }
+
+    #[test]
+    fn the_short_help_of_live_fits_one_screen() {
+        let mut command = Cli::command().term_width(80);
+        command.build();
+        let live = command.find_subcommand_mut("live").unwrap();
+        let (short, long) = (
+            live.render_help().to_string(),
+            live.render_long_help().to_string(),
+        );
+        // The prompt takes a line.
+        assert!(short.lines().count() < 24, "{short}");
+        assert!(
+            short.contains("--private") && !short.contains("--kafka"),
+            "{short}"
+        );
+        assert!(
+            long.contains("--kafka") && long.contains("HAMLET_FOLDER"),
+            "{long}"
+        );
+    }
 }

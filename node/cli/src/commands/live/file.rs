@@ -8,7 +8,7 @@ use hamlet_base::{
 };
 use hamlet_peer::config::{ConfigError, ConfigFile, Overrides, Settings};
 use serde::Deserialize;
-use std::{collections::BTreeMap, ffi::OsString, panic::AssertUnwindSafe, path::Path};
+use std::{collections::BTreeMap, ffi::OsString, path::Path};
 use toml::{Spanned, Value};
 
 /// These options find the file, or are for one start.
@@ -26,15 +26,15 @@ struct File {
 
 /// What the command line and the environment say.
 #[derive(Debug)]
-pub(crate) struct CommandLine(AssertUnwindSafe<ArgMatches>);
+pub(crate) struct CommandLine(ArgMatches);
 
 impl FromArgMatches for CommandLine {
     fn from_arg_matches(matches: &ArgMatches) -> Result<CommandLine, clap::Error> {
-        Ok(CommandLine(AssertUnwindSafe(matches.clone())))
+        Ok(CommandLine(matches.clone()))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self.0 = matches.clone();
+        self.0 = matches.clone();
         Ok(())
     }
 }

@@ -88,26 +88,45 @@ Examples:
   hamlet live film.mp4 --qualities 720p,360p --keep 2h
   hamlet live --host tv.example.org --acme --rtmp 0.0.0.0:1935     on a server";
 
-/// What `-h` shows.
-const FOR_STREAMERS: [&str; 13] = [
-    "input",
-    "private",
-    "clip",
-    "qualities",
-    "title",
-    "chat",
-    "keep_shows",
-    "forward_ports",
-    "host",
-    "acme",
-    "rtmp",
-    "folder",
-    "upload_limit",
+/// What `-h` shows, in a line each: with these it fits a terminal of 80 by 24.
+const FOR_STREAMERS: [(&str, &str); 13] = [
+    (
+        "input",
+        "File or address to publish [default: OBS, or a browser's camera]",
+    ),
+    ("clip", "Show a test video"),
+    ("qualities", "Offer these qualities, such as 720p,360p"),
+    ("title", "Title of the show"),
+    ("private", "Only for viewers who have a secret link"),
+    ("forward_ports", "Have the router open it to the Internet"),
+    ("chat", "Let viewers chat"),
+    ("keep_shows", "Record, and keep this many shows"),
+    ("host", "Name or IP address that viewers open"),
+    ("acme", "Get a certificate for HTTPS at --host"),
+    ("rtmp", "Address for OBS on another machine"),
+    ("folder", "Data folder of the channel"),
+    ("upload_limit", "Highest upload, such as 20Mbit"),
 ];
 
+/// Leaves an option's whole text, and its environment variable, to `--help`.
 fn shorten_help(option: Arg) -> Arg {
-    let is_shown = FOR_STREAMERS.contains(&option.get_id().as_str());
-    option.hide_short_help(!is_shown)
+    let Some((_, short)) = FOR_STREAMERS.iter().find(|it| option.get_id() == it.0) else {
+        return option.hide_short_help(true);
+    };
+    let mut long = option
+        .get_help()
+        .map(ToString::to_string)
+        .unwrap_or_default();
+    long.extend(
+        option
+            .get_env()
+            .map(|it| format!("\n\n[env: {}]", it.display())),
+    );
+    option
+        .help(short)
+        .long_help(long)
+        .hide_env(true)
+        .help_heading(None)
 }
 
 /// Go live: run a channel, and print the link to watch it
@@ -120,7 +139,7 @@ fn shorten_help(option: Arg) -> Arg {
 /// Inputs are those of `hamlet publish`. The admin page that it prints has the show's health, your profile and moderation. Options can also stand in
 /// hamlet.toml, below `[live]`: see `hamlet config example`.
 #[derive(Args, Debug)]
-#[command(after_help = EXAMPLES, mut_arg("repeat", |repeat| repeat.requires("input")), mut_args(shorten_help))]
+#[command(after_help = "Example: hamlet live --title 'Friday night' --chat --keep-shows 5", after_long_help = EXAMPLES, mut_arg("repeat", |repeat| repeat.requires("input")), mut_args(shorten_help))]
 pub(super) struct Arguments {
     #[command(flatten)]
     source: SourceArguments,
