@@ -6,7 +6,7 @@ import { socketWithTicket } from "../player-ticket.js";
 /** The most extra sockets, and the most messages that wait on one socket for those of another. */
 const EXTRAS = 12;
 const WAITING = 4096;
-/** The first byte of a bundle, as in `node/src/api/tabs/sockets.rs`. */
+/** The first byte of a bundle, as in `node/channel/src/tabs/sockets.rs`. */
 const BUNDLE = 0xff;
 
 /** @typedef {Uint8Array | Record<string, unknown>} Message */
