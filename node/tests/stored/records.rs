@@ -1,5 +1,6 @@
 //! One stored record of every kind, as earlier versions wrote it: read and written again it is the same.
 
+use hamlet_base::text::from_hex;
 use hamlet_consensus::{
     epoch::{Charter, Origin},
     succession::{Handover, Way},
@@ -7,7 +8,6 @@ use hamlet_consensus::{
 };
 use hamlet_overlay::{cluster::command::Nonce, network::evidence::Evidence};
 use hamlet_peer::storage::journal::{Home, Met};
-use hamlet_runtime::routes::evidence::bytes;
 use std::collections::BTreeSet;
 
 fn again<T: serde::Serialize + serde::de::DeserializeOwned>(bytes: &[u8]) -> Vec<u8> {
@@ -19,7 +19,7 @@ fn every_record_is_written_as_it_was_read() {
     let mut kinds = BTreeSet::new();
     for line in include_str!("92780c1/records.txt").lines() {
         let (kind, rest) = line.split_once(' ').unwrap();
-        let written = bytes(rest.rsplit(' ').next().unwrap()).unwrap();
+        let written = from_hex(rest.rsplit(' ').next().unwrap()).unwrap();
         let same = match kind {
             "publish_from" => u64::from_le_bytes(written[..].try_into().unwrap())
                 .to_le_bytes()

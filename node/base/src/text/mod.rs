@@ -2,6 +2,7 @@
 
 pub mod mistake;
 
+use data_encoding::HEXLOWER_PERMISSIVE;
 use std::{fs, io, path::Path};
 
 /// The text of a file: in UTF-8, or in UTF-16 with a byte order mark, as some editors on Windows save it.
@@ -62,16 +63,20 @@ pub fn one_line(text: &str) -> String {
 
 /// The bytes that pairs of hexadecimal digits stand for.
 pub fn from_hex(digits: &str) -> Option<Vec<u8>> {
-    let digits = digits.trim().as_bytes();
-    let digit = |digit: u8| char::from(digit).to_digit(16);
-    let pair = |pair: &[u8]| Some((digit(pair[0])? * 16 + digit(pair[1])?) as u8);
-    let whole = digits.len().is_multiple_of(2);
-    whole.then(|| digits.chunks(2).map(pair).collect())?
+    HEXLOWER_PERMISSIVE.decode(digits.trim().as_bytes()).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn hexadecimal_digits_are_read_in_pairs_and_nothing_else_is() {
+        assert_eq!(from_hex("00fF\n"), Some(vec![0, 255]));
+        for wrong in ["0", "0g", "ü", "日本"] {
+            assert_eq!(from_hex(wrong), None, "{wrong}");
+        }
+    }
 
     #[test]
     fn what_cannot_be_seen_is_escaped_and_all_else_stays() {

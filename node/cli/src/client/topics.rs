@@ -15,6 +15,7 @@ use hamlet_overlay::{
 };
 use hamlet_peer::storage::data::Folder;
 use hyper::{Method, StatusCode};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -32,7 +33,7 @@ pub struct RetryingClient {
 
 /// Text as part of an address.
 fn escaped(text: &str) -> String {
-    text.bytes().map(|byte| format!("%{byte:02X}")).collect()
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
 impl RetryingClient {

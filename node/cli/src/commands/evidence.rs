@@ -2,7 +2,10 @@
 
 use super::{folder::NodeArguments, logs, output};
 use clap::{Args, Subcommand};
-use hamlet_base::error::{Failure, Kind};
+use hamlet_base::{
+    error::{Failure, Kind},
+    text::from_hex,
+};
 use hamlet_overlay::{
     base::identity::Ed25519Verifier,
     network::{
@@ -11,7 +14,7 @@ use hamlet_overlay::{
     },
 };
 use hamlet_peer::{config::LogSettings, storage::data::genesis};
-use hamlet_runtime::routes::evidence::{Proof, bytes};
+use hamlet_runtime::routes::evidence::Proof;
 use serde::Serialize;
 use std::{
     fs,
@@ -125,7 +128,7 @@ fn read(path: &Path) -> Result<(Evidence, Option<Roster>), Failure> {
             let roster = roster.and_then(|bytes| Roster::decode(&bytes).ok());
             proof.decode().map(|evidence| (evidence, roster))
         }
-        Err(_) => bytes(&text).and_then(|bytes| Some((Evidence::decode(&bytes).ok()?, None))),
+        Err(_) => from_hex(&text).and_then(|bytes| Some((Evidence::decode(&bytes).ok()?, None))),
     };
     evidence.ok_or_else(|| {
         wrong(
@@ -168,18 +171,5 @@ fn check(verify: &Verify) -> Result<(), Failure> {
             verdict.why, verdict.says
         )),
         _ => Ok(()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn hexadecimal_digits_are_read_in_pairs_and_nothing_else_is() {
-        assert_eq!(bytes("00fF\n"), Some(vec![0, 255]));
-        for wrong in ["0", "0g", "ü", "日本"] {
-            assert_eq!(bytes(wrong), None, "{wrong}");
-        }
     }
 }

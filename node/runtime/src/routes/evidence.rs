@@ -1,7 +1,7 @@
 //! The peer's evidence: who provably cheated, how, and until when it is barred.
 
 use axum::{Json, extract::State};
-use hamlet_base::error::Failure;
+use hamlet_base::{error::Failure, text::from_hex};
 use hamlet_overlay::{
     base::hash::hex,
     network::evidence::{Evidence, Kind},
@@ -62,13 +62,8 @@ impl Proof {
 
     /// The evidence itself.
     pub fn decode(&self) -> Option<Evidence> {
-        Evidence::decode(&bytes(&self.evidence)?).ok()
+        Evidence::decode(&from_hex(&self.evidence)?).ok()
     }
-}
-
-/// The bytes that pairs of hexadecimal digits stand for.
-pub fn bytes(text: &str) -> Option<Vec<u8>> {
-    hamlet_base::text::from_hex(text)
 }
 
 pub(super) async fn list(State(handle): State<PeerHandle>) -> Result<Json<Vec<Proof>>, Failure> {

@@ -1,8 +1,12 @@
 //! A peer's card as text, to be handed to the operators of a cluster that is to take the peer in.
 
+use hamlet_base::text::from_hex;
 use hamlet_consensus::wire;
 use hamlet_overlay::{
-    base::{hash::Hash, identity::Ed25519Verifier},
+    base::{
+        hash::{Hash, hex},
+        identity::Ed25519Verifier,
+    },
     cluster::card::Card,
 };
 
@@ -28,9 +32,7 @@ pub enum CardError {
 
 /// The text of a card.
 pub fn to_text(card: &Card) -> String {
-    let bytes = wire::encode(card);
-    let digits = bytes.iter().map(|byte| format!("{byte:02x}"));
-    format!("{PREFIX}{}", digits.collect::<String>())
+    format!("{PREFIX}{}", hex(&wire::encode(card)))
 }
 
 /// The card of a text.
@@ -39,11 +41,9 @@ pub fn parse(text: &str, network: Hash) -> Result<Card, CardError> {
         .trim()
         .strip_prefix(PREFIX)
         .ok_or(CardError::NotACard)?;
-    if digits.len() > MAX_TEXT_BYTES || !digits.is_ascii() || digits.len() % 2 != 0 {
-        return Err(CardError::NotACard);
-    }
-    let byte = |at: usize| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
-    let bytes: Option<Vec<u8>> = (0..digits.len()).step_by(2).map(byte).collect();
+    let bytes = Some(digits)
+        .filter(|it| it.len() <= MAX_TEXT_BYTES)
+        .and_then(from_hex);
     let card: Card =
         wire::decode(&bytes.ok_or(CardError::NotACard)?).map_err(|_| CardError::NotACard)?;
     match card.is_valid(network, &Ed25519Verifier) {
