@@ -3,10 +3,10 @@
 use super::{
     DataError, Decimal, Table,
     number::{Mark, Number},
-    separator::Separator,
     shown, spelling,
     table::Cells,
 };
+use hamlet_tables::Separator;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A column that is learned from.
@@ -174,7 +174,7 @@ pub(super) fn take(table: &Table, uses: &[(usize, Use)]) -> Result<Vec<Taken>, D
     // do not separate cells by commas.
     let marks = surveys.iter().flatten().filter_map(Survey::decimal);
     let mut marks: Vec<Decimal> = marks.collect();
-    if matches!(table.separator, Separator::Mark(b',') | Separator::Blanks) {
+    if matches!(table.separator, Separator::Mark(',') | Separator::Blanks) {
         marks.push(Decimal::Point);
     }
     marks.dedup();

@@ -1,13 +1,9 @@
 //! Tables from text: where the names of the columns are, where the rows begin, and which lines are neither.
 
 use super::{
-    DataError, Decimal, Reading, Table,
-    number::Number,
-    separator::{Separator, trimmed},
-    table::Cells,
-    text::Text,
+    DataError, Decimal, Reading, Table, number::Number, separator, table::Cells, text::Text,
 };
-use csv::StringRecord;
+use hamlet_tables::{Row, Separator, UnclosedQuote};
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::Read,
@@ -15,7 +11,7 @@ use std::{
 
 const MAX_COLUMNS: usize = 10_000;
 const MAX_CELLS: usize = 1 << 29;
-/// How many records are looked at to see how a table is laid out.
+/// How many rows are looked at to see how a table is laid out.
 const SAMPLE: usize = 200;
 
 /// Reads a table as [`Reading::table`] does; columns named in `categorical` hold categories though they look like
@@ -43,8 +39,9 @@ impl Reading {
 
 /// The table that this text is.
 pub(super) fn table(source: &str, text: &Text, reading: &Reading) -> Result<Table, DataError> {
-    let separator = Separator::of(&text.text);
-    let sample: Vec<(u64, StringRecord)> = separator.records(&text.text).take(SAMPLE).collect();
+    let separator = separator::of(&text.text);
+    let rows = || separator::rows(&text.text, separator);
+    let sample: Vec<Row> = rows().map_while(Result::ok).take(SAMPLE).collect();
     let layout = Layout::of(&sample, separator, reading.header);
     let wrong = |problem: String| DataError::new(source, problem);
     let width = layout.names.len();
@@ -54,21 +51,21 @@ pub(super) fn table(source: &str, text: &Text, reading: &Reading) -> Result<Tabl
     }
     let mut columns = vec![Cells::default(); width];
     let (mut lines, mut asides) = (Vec::new(), layout.asides);
-    for (line, record) in separator.records(&text.text).skip(layout.rows) {
+    for row in rows().skip(layout.rows) {
+        let row = row.map_err(|open| wrong(open.to_string()).at_line(open.line))?;
+        let (line, filled) = (row.line, row.cells.len());
         let wrong = |problem: String| wrong(problem).at_line(line);
-        let filled = filled(&record);
         if filled > width {
             return Err(wrong(format!(
                 "{filled} cells in a table of {width} columns: remove cells, quote those that hold a separator, or name \
                  all columns"
             )));
         }
-        if record.len() < width && record.iter().any(|cell| cell.contains('\n')) {
-            return Err(wrong(UNCLOSED.to_owned()));
+        if row.width < width && row.cells.iter().any(|cell| cell.contains('\n')) {
+            return Err(wrong(UnclosedQuote { line }.to_string()));
         }
         // A heading or a note among the rows, as in spreadsheets.
-        let first = record.get(0).map(trimmed).unwrap_or_default();
-        if width > 2 && filled == 1 && Number::of(first).is_none() {
+        if width > 2 && filled == 1 && Number::of(row.cell(0)).is_none() {
             asides.push(line);
             continue;
         }
@@ -77,20 +74,16 @@ pub(super) fn table(source: &str, text: &Text, reading: &Reading) -> Result<Tabl
             return Err(wrong(problem));
         }
         for (place, column) in columns.iter_mut().enumerate() {
-            column.push(record.get(place).map(trimmed).unwrap_or_default());
+            column.push(row.cell(place));
         }
         lines.push(line);
     }
-    let Some(last) = lines.last() else {
+    if lines.is_empty() {
         let problem = match sample.is_empty() {
             true => "the file is empty",
             false => "no rows below the header",
         };
         return Err(wrong(problem.into()));
-    };
-    let open = |cells: &Cells| cells.get(lines.len() - 1).contains('\n');
-    if columns.iter().any(open) && !text.text.trim_end().ends_with('"') {
-        return Err(wrong(UNCLOSED.to_owned()).at_line(*last));
     }
     let mut table = Table {
         source: source.to_owned(),
@@ -111,16 +104,7 @@ pub(super) fn table(source: &str, text: &Text, reading: &Reading) -> Result<Tabl
     Ok(table)
 }
 
-const UNCLOSED: &str =
-    "a quotation mark begins a cell here and nothing ends it: remove it, or add the other one";
-
-/// How many cells a record has, without empty ones at its end.
-fn filled(record: &StringRecord) -> usize {
-    let is_filled = |place: &usize| !trimmed(&record[place - 1]).is_empty();
-    (1..=record.len()).rev().find(is_filled).unwrap_or(0)
-}
-
-/// Where a table lies among its records.
+/// Where a table lies among the rows of its file.
 struct Layout {
     /// The names of the columns; their numbers where nothing names them.
     names: Vec<String>,
@@ -128,46 +112,45 @@ struct Layout {
     unnamed: Vec<usize>,
     /// The line that names them.
     header: Option<u64>,
-    /// How many records are above the rows.
+    /// How many rows are above the data.
     rows: usize,
     /// The lines above the names.
     asides: Vec<u64>,
 }
 
 impl Layout {
-    fn of(sample: &[(u64, StringRecord)], separator: Separator, header: Option<bool>) -> Layout {
+    fn of(sample: &[Row], separator: Separator, header: Option<bool>) -> Layout {
         let mut widths: BTreeMap<usize, usize> = BTreeMap::new();
-        for (_, record) in sample {
-            *widths.entry(record.len()).or_default() += 1;
+        for row in sample {
+            *widths.entry(row.width).or_default() += 1;
         }
         // Of two equally usual widths the smaller one: a cell too many is more often a mistake than one too few.
         let usual = widths.iter().rev().max_by_key(|(_, count)| **count);
         let usual = usual.map_or(0, |(width, _)| *width);
         // Separators at the end of all lines make no column.
-        let records = sample.iter().map(|(_, record)| record);
-        let widths = records.filter(|record| record.len() <= usual).map(filled);
-        let width = widths.max().unwrap_or(0);
+        let fitting = sample.iter().filter(|row| row.width <= usual);
+        let width = fitting.map(|row| row.cells.len()).max().unwrap_or(0);
         // Titles and notes above a table fill few of its columns.
-        let is_full = |record: &StringRecord| {
-            let filled = record.iter().filter(|cell| !trimmed(cell).is_empty());
-            2 * filled.count() > width
-        };
-        let top = sample.iter().position(|(_, record)| is_full(record));
+        let is_full =
+            |row: &Row| 2 * row.cells.iter().filter(|cell| !cell.is_empty()).count() > width;
+        let top = sample.iter().position(is_full);
         let (above, rows) = sample.split_at(top.unwrap_or(0));
         let mut layout = Layout {
             names: vec![String::new(); width],
             unnamed: Vec::new(),
             header: None,
             rows: above.len(),
-            asides: above.iter().map(|(line, _)| *line).collect(),
+            asides: above.iter().map(|row| row.line).collect(),
         };
-        if let [(line, first), below @ ..] = rows
+        if let [first, below @ ..] = rows
             && header.unwrap_or_else(|| names_columns(first, below))
         {
-            layout.header = Some(*line);
+            layout.header = Some(first.line);
             layout.rows += 1;
-            layout.names = first.iter().map(|name| trimmed(name).to_owned()).collect();
-            layout.names.truncate(filled(first).max(width));
+            let names = first.width.min(width).max(first.cells.len());
+            layout.names = (0..names)
+                .map(|place| first.cell(place).to_owned())
+                .collect();
             if let Some(name) = layout.names.first_mut() {
                 // NumPy makes a comment of the names.
                 *name = name.trim_start_matches(['#', ' ']).to_owned();
@@ -175,7 +158,7 @@ impl Layout {
             // R gives no name to the column of its row names, but for commas, where one cell too many is a comma that
             // should be in quotes.
             if layout.names.len() + 1 == width
-                && separator != Separator::Mark(b',')
+                && separator != Separator::Mark(',')
                 && has_names_of_rows(below)
             {
                 layout.names.insert(0, String::new());
@@ -199,21 +182,18 @@ impl Layout {
     }
 }
 
-/// Whether a record names the columns of the records below it: it has more texts than numbers above numbers, or
+/// Whether a row names the columns of the rows below it: it has more texts than numbers above numbers, or
 /// texts only, which never come again.
-fn names_columns(first: &StringRecord, below: &[(u64, StringRecord)]) -> bool {
-    let is_number = |cell: &str| Number::of(trimmed(cell)).is_some();
+fn names_columns(first: &Row, below: &[Row]) -> bool {
     let (mut texts, mut again, mut numbers) = (0, false, Vec::new());
-    for (place, cell) in first.iter().enumerate() {
-        let cell = trimmed(cell);
-        let below = || below.iter().map(|(_, record)| record);
-        let cells = || below().filter_map(|record| record.get(place)).map(trimmed);
+    for (place, cell) in first.cells.iter().enumerate() {
+        let cells = || below.iter().map(|row| row.cell(place));
         if let Some(number) = Number::of(cell) {
             let value = number.value(Decimal::Point);
             numbers.extend(value.or_else(|| number.value(Decimal::Comma)));
         } else if super::missing::is(cell) {
             continue;
-        } else if 2 * cells().filter(|cell| is_number(cell)).count() > below().count() {
+        } else if 2 * cells().filter_map(Number::of).count() > below.len() {
             texts += 1;
         } else {
             again |= cells().any(|other| other == cell);
@@ -227,10 +207,10 @@ fn names_columns(first: &StringRecord, below: &[(u64, StringRecord)]) -> bool {
     }
 }
 
-/// Whether the first cells of all records differ.
-fn has_names_of_rows(records: &[(u64, StringRecord)]) -> bool {
+/// Whether the first cells of all rows differ.
+fn has_names_of_rows(rows: &[Row]) -> bool {
     let mut seen = BTreeSet::new();
-    records.iter().all(|(_, record)| seen.insert(record.get(0)))
+    rows.iter().all(|row| seen.insert(row.cell(0)))
 }
 
 #[cfg(test)]

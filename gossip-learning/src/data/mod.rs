@@ -1,7 +1,7 @@
 //! Data to learn from: tables from CSV, sparse rows from LIBSVM files, synthetic rows by the million;
 //! split, scaled and dealt to peers.
 //!
-//! The way of a file: its bytes become text (`text`), the text records (`separator`) and these a [`Table`] of
+//! The way of a file: its bytes become text (`text`), the text rows (`separator`) and these a [`Table`] of
 //! cells (`csv`), whose columns are taken for numbers or categories (`columns`); [`Table::prepare`] splits the rows,
 //! scales them by the training rows alone and gives a [`Dataset`](crate::Dataset) with the [`Encoder`] that turns a
 //! question into a row of the same kind; [`Dealing`] says which peer owns which rows. [`Reading`] is the door, also for

@@ -1,6 +1,7 @@
 //! A table as it stands in a file: named columns of cells.
 
-use super::{DataError, Reading, listed, missing, separator::Separator, shown, spelling};
+use super::{DataError, Reading, listed, missing, shown, spelling};
+use hamlet_tables::Separator;
 
 /// A table as it stands in a file.
 #[derive(Clone, Debug, PartialEq)]

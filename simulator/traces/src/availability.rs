@@ -323,6 +323,7 @@ mod tests {
                 "peer from to\n\"1\" 0 0 1.5\n\"2\" 1 6 18\n\"3\" 1 30 NA",
                 0,
             ),
+            ("0 0 1,5\n1 6,0 18,0\n1\t30,0", 0),
             ("0;0.000;1.500\n1;6.000;18.000\n1;30.000", 0),
             (
                 "session_id,viewer,start,duration,down_kbps\n7,0,0,1.5,900\n8,1,6,12,900\n9,1,30,,900",
@@ -495,6 +496,7 @@ mod tests {
             ("1,2,\"3,500\"", "ambiguous"),
             ("1,2,1e9", "from_ms"),
             ("1,0.5,6", "overlap"),
+            ("\"1,2,3", "quotation mark"),
         ] {
             let error = Availability::parse(&format!("1,0,1\n{row}")).unwrap_err();
             assert!(

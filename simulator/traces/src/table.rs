@@ -1,13 +1,17 @@
 //! Rows and numbers as editors, spreadsheets, R and pandas write them.
 
+use hamlet_tables::{Separator, commonest_mark};
 use std::fmt;
+
+/// Of marks that are in equally many rows the first counts.
+const MARKS: [char; 4] = [';', '|', '\t', ','];
 
 /// Why a text cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Error {
     /// The line, from 1, if the fault is in one.
-    pub line: Option<usize>,
+    pub line: Option<u64>,
     /// The fault, and what to write instead.
     pub message: String,
 }
@@ -34,7 +38,7 @@ impl std::error::Error for Error {}
 
 /// A line that is neither empty nor a comment.
 pub(crate) struct Row {
-    line: usize,
+    line: u64,
     /// The mark that may separate either decimals or thousands in this table.
     ambiguous: Option<char>,
     /// Without the empty ones at its end.
@@ -42,6 +46,14 @@ pub(crate) struct Row {
 }
 
 impl Row {
+    fn new(line: u64, cells: Vec<String>) -> Row {
+        Row {
+            line,
+            ambiguous: None,
+            cells,
+        }
+    }
+
     pub fn error(&self, message: impl Into<String>) -> Error {
         Error {
             line: Some(self.line),
@@ -79,8 +91,7 @@ fn has_decimals(cell: &str, mark: char) -> bool {
 }
 
 fn parse(cell: &str) -> Option<f64> {
-    let number = cell.replace(',', ".").parse().ok();
-    number.filter(|it: &f64| it.is_finite())
+    hamlet_tables::number(cell).filter(|it| it.is_finite())
 }
 
 fn is_missing(cell: &str) -> bool {
@@ -125,44 +136,45 @@ pub(crate) fn unit_micros(name: &str) -> Option<f64> {
     })
 }
 
-/// A spreadsheet's errors begin with `#` too.
-fn is_comment(line: &str) -> bool {
+/// The part of a line that holds cells. A spreadsheet's errors begin with `#` as comments do, and `sep=;` tells Excel the separator.
+fn content(line: &str) -> &str {
     let errors = ["N/A", "DIV/0!", "VALUE!", "REF!", "NAME?", "NUM!", "NULL!"];
-    line.trim_start()
-        .strip_prefix('#')
-        .is_some_and(|rest| !errors.iter().any(|it| rest.starts_with(it)))
+    let comment = line.trim_start().strip_prefix('#');
+    let is_comment = comment.is_some_and(|rest| !errors.iter().any(|it| rest.starts_with(it)));
+    if is_comment || line.starts_with("sep=") {
+        ""
+    } else {
+        line
+    }
+}
+
+fn separator(text: &str) -> Separator {
+    match commonest_mark(hamlet_tables::lines(text).map(content), &MARKS) {
+        Some((mark, 0.5..)) => Separator::Mark(mark),
+        _ => Separator::Blanks,
+    }
 }
 
 /// The comments above the first row, from the last one up, and the rows. NumPy writes its header as such a comment.
 pub(crate) fn rows(text: &str) -> Result<(Vec<Row>, Vec<Row>), Error> {
-    let lines = text
-        .trim_start_matches('\u{feff}')
-        .lines()
-        .flat_map(|it| it.split('\r'));
-    let lines = (1..)
-        .zip(lines)
-        .filter(|(_, it)| !it.trim().is_empty() && !it.starts_with("sep="));
-    let (comments, lines): (Vec<_>, Vec<_>) = lines.partition(|(_, it)| is_comment(it));
-    let is_in_most = |mark: &u8| {
-        2 * lines
-            .iter()
-            .filter(|(_, it)| it.trim().as_bytes().contains(mark))
-            .count()
-            >= lines.len()
-    };
-    let has_padded_commas = lines.iter().any(|(_, it)| it.contains(",\t"));
-    let mut marks = b";|\t,"
-        .iter()
-        .copied()
-        .filter(|it| *it != b'\t' || !has_padded_commas);
-    let separator = marks.find(is_in_most).unwrap_or(b' ');
-
-    let mut rows = Vec::new();
-    for &(line, text) in &lines {
-        let row = split(line, text, separator)?;
-        rows.extend((!row.cells.is_empty()).then_some(row));
+    let separator = separator(text);
+    let (mut comments, mut rows) = (Vec::new(), Vec::new());
+    for row in hamlet_tables::rows(text, separator, content) {
+        let row = row.map_err(|open| Error {
+            line: Some(open.line),
+            message: open.to_string(),
+        })?;
+        if !row.cells.is_empty() {
+            rows.push(Row::new(row.line, row.cells));
+        } else if rows.is_empty() {
+            comments.extend(row.comment.map(|text| (row.line, text)));
+        }
     }
-    let mark = if separator == b';' { '.' } else { ',' };
+    let mark = if separator == Separator::Mark(';') {
+        '.'
+    } else {
+        ','
+    };
     if !rows
         .iter()
         .flat_map(|it| &it.cells)
@@ -172,14 +184,10 @@ pub(crate) fn rows(text: &str) -> Result<(Vec<Row>, Vec<Row>), Error> {
     }
     drop_row_numbers(&mut rows);
 
-    let above = comments
-        .iter()
-        .rev()
-        .filter(|(line, _)| rows.first().is_some_and(|it| *line < it.line));
-    let comments = above.filter_map(|&(line, text)| {
+    let comments = comments.into_iter().rev().filter_map(|(line, text)| {
         let text = text.trim_start_matches(['#', ' ']);
-        let separator = b";|\t, ".iter().find(|it| text.as_bytes().contains(it))?;
-        split(line, text, *separator).ok()
+        let row = hamlet_tables::rows(text, self::separator(text), |it| it).next()?;
+        Some(Row::new(line, row.ok()?.cells))
     });
     // Only those that look like a header, not like prose.
     let width = rows
@@ -207,37 +215,4 @@ fn drop_row_numbers(rows: &mut [Row]) {
     {
         rows.iter_mut().for_each(|it| drop(it.cells.remove(0)));
     }
-}
-
-fn split(line: usize, text: &str, separator: u8) -> Result<Row, Error> {
-    let mut row = Row {
-        line,
-        ambiguous: None,
-        cells: Vec::new(),
-    };
-    if text.contains('"') {
-        let mut reader = csv::ReaderBuilder::new()
-            .has_headers(false)
-            .delimiter(separator)
-            .from_reader(text.as_bytes());
-        let record = reader
-            .records()
-            .next()
-            .transpose()
-            .map_err(|it| row.error(it.to_string()))?;
-        row.cells.extend(
-            record
-                .iter()
-                .flatten()
-                .map(|it| it.trim().trim_matches('"').to_owned()),
-        );
-    } else {
-        row.cells.extend(
-            text.split(char::from(separator))
-                .map(|it| it.trim().to_owned()),
-        );
-    }
-    row.cells.retain(|it| separator != b' ' || !it.is_empty());
-    while row.cells.pop_if(|it| it.is_empty()).is_some() {}
-    Ok(row)
 }

@@ -2,19 +2,19 @@
 
 use super::{
     incoming::Incoming,
-    rows::{Rows, Separator, each, number},
+    rows::{self, each, rows},
     shown, wrong,
 };
 use crate::graph::GraphError;
-use std::borrow::Cow;
+use hamlet_tables::{Separator, number};
 
 /// Reads an adjacency list: a node and its neighbours in each row.
 pub(super) fn read_list(text: &str) -> Result<Incoming, GraphError> {
     let mut incoming = Incoming::with_both_ends();
-    let mut rows = Rows::new(text, Separator::of(text));
-    while let Some(row) = rows.next()? {
+    for row in rows(text, rows::separator(text)) {
+        let row = row?;
         let at = |problem| wrong(row.line, problem);
-        let mut names = row.fields.iter().filter(|_| row.comment.is_none());
+        let mut names = row.cells.iter();
         let Some(node) = names.next() else { continue };
         let node = incoming.peer(node).map_err(at)?;
         for name in names {
@@ -40,7 +40,7 @@ impl Matrix {
     pub fn fits(text: &str, separator: Separator) -> Result<bool, GraphError> {
         let mut corner = false;
         each(text, separator, |row| {
-            corner = row.fields[0].is_empty();
+            corner = row.cells[0].is_empty();
             false
         })?;
         if corner {
@@ -56,9 +56,9 @@ impl Matrix {
         each(text, separator, |row| {
             if matrix.names.is_none() || at > 0 {
                 let diagonal = at - usize::from(matrix.names.is_some());
-                hollow &= row.fields.get(diagonal).and_then(|field| number(field)) == Some(0.0);
-                let is_bit = |field: &Cow<str>| matches!(number(field), Some(0.0 | 1.0));
-                bits &= row.fields.iter().all(is_bit);
+                hollow &= row.cells.get(diagonal).and_then(|field| number(field)) == Some(0.0);
+                let is_bit = |field: &String| matches!(number(field), Some(0.0 | 1.0));
+                bits &= row.cells.iter().all(is_bit);
             }
             at += 1;
             true
@@ -72,23 +72,21 @@ impl Matrix {
         let (mut rows, mut widest, mut named, mut line) = (0, 0, true, 1);
         let whole = each(text, separator, |row| {
             line = row.line;
-            let numeric = |fields: &[Cow<str>]| fields.iter().all(|field| number(field).is_some());
-            if rows == 0 && header.is_none() && !numeric(&row.fields) {
-                let names = row.fields.iter().skip_while(|field| field.is_empty());
-                header = Some(names.map(|name| name.to_string()).collect());
+            let numeric = |fields: &[String]| fields.iter().all(|field| number(field).is_some());
+            if rows == 0 && header.is_none() && !numeric(&row.cells) {
+                let names = row.cells.iter().skip_while(|field| field.is_empty());
+                header = Some(names.cloned().collect());
                 return true;
             }
             if rows == 0 {
-                widest = row.fields.len();
+                widest = row.cells.len();
             }
             // Rows may begin with the names that stand above, in the same order.
             let above = header.as_ref().and_then(|names| names.get(rows));
             named &= above.map(|name| name.to_lowercase())
-                == row.fields.first().map(|name| name.to_lowercase());
+                == row.cells.first().map(|name| name.to_lowercase());
             rows += 1;
-            rows <= widest
-                && row.fields.len() == widest
-                && numeric(&row.fields[usize::from(named)..])
+            rows <= widest && row.cells.len() == widest && numeric(&row.cells[usize::from(named)..])
         })?;
         let named_rows = named && header.is_some();
         let size = rows;
@@ -108,7 +106,7 @@ impl Matrix {
 
     /// Reads an adjacency matrix: whatever is not 0 is a link.
     pub fn read(text: &str) -> Result<Incoming, GraphError> {
-        let separator = Separator::of(text);
+        let separator = rows::separator(text);
         let matrix = Matrix::of(text, separator)?;
         let mut incoming = Incoming::with_both_ends();
         for place in 0..matrix.size {
@@ -119,13 +117,13 @@ impl Matrix {
                 incoming.label(number, &names[place]);
             }
         }
-        let mut rows = Rows::new(text, separator);
         let (mut from, mut header) = (0, matrix.names.is_some());
-        while let Some(row) = rows.next()? {
-            if row.comment.is_some() || row.fields.is_empty() || std::mem::take(&mut header) {
+        for row in rows(text, separator) {
+            let row = row?;
+            if row.cells.is_empty() || std::mem::take(&mut header) {
                 continue;
             }
-            for (to, entry) in (0..).zip(row.fields.iter().skip(matrix.named_rows.into())) {
+            for (to, entry) in (0..).zip(row.cells.iter().skip(matrix.named_rows.into())) {
                 let at = |problem| wrong(row.line, problem);
                 match number(entry) {
                     Some(0.0) => {}

@@ -9,11 +9,12 @@ use super::{
     Format, Graph, GraphError,
     incoming::Incoming,
     is_community, is_label,
-    rows::{MARKS, Rows, Separator, each, number},
+    rows::{self, BLANKS, MARKS, each, rows},
     shown, wrong,
 };
 use crate::text::count;
-use std::{borrow::Cow, collections::BTreeSet, fmt::Write};
+use hamlet_tables::{Separator, number};
+use std::{collections::BTreeSet, fmt::Write};
 
 /// Reads an edge list.
 ///
@@ -64,7 +65,7 @@ impl Header {
     pub fn find(text: &str, separator: Separator) -> Result<Option<Header>, GraphError> {
         let mut header = None;
         each(text, separator, |row| {
-            let columns = Columns::of(&row.fields);
+            let columns = Columns::of(&row.cells);
             header = columns.map(|columns| Header {
                 line: row.line,
                 columns,
@@ -83,12 +84,12 @@ impl Header {
             rows += 1;
             if rows == 1 {
                 line = row.line;
-                let is_word = |field: &Cow<str>| !field.is_empty() && number(field).is_none();
-                words = row.fields.iter().map(is_word).collect();
+                let is_word = |field: &String| !field.is_empty() && number(field).is_none();
+                words = row.cells.iter().map(is_word).collect();
                 words.truncate(if words.len() < 2 { 0 } else { 3 });
             } else {
                 for (place, word) in words.iter_mut().enumerate() {
-                    let field = row.fields.get(place);
+                    let field = row.cells.get(place);
                     *word &= field.is_some_and(|field| number(field).is_some());
                 }
             }
@@ -104,7 +105,7 @@ impl Header {
 fn node_count(text: &str, separator: Separator) -> Result<Option<u64>, GraphError> {
     let (mut stated, mut names) = (None, BTreeSet::new());
     each(text, separator, |row| {
-        match (stated, &row.fields[..]) {
+        match (stated, &row.cells[..]) {
             (None, [count]) => stated = count.parse::<usize>().ok().map(|count| (row.line, count)),
             (None, _) => {}
             (Some(_), fields) => names.extend(fields.iter().take(2).cloned()),
@@ -116,8 +117,8 @@ fn node_count(text: &str, separator: Separator) -> Result<Option<u64>, GraphErro
 }
 
 impl Columns {
-    fn of(fields: &[Cow<'_, str>]) -> Option<Columns> {
-        let plain = |field: &Cow<str>| {
+    fn of(fields: &[String]) -> Option<Columns> {
+        let plain = |field: &String| {
             let letters = field.chars().filter(|letter| letter.is_alphanumeric());
             letters.collect::<String>().to_lowercase()
         };
@@ -147,7 +148,7 @@ impl Columns {
 
 /// Reads an edge list or a table.
 pub(super) fn read_text(text: &str, incoming: &mut Incoming) -> Result<(), GraphError> {
-    let separator = Separator::of(text);
+    let separator = rows::separator(text);
     let mut header = Header::find(text, separator)?;
     if header.is_none() {
         header = Header::above_numbers(text, separator)?;
@@ -169,8 +170,8 @@ pub(super) fn read_text(text: &str, incoming: &mut Incoming) -> Result<(), Graph
     let mut several_words = Vec::new();
     let mut above = 0;
     let parts = |sign: char| sign.is_whitespace() || MARKS.contains(&sign);
-    let mut rows = Rows::new(text, separator);
-    while let Some(row) = rows.next()? {
+    for row in rows(text, separator) {
+        let row = row?;
         let at = |problem| wrong(row.line, problem);
         if let Some(comment) = row.comment {
             read_community(incoming, comment).map_err(at)?;
@@ -179,10 +180,10 @@ pub(super) fn read_text(text: &str, incoming: &mut Incoming) -> Result<(), Graph
         if let Some(header) = &header
             && row.line <= header.line
         {
-            above += usize::from(row.line < header.line && !row.fields.is_empty());
+            above += usize::from(row.line < header.line && !row.cells.is_empty());
             continue;
         }
-        let field = |place: usize| row.fields.get(place).map_or("", |field| &**field);
+        let field = |place: usize| row.cell(place);
         match columns {
             Columns::Links {
                 source,
@@ -190,7 +191,7 @@ pub(super) fn read_text(text: &str, incoming: &mut Incoming) -> Result<(), Graph
                 kind,
             } => match (field(source), field(target)) {
                 ("", "") => {}
-                (name, "") | ("", name) if row.fields.len() > 1 => {
+                (name, "") | ("", name) if row.cells.len() > 1 => {
                     let name = shown(name);
                     let problem = "is linked to nothing: name both ends, or delete the row";
                     return Err(at(format!("`{name}` {problem}")));
@@ -314,7 +315,9 @@ fn whole(name: &str) -> Result<&str, String> {
 }
 
 fn read_community(incoming: &mut Incoming, comment: &str) -> Result<(), String> {
-    let rest = comment.trim_start().strip_prefix("community of ");
+    let rest = comment
+        .trim_start_matches(['#', '%', ' ', '\t'])
+        .strip_prefix("community of ");
     // Without a colon it is prose that begins with these words.
     let Some((peer, community)) = rest.and_then(|rest| rest.trim().split_once(": ")) else {
         return Ok(());
@@ -327,16 +330,16 @@ fn read_community(incoming: &mut Incoming, comment: &str) -> Result<(), String> 
 pub(super) fn read_matrix_market(text: &str) -> Result<Incoming, GraphError> {
     let mut incoming = Incoming::default();
     let mut size: Option<u32> = None;
-    let mut rows = Rows::new(text, Separator::Blanks);
-    while let Some(row) = rows.next()? {
+    for row in rows(text, BLANKS) {
+        let row = row?;
         let at = |problem| wrong(row.line, problem);
-        if row.comment.is_some() || row.fields.is_empty() {
+        if row.cells.is_empty() {
             continue;
         }
-        let numbers = row.fields.iter().take(2);
+        let numbers = row.cells.iter().take(2);
         let numbers: Vec<u32> = numbers.map_while(|field| field.parse().ok()).collect();
         match (&numbers[..], size) {
-            (&[rows, columns], None) if rows == columns && row.fields.len() == 3 => {
+            (&[rows, columns], None) if rows == columns && row.cells.len() == 3 => {
                 size = Some(rows);
                 incoming
                     .declare_numbered(rows as usize, text.len())

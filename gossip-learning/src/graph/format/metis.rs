@@ -3,7 +3,7 @@
 
 use super::{
     incoming::Incoming,
-    rows::{Rows, Separator},
+    rows::{BLANKS, rows},
     wrong,
 };
 use crate::graph::GraphError;
@@ -11,14 +11,13 @@ use crate::graph::GraphError;
 /// Whether a text is such a graph: each link stands in two lines, so little else is.
 pub(super) fn fits(text: &str) -> bool {
     let (mut nodes, mut width, mut below, mut uniform) = (None, 0, 0, true);
-    let mut rows = Rows::new(text, Separator::Blanks);
-    while let Ok(Some(row)) = rows.next() {
+    for row in rows(text, BLANKS).map_while(Result::ok) {
         if row.comment.is_none() && width > 0 {
             below += 1;
-            uniform &= row.fields.len() == width;
+            uniform &= row.cells.len() == width;
         } else if row.comment.is_none() {
-            width = row.fields.len();
-            nodes = row.fields.first().and_then(|nodes| nodes.parse().ok());
+            width = row.cells.len();
+            nodes = row.cells.first().and_then(|nodes| nodes.parse().ok());
         }
     }
     // The lines of the last nodes may be cut off where these have no links. Rows of one length are links then.
@@ -30,14 +29,14 @@ pub(super) fn read(text: &str) -> Result<Incoming, GraphError> {
     let mut incoming = Incoming::with_both_ends();
     let mut head: Option<Head> = None;
     let (mut node, mut ends, mut last) = (0, Vec::new(), 1);
-    let mut rows = Rows::new(text, Separator::Blanks);
-    while let Some(row) = rows.next()? {
+    for row in rows(text, BLANKS) {
+        let row = row?;
         let at = |problem: String| wrong(row.line, problem);
         last = row.line;
         if row.comment.is_some() {
             continue;
         }
-        let numbers = row.fields.iter().map(|field| field.parse::<usize>().ok());
+        let numbers = row.cells.iter().map(|field| field.parse::<usize>().ok());
         let numbers: Option<Vec<usize>> = numbers.collect();
         let numbers = numbers.ok_or_else(|| at("METIS has whole numbers only".into()))?;
         let Some(head) = &head else {

@@ -2,10 +2,11 @@
 
 use super::{
     incoming::Incoming,
-    rows::{Rows, Separator, number},
+    rows::{BLANKS, rows},
     shown, wrong,
 };
 use crate::graph::GraphError;
+use hamlet_tables::number;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Section {
@@ -30,10 +31,10 @@ pub(super) fn read(text: &str) -> Result<Incoming, GraphError> {
     let mut incoming = Incoming::default();
     let mut section = Section::Other;
     let (mut nodes, mut partition, mut place) = (None, false, 0);
-    let mut rows = Rows::new(text, Separator::Blanks);
-    while let Some(row) = rows.next()? {
+    for row in rows(text, BLANKS) {
+        let row = row?;
         let at = |problem: String| wrong(row.line, problem);
-        let Some(first) = row.fields.first().filter(|_| row.comment.is_none()) else {
+        let Some(first) = row.cells.first() else {
             continue;
         };
         // Vertices are numbered from 1.
@@ -59,7 +60,7 @@ pub(super) fn read(text: &str) -> Result<Incoming, GraphError> {
                             "a second network: write each into a file of its own".into()
                         ));
                     }
-                    let count = row.fields.get(1).and_then(|count| count.parse().ok());
+                    let count = row.cells.get(1).and_then(|count| count.parse().ok());
                     let count: usize =
                         count.ok_or_else(|| at("write how many: *Vertices 3".into()))?;
                     incoming.declare_numbered(count, text.len()).map_err(at)?;
@@ -78,7 +79,7 @@ pub(super) fn read(text: &str) -> Result<Incoming, GraphError> {
             Section::Other => {}
             Section::Vertices => {
                 let vertex = vertex(first).map_err(at)?;
-                if let Some(label) = row.fields.get(1) {
+                if let Some(label) = row.cells.get(1) {
                     incoming.label(vertex, label);
                 }
             }
@@ -90,13 +91,13 @@ pub(super) fn read(text: &str) -> Result<Incoming, GraphError> {
             Section::Links { directed } | Section::Lists { directed } => {
                 let ends = match section {
                     Section::Links { .. } => 2,
-                    _ => row.fields.len(),
+                    _ => row.cells.len(),
                 };
                 let from = vertex(first).map_err(at)?;
-                if row.fields.len() < 2 {
+                if row.cells.len() < 2 {
                     return Err(at("a link has two ends: name both".into()));
                 }
-                for field in &row.fields[1..ends] {
+                for field in &row.cells[1..ends] {
                     incoming
                         .link(from, vertex(field).map_err(at)?)
                         .map_err(at)?;
@@ -107,7 +108,7 @@ pub(super) fn read(text: &str) -> Result<Incoming, GraphError> {
                 place += 1;
                 let from = vertex(&place.to_string()).map_err(at)?;
                 incoming.both_ends = true;
-                for (to, entry) in (1..).zip(&row.fields) {
+                for (to, entry) in (1..).zip(&row.cells) {
                     let to = vertex(&usize::to_string(&to)).map_err(at)?;
                     if number(entry).ok_or_else(|| {
                         at(format!(

@@ -5,11 +5,12 @@ use super::{
     adjacency::Matrix,
     edge_list::Header,
     metis,
-    rows::{Separator, each, number},
+    rows::{self, each},
     shown, wrong,
 };
 use crate::graph::GraphError;
-use std::{borrow::Cow, collections::BTreeSet};
+use hamlet_tables::{Separator, number};
+use std::collections::BTreeSet;
 
 /// The format of the text in this file, and another if it fits that as well.
 ///
@@ -22,7 +23,7 @@ pub(super) fn formats(file: &str, text: &str) -> Result<(Format, Option<Format>)
     if metis::fits(text) {
         return Ok((Format::Metis, None));
     }
-    let separator = Separator::of(text);
+    let separator = rows::separator(text);
     if Header::find(text, separator)?.is_some() {
         return Ok((Format::EdgeList, None));
     }
@@ -75,12 +76,12 @@ impl Shape {
     fn of(text: &str, separator: Separator) -> Result<Shape, GraphError> {
         let mut shape = Shape::default();
         each(text, separator, |row| {
-            let width = row.fields.len();
+            let width = row.cells.len();
             if width < 2 {
                 return true;
             }
             if width > shape.widest {
-                shape.odd_row = (row.line, row.fields.join(" "));
+                shape.odd_row = (row.line, row.cells.join(" "));
             }
             shape.widest = shape.widest.max(width);
             shape.narrowest = match shape.narrowest {
@@ -93,26 +94,26 @@ impl Shape {
             return Ok(shape);
         }
         let mut first = BTreeSet::new();
-        shape.one_row_each = each(text, separator, |row| match row.fields.first() {
+        shape.one_row_each = each(text, separator, |row| match row.cells.first() {
             Some(name) => first.insert(name.clone()),
             None => true,
         })?;
         shape.all_have_rows = shape.one_row_each
             && each(text, separator, |row| {
-                row.fields.iter().all(|name| first.contains(name))
+                row.cells.iter().all(|name| first.contains(name))
             })?;
         let uniform = shape.narrowest == shape.widest;
-        let weight = |field: &Cow<str>| uniform && number(field).is_some();
-        let mut nodes: BTreeSet<Cow<str>> = BTreeSet::new();
-        let mut follow: BTreeSet<Cow<str>> = BTreeSet::new();
+        let weight = |field: &String| uniform && number(field).is_some();
+        let mut nodes: BTreeSet<String> = BTreeSet::new();
+        let mut follow: BTreeSet<String> = BTreeSet::new();
         each(text, separator, |row| {
-            let names = row.fields.iter().skip(2).filter(|field| !weight(field));
+            let names = row.cells.iter().skip(2).filter(|field| !weight(field));
             follow.extend(names.cloned());
             true
         })?;
         if !follow.is_empty() {
             each(text, separator, |row| {
-                let ends = row.fields.iter().take(2);
+                let ends = row.cells.iter().take(2);
                 nodes.extend(ends.filter(|field| follow.contains(*field)).cloned());
                 nodes.is_empty()
             })?;
