@@ -1,20 +1,21 @@
 //! Text from outside, in the encodings that editors and spreadsheets save.
 
-use encoding_rs::{DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
+use encoding_rs::{UTF_8, WINDOWS_1252};
 use std::{borrow::Cow, fmt::Display, ops::RangeInclusive, str::FromStr};
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
-/// Text, and the encoding that it was in.
+/// The text of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decoded<'a> {
     /// The text without its byte order mark, each accent in one character with its letter (NFC): macOS has them
     /// apart, and then equal names differ. Borrowed if it was so.
     pub text: Cow<'a, str>,
-    /// `UTF-8`, `UTF-16LE`, `UTF-16BE`, or `windows-1252`, which is a guess: accents may be wrong.
-    pub encoding: &'static str,
+    /// The name of its encoding, if that is a guess: accents may be wrong then.
+    pub guessed: Option<&'static str>,
 }
 
-/// The bytes are no text, or text of an encoding that is not known.
+/// The bytes are no text, or damaged text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct TextError {
@@ -66,30 +67,34 @@ where
         })
 }
 
-/// Decodes UTF-8 and UTF-16, with a byte order mark or without; other text is taken for Windows-1252,
-/// which Excel writes in Western Europe and America.
+/// Decodes UTF-8, UTF-16 with a byte order mark, and the code pages in which Excel saves CSV.
 ///
 /// # Errors
-/// [`TextError`] for bytes that are no text, and for text that is damaged or of mixed encodings.
+/// [`TextError`] for bytes that are no text, and for text that is damaged.
 pub fn decode(bytes: &[u8]) -> Result<Decoded<'_>, TextError> {
-    let (encoding, bytes) = match Encoding::for_bom(bytes) {
-        Some((encoding, mark)) => (encoding, &bytes[mark..]),
-        None => match bytes {
-            // Every second byte of Latin letters, digits and signs is zero.
-            [0, 1..=255, 0, 1..=255, ..] => (UTF_16BE, bytes),
-            [1..=255, 0, 1..=255, 0, ..] => (UTF_16LE, bytes),
-            _ => (UTF_8, bytes),
-        },
-    };
-    let text = if encoding != UTF_8 {
-        Cow::Owned(utf16(encoding, bytes)?)
-    } else if let Ok(text) = std::str::from_utf8(bytes) {
-        Cow::Borrowed(text)
-    } else {
-        return windows_1252(bytes);
+    let guess = str::from_utf8(bytes).is_err().then(|| {
+        // chardetng takes a column of `£` or `µg` for Japanese. Words of other scripts have more such bytes in a row.
+        if bytes.split(u8::is_ascii).all(|run| run.len() < 3) {
+            return WINDOWS_1252;
+        }
+        let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+        detector.feed(bytes, true);
+        // A few names tell little. A Western country's domain then tips the guess to Windows-1252.
+        detector.guess(Some(b"uk"), Utf8Detection::Deny)
+    });
+    let (text, encoding, is_damaged) = guess.unwrap_or(UTF_8).decode(bytes);
+    let wrong = |at: usize, problem| {
+        let line = 1 + text[..at].matches('\n').count() as u64;
+        Err(TextError { line, problem })
     };
     if let Some(at) = text.find('\0') {
-        return Err(wrong(text[..at].as_bytes(), NO_TEXT));
+        return wrong(
+            at,
+            "a zero byte, so this is not text: save a spreadsheet as CSV, unpack an archive, save text as UTF-8",
+        );
+    }
+    if is_damaged && let Some(at) = text.find(char::REPLACEMENT_CHARACTER) {
+        return wrong(at, "damaged text: save the file again, as UTF-8");
     }
     let normal = text.is_ascii() || is_nfc_quick(text.chars()) == IsNormalized::Yes;
     Ok(Decoded {
@@ -97,46 +102,7 @@ pub fn decode(bytes: &[u8]) -> Result<Decoded<'_>, TextError> {
             true => text,
             false => Cow::Owned(text.nfc().collect()),
         },
-        encoding: encoding.name(),
-    })
-}
-
-const NO_TEXT: &str =
-    "a zero byte, so this is not text: save a spreadsheet as CSV, unpack an archive";
-
-fn wrong(before: &[u8], problem: &'static str) -> TextError {
-    let line = 1 + before.iter().filter(|byte| **byte == b'\n').count() as u64;
-    TextError { line, problem }
-}
-
-fn utf16(encoding: &'static Encoding, bytes: &[u8]) -> Result<String, TextError> {
-    let mut decoder = encoding.new_decoder_without_bom_handling();
-    let longest = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
-    let mut text = String::with_capacity(longest.unwrap_or(0));
-    match decoder.decode_to_string_without_replacement(bytes, &mut text, true) {
-        (DecoderResult::InputEmpty, _) => Ok(text),
-        _ => {
-            let problem = "damaged UTF-16 text: save the file again, as UTF-8";
-            Err(wrong(text.as_bytes(), problem))
-        }
-    }
-}
-
-fn windows_1252(bytes: &[u8]) -> Result<Decoded<'_>, TextError> {
-    let undefined = |byte: &u8| matches!(byte, 0x81 | 0x8d | 0x8f | 0x90 | 0x9d);
-    if let Some(at) = bytes.iter().position(|byte| *byte == 0) {
-        return Err(wrong(&bytes[..at], NO_TEXT));
-    }
-    let partly_utf8 = bytes.utf8_chunks().any(|chunk| !chunk.valid().is_ascii());
-    if partly_utf8 || bytes.iter().any(undefined) {
-        let valid = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-        let problem = "neither UTF-8 nor Windows-1252 text: save the file as UTF-8";
-        return Err(wrong(valid.as_bytes(), problem));
-    }
-    let (text, _) = WINDOWS_1252.decode_without_bom_handling(bytes);
-    Ok(Decoded {
-        text,
-        encoding: WINDOWS_1252.name(),
+        guessed: (guess == Some(encoding)).then(|| encoding.name()),
     })
 }
 
@@ -154,18 +120,16 @@ mod tests {
     fn the_same_text_comes_out_of_every_encoding() {
         let marked = format!("\u{feff}{TEXT}");
         let western = b"Z\xfcrich;5 \x80\r\nBern;7\r\n";
-        for (bytes, encoding) in [
-            (TEXT.as_bytes().to_vec(), "UTF-8"),
-            (marked.as_bytes().to_vec(), "UTF-8"),
-            (utf16(&marked, u16::to_le_bytes), "UTF-16LE"),
-            (utf16(&marked, u16::to_be_bytes), "UTF-16BE"),
-            (utf16(TEXT, u16::to_le_bytes), "UTF-16LE"),
-            (utf16(TEXT, u16::to_be_bytes), "UTF-16BE"),
-            (western.to_vec(), "windows-1252"),
-            (TEXT.nfd().to_string().into_bytes(), "UTF-8"),
+        for (bytes, guessed) in [
+            (TEXT.as_bytes().to_vec(), None),
+            (marked.as_bytes().to_vec(), None),
+            (utf16(&marked, u16::to_le_bytes), None),
+            (utf16(&marked, u16::to_be_bytes), None),
+            (western.to_vec(), Some("windows-1252")),
+            (TEXT.nfd().to_string().into_bytes(), None),
         ] {
             let decoded = decode(&bytes).unwrap();
-            assert_eq!((&*decoded.text, decoded.encoding), (TEXT, encoding));
+            assert_eq!((&*decoded.text, decoded.guessed), (TEXT, guessed));
         }
         let borrowed = decode(TEXT.as_bytes()).unwrap().text;
         assert!(matches!(borrowed, Cow::Borrowed(_)));
@@ -173,14 +137,27 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_or_of_two_encodings_is_refused_with_its_line() {
+    fn the_code_pages_of_excel_are_told_apart() {
+        for (encoding, rows) in table! {
+            WINDOWS_1252, "Umeå;1\nSão Paulo;2\nA Coruña;3\n";
+            WINDOWS_1252, "Leeds;£12.50\nYork;£7\n";
+            WINDOWS_1252, "Leeds;12 µg\n";
+            encoding_rs::WINDOWS_1251, "Москва;1\nНовосибирск;2\nКазань;3\n";
+            encoding_rs::SHIFT_JIS, "東京;1\nさいたま;2\n大阪;3\n";
+        } {
+            let text = format!("city;n\n{}", rows.repeat(200));
+            assert_eq!(decode(&encoding.encode(&text).0).unwrap().text, text);
+        }
+    }
+
+    #[test]
+    fn what_is_no_text_or_damaged_is_refused_with_its_line() {
         let problem = |bytes: &[u8]| decode(bytes).unwrap_err().to_string();
         assert!(problem(b"a\nPK\x03\x04\0\0").starts_with("line 2: a zero byte"));
         assert!(problem(b"a\n\xff\0").starts_with("line 2: a zero byte"));
-        let neither = "line 3: neither UTF-8 nor";
-        assert!(problem(&["é\n\n".as_bytes(), b"\xe9"].concat()).starts_with(neither));
-        assert!(problem(b"a\nb\n\x81").starts_with(neither));
+        assert!(problem(&utf16(TEXT, u16::to_le_bytes)).ends_with("save text as UTF-8"));
+        assert!(problem(b"\xef\xbb\xbfa\n\n\xe9").starts_with("line 3: damaged text"));
         // A character cut in half.
-        assert!(problem(b"\xff\xfea\0\n\0b").starts_with("line 2: damaged UTF-16"));
+        assert!(problem(b"\xff\xfea\0\n\0b").starts_with("line 2: damaged text"));
     }
 }

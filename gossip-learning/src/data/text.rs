@@ -2,7 +2,6 @@
 
 use super::{DataError, MAX_BYTES};
 use crate::text::{self, Decoded};
-use encoding_rs::WINDOWS_1252;
 use std::io::Read;
 
 /// How files begin that hold no text, and what to do with them.
@@ -45,14 +44,14 @@ impl Text {
         if let Some((_, what)) = other {
             return Err(wrong(format!("this is {what}")));
         }
-        let Decoded { text, encoding } = text::decode(&bytes)
+        let Decoded { text, guessed } = text::decode(&bytes)
             .map_err(|error| wrong(error.problem.to_owned()).at_line(error.line))?;
         Ok(Text {
             text: match text.contains('\r') {
                 true => text.replace("\r\n", "\n").replace('\r', "\n"),
                 false => text.into_owned(),
             },
-            guessed: (encoding == WINDOWS_1252.name()).then_some(encoding),
+            guessed,
         })
     }
 }

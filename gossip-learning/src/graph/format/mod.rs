@@ -181,8 +181,8 @@ impl Nodes {
 /// The text of a file.
 struct Text<'a> {
     text: Cow<'a, str>,
-    /// Whether its encoding is a guess.
-    guessed: bool,
+    /// The name of its encoding, if that is a guess.
+    guessed: Option<&'static str>,
 }
 
 impl Text<'_> {
@@ -204,13 +204,13 @@ impl Text<'_> {
                 );
                 return Err(wrong(1, problem));
             }
-            let guessed = false;
+            let guessed = None;
             return Ok(Text { text, guessed });
         }
         let decoded = text::decode(bytes).map_err(|error| wrong(error.line, error.problem))?;
         Ok(Text {
             text: decoded.text,
-            guessed: decoded.encoding == "windows-1252",
+            guessed: decoded.guessed,
         })
     }
 
@@ -238,9 +238,9 @@ impl Text<'_> {
         format: Format,
         mut incoming: Incoming,
     ) -> Result<(Graph, Reading), GraphError> {
-        if self.guessed {
-            let note = "read as Windows-1252: save it as UTF-8 if accents are wrong";
-            incoming.notes.push(note.into());
+        if let Some(encoding) = self.guessed {
+            let note = format!("read as {encoding}: save it as UTF-8 if accents are wrong");
+            incoming.notes.push(note);
         }
         incoming.finish(format).map_err(|(place, problem)| {
             let line = match format {

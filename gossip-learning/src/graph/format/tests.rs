@@ -187,7 +187,7 @@ fn what_is_left_out_is_said() {
     assert!(said("Ann,Bob\nBob,Cid\nNew York\n").ends_with("4 nodes, 2 links"));
     let western = read("w", b"Z\xfcrich,Bern\n").unwrap().1;
     assert_eq!(western.names, ["Zürich", "Bern"]);
-    assert!(western.notes[0].contains("Windows-1252"));
+    assert!(western.notes[0].contains("windows-1252"));
 }
 
 #[test]
