@@ -6,7 +6,6 @@ use std::{ops::Range, str::FromStr};
 
 /// How a message is made smaller than four bytes a parameter.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum Compression {
     /// `subsample:SHARE`: a random share of the parameters, and the seed that chose them.
     Subsample(f64),

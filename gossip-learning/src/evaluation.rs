@@ -57,7 +57,6 @@ pub struct Scores {
 
 /// How good one kind of model is.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Evaluation {
     /// Over the judged peers, online or not.
     pub all: Scores,

@@ -496,10 +496,6 @@ fn statement(network: Hash, text: &[u8]) -> Statement<'_> {
     }
 }
 
-#[doc(hidden)]
-#[deprecated(note = "use `NewTask`")]
-pub type Wish<'a> = NewTask<'a>;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,11 +10,7 @@ from hamlet import arguments
 from hamlet.backdoor import Backdoor
 from hamlet.experiment import Experiment
 from hamlet.results import Run, is_network
-from hamlet.trainer import decay
 from hamlet.training import by_round
-
-# Deprecated: the default of `lr` before that followed the rounds.
-RATE = decay(0.2)
 
 
 def learn(

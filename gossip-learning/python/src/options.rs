@@ -54,13 +54,15 @@ pub struct Speeds {
 impl Speeds {
     /// The same for the library.
     pub fn clock(self, delays_s: Option<Latencies>) -> Clock {
-        let mut clock = Clock::new(self.work_s, self.bits_per_s);
-        clock.server_bits_per_s = self.server_bits_per_s;
-        clock.delays_s = delays_s;
-        clock.deadline_s = self.deadline_s;
-        clock.is_asynchronous = self.is_asynchronous;
-        clock.round_s = self.round_s;
-        clock
+        Clock {
+            work_s: self.work_s,
+            bits_per_s: self.bits_per_s,
+            server_bits_per_s: self.server_bits_per_s,
+            delays_s,
+            deadline_s: self.deadline_s,
+            is_asynchronous: self.is_asynchronous,
+            round_s: self.round_s,
+        }
     }
 }
 
@@ -86,20 +88,23 @@ impl Options {
 
     /// The algorithm and its compression.
     pub fn of_arena(&self) -> PyResult<arena::Options> {
-        let mut options = arena::Options::default();
-        options.algorithm = match &self.algorithm[..] {
+        let algorithm = match &self.algorithm[..] {
             "epidemic" => Algorithm::Epidemic,
             "d-psgd" => Algorithm::DPsgd,
             "fedavg" => Algorithm::FedAvg(self.participation.unwrap_or(1.0)),
             _ => Algorithm::Gossip,
         };
-        options.trains_first = self.train_first.unwrap_or(false);
-        options.tensors.clone_from(&self.tensors);
-        if let Some(text) = &self.compression {
+        let compression = self.compression.as_ref().map(|text| {
             let wrong = |problem| PyValueError::new_err(format!("compression={text:?}: {problem}"));
-            options.compression = Some(text.parse().map_err(wrong)?);
-        }
-        Ok(options)
+            text.parse().map_err(wrong)
+        });
+        Ok(arena::Options {
+            algorithm,
+            trains_first: self.train_first.unwrap_or(false),
+            compression: compression.transpose()?,
+            tensors: self.tensors.clone(),
+            ..arena::Options::default()
+        })
     }
 
     /// The same for the library.

@@ -138,9 +138,10 @@ impl Simulation {
         py.detach(|| {
             let mut forge = attack.as_ref().map(hooks::attack);
             let mut merge = defence.as_ref().map(hooks::defence);
-            let mut hooks = Hooks::default();
-            hooks.attack = forge.as_mut().map(|forge| forge as Forge<'_, PyErr>);
-            hooks.defence = merge.as_mut().map(|merge| merge as Merge<'_, PyErr>);
+            let hooks = Hooks {
+                attack: forge.as_mut().map(|forge| forge as Forge<'_, PyErr>),
+                defence: merge.as_mut().map(|merge| merge as Merge<'_, PyErr>),
+            };
             match caller {
                 Some(mut caller) => arena.step_hooked(world, &mut caller, hooks),
                 None if attack.is_none() && defence.is_none() => {

@@ -15,7 +15,6 @@ pub(super) fn seconds(time: Nanos) -> f64 {
 
 /// How fast peers are. With a clock, an [`Availability`](super::Availability) counts seconds instead of rounds.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Clock {
     /// The time of each peer's training step.
     pub work_s: Vec<f64>,

@@ -31,7 +31,6 @@ pub struct Measures {
 
 /// Whom the errors of a round cover, and who did worst. Errors are those of local models on the test rows of their community.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Coverage {
     /// The round, from 1.
     pub round: u32,

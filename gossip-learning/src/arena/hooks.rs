@@ -8,7 +8,6 @@ pub type Forge<'a, E> = &'a mut dyn FnMut(Forgery<'_>, &mut [f32]) -> Result<(),
 pub type Merge<'a, E> = &'a mut dyn FnMut(Meeting<'_>, &mut [f32]) -> Result<(), E>;
 
 /// Functions that replace parts of a round ([`Arena::step_hooked`](super::Arena::step_hooked)).
-#[non_exhaustive]
 pub struct Hooks<'a, E> {
     /// Replaces the messages that the attack of the settings would send. It is called once for each kind of model.
     pub attack: Option<Forge<'a, E>>,
@@ -27,7 +26,6 @@ impl<E> Default for Hooks<'_, E> {
 
 /// The messages of all Byzantine peers in a round, before they are written.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Forgery<'a> {
     /// The newest models of all peers, one after another; then that of the server, if there is one.
     pub models: &'a [f32],
@@ -41,7 +39,6 @@ pub struct Forgery<'a> {
 
 /// The models that one peer merges in a round. All are finite, and within the bounds of norm and age.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Meeting<'a> {
     /// The receiver.
     pub peer: u32,

@@ -5,7 +5,6 @@ use crate::{compression::Compression, model::Model, sampler::Sampling};
 
 /// Who sends to whom in a synchronous round, and how models are averaged where no defence does it.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub enum Algorithm {
     /// Peers send to those that the sampler names.
     #[default]
@@ -22,7 +21,6 @@ pub enum Algorithm {
 
 /// A stored arena forgets these: [set them](Arena::set_options) again.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// The algorithm.
     pub algorithm: Algorithm,

@@ -65,7 +65,6 @@ fn unless_ended<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
 
 /// A share as the settings ask for it, and as it came out.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Share {
     /// By the settings.
     pub asked: f64,
@@ -75,7 +74,6 @@ pub struct Share {
 
 /// The churn, loss and adversaries that a run has met.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Conditions {
     /// Of the peers, those that are Byzantine.
     pub byzantine: Share,

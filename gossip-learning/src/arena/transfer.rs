@@ -8,7 +8,6 @@ const AGE_BYTES: u64 = 4;
 
 /// A message. A server has the number after the last peer's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Transfer {
     /// The sender.
     pub from: u32,

@@ -14,7 +14,6 @@ const EXAMPLE: &str = "write peer,from_s,to_s as in 17,2.5,60";
 
 /// A time in which a peer is online.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Session {
     /// The peer's number, or its place in [`Availability::names`].
     pub peer: u32,
@@ -27,7 +26,6 @@ pub struct Session {
 /// An availability trace: a row `peer,from_s,to_s` for each session. A header may give another order, other units, or a duration.
 /// Rows may also be outages, or events such as `up` and `down`; times may be dates.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Availability {
     /// By peer, then by time. Those of one peer do not overlap. A peer that is never online has one that begins after a year.
     pub sessions: Vec<Session>,

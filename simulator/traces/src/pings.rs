@@ -14,7 +14,6 @@ const NO_MEAN: &str = "min max std stddev sd mdev jitter count loss";
 
 /// A ping matrix. Its text is square or triangular, with or without the hosts' names, or a list under the header `from,to,rtt_ms`.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Pings {
     /// The hosts' names, or else their numbers from 0.
     pub hosts: Vec<String>,

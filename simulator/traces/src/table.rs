@@ -8,7 +8,6 @@ const MARKS: [char; 4] = [';', '|', '\t', ','];
 
 /// Why a text cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Error {
     /// The line, from 1, if the fault is in one.
     pub line: Option<u64>,

@@ -104,10 +104,11 @@ impl Stage {
         plan::of(options)
             .apply(arena)
             .map_err(|problem| plan::explain(&problem))?;
-        let mut options = arena::Options::default();
-        options.availability = self.availability();
-        options.clock.clone_from(&self.clock);
-        Ok(arena.set_options(options)?)
+        Ok(arena.set_options(arena::Options {
+            availability: self.availability(),
+            clock: self.clock.clone(),
+            ..arena::Options::default()
+        })?)
     }
 
     /// These options, completed by the data, so that reading it again gives the same rows.

@@ -102,9 +102,10 @@ impl Timing {
         )?;
         let work_s = rows_per_s.iter().enumerate();
         let work_s = work_s.map(|(peer, rate)| partition.rows(peer).len() as f64 / rate);
-        let mut clock = Clock::new(work_s.collect(), bits_per_s);
-        clock.is_asynchronous = self.asynchronous;
-        Ok(Some(clock))
+        Ok(Some(Clock {
+            is_asynchronous: self.asynchronous,
+            ..Clock::new(work_s.collect(), bits_per_s)
+        }))
     }
 }
 
