@@ -29,6 +29,7 @@ pub mod robust;
 pub mod rows;
 pub mod sampler;
 mod span;
+pub mod stored;
 pub mod text;
 pub mod trainer;
 pub mod vector;

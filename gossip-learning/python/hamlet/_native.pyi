@@ -8,6 +8,7 @@ from hamlet.clock import Speeds
 from hamlet.trainer import Trainer
 
 VERSION: str
+FORMAT: int
 
 class Simulation:
     seconds: float

@@ -15,6 +15,7 @@ import numpy as np
 import numpy.typing as npt
 import pandas as pd
 
+from hamlet._native import FORMAT
 from hamlet.checkpoint import Checkpoint
 from hamlet.data import Array, Labels, Scaling, features, in_order
 from hamlet.native import Native
@@ -163,6 +164,7 @@ class Run:
         """Writes curve, settings, the models of all peers and what `resume=` needs to one .npz file, without pickle."""
         to = _named(path)
         arrays: dict[str, Any] = {
+            "format": np.array(FORMAT),
             "curve": self.curve.to_numpy(dtype=np.float64, na_value=np.nan),
             "columns": np.array(self.curve.columns, dtype=str),
             "settings": np.array(json.dumps({"finished": self.finished, **self.settings}, default=_for_json)),
@@ -213,10 +215,9 @@ def load(path: str | os.PathLike[str], model: Any = None) -> Run:
     To ask models of your own, name the `model` again: the network, or the function that was `predict=`.
     """
     place = _named(path)
-    kept = {}
-    if not place.exists() or zipfile.is_zipfile(place):
-        with np.load(place, allow_pickle=False) as file:
-            kept = dict(file)
+    kept = _arrays(place)
+    if (found := int(kept.get("format", 0))) > FORMAT:
+        raise ValueError(f"{place} has format {found}, and this version of Hamlet reads up to {FORMAT}: upgrade Hamlet")
     if not {"settings", "parameters", "curve"} <= kept.keys():
         raise ValueError(f"{place} holds no run: make one by run.save()")
     settings = json.loads(str(kept["settings"]))
@@ -250,6 +251,22 @@ def load(path: str | os.PathLike[str], model: Any = None) -> Run:
         version=str(kept.get("version", "")),
         files=json.loads(str(kept.get("files", "{}"))),
     )
+
+
+def _arrays(place: Path) -> dict[str, Any]:
+    """The arrays in a file; none if it is no ZIP archive."""
+    with place.open("rb") as file:
+        if file.read(2) != b"PK":
+            return {}
+        try:
+            with zipfile.ZipFile(file) as archive:
+                # NumPy would parse the head of an array before its checksum is checked.
+                if name := archive.testzip():
+                    raise zipfile.BadZipFile(f"the checksum of {name} is wrong")
+        except (zipfile.BadZipFile, EOFError, OSError, RuntimeError, UnicodeError) as error:
+            raise ValueError(f"{place} is damaged: {error}") from None
+    with np.load(place, allow_pickle=False) as arrays:
+        return dict(arrays)
 
 
 def _for_json(value: Any) -> Any:

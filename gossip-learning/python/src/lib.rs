@@ -8,7 +8,7 @@ mod options;
 mod simulation;
 mod world;
 
-use hamlet_gossip_learning::{Row, model::Model, plan::Plan};
+use hamlet_gossip_learning::{Row, model::Model, plan::Plan, stored};
 use numpy::{PyArray2, PyReadonlyArray2, PyUntypedArrayMethods};
 use options::Labels;
 use pyo3::prelude::*;
@@ -44,6 +44,7 @@ fn predict<'py>(
 #[pymodule]
 fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add("VERSION", env!("CARGO_PKG_VERSION"))?;
+    module.add("FORMAT", stored::FORMAT)?;
     module.add_class::<simulation::Simulation>()?;
     module.add_function(wrap_pyfunction!(files::read_graph, module)?)?;
     module.add_function(wrap_pyfunction!(files::read_pings, module)?)?;

@@ -12,6 +12,7 @@ use hamlet_gossip_learning::{
     experiment::{Experiment, Point, is_measured},
     model::{Foreign, Learner, Model},
     plan::Plan,
+    stored,
     trainer::{LocalStep, Native, Trainer},
 };
 use numpy::{
@@ -214,30 +215,22 @@ impl Simulation {
 
     /// All peers and messages as they are now, for `restore`.
     fn state<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyArray1<u8>>> {
-        let state = (&self.experiment, self.experiment.arena.supplement());
-        let state = bincode::serde::encode_to_vec(state, bincode::config::standard());
-        let state = state.map_err(|problem| PyValueError::new_err(problem.to_string()))?;
+        let mut state = Vec::new();
+        stored::write(&self.experiment, &mut state)?;
         Ok(PyArray1::from_vec(py, state))
     }
 
     /// Goes on from the `state` of a simulation with the same rows and options.
     fn restore(&mut self, state: PyReadonlyArray1<'_, u8>) -> PyResult<()> {
-        let wrong = |problem: &dyn Display| PyValueError::new_err(format!("resume: {problem}"));
-        let read =
-            bincode::serde::decode_from_slice(state.as_slice()?, bincode::config::standard());
-        let (mut stored, length): (Experiment, _) = read.map_err(|problem| wrong(&problem))?;
-        // The state of an earlier release ends here.
-        if let rest @ [_, ..] = &state.as_slice()?[length..] {
-            let read = bincode::serde::decode_from_slice(rest, bincode::config::standard());
-            stored
-                .arena
-                .restore(read.map_err(|problem| wrong(&problem))?.0);
-        }
+        let wrong =
+            |problem: &dyn Display| PyValueError::new_err(format!("resume: that run {problem}"));
+        let read = stored::read(state.to_vec()?);
+        let mut stored: Experiment = read.map_err(|problem| wrong(&problem))?;
         let (now, then) = (&self.experiment.arena, &stored.arena);
         if now.peers() != then.peers() || now.learner().parameters() != then.learner().parameters()
         {
             return Err(wrong(
-                &"that run has other peers, or another model: give the same as then",
+                &"has other peers, or another model: give the same as then",
             ));
         }
         self.options.tune(&mut stored.arena)?;

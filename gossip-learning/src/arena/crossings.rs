@@ -57,7 +57,7 @@ impl Arena {
             },
             None => (to as usize * peers + from as usize, peers * peers),
         };
-        let all = &mut self.supplement.sequel.crossings;
+        let all = &mut self.crossings;
         all.resize(places, Crossings::default());
         all[place].ends = (from, to);
         all[place].models += 1;
@@ -77,7 +77,7 @@ impl Arena {
 
     /// A warning if edges that the defence has cut are the only way between two groups of honest peers.
     pub(super) fn cut_bridges(&self) -> Option<String> {
-        let all = self.supplement.sequel.crossings.iter();
+        let all = self.crossings.iter();
         let all = all.filter(|edge| edge.models > 0);
         let cut = all.clone().filter(|edge| edge.is_cut());
         let closed: BTreeSet<(u32, u32)> = cut.clone().map(|edge| edge.ends).collect();

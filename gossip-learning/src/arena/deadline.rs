@@ -34,7 +34,7 @@ impl Arena {
         });
         kept.truncate(fit.count());
         kept.sort_unstable();
-        self.supplement.sequel.time.late += (clients.len() - kept.len()) as u64;
+        self.time.late += (clients.len() - kept.len()) as u64;
         clients.retain(|client| kept.binary_search(client).is_ok());
     }
 

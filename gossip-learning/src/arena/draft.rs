@@ -23,7 +23,7 @@ pub(super) struct Merged {
 impl Arena {
     /// Before the merge of what `came`, which is sorted by slot and receiver, keeps the drafts of receivers that are still training.
     pub(super) fn keep_drafts(&mut self, came: &[Arrival]) {
-        let timeline = &mut self.supplement.sequel.timeline;
+        let timeline = &mut self.timeline;
         for came in came.chunk_by(|a, b| (a.slot, a.to) == (b.slot, b.to)) {
             let Arrival { to, slot, .. } = came[0];
             let (plane, step) = (&self.planes[slot], timeline.steps.get(to as usize));
@@ -40,10 +40,7 @@ impl Arena {
 
     /// Puts the drafts of these peers, which are about to be trained, in the places of their merged models.
     pub(super) fn take_up_drafts(&mut self, slot: usize, peers: &[u32]) -> Vec<Merged> {
-        let (plane, drafts) = (
-            &mut self.planes[slot],
-            &mut self.supplement.sequel.timeline.drafts,
-        );
+        let (plane, drafts) = (&mut self.planes[slot], &mut self.timeline.drafts);
         let swap = |&peer: &u32| {
             let (draft, place) = (drafts.remove(&(peer, slot))?, peer as usize);
             let (model, age) = (plane.newest(place).to_vec(), plane.ages(place)[0]);

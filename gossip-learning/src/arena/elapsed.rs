@@ -25,33 +25,28 @@ pub(super) struct Time {
 impl Arena {
     /// The simulated seconds at the end of the last round; zero without a [clock](super::Options::clock).
     pub fn seconds(&self) -> f64 {
-        self.supplement.sequel.time.ended_s
+        self.time.ended_s
     }
 
     /// The same of a round that was judged, if there was a clock.
     pub fn seconds_at(&self, round: u32) -> Option<f64> {
-        self.supplement.sequel.time.judged_s.get(&round).copied()
+        self.time.judged_s.get(&round).copied()
     }
 
     /// How often a client of FedAvg has missed the [deadline](Clock::deadline_s).
     pub fn late_clients(&self) -> u64 {
-        self.supplement.sequel.time.late
+        self.time.late
     }
 
     /// The models that [asynchronous](Clock::is_asynchronous) peers have lost because their downlinks were full.
     pub fn dropped_models(&self) -> u64 {
-        self.supplement.sequel.time.dropped
-    }
-
-    /// Sets the clock of an arena that an earlier release has stored, when its caller counted the seconds.
-    pub fn set_seconds(&mut self, seconds: f64) {
-        self.supplement.sequel.time.ended_s = seconds;
+        self.time.dropped
     }
 
     /// When the last round began, as a trace counts: in seconds with a clock, and otherwise in rounds.
     pub(super) fn beginning(&self) -> f64 {
         match self.options.clock {
-            Some(_) => self.supplement.sequel.time.began_s,
+            Some(_) => self.time.began_s,
             None => f64::from(self.round.saturating_sub(1)),
         }
     }
@@ -67,7 +62,7 @@ impl Arena {
         // A round in which nobody can do anything lasts until somebody comes.
         let trace = self.options.availability.as_ref().filter(|_| took_s == 0.0);
         let next_s = trace.and_then(|trace| trace.next_arrival(began_s));
-        self.supplement.sequel.time.ended_s = next_s.unwrap_or(began_s + took_s);
+        self.time.ended_s = next_s.unwrap_or(began_s + took_s);
     }
 
     fn round_took_s(&self, clock: &Clock) -> f64 {

@@ -143,19 +143,17 @@ impl Arena {
         let peers = sample(self, world, size, u64::from(self.round));
         let (measures, coverage) = assess(self, world, &peers, trainer)?;
         let unjudged = self.honest_peers().count() - peers.len();
-        let addendum = &mut self.supplement.addendum;
-        addendum.unjudged = if is_last { unjudged } else { 0 };
-        addendum.coverage.push(coverage);
+        self.unjudged = if is_last { unjudged } else { 0 };
+        self.coverage.push(coverage);
         if self.options.clock.is_some() {
-            let time = &mut self.supplement.sequel.time;
-            time.judged_s.insert(self.round, time.ended_s);
+            self.time.judged_s.insert(self.round, self.time.ended_s);
         }
         Ok(measures)
     }
 
     /// Whom the errors of a round cover, if an [experiment](crate::experiment) of this release has judged it.
     pub fn coverage(&self, round: u32) -> Option<&Coverage> {
-        let mut all = self.supplement.addendum.coverage.iter();
+        let mut all = self.coverage.iter();
         all.rfind(|coverage| coverage.round == round)
     }
 }

@@ -168,8 +168,7 @@ impl Arena {
         if self.options.has_server() {
             return plane.newest(self.server() as usize);
         }
-        self.supplement
-            .sent
+        self.sent
             .get(&(from, slot))
             .map_or(plane.start(), Vec::as_slice)
     }
@@ -183,7 +182,7 @@ impl Arena {
         };
         for (slot, plane) in self.planes.iter().enumerate() {
             for &from in &desk.order {
-                let sent = self.supplement.sent.entry((from, slot));
+                let sent = self.sent.entry((from, slot));
                 let sent = sent.or_insert_with(|| plane.start().to_vec());
                 desk.message.copy_from_slice(plane.newest(from as usize));
                 top.apply(&mut desk.message, sent, &self.options.tensors, rng);
@@ -259,8 +258,8 @@ impl Arena {
             let admitted = self.limits.admit(weights, came.age, width, oldest).is_ok();
             let is_honest = !self.byzantine[came.from as usize];
             self.traffic.refused += u64::from(!admitted);
-            self.supplement.tally.honest += u64::from(is_honest);
-            self.supplement.tally.honest_out_of_bounds += u64::from(is_honest && !admitted);
+            self.tally.honest += u64::from(is_honest);
+            self.tally.honest_out_of_bounds += u64::from(is_honest && !admitted);
             admitted
         });
         // By the senders' turns too: otherwise a jury would always remember those of Byzantine peers as the newest.

@@ -25,7 +25,7 @@ impl Arena {
         let (Some(clock), Letter { from, to, .. }) = (&self.options.clock, letter) else {
             return;
         };
-        let timeline = &self.supplement.sequel.timeline;
+        let timeline = &self.timeline;
         let step = timeline.steps[from as usize];
         let sent = self.after(from, step.due, step.rest());
         let began = step.due.min(sent.saturating_sub(step.upload));
@@ -38,11 +38,11 @@ impl Arena {
             None => arrival > self.round_end() || self.is_online(to),
         };
         let is_dropped = is_online && began > step.due.saturating_add(timeline.usual);
-        self.supplement.sequel.time.dropped += u64::from(is_dropped);
+        self.time.dropped += u64::from(is_dropped);
         if is_dropped || !is_online || arrival == Nanos::MAX {
             return self.flight.release(&letter);
         }
-        let mailbox = &mut self.supplement.sequel.timeline.mailboxes[to as usize];
+        let mailbox = &mut self.timeline.mailboxes[to as usize];
         mailbox.busy_until = received;
         mailbox.letters.push((arrival, letter));
     }
@@ -50,7 +50,7 @@ impl Arena {
     /// Adds to `came` what has arrived at these peers by the time that each is due: of each sender the newest model, so that a fast
     /// peer has no more weight in a merge than others. The models keep their places in the pool until the next tick.
     pub(super) fn collect_mail(&mut self, peers: &[u32], came: &mut Vec<Arrival>) {
-        let (timeline, mut arrived) = (&mut self.supplement.sequel.timeline, Vec::new());
+        let (timeline, mut arrived) = (&mut self.timeline, Vec::new());
         for peer in peers.iter().map(|peer| *peer as usize) {
             let (now, letters) = (
                 timeline.steps[peer].due,
@@ -68,7 +68,7 @@ impl Arena {
 
     /// Discards what arrives at a peer `during` some time.
     pub(super) fn miss_mail(&mut self, peer: u32, during: RangeInclusive<Nanos>) {
-        let letters = &mut self.supplement.sequel.timeline.mailboxes[peer as usize].letters;
+        let letters = &mut self.timeline.mailboxes[peer as usize].letters;
         let missed = letters.extract_if(.., |(arrival, _)| during.contains(arrival));
         missed.for_each(|(_, letter)| self.flight.release(&letter));
     }

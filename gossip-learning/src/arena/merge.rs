@@ -63,8 +63,7 @@ impl Arena {
                         ));
                     } else {
                         self.traffic.refused += 1;
-                        self.supplement.tally.honest_refused +=
-                            u64::from(!self.byzantine[came.from as usize]);
+                        self.tally.honest_refused += u64::from(!self.byzantine[came.from as usize]);
                     }
                 }
                 self.mean((slot, peer), own_weight, &counted, (out, &mut desk.spare));
@@ -97,10 +96,9 @@ impl Arena {
                     rule.aggregate(&all, 0, adversaries, out, &mut desk.scratch);
                     (all.len(), adversaries)
                 };
-                self.supplement.tally.merges += 1;
-                self.supplement.tally.plain_merges +=
-                    u64::from(rule.is_mean_of(count, adversaries));
-                self.supplement.addendum.short_merges += u64::from(rule.lowers(count, adversaries));
+                self.tally.merges += 1;
+                self.tally.plain_merges += u64::from(rule.is_mean_of(count, adversaries));
+                self.short_merges += u64::from(rule.lowers(count, adversaries));
                 if self.counts_crossings(slot, world) {
                     let weights = implied_weights(&all, out, &mut desk.spare);
                     for (came, weight) in accepted.iter().rev().zip(weights.into_iter().rev()) {

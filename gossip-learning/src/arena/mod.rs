@@ -13,6 +13,7 @@ mod clock;
 mod crossings;
 mod deadline;
 mod draft;
+pub(crate) mod earlier;
 mod elapsed;
 mod evaluate;
 mod exchange;
@@ -45,7 +46,7 @@ pub use evaluate::{Coverage, Measures, evaluate, evaluate_with, sample};
 pub use hooks::{Forge, Forgery, Hooks, Meeting, Merge};
 pub use measured::{Availability, Latencies};
 pub use options::{Algorithm, Options};
-pub use tally::{Conditions, Share, Supplement};
+pub use tally::{Conditions, Share};
 pub use transfer::Transfer;
 pub(crate) use turn::HOPS_PER_ROUND;
 
@@ -66,9 +67,14 @@ use crate::{
     span::Span,
 };
 use churn::Sessions;
+use crossings::Crossings;
+use elapsed::Time;
 use flight::Flight;
 use plane::Plane;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use tally::Tally;
+use timeline::Timeline;
 
 /// The traffic so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,7 +87,7 @@ pub struct Traffic {
     pub refused: u64,
 }
 
-/// Every peer of a simulated network.
+/// Every peer of a simulated network. The order of its fields is part of the [stored format](crate::stored).
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Arena {
     settings: Settings,
@@ -102,10 +108,21 @@ pub struct Arena {
     knowledge: Vec<Knowledge>,
     flight: Flight,
     traffic: Traffic,
+    tally: Tally,
+    /// Under top-k, the value of each parameter that was sent last, by peer and slot.
+    sent: BTreeMap<(u32, usize), Vec<f32>>,
+    /// Of each round that was judged.
+    coverage: Vec<Coverage>,
+    /// The honest peers that the last round has not judged.
+    unjudged: usize,
+    /// Merges in which too few models came for the rule to tolerate its f.
+    short_merges: u64,
+    /// For each direction of each edge, if a defence judges what comes over it.
+    crossings: Vec<Crossings>,
+    time: Time,
+    timeline: Timeline,
     #[serde(skip)]
     options: Options,
-    #[serde(skip)]
-    supplement: Supplement,
     #[serde(skip)]
     tactic: Option<Tactic>,
     #[serde(skip)]
@@ -166,8 +183,15 @@ impl Arena {
                 .collect(),
             flight: Flight::new(settings.delay.map_or(0.0, |delay| delay.most)),
             traffic: Traffic::default(),
+            tally: Tally::default(),
+            sent: BTreeMap::new(),
+            coverage: Vec::new(),
+            unjudged: 0,
+            short_merges: 0,
+            crossings: Vec::new(),
+            time: Time::default(),
+            timeline: Timeline::default(),
             options: Options::default(),
-            supplement: Supplement::default(),
             tactic: None,
             has_margin: false,
             assumed_byzantine: None,

@@ -1,12 +1,11 @@
 //! Counts of what has happened in a run, to hold against what its settings asked for.
 
-use super::{Arena, Coverage, crossings::Crossings, elapsed::Time, timeline::Timeline};
-use serde::{Deserialize, Deserializer, Serialize};
-use std::collections::BTreeMap;
+use super::Arena;
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Tally {
-    /// The rounds that were counted: not those before an arena was stored without its [`Supplement`].
+    /// The rounds that were counted: a run from an early release has taken others before them.
     pub rounds: u32,
     pub departures: u64,
     /// The sum over rounds of the peers that were offline.
@@ -23,44 +22,6 @@ pub(super) struct Tally {
     pub merges: u64,
     /// Those of them in which the rule came down to the mean.
     pub plain_merges: u64,
-}
-
-/// The state that the serialised form of an [`Arena`] has no place for. Store it behind that.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Supplement {
-    pub(super) tally: Tally,
-    /// Under top-k, the value of each parameter that was sent last, by peer and slot.
-    pub(super) sent: BTreeMap<(u32, usize), Vec<f32>>,
-    #[serde(default, deserialize_with = "unless_ended")]
-    pub(super) addendum: Addendum,
-    #[serde(default, deserialize_with = "unless_ended")]
-    pub(super) sequel: Sequel,
-}
-
-/// What the supplements of earlier releases lack behind their addendum.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Sequel {
-    /// For each direction of each edge, if a defence judges what comes over it.
-    pub crossings: Vec<Crossings>,
-    pub time: Time,
-    pub timeline: Timeline,
-}
-
-/// What the supplements of earlier releases lack.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Addendum {
-    /// Of each round that was judged.
-    pub coverage: Vec<Coverage>,
-    /// The honest peers that the last round has not judged.
-    pub unjudged: usize,
-    /// Merges in which too few models came for the rule to tolerate its f.
-    pub short_merges: u64,
-}
-
-fn unless_ended<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
-    from: D,
-) -> Result<T, D::Error> {
-    Ok(T::deserialize(from).unwrap_or_default())
 }
 
 /// A share as the settings ask for it, and as it came out.
@@ -94,7 +55,7 @@ pub struct Conditions {
 impl Arena {
     /// What has happened so far, beside what was asked for.
     pub fn conditions(&self) -> Conditions {
-        let (settings, tally) = (&self.settings, &self.supplement.tally);
+        let (settings, tally) = (&self.settings, &self.tally);
         let adversaries = self.byzantine.iter().filter(|is| **is).count();
         let share = |asked, part: u64, whole: u64| Share {
             asked,
@@ -117,15 +78,5 @@ impl Arena {
             refused: self.traffic.refused,
             refused_honest: tally.honest_out_of_bounds + tally.honest_refused,
         }
-    }
-
-    /// The part of its state that is not serialised with it.
-    pub fn supplement(&self) -> &Supplement {
-        &self.supplement
-    }
-
-    /// Gives a deserialised arena the supplement that was stored with it.
-    pub fn restore(&mut self, supplement: Supplement) {
-        self.supplement = supplement;
     }
 }

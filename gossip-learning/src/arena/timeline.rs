@@ -75,7 +75,7 @@ impl Arena {
         (desk, room): (&mut Desk, &mut Together),
         rng: &mut ChaCha8Rng,
     ) -> Result<(), E> {
-        if self.supplement.sequel.timeline.steps.is_empty() {
+        if self.timeline.steps.is_empty() {
             self.start_timeline(world);
         }
         let offline = (0..self.peers() as u32).filter(|peer| !self.is_online(*peer));
@@ -85,7 +85,7 @@ impl Arena {
         }
         let (mut turns, end) = ([&desk.order[..], &offline].concat(), self.round_end());
         loop {
-            let timeline = &mut self.supplement.sequel.timeline;
+            let timeline = &mut self.timeline;
             let step = |peer: &u32| &timeline.steps[*peer as usize];
             turns.retain(|peer| step(peer).due <= end);
             let next_but_one = turns
@@ -105,13 +105,13 @@ impl Arena {
             self.step_among_peers(world, (trainer, hooks), (desk, room), rng)?;
             (desk.merging.iter()).for_each(|peer| self.go_on(*peer, world));
         }
-        self.supplement.sequel.time.ended_s = seconds(end);
+        self.time.ended_s = seconds(end);
         Ok(())
     }
 
     /// When this round ends. A peer that never comes again is due later than that.
     pub(super) fn round_end(&self) -> Nanos {
-        let length = self.supplement.sequel.timeline.round;
+        let length = self.timeline.round;
         length.saturating_mul(self.round.into()).min(Nanos::MAX - 1)
     }
 
@@ -136,7 +136,7 @@ impl Arena {
             .map(nanos);
         let median = lengths.get(lengths.len().saturating_sub(1) / 2).copied();
         let usual = median.or(round).unwrap_or(nanos(1.0));
-        self.supplement.sequel.timeline = Timeline {
+        self.timeline = Timeline {
             usual,
             round: round.unwrap_or(usual),
             steps: vec![Step::default(); self.peers()],
@@ -163,12 +163,12 @@ impl Arena {
 
     /// Lets a peer begin the next part of its step, or its next step.
     fn go_on(&mut self, peer: u32, world: World<'_>) {
-        let mut step = self.supplement.sequel.timeline.steps[peer as usize];
+        let mut step = self.timeline.steps[peer as usize];
         if step.left > 0 {
             step.left -= 1;
         } else {
             let (work, upload) = self.efforts(peer, world);
-            let timeline = &mut self.supplement.sequel.timeline;
+            let timeline = &mut self.timeline;
             let shortest = timeline.usual.div_ceil(MOST_STEPS);
             let length = match work.saturating_add(upload) {
                 // It has nothing to do that takes time, and passes models on at the usual pace.
@@ -183,12 +183,12 @@ impl Arena {
             step.upload = upload;
         }
         step.due = self.after(peer, step.due, step.part);
-        self.supplement.sequel.timeline.steps[peer as usize] = step;
+        self.timeline.steps[peer as usize] = step;
     }
 
     /// Lets a peer miss this round, in which random churn keeps it offline.
     fn sit_out(&mut self, peer: u32) {
-        let (end, timeline) = (self.round_end(), &mut self.supplement.sequel.timeline);
+        let (end, timeline) = (self.round_end(), &mut self.timeline);
         let (length, due) = (timeline.round, &mut timeline.steps[peer as usize].due);
         *due = due.saturating_add(length);
         self.miss_mail(peer, end - length + 1..=end);

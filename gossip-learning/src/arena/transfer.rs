@@ -41,8 +41,8 @@ impl Arena {
         let bytes = bytes as u64 + AGE_BYTES;
         self.traffic.messages += 1;
         self.traffic.bytes += bytes;
-        self.supplement.tally.sent += 1;
-        self.supplement.tally.lost += u64::from(is_lost);
+        self.tally.sent += 1;
+        self.tally.lost += u64::from(is_lost);
         let is_timed = self
             .options
             .clock

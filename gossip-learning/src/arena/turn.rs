@@ -87,16 +87,15 @@ impl Arena {
         desk.spare.resize(width, 0.0);
         if let Some(sessions) = &mut self.sessions {
             let departures = sessions.step(&mut rng);
-            self.supplement.tally.departures += if self.round > 1 { departures } else { 0 };
+            self.tally.departures += if self.round > 1 { departures } else { 0 };
         }
         if let Some(trace) = &self.options.availability {
-            self.supplement.tally.departures +=
-                trace.departures(self.peers(), before, self.beginning());
+            self.tally.departures += trace.departures(self.peers(), before, self.beginning());
         }
         desk.order.clear();
         desk.order
             .extend((0..self.peers() as u32).filter(|peer| self.is_online(*peer)));
-        self.supplement.tally.offline += (self.peers() - desk.order.len()) as u64;
+        self.tally.offline += (self.peers() - desk.order.len()) as u64;
         random::shuffle(&mut rng, &mut desk.order);
         self.sampler.begin(&desk.order, &mut rng);
         (desk, rng)
@@ -104,8 +103,8 @@ impl Arena {
 
     pub(super) fn count_round(&mut self) {
         self.round += 1;
-        self.supplement.tally.rounds += 1;
-        self.supplement.sequel.time.began_s = self.seconds();
+        self.tally.rounds += 1;
+        self.time.began_s = self.seconds();
         self.transfers.clear();
     }
 
@@ -294,7 +293,7 @@ impl Arena {
 
     /// The greatest age that is admitted by now: no honest chain of hops is longer, see the tests.
     pub(super) fn age_max(&self) -> u32 {
-        let rounds = self.round.max(self.supplement.sequel.timeline.ticks);
+        let rounds = self.round.max(self.timeline.ticks);
         let hops = rounds.saturating_mul(HOPS_PER_ROUND);
         hops.saturating_mul(self.rows_most)
             .saturating_add(self.limits.age_slack)
@@ -349,9 +348,9 @@ impl Arena {
         let age_honest = self.age_max() - self.limits.age_slack;
         let kind = self.kind(slot);
         let honest = u64::from(!self.byzantine[from as usize]);
-        self.supplement.tally.honest += honest;
+        self.tally.honest += honest;
         if (self.limits.admit(weights, age, expected, age_honest)).is_err() {
-            self.supplement.tally.honest_out_of_bounds += honest;
+            self.tally.honest_out_of_bounds += honest;
             self.traffic.refused += 1;
             return;
         }
@@ -441,7 +440,7 @@ impl Arena {
                 learn,
             );
         }
-        self.supplement.tally.honest_refused += honest * (self.traffic.refused - refused);
+        self.tally.honest_refused += honest * (self.traffic.refused - refused);
         plane.remember(peer);
         if self.settings.has_jury() {
             let weight = f32::from(self.traffic.refused == refused);

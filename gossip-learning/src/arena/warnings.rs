@@ -16,7 +16,7 @@ const TOLERANCE: f64 = 0.25;
 impl Arena {
     /// What a reader of the results so far has to know, each with its cause and a remedy.
     pub fn warnings(&self, world: World<'_>) -> Vec<String> {
-        if self.supplement.tally.rounds == 0 {
+        if self.tally.rounds == 0 {
             return Vec::new();
         }
         let others = [
@@ -59,14 +59,14 @@ impl Arena {
 
     fn no_departures(&self) -> Option<String> {
         let has_churn = self.sessions.is_some() || self.options.availability.is_some();
-        (has_churn && self.supplement.tally.departures == 0)
+        (has_churn && self.tally.departures == 0)
             .then(|| "churn: no peer left: take more rounds, or shorter sessions".into())
     }
 
     fn no_arrivals(&self) -> Option<String> {
         let is_delayed = self.settings.delay.is_some() || self.options.is_asynchronous();
         let may_hold_back = is_delayed || self.settings.tokens != Tokens::Always;
-        (may_hold_back && self.supplement.tally.honest == 0)
+        (may_hold_back && self.tally.honest == 0)
             .then(|| "no model arrived, so every peer learned alone: take more rounds".into())
     }
 
@@ -80,7 +80,7 @@ impl Arena {
 
     fn missed_deadline(&self) -> Option<String> {
         self.options.clock.as_ref()?.deadline_s?;
-        let (late, in_time) = (self.late_clients(), self.supplement.tally.honest);
+        let (late, in_time) = (self.late_clients(), self.tally.honest);
         let problem = match in_time {
             0 => "no honest client met it, so the server learned nothing",
             _ => "most clients missed it, so the server learned from the rows of the fastest",
@@ -89,12 +89,12 @@ impl Arena {
     }
 
     fn strained_pace(&self) -> Option<String> {
-        if self.supplement.sequel.timeline.has_throttled {
+        if self.timeline.has_throttled {
             return Some(format!(
                 "asynchronous: the fastest peers were held to {MOST_STEPS} steps during the median one: give speeds that differ less"
             ));
         }
-        let share = self.dropped_models() as f64 / self.supplement.tally.sent.max(1) as f64;
+        let share = self.dropped_models() as f64 / self.tally.sent.max(1) as f64;
         (share > TOLERANCE).then(|| {
             format!(
                 "asynchronous: {:.0} % of the models were dropped before full downlinks: send fewer models, or compress them",
@@ -126,7 +126,7 @@ impl Arena {
     }
 
     fn idle_defence(&self) -> Option<String> {
-        let (defence, tally) = (self.settings.defence.as_ref()?, &self.supplement.tally);
+        let (defence, tally) = (self.settings.defence.as_ref()?, &self.tally);
         let together = self.settings.takes_rounds_together();
         let needed = defence.models.div_ceil(2);
         let arrivals = f64::from(self.round) * (1.0 - self.conditions().message_loss.happened);
@@ -173,10 +173,7 @@ impl Arena {
         else {
             return None;
         };
-        let (short, all) = (
-            self.supplement.addendum.short_merges,
-            self.supplement.tally.merges,
-        );
+        let (short, all) = (self.short_merges, self.tally.merges);
         let share = match self.settings.takes_rounds_together() {
             true => short as f64 / all.max(1) as f64,
             false => f64::from(rule.lowers(defence.models + 1, *byzantine)),
@@ -235,7 +232,7 @@ impl Arena {
     }
 
     fn unjudged_peers(&self) -> Option<String> {
-        let unjudged = self.supplement.addendum.unjudged;
+        let unjudged = self.unjudged;
         (unjudged > 0).then(|| {
             let peers = count(unjudged, "honest peer");
             format!("the last round judged a sample, without {peers}, since all would take too long: keep fewer test rows")
@@ -243,7 +240,7 @@ impl Arena {
     }
 
     fn honest_refusals(&self) -> Option<String> {
-        let tally = &self.supplement.tally;
+        let tally = &self.tally;
         let percent = |part: u64| 100.0 * part as f64 / tally.honest.max(1) as f64;
         let (beyond, refused) = (tally.honest_out_of_bounds, tally.honest_refused);
         let (beyond, refused, bound) = (percent(beyond), percent(refused), self.limits.norm_max);

@@ -6,29 +6,25 @@ use super::{
     stage::{Stage, is_made_up},
     timing::Timing,
 };
-use bincode::serde::decode_from_std_read;
 use hamlet_gossip_learning::{
     arena::{Defence, Settings, Way},
     data::Encoder,
     experiment::Experiment,
     model::{Learner, Step},
+    stored,
 };
 use serde::{Deserialize, Serialize};
 use std::{
     error::Error,
     fs::{self, File},
-    io::{BufRead, BufReader, BufWriter, Read, Write},
+    io::Read,
     path::Path,
 };
 
-/// The first bytes of every such file; the last is the version.
-const MAGIC: &[u8; 8] = b"HAMLEARN";
 /// What stands before the checksum in a scenario.
 const CHECKSUM: &str = "# checksum of rows, owners and graph: ";
-/// The most bytes of one file.
-const LIMIT: usize = 64 << 30;
 
-/// A network of models between two rounds.
+/// A network of models between two rounds. The order of its fields is part of the [stored format](stored).
 #[derive(Serialize, Deserialize)]
 pub struct Saved {
     /// The options of its start, as a TOML scenario.
@@ -54,43 +50,25 @@ impl Saved {
     pub fn write(&self, path: &Path) -> Result<(), Box<dyn Error>> {
         let place = path.display();
         let beside = path.with_added_extension("hamlet-draft");
-        let written = File::create(&beside)
-            .map_err(Box::<dyn Error>::from)
-            .and_then(|file| {
-                let mut to = BufWriter::with_capacity(1 << 20, file);
-                to.write_all(MAGIC)?;
-                bincode::serde::encode_into_std_write(self, &mut to, bincode::config::standard())?;
-                let supplement = self.experiment.arena.supplement();
-                bincode::serde::encode_into_std_write(
-                    supplement,
-                    &mut to,
-                    bincode::config::standard(),
-                )?;
-                to.into_inner()?.sync_all()?;
-                fs::rename(&beside, path)?;
-                Ok(())
-            });
+        let written = File::create(&beside).and_then(|file| {
+            stored::write(self, &file)?;
+            file.sync_all()?;
+            fs::rename(&beside, path)
+        });
         written.map_err(|problem| format!("cannot save the models to {place}: {problem}").into())
     }
 
     /// Reads it.
     pub fn read(path: &Path) -> Result<Saved, Box<dyn Error>> {
         let place = path.display();
-        let file = File::open(path).map_err(|problem| format!("cannot read {place}: {problem}"))?;
-        let mut from = BufReader::with_capacity(1 << 20, file);
-        let mut magic = [0; MAGIC.len()];
-        if from.read_exact(&mut magic).is_err() || magic != *MAGIC {
+        let unreadable = |problem| format!("cannot read {place}: {problem}");
+        let mut file = File::open(path).map_err(unreadable)?;
+        let mut bytes = vec![0; stored::MAGIC.len()];
+        if file.read_exact(&mut bytes).is_err() || bytes != stored::MAGIC {
             return Err(format!("{place} holds no models: make them by `learn --save`").into());
         }
-        let config = bincode::config::standard().with_limit::<LIMIT>();
-        let damaged = |problem| format!("{place} is damaged: {problem}");
-        let mut saved: Saved = decode_from_std_read(&mut from, config).map_err(damaged)?;
-        // The files of earlier releases end here.
-        if !from.fill_buf()?.is_empty() {
-            let supplement = decode_from_std_read(&mut from, config).map_err(damaged)?;
-            saved.experiment.arena.restore(supplement);
-        }
-        Ok(saved)
+        file.read_to_end(&mut bytes).map_err(unreadable)?;
+        stored::read(bytes).map_err(|problem| format!("{place} {problem}").into())
     }
 
     /// The scenario of a run with these options, with the checksum of its stage in a comment.
