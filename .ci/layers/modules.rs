@@ -1,8 +1,19 @@
-//! Enough of Rust's grammar to see which module a name comes from.
+//! Which module a name comes from.
 
-use std::collections::{BTreeMap, BTreeSet};
+use proc_macro2::{TokenStream, TokenTree};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs, mem,
+    path::Path,
+};
+use syn::{
+    Attribute, ImplItemFn, Item, ItemMod, ItemUse, UseTree, Visibility,
+    visit::{self, Visit},
+};
+use walkdir::{DirEntry, WalkDir};
 
-/// Modules by the path of their file without its ending, as in `overlay/src/push/duty`.
+/// Modules by the path of their file without its ending, as in `overlay/src/push/duty`. The root of a library is
+/// its `src`, and that of a program its `src/main.rs`.
 #[derive(Default)]
 pub struct Modules(BTreeMap<String, Module>);
 
@@ -11,28 +22,54 @@ pub type Imports<'a> = BTreeMap<(&'a str, &'a str), BTreeSet<&'a str>>;
 
 #[derive(Default)]
 struct Module {
+    /// The root of its crate.
+    root: String,
     items: BTreeSet<String>,
     /// Names that `use` brings in, and the paths that they stand for.
     aliases: BTreeMap<String, Vec<String>>,
     globs: Vec<Vec<String>>,
     /// Paths in the module's code, without those that it re-exports.
     paths: BTreeSet<Vec<String>>,
+    /// The modules that it declares, until they are read.
+    children: Vec<ItemMod>,
 }
 
 impl Modules {
-    /// Reads all crates whose sources are among `files`.
-    pub fn read(files: &BTreeMap<String, String>) -> Self {
+    /// Reads every crate below `folder`.
+    pub fn read(folder: &Path) -> Self {
+        let is_ours = |entry: &DirEntry| {
+            let name = entry.file_name().to_string_lossy();
+            entry.depth() == 0 || !(name.starts_with('.') || name == "target")
+        };
         let mut modules = Self::default();
-        for (file, text) in files {
-            if let Some(root) = file
-                .strip_suffix("/lib.rs")
-                .or(file.strip_suffix("/main.rs"))
-                && root.ends_with("src")
-            {
-                modules.read_module(root, &tokens(text), files);
+        for entry in WalkDir::new(folder).into_iter().filter_entry(is_ours) {
+            let file = entry.unwrap().into_path();
+            if file.ends_with("src/lib.rs") || file.ends_with("src/main.rs") {
+                let name = file.strip_prefix(folder).unwrap().to_str().unwrap();
+                let root = name.trim_end_matches("/lib.rs");
+                modules.add(root, root, file.parent().unwrap(), &items(&file));
             }
         }
         modules
+    }
+
+    /// Adds a module and all below it. The files of its children are in `folder`.
+    fn add(&mut self, root: &str, name: &str, folder: &Path, content: &[Item]) {
+        let mut module = Module {
+            root: root.into(),
+            ..Module::default()
+        };
+        content.iter().for_each(|item| module.visit_item(item));
+        for child in module.children.drain(..) {
+            let folder = folder.join(child.ident.to_string());
+            let content = match (child.content, folder.with_extension("rs")) {
+                (Some((_, content)), _) => content,
+                (None, file) if file.exists() => items(&file),
+                (None, _) => items(&folder.join("mod.rs")),
+            };
+            self.add(root, &format!("{name}/{}", child.ident), &folder, &content);
+        }
+        self.0.insert(name.into(), module);
     }
 
     pub fn imports(&self) -> Imports<'_> {
@@ -59,7 +96,7 @@ impl Modules {
         let next = match first.as_str() {
             "self" => module.clone(),
             "super" => module.rsplit_once('/')?.0.into(),
-            "crate" => module[..module.find("src")? + 3].into(),
+            "crate" => here.root.clone(),
             _ => format!("{module}/{first}"),
         };
         if self.0.contains_key(&next) {
@@ -84,180 +121,117 @@ impl Modules {
             self.find(module, path, aliases + 1)
         })
     }
+}
 
-    fn read_module(&mut self, name: &str, tokens: &[&str], files: &BTreeMap<String, String>) {
-        let mut module = Module::default();
-        let mut at = 0;
-        while at < tokens.len() {
-            match tokens[at..] {
-                ["#", "[", "cfg", "(", "test", ")", "]", ..] => at += 7 + item(&tokens[at + 7..]),
-                // A module that is borrowed from another crate is checked there.
-                ["#", "[", "path", ..] => at += item(&tokens[at..]),
-                ["mod", child, ";", ..] => {
-                    let child = format!("{name}/{child}");
-                    let text = files
-                        .get(&format!("{child}.rs"))
-                        .or(files.get(&format!("{child}/mod.rs")));
-                    let text = text.unwrap_or_else(|| panic!("{child} has no file"));
-                    self.read_module(&child, &self::tokens(text), files);
-                    at += 3;
-                }
-                ["mod", child, "{", ..] => {
-                    let end = at + item(&tokens[at..]);
-                    self.read_module(&format!("{name}/{child}"), &tokens[at + 3..end], files);
-                    at = end;
-                }
-                ["use", next, ..] if next != "<" => {
-                    let is_import = at == 0 || !["pub", ")"].contains(&tokens[at - 1]);
-                    at += 1 + module.read_use(&tokens[at + 1..], &[], is_import);
-                }
-                [
-                    "fn" | "struct" | "enum" | "trait" | "type" | "const" | "static" | "union",
-                    item,
-                    ..,
-                ] => {
-                    module.items.insert(item.into());
-                    at += 2;
-                }
-                [first, "::", ..] if is_word(first) => {
-                    let mut path = vec![first.to_string()];
-                    at += 1;
-                    while let ["::", next, ..] = tokens[at..]
-                        && is_word(next)
-                    {
-                        path.push(next.into());
-                        at += 2;
-                    }
-                    module.paths.insert(path);
-                }
-                _ => at += 1,
-            }
-        }
-        self.0.insert(name.into(), module);
-    }
+fn items(file: &Path) -> Vec<Item> {
+    let name = file.display();
+    let text = fs::read_to_string(file).unwrap_or_else(|error| panic!("{name}: {error}"));
+    let parsed = syn::parse_file(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
+    parsed.items
+}
+
+fn is_for_tests(attributes: &[Attribute]) -> bool {
+    let mut conditions = attributes.iter().filter(|it| it.path().is_ident("cfg"));
+    conditions.any(|it| it.parse_args().is_ok_and(|it: syn::Ident| it == "test"))
 }
 
 impl Module {
-    /// Reads one tree of a `use`, with `prefix` before it. Returns how many tokens it takes.
-    fn read_use(&mut self, tokens: &[&str], prefix: &[String], is_import: bool) -> usize {
-        let mut path = prefix.to_vec();
-        for (at, token) in tokens.iter().enumerate() {
-            match *token {
-                "::" => {}
-                "{" => {
-                    let mut end = at;
-                    while tokens[end] != "}" {
-                        end += 1;
-                        end += self.read_use(&tokens[end..], &path, is_import);
-                    }
-                    return end + 1;
-                }
-                "*" => {
-                    self.globs.push(path.clone());
-                    self.bring_in("*", path, is_import);
-                    return at + 1;
-                }
-                "as" => {
-                    self.bring_in(tokens[at + 1], path, is_import);
-                    return at + 2;
-                }
-                "," | "}" | ";" => {
-                    path.pop_if(|last| last == "self");
-                    if let Some(last) = path.last().cloned() {
-                        self.bring_in(&last, path, is_import);
-                    }
-                    return at;
-                }
-                word => path.push(word.into()),
+    /// Notes what a `use` brings in. `path` stands before `tree`.
+    fn bring_in(&mut self, mut path: Vec<String>, tree: &UseTree, is_import: bool) {
+        let (name, alias) = match tree {
+            UseTree::Path(step) => {
+                path.push(step.ident.to_string());
+                return self.bring_in(path, &step.tree, is_import);
             }
-        }
-        tokens.len()
-    }
-
-    fn bring_in(&mut self, alias: &str, path: Vec<String>, is_import: bool) {
-        if is_import {
-            self.paths.insert(path.clone());
-        }
-        self.aliases.insert(alias.into(), path);
-    }
-}
-
-/// How many tokens the next item takes.
-fn item(tokens: &[&str]) -> usize {
-    let mut depth = 0;
-    for (at, token) in tokens.iter().enumerate() {
-        match *token {
-            "(" | "[" | "{" => depth += 1,
-            ")" | "]" | "}" => depth -= 1,
-            _ => {}
-        }
-        if depth == 0 && ["}", ";"].contains(token) {
-            return at + 1;
-        }
-    }
-    tokens.len()
-}
-
-fn is_word(token: &str) -> bool {
-    token.starts_with(is_of_word)
-}
-
-fn is_of_word(character: char) -> bool {
-    character.is_alphanumeric() || character == '_'
-}
-
-/// Words, `::` and single characters, without comments and literals in quotes.
-fn tokens(mut text: &str) -> Vec<&str> {
-    let mut tokens = Vec::new();
-    while let Some(first) = text.chars().next() {
-        let length = if text.starts_with("//") {
-            text.find('\n').unwrap_or(text.len())
-        } else if text.starts_with("/*") {
-            text.find("*/").map_or(text.len(), |end| end + 2)
-        } else if let Some(length) = quoted(text) {
-            length
-        } else {
-            let length = match first {
-                _ if is_of_word(first) => text.find(|next| !is_of_word(next)).unwrap_or(text.len()),
-                ':' if text.starts_with("::") => 2,
-                _ => first.len_utf8(),
-            };
-            tokens.extend((!first.is_whitespace()).then_some(&text[..length]));
-            length
+            UseTree::Group(group) => {
+                let trees = group.items.iter();
+                return trees.for_each(|tree| self.bring_in(path.clone(), tree, is_import));
+            }
+            UseTree::Glob(_) => {
+                self.paths.extend(is_import.then(|| path.clone()));
+                return self.globs.push(path);
+            }
+            UseTree::Name(it) => (&it.ident, None),
+            UseTree::Rename(it) => (&it.ident, Some(it.rename.to_string())),
         };
-        text = &text[length..];
+        path.extend((name != "self").then(|| name.to_string()));
+        self.paths.extend(is_import.then(|| path.clone()));
+        let alias = alias.or(path.last().cloned());
+        self.aliases.extend(alias.map(|alias| (alias, path)));
     }
-    tokens
+
+    /// Notes a path of the code. A single word is local, or came by a `use`.
+    fn mention(&mut self, path: Vec<String>) {
+        self.paths.extend((path.len() > 1).then_some(path));
+    }
 }
 
-/// How long the literal in quotes is that `text` begins with.
-fn quoted(text: &str) -> Option<usize> {
-    let (prefix, rest) = text.split_at(text.find(|next| !is_of_word(next))?);
-    if !["", "b", "c", "r", "br", "cr"].contains(&prefix) {
-        return None;
-    }
-    let length = if prefix.ends_with('r') {
-        let (hashes, body) = rest.split_once('"')?;
-        if hashes.contains(|next| next != '#') {
-            return None;
-        }
-        hashes.len() + 1 + body.find(&format!("\"{hashes}"))? + 1 + hashes.len()
-    } else {
-        let quote = rest
-            .chars()
-            .next()
-            .filter(|first| ['"', '\''].contains(first))?;
-        let mut is_escaped = false;
-        let is_end = |next| {
-            let is_end = next == quote && !is_escaped;
-            is_escaped = next == '\\' && !is_escaped;
-            is_end
+impl Visit<'_> for Module {
+    fn visit_item(&mut self, item: &Item) {
+        let (attributes, name) = match item {
+            Item::Const(it) => (&it.attrs, Some(&it.ident)),
+            Item::Enum(it) => (&it.attrs, Some(&it.ident)),
+            Item::Fn(it) => (&it.attrs, Some(&it.sig.ident)),
+            Item::Impl(it) => (&it.attrs, None),
+            Item::Macro(it) => (&it.attrs, it.ident.as_ref()),
+            Item::Mod(it) => (&it.attrs, None),
+            Item::Static(it) => (&it.attrs, Some(&it.ident)),
+            Item::Struct(it) => (&it.attrs, Some(&it.ident)),
+            Item::Trait(it) => (&it.attrs, Some(&it.ident)),
+            Item::Type(it) => (&it.attrs, Some(&it.ident)),
+            Item::Use(it) => (&it.attrs, None),
+            _ => return,
         };
-        1 + rest[1..].find(is_end)? + 1
-    };
-    // A lifetime has no second quote nearby.
-    let is_lifetime = rest.starts_with('\'')
-        && !rest.starts_with("'\\")
-        && rest[1..length - 1].chars().count() != 1;
-    (!is_lifetime).then_some(prefix.len() + length)
+        if !is_for_tests(attributes) {
+            self.items.extend(name.map(ToString::to_string));
+            visit::visit_item(self, item);
+        }
+    }
+
+    fn visit_impl_item_fn(&mut self, method: &ImplItemFn) {
+        if !is_for_tests(&method.attrs) {
+            visit::visit_impl_item_fn(self, method);
+        }
+    }
+
+    fn visit_item_mod(&mut self, child: &ItemMod) {
+        self.children.push(child.clone());
+    }
+
+    fn visit_item_use(&mut self, item: &ItemUse) {
+        let is_import = matches!(item.vis, Visibility::Inherited);
+        self.bring_in(Vec::new(), &item.tree, is_import);
+    }
+
+    fn visit_path(&mut self, path: &syn::Path) {
+        let words = path.segments.iter().map(|it| it.ident.to_string());
+        self.mention(words.collect());
+        visit::visit_path(self, path);
+    }
+
+    /// The arguments of macros and attributes have no grammar: words that `::` joins are taken for a path, and
+    /// the word after a keyword for an item.
+    fn visit_token_stream(&mut self, tokens: &TokenStream) {
+        let (mut path, mut colons) = (Vec::new(), 0);
+        for token in tokens.clone() {
+            match token {
+                TokenTree::Punct(it) if it.as_char() == ':' => {
+                    colons += 1;
+                    continue;
+                }
+                TokenTree::Ident(word) if colons == 2 => path.push(word.to_string()),
+                TokenTree::Ident(word) => {
+                    if matches!(&path[..], [last] if ["const", "enum", "fn", "static", "struct"].contains(&last.as_str()))
+                    {
+                        self.items.insert(word.to_string());
+                    }
+                    self.mention(mem::replace(&mut path, vec![word.to_string()]));
+                }
+                TokenTree::Group(group) => self.visit_token_stream(&group.stream()),
+                _ => self.mention(mem::take(&mut path)),
+            }
+            colons = 0;
+        }
+        self.mention(path);
+    }
 }

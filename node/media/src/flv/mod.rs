@@ -59,8 +59,8 @@ impl Tag {
     pub(crate) fn is_media(&self) -> bool {
         // A `Multitrack` packet with one track, which follows the codec's name.
         let is_further = match (self.0[0], self.body()) {
-            (AUDIO, [0x95, ..0x10, _, _, _, _, 1..=255, ..]) => true,
-            (VIDEO, [kind, ..0x10, _, _, _, _, 1..=255, ..]) => kind & 0x8f == 0x86,
+            (AUDIO, [0x95, 0..0x10, _, _, _, _, 1..=255, ..]) => true,
+            (VIDEO, [kind, 0..0x10, _, _, _, _, 1..=255, ..]) => kind & 0x8f == 0x86,
             _ => false,
         };
         matches!(self.0[0], AUDIO | VIDEO) && !is_further
