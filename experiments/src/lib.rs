@@ -9,8 +9,6 @@ mod figures;
 mod free_riding;
 mod grid;
 mod hunt;
-mod page;
-mod plot;
 mod scenario;
 mod shrink;
 mod simulate;

@@ -169,7 +169,7 @@ pub fn run(arguments: Arguments) -> Outcome {
                 path.display()
             ));
         }
-        write(path, &report::summary(&comparison))?;
+        write(path, &hamlet_report::file(report::summary(&comparison)))?;
     }
     if comparison.interrupted {
         eprintln!("{}", results::INTERRUPTED);

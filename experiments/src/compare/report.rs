@@ -1,13 +1,12 @@
 //! The comparison as one page: plots, a table for each world, and the models.
 
 use super::results::{Comparison, Entry, Figure, INTERRUPTED, Standings, VARIANTS};
-use crate::{
-    page::{card, page, paragraph},
-    plot::{self, Curve, Panel, Scale},
+use hamlet_report::{
+    card, page,
+    plot::{self, Curve, Key, Panel, Scale},
 };
-use hamlet_learning_lab::graph::picture::escape;
 use hamlet_simulator::compare::{Contender, DEADLINES_S};
-use hamlet_version::VERSION;
+use maud::{Html, html};
 
 const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn and Byzantine peers. A segment is owed to the honest \
     viewers that are there from 10 s before its cut until the deadline. Upload is the bytes sent over the bytes of the stream. \
@@ -15,11 +14,11 @@ const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn a
     means over the seeds, and bars their range. Curves are shifted sideways a little, so that equal values stay visible. Rivals \
     get a free tracker and a head start of 20 s.";
 
-const ONLY_BEST: &str = "<p>All plots show each rival's best parameters for deadlines of 1.5 s and more. Its defaults can be faster \
-    or upload less; the lines below each table say where they beat Hamlet.</p>\n";
+const ONLY_BEST: &str = "All plots show each rival's best parameters for deadlines of 1.5 s and more. Its defaults can be faster \
+    or upload less; the lines below each table say where they beat Hamlet.";
 
 /// The plot that stands for the comparison: losses and upload in the first world, by the share of Byzantine peers.
-pub fn summary(comparison: &Comparison) -> String {
+pub fn summary(comparison: &Comparison) -> Html {
     let series = series(comparison).into_iter().next().unwrap_or_default();
     let panels = [Figure::OnTime(1.5), Figure::UploadMean].map(|figure| by_share(&series, figure));
     let mark = if comparison.interrupted {
@@ -31,49 +30,33 @@ pub fn summary(comparison: &Comparison) -> String {
 }
 
 pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> String {
-    let mut cards = String::new();
-    if comparison.interrupted {
-        cards += &card("Incomplete", &format!("<p>{INTERRUPTED}</p>\n"));
-    }
-    if !comparison.warnings.is_empty() {
-        let warnings: String = comparison.warnings.iter().map(|it| paragraph(it)).collect();
-        cards += &card("Warnings", &warnings);
-    }
-    if series(comparison).first().is_some_and(|it| it.len() > 1) {
-        cards += &card("Delivery and its cost", &summary(comparison));
-    }
-    for series in series(comparison).iter().filter(|series| series.len() > 1) {
-        let panels: Vec<Panel> = Figure::all()
-            .map(|figure| by_share(series, figure))
-            .collect();
-        cards += &card(
-            "By the share of Byzantine peers",
-            &plot::svg(&panels, 3, &caption(series)),
-        );
-    }
-    let panels: Vec<Panel> = comparison.worlds.iter().map(by_deadline).collect();
-    cards += &card(
-        "By the deadline",
-        &(plot::svg(&panels, 3, "Lower is better.") + ONLY_BEST),
-    );
-    for world in &comparison.worlds {
-        cards += &card(&world.title(), &standings(world));
-    }
-    cards += &card("Method", &format!("<p>{METHOD} {VARIANTS}</p>\n"));
-    let model = |(_, contender): &(usize, Contender)| {
-        format!(
-            "<tr><th>{}</th><td>{}</td></tr>\n",
-            escape(contender.title),
-            escape(contender.model)
-        )
+    let series = series(comparison);
+    let by_deadline: Vec<Panel> = comparison.worlds.iter().map(by_deadline).collect();
+    let cards = html! {
+        @if comparison.interrupted {
+            (card("Incomplete", html! { p { (INTERRUPTED) } }))
+        }
+        @if !comparison.warnings.is_empty() {
+            (card("Warnings", html! { @for warning in &comparison.warnings { p { (warning) } } }))
+        }
+        @if series.first().is_some_and(|it| it.len() > 1) {
+            (card("Delivery and its cost", summary(comparison)))
+        }
+        @for series in series.iter().filter(|series| series.len() > 1) {
+            @let panels = Vec::from_iter(Figure::all().map(|figure| by_share(series, figure)));
+            (card("By the share of Byzantine peers", plot::svg(&panels, 3, &caption(series))))
+        }
+        (card("By the deadline", html! { (plot::svg(&by_deadline, 3, "Lower is better.")) p { (ONLY_BEST) } }))
+        @for world in &comparison.worlds {
+            (card(&world.title(), standings(world)))
+        }
+        (card("Method", html! { p { (METHOD) " " (VARIANTS) } }))
+        (card("The models", html! {
+            table { @for (_, contender) in contenders { tr { th { (contender.title) } td { (contender.model) } } } }
+        }))
     };
-    let models: String = contenders.iter().map(model).collect();
-    cards += &card("The models", &format!("<table>\n{models}</table>\n"));
-    page(
-        "Hamlet beside its rivals",
-        &format!("Hamlet {VERSION}"),
-        &cards,
-    )
+    let subtitle = "All protocols run in the same simulated worlds.";
+    page("comparison", "Hamlet beside its rivals", subtitle, cards)
 }
 
 /// For each behaviour in the first world, that world with rising shares of Byzantine peers.
@@ -116,7 +99,7 @@ fn by_share(series: &[&Standings], figure: Figure) -> Panel {
             Some((percent(world), same.best.values(figure)))
         };
         Curve {
-            key: (entry.title, entry.place),
+            key: Key::new(entry.title, entry.place),
             points: series.iter().filter_map(point).collect(),
         }
     };
@@ -150,7 +133,7 @@ fn by_share(series: &[&Standings], figure: Figure) -> Panel {
 
 fn by_deadline(world: &Standings) -> Panel {
     let curve = |entry: &Entry| Curve {
-        key: (entry.title, entry.place),
+        key: Key::new(entry.title, entry.place),
         points: DEADLINES_S
             .map(|deadline_s| (deadline_s, entry.best.values(Figure::OnTime(deadline_s))))
             .to_vec(),
@@ -167,35 +150,33 @@ fn by_deadline(world: &Standings) -> Panel {
 }
 
 /// A world's table with the best of each column in bold, and where a rival wins.
-fn standings(world: &Standings) -> String {
-    let heads: String = Figure::all()
-        .map(|figure| format!("<th>{}</th>", figure.name().replacen(' ', "<br>", 1)))
-        .collect();
-    let mut html = format!("<table>\n<tr><th></th>{heads}<th>parameters</th></tr>\n");
+fn standings(world: &Standings) -> Html {
     let rows = || world.protocols.iter().flat_map(Entry::rows);
-    for (title, variant) in rows() {
-        html += &format!("<tr><td class=\"figure\">{}</td>", escape(&title));
-        for figure in Figure::all() {
-            let value = variant.mean(figure);
-            let is_beaten = rows().any(|(_, other)| figure.beats(other.mean(figure), value));
-            html += &match is_beaten || value.is_none() {
-                true => format!("<td class=\"figure\">{}</td>", figure.show(value)),
-                false => format!("<td class=\"figure\"><b>{}</b></td>", figure.show(value)),
-            };
+    html! {
+        table {
+            tr {
+                th {}
+                @for name in Figure::all().map(Figure::name) {
+                    @let (first, rest) = name.split_once(' ').unwrap_or((&name, ""));
+                    th { (first) br; (rest) }
+                }
+                th { "parameters" }
+            }
+            @for (title, variant) in rows() {
+                tr {
+                    td.figure { (title) }
+                    @for figure in Figure::all() {
+                        @let value = variant.mean(figure);
+                        @let is_beaten = rows().any(|(_, other)| figure.beats(other.mean(figure), value));
+                        td.figure { @if is_beaten || value.is_none() { (figure.show(value)) } @else { b { (figure.show(value)) } } }
+                    }
+                    td.quiet { (variant.parameters) }
+                }
+            }
         }
-        html += &format!(
-            "<td class=\"quiet\">{}</td></tr>\n",
-            escape(&variant.parameters)
-        );
+        p {
+            span.quiet { (world.size()) "; " (world.sample()) }
+            @for win in world.wins() { br; (win) }
+        }
     }
-    let wins: String = world
-        .wins()
-        .iter()
-        .map(|win| format!("<br>{}", escape(win)))
-        .collect();
-    html + &format!(
-        "</table>\n<p><span class=\"quiet\">{}; {}</span>{wins}</p>\n",
-        world.size(),
-        world.sample()
-    )
 }

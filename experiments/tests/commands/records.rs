@@ -111,7 +111,7 @@ fn a_report_marks_what_happened_and_changes_no_result() {
     let (_, first_card) = page.split_once("<h2>").unwrap();
     let on_time = (results["on_time_ratio"].as_f64().unwrap() * 1e4).floor() / 100.0;
     assert!(first_card.starts_with(&format!(
-        "Result</h2>\n<p>{on_time} % of the segments were on time"
+        "Result</h2><p>{on_time} % of the segments were on time"
     )));
     assert!(!page.contains("<b>") && !page.contains("NaN"));
     assert_eq!(page.matches("<title>cluster ").count(), results["clusters"]);
@@ -132,7 +132,35 @@ fn the_report_of_learning_names_its_conditions_and_marks_adversaries() {
         "Model: pegasos. Attack: sign-flip by 9 peers. Defence: none. Churn: 20 % offline."
     ));
     let (_, crosses) = page.split_once("<path class=\"byzantine\"").unwrap();
-    assert_eq!(crosses.split_once("/>").unwrap().0.matches('M').count(), 9);
+    assert_eq!(
+        crosses
+            .split_once("</path>")
+            .unwrap()
+            .0
+            .matches('M')
+            .count(),
+        9
+    );
+}
+
+#[test]
+fn names_from_a_table_stay_text_in_the_report_of_learning() {
+    let lab = Lab::new();
+    let row = |n: usize| format!("{n},{},{}\n", ["<i>&\u{1b}x", "other"][n % 2], n > 40);
+    lab.write(
+        "<i>.csv",
+        format!("x,town,y\n{}", String::from_iter((0..80).map(row))),
+    );
+    lab.run("learn --data <i>.csv --label y --by town --graph regular:degree=4 --rounds 3 --report run.html");
+    let page = lab.read("run.html");
+    for part in [
+        "<h1>&lt;i&gt;,",
+        ">&lt;i&gt;&amp; x<tspan",
+        "&lt;i&gt;.csv</td>",
+    ] {
+        assert!(page.contains(part), "{part}");
+    }
+    assert!(!page.contains("<i>") && !page.contains("<script") && !page.contains("NaN"));
 }
 
 #[test]

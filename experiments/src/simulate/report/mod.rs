@@ -4,21 +4,14 @@ mod clusters;
 mod panels;
 
 use super::{Run, table};
-use crate::{
-    page::{card, page, paragraph, verbatim},
-    plot,
-    scenario::Scenario,
-    warning,
-};
+use crate::{scenario::Scenario, warning};
+use hamlet_report::{card, page, plot};
 use hamlet_simulator::{Figures, world::Records};
-use hamlet_version::VERSION;
+use maud::{Html, html};
 use std::{io, path::Path};
 
-/// The card that says how the stream got through.
+/// How the stream got through.
 fn result(runs: &[Run]) -> String {
-    if runs.is_empty() {
-        return String::new();
-    }
     let mean = |of: &dyn Fn(&Figures) -> f64| {
         runs.iter().map(|run| of(&run.figures)).sum::<f64>() / runs.len() as f64
     };
@@ -32,15 +25,34 @@ fn result(runs: &[Run]) -> String {
         1 => String::new(),
         count => format!(" These are means of {count} seeds."),
     };
-    let text = format!(
+    format!(
         "{} % of the segments were on time, and {} % at the worst peer. {latency} Honest peers uploaded {:.2} times the stream, \
          and the source {:.2} times.{seeds}",
         percent(&|of| of.on_time_ratio),
         percent(&|of| of.on_time_ratio_worst_peer),
         mean(&|of| of.upload_ratio_mean),
         mean(&|of| of.source_upload_ratio),
+    )
+}
+
+/// The cards that show records. Single events and clusters are those of the first run, which has this seed.
+fn plots(records: &[&Records], seconds: f64, seed: u64) -> Html {
+    let of_seeds = match records.len() {
+        1 => String::new(),
+        count => format!(
+            " Means and ranges of {count} seeds; the vertical lines are those of seed {seed}."
+        ),
+    };
+    let scoring = format!(
+        "A viewer is scored from 10 s after it arrived; on time is within 1.5 s.{of_seeds}"
     );
-    card("Result", &paragraph(&text))
+    let [histogram, tail] = panels::latency(records);
+    let terms = "Latency is from the cut of a segment until it is decoded. Upload: the mean and the range of the peers with each uplink.";
+    html! {
+        (card("Over the run", plot::svg(&panels::over_time(records, seconds), 3, &scoring)))
+        (card("Latency and upload", plot::svg(&[histogram, tail, panels::upload(records)], 3, terms)))
+        (card(&format!("The clusters in the end, seed {seed}"), clusters::svg(records[0])))
+    }
 }
 
 /// The page of these runs of a scenario, which have kept their records, with the doubts about their results. It names
@@ -54,47 +66,28 @@ pub fn html(
     let records: Vec<&Records> = runs.iter().filter_map(|run| run.records.as_ref()).collect();
     let mut figures = Vec::new();
     table::print(&mut figures, runs)?;
-    let mut cards = result(runs);
     let remarks = scenario.unlike_live().into_iter().chain(warning::printed());
     let remarks = remarks.chain(doubts.iter().cloned());
     let violations = runs.iter().flat_map(|run| &run.violations);
     let remarks = remarks.chain(violations.map(ToString::to_string));
-    let remarks: String = remarks.map(|it| paragraph(&it)).collect();
-    if !remarks.is_empty() {
-        cards += &card("Notes and warnings", &remarks);
-    }
-    if let (Some(first), Some(run)) = (records.first(), runs.first()) {
-        let seed = run.figures.seed;
-        let of_seeds = match runs.len() {
-            1 => String::new(),
-            count => format!(
-                " Means and ranges of {count} seeds; the vertical lines are those of seed {seed}."
-            ),
-        };
-        let caption = format!(
-            "A viewer is scored from 10 s after it arrived; on time is within 1.5 s.{of_seeds}"
-        );
-        let over_time = panels::over_time(&records, scenario.seconds);
-        cards += &card("Over the run", &plot::svg(&over_time, 3, &caption));
-        let [histogram, tail] = panels::latency(&records);
-        let caption = "Latency is from the cut of a segment until it is decoded. Upload: the mean and the range of the peers with each uplink.";
-        cards += &card(
-            "Latency and upload",
-            &plot::svg(&[histogram, tail, panels::upload(&records)], 3, caption),
-        );
-        cards += &card(
-            &format!("The clusters in the end, seed {seed}"),
-            &clusters::svg(first),
-        );
-    }
-    cards += &card("Figures", &verbatim(&String::from_utf8_lossy(&figures)));
-    if let Some(text) = scenario.record(folder) {
-        let how = "<summary>Save it as a file, and give that to hamlet-lab simulate.</summary>";
-        cards += &card(
-            "Scenario",
-            &format!("<details>{how}\n{}</details>\n", verbatim(&text)),
-        );
-    }
+    let remarks: Vec<String> = remarks.collect();
+    let cards = html! {
+        @if !runs.is_empty() {
+            (card("Result", html! { p { (result(runs)) } }))
+        }
+        @if !remarks.is_empty() {
+            (card("Notes and warnings", html! { @for remark in &remarks { p { (remark) } } }))
+        }
+        @if !records.is_empty() {
+            (plots(&records, scenario.seconds, runs[0].figures.seed))
+        }
+        (card("Figures", html! { pre { (String::from_utf8_lossy(&figures)) } }))
+        @if let Some(text) = scenario.record(folder) {
+            (card("Scenario", html! {
+                details { summary { "Save it as a file, and give that to hamlet-lab simulate." } pre { (text) } }
+            }))
+        }
+    };
     let (peers, seconds, rate) = (
         scenario.peers,
         scenario.seconds,
@@ -111,9 +104,5 @@ pub fn html(
     if runs.iter().any(|run| !run.finished) {
         title.insert_str(0, "Interrupted: ");
     }
-    Ok(page(
-        &title,
-        &format!("{adversaries}. Simulated by Hamlet {VERSION}."),
-        &cards,
-    ))
+    Ok(page("simulation", &title, &adversaries, cards))
 }

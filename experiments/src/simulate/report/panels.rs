@@ -1,18 +1,20 @@
 //! The plots of a report. Each takes the records of all seeds.
 
-use crate::plot::{Curve, Key, Marks, Panel, Scale};
-use hamlet_learning_lab::report::{Axis, label};
+use hamlet_report::{
+    Axis, label,
+    plot::{Curve, Key, Marks, Panel, Scale},
+};
 use hamlet_simulator::{
     Settings,
     world::{Delivery, PeerRecord, Records},
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-const HONEST: Key = ("honest peers", 0);
-const DEPARTURE: Key = ("a departure", 1);
-const TERM: Key = ("a term begins", 3);
-const BYZANTINE: Key = ("Byzantine peers", 5);
-const ONSET: Key = ("an attack begins", 5);
+const HONEST: Key = Key::new("honest peers", 0);
+const DEPARTURE: Key = Key::new("a departure", 1);
+const TERM: Key = Key::new("a term begins", 3);
+const BYZANTINE: Key = Key::new("Byzantine peers", 5);
+const ONSET: Key = Key::new("an attack begins", 5);
 
 /// About how many points a curve has.
 const POINTS: f64 = 40.0;
@@ -39,7 +41,7 @@ fn share_within<'a>(
 
 /// Round values from 0 that reach `end`.
 fn ticks(end: f64) -> Vec<f64> {
-    let mut ticks = Axis::over([0.0, end].into_iter(), false).ticks();
+    let mut ticks = Axis::over([0.0, end], false).ticks();
     if let [_, step, .., last] = ticks[..] {
         ticks.extend((last < end).then_some(last + step));
     }
@@ -173,7 +175,7 @@ pub fn upload(all: &[&Records]) -> Panel {
         _ if kinds.len() < rates.len() => format!("≤ {}", label(bits_per_s as f64 / 1e6)),
         _ => label(bits_per_s as f64 / 1e6),
     };
-    let curve = |key| {
+    let curve = |key: Key| {
         let mut points: Vec<_> = (0..=kinds.len()).map(|x| (x as f64, Vec::new())).collect();
         for peer in peers
             .clone()

@@ -2,24 +2,19 @@
 
 use super::tint;
 use crate::graph::{
-    MAX_DRAWN, layout,
-    picture::{Links, Picture, SIDE, escape},
+    layout,
+    picture::{Links, Picture, SIDE},
 };
 use hamlet_gossip_learning::graph::{Graph, TriangleSupport};
-use std::fmt::Write;
+use hamlet_report::card;
+use maud::{Html, html};
 
-/// Panels that share one scale of colours, and places too where they show the same graph.
-pub struct Figure<'a> {
-    /// The title.
-    pub title: String,
-    /// A sentence below it.
-    pub caption: String,
-    /// The panels, from left to right.
-    pub panels: Vec<Panel<'a>>,
-}
+const CAPTION: &str = "Each dot is a peer in the colour of its final local model. Below the name of a community is the mean error \
+    of its peers on its own test rows. The hue says in which direction a peer’s model lies from the mean of all, the saturation \
+    how far: equal colours are equal models, grey is everybody’s mean. Red links close no triangle.";
 
 /// One graph with the models of its peers.
-pub struct Panel<'a> {
+pub struct Network<'a> {
     /// The title.
     pub title: String,
     /// The result in a few words.
@@ -29,60 +24,42 @@ pub struct Panel<'a> {
     /// The names of its communities, each with what its peers came to.
     pub communities: Vec<(String, String)>,
     /// The parameters of each peer's model, one peer after another, equally many for each.
-    pub models: &'a [f32],
+    pub models: Vec<f32>,
+    /// Its Byzantine peers.
+    pub adversaries: Vec<u32>,
 }
 
-impl Figure<'_> {
-    /// The figure as a card; without panels, or for more peers than can be drawn, nothing. `adversaries` has the
-    /// Byzantine peers of each panel.
-    pub(super) fn html(&self, adversaries: &[Vec<u32>]) -> String {
-        let peers = |panel: &Panel<'_>| panel.graph.peers();
-        let is_drawn = |panel: &Panel<'_>| (1..=MAX_DRAWN).contains(&peers(panel));
-        if self.panels.is_empty() || !self.panels.iter().all(is_drawn) {
-            return String::new();
-        }
-        let parameters = (self.panels.first()).map_or(0, |panel| panel.models.len() / peers(panel));
-        let models: Vec<&[f32]> = self.panels.iter().map(|panel| panel.models).collect();
-        let colours = tint::of_models(&models, parameters);
-        let mut html = format!(
-            "<figure class=\"card network\">\n<h2>{}</h2>\n<div class=\"panels\">\n",
-            escape(&self.title)
-        );
-        let mut places: Option<(&Graph, Vec<[f32; 2]>)> = None;
-        for (place, (panel, colours)) in self.panels.iter().zip(&colours).enumerate() {
-            let same = places.take().filter(|(graph, _)| *graph == panel.graph);
-            let positions =
-                same.map_or_else(|| layout::positions(panel.graph), |(_, places)| places);
-            let links = Links::unsupported(panel.graph, &TriangleSupport::of(panel.graph));
-            let picture = Picture {
-                graph: panel.graph,
-                positions: &positions,
-                colours,
-                links: &links,
-            };
-            let _ = write!(
-                html,
-                "<div><h3>{title} <span>{}</span></h3>\n<svg viewBox=\"0 0 {SIDE} {SIDE}\" role=\"img\" aria-label=\"{title}\">{}{}{}</svg></div>\n",
-                escape(&panel.note),
-                picture.body(),
-                picture.crosses(adversaries.get(place).map_or(&[], Vec::as_slice)),
-                picture.names(&panel.communities),
-                title = escape(&panel.title)
-            );
-            places = Some((panel.graph, positions));
-        }
-        let _ = write!(
-            html,
-            "</div>\n<figcaption>{} The hue says in which direction a peer’s model lies from the mean of all, the \
-             saturation how far: equal colours are equal models, grey is everybody’s mean. Red links close no triangle.{}\
-             </figcaption>\n</figure>\n",
-            escape(&self.caption),
-            if adversaries.iter().all(Vec::is_empty) {
-                ""
-            } else {
-                " Crosses mark Byzantine peers."
+/// The networks as a card; nothing if there are none. They share one scale of colours, and places too where they have the same graph.
+pub fn html(title: &str, networks: &[Network<'_>]) -> Html {
+    let Some(first) = networks.first() else {
+        return Html::default();
+    };
+    let models: Vec<&[f32]> = networks.iter().map(|it| &it.models[..]).collect();
+    let colours = tint::of_models(&models, first.models.len() / first.graph.peers().max(1));
+    let mut colours = colours.iter();
+    let body = html! {
+        div.panels {
+            @for alike in networks.chunk_by(|one, other| one.graph == other.graph) {
+                @let graph = alike[0].graph;
+                @let positions = &layout::positions(graph);
+                @let links = &Links::unsupported(graph, &TriangleSupport::of(graph));
+                @for (network, colours) in alike.iter().zip(&mut colours) {
+                    @let picture = Picture { graph, positions, colours, links };
+                    div {
+                        h3 { (network.title) " " span { (network.note) } }
+                        svg viewBox={ "0 0 " (SIDE) " " (SIDE) } role="img" aria-label=(network.title) {
+                            (picture.body())
+                            (picture.crosses(&network.adversaries))
+                            (picture.names(&network.communities))
+                        }
+                    }
+                }
             }
-        );
-        html
-    }
+        }
+        p.caption {
+            (CAPTION)
+            @if networks.iter().any(|it| !it.adversaries.is_empty()) { " Crosses mark Byzantine peers." }
+        }
+    };
+    card(title, body)
 }

@@ -1,8 +1,7 @@
 //! The report of one learning run, or of several to compare.
 
 use super::{
-    Chart, Figure, Panel, Report, Series,
-    axis::label,
+    figure::{self, Network},
     group::{self, Group, Subject},
 };
 use crate::{
@@ -15,7 +14,12 @@ use hamlet_gossip_learning::{
     experiment::Point,
     plan::Plan,
 };
-use std::error::Error;
+use hamlet_report::{
+    card, label, page,
+    plot::{self, Average, Key, Panel, Scale},
+};
+use maud::html;
+use std::{collections::BTreeMap, error::Error};
 
 /// A curve of a run's points.
 type Curve = fn(&Point) -> Option<f64>;
@@ -28,28 +32,20 @@ pub fn html(runs: &[Run]) -> Result<String, Box<dyn Error>> {
     };
     let groups = subjects.iter().flat_map(|subject| &subject.groups);
     let groups: Vec<&Group<'_>> = groups.collect();
-    let models = |subject: &Subject<'_>| {
-        let drawn = drawn(&subject.groups).into_iter();
-        drawn.map(|run| local_models(&run.saved)).collect()
+    let cards = html! {
+        section.tiles {
+            @for (name, value) in subjects.iter().flat_map(tiles) { div.tile { b { (value) } span { (name) } } }
+        }
+        @for subject in &subjects {
+            (figure::html(&subject.about("The models of the peers"), &networks(subject)))
+        }
+        section.charts { @for chart in subjects.iter().flat_map(charts) { (chart.card()) } }
+        (card("Settings", html! {
+            table.settings { @for (name, value) in group::settings(&groups) { tr { th { (name) } td { (value) } } } }
+        }))
     };
-    let models: Vec<Vec<Vec<f32>>> = subjects.iter().map(models).collect();
-    let figures = subjects.iter().zip(&models);
-    let figures = figures.map(|(subject, models)| figure(subject, models));
-    let report = Report {
-        title: title(&groups),
-        subtitle: subtitle(&groups, first),
-        tiles: subjects.iter().flat_map(tiles).collect(),
-        figures: figures.collect(),
-        charts: subjects.iter().flat_map(charts).collect(),
-        settings: group::settings(&groups),
-    };
-    let of_subject = |subject: &Subject<'_>| {
-        drawn(&subject.groups)
-            .into_iter()
-            .map(adversaries)
-            .collect()
-    };
-    Ok(report.html_marking(&subjects.iter().map(of_subject).collect::<Vec<_>>()))
+    let (title, subtitle) = (title(&groups), subtitle(&groups, first));
+    Ok(page("gossip learning", &title, &subtitle, cards))
 }
 
 fn adversaries(run: &Run) -> Vec<u32> {
@@ -60,33 +56,24 @@ fn adversaries(run: &Run) -> Vec<u32> {
         .collect()
 }
 
-/// The graphs of a subject's scenarios, with the `models` of their peers.
-fn figure<'a>(subject: &'a Subject<'a>, models: &'a [Vec<f32>]) -> Figure<'a> {
-    let panels = (drawn(&subject.groups)
-        .into_iter()
-        .zip(models)
-        .zip(&subject.groups))
-    .filter_map(|((run, models), group)| {
+/// The graphs of a subject's scenarios, with the models of their peers.
+fn networks<'a>(subject: &Subject<'a>) -> Vec<Network<'a>> {
+    let runs = drawn(&subject.groups).into_iter().zip(&subject.groups);
+    runs.filter_map(|(run, group)| {
         let title = match &group.name[..] {
             "" => group.said("sampler"),
             name => name.to_owned(),
         };
-        Some(Panel {
+        Some(Network {
             title: group::capitalised(&title),
             note: note(run),
             graph: run.stage.graph()?,
             communities: communities(run),
-            models,
+            models: local_models(&run.saved),
+            adversaries: adversaries(run),
         })
     })
-    .collect();
-    Figure {
-        title: subject.about("The models of the peers"),
-        caption: "Each dot is a peer in the colour of its final local model. Below the name of a community is the mean error \
-                  of its peers on its own test rows."
-            .into(),
-        panels,
-    }
+    .collect()
 }
 
 /// The result of a run in a few words.
@@ -285,37 +272,55 @@ fn levels(group: &Group<'_>) -> Vec<(String, f64)> {
         .collect()
 }
 
-fn charts(subject: &Subject<'_>) -> Vec<Chart> {
+fn charts(subject: &Subject<'_>) -> Vec<Panel> {
     let (groups, first) = (&subject.groups[..], subject.first());
     let levels = || levels(&groups[0]);
     let series = |name: &str, group: &Group<'_>, of: Curve| {
-        let points = |run: &&Run| {
-            let curve = run.saved.experiment.curve.iter();
-            curve
-                .filter_map(|p| Some((u64::from(p.round), of(p)?)))
-                .collect::<Vec<_>>()
-        };
-        let runs: Vec<Vec<(u64, f64)>> = group.runs.iter().map(points).collect();
+        let mut rounds: BTreeMap<_, Vec<f64>> = BTreeMap::new();
+        for point in group
+            .runs
+            .iter()
+            .flat_map(|run| &run.saved.experiment.curve)
+        {
+            if let Some(value) = of(point) {
+                rounds.entry(point.round).or_default().push(value);
+            }
+        }
+        // A logarithmic axis has no place for round 0.
+        let points = rounds
+            .into_iter()
+            .map(|(round, values)| (f64::from(round.max(1)), values));
         let name = match (name, group.name.as_str()) {
             (name, "") => name.to_owned(),
             ("", group) => group.to_owned(),
             (name, group) => format!("{group}: {name}"),
         };
-        Series { name, runs }
+        (name, Vec::from_iter(points))
     };
-    let chart = |title: &str, unit: &str, log_y: bool, curves: &[(&str, Curve)], levels| Chart {
+    let chart = |title: &str, scale, curves: &[(&str, Curve)], levels| Panel {
         title: subject.about(title),
-        unit: unit.to_owned(),
-        log_y,
-        series: (groups.iter())
+        x_unit: "round",
+        log_x: true,
+        scale,
+        average: Average::Median,
+        curves: (groups.iter())
             .flat_map(|group| curves.iter().map(|(name, of)| series(name, group, *of)))
-            .filter(|series| series.runs.iter().any(|run| !run.is_empty()))
+            .filter(|(_, points)| !points.is_empty())
+            .enumerate()
+            .map(|(place, (name, points))| plot::Curve {
+                key: Key {
+                    title: name.into(),
+                    place,
+                },
+                points,
+            })
             .collect(),
         levels,
+        ..Panel::default()
     };
-    let unit = first.error_unit();
+    let errors = Scale::Log(first.error_unit());
     let mut charts = if groups.len() == 1 {
-        one_scenario(first, unit, levels(), chart)
+        one_scenario(first, errors, levels(), chart)
     } else {
         let compared: [(&str, Curve, Vec<_>); 3] = [
             (
@@ -336,7 +341,7 @@ fn charts(subject: &Subject<'_>) -> Vec<Chart> {
         ];
         let compared = compared.into_iter();
         let compared =
-            compared.map(|(title, of, levels)| chart(title, unit, true, &[("", of)], levels));
+            compared.map(|(title, of, levels)| chart(title, errors, &[("", of)], levels));
         compared.collect()
     };
     let alike: [(&str, Curve); 2] = [
@@ -344,18 +349,22 @@ fn charts(subject: &Subject<'_>) -> Vec<Chart> {
         ("between communities", |p| p.cosine_between),
     ];
     let title = "Similarity of models";
-    charts.push(chart(title, "cosine similarity", false, &alike, vec![]));
+    charts.push(chart(
+        title,
+        Scale::Fitted("cosine similarity"),
+        &alike,
+        vec![],
+    ));
     charts
 }
 
-/// The charts of one scenario, with `levels` to compare with; `chart` takes title, unit, whether the axis is logarithmic, curves and
-/// levels.
+/// The charts of one scenario, with `levels` to compare with; `chart` takes title, scale, curves and levels.
 fn one_scenario(
     first: &Run,
-    unit: &str,
+    errors: Scale,
     levels: Vec<(String, f64)>,
-    chart: impl Fn(&str, &str, bool, &[(&str, Curve)], Vec<(String, f64)>) -> Chart,
-) -> Vec<Chart> {
+    chart: impl Fn(&str, Scale, &[(&str, Curve)], Vec<(String, f64)>) -> Panel,
+) -> Vec<Panel> {
     let mut own: Vec<(&str, Curve)> = vec![
         ("mean", |p| Some(p.error_mean)),
         ("95th percentile", |p| Some(p.error_p95)),
@@ -367,7 +376,7 @@ fn one_scenario(
     ];
     let mut charts = Vec::new();
     if first.saved.communities.len() < 2 {
-        charts.push(chart("Error", unit, true, &own, levels));
+        charts.push(chart("Error", errors, &own, levels));
     } else {
         own.push(("worst community", |p| Some(p.error_worst_community)));
         let slots: [(&str, Curve); 3] = [
@@ -376,11 +385,16 @@ fn one_scenario(
             ("global, all rows", |p| Some(p.global_error_mean)),
         ];
         let title = "Error in the own community";
-        charts.push(chart(title, unit, true, &own, levels.clone()));
-        charts.push(chart("Local and global models", unit, true, &slots, levels));
+        charts.push(chart(title, errors, &own, levels.clone()));
+        charts.push(chart("Local and global models", errors, &slots, levels));
     }
-    charts.push(chart("Age of the models", "rows seen", true, &ages, vec![]));
+    charts.push(chart(
+        "Age of the models",
+        Scale::Log("rows seen"),
+        &ages,
+        vec![],
+    ));
     let sent: [(&str, Curve); 1] = [("bytes", |p| Some(p.bytes as f64))];
-    charts.push(chart("Sent so far", "bytes", true, &sent, vec![]));
+    charts.push(chart("Sent so far", Scale::Log("bytes"), &sent, vec![]));
     charts
 }

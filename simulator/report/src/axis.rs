@@ -9,8 +9,10 @@ pub struct Axis {
 
 impl Axis {
     /// An axis that holds all these values; a logarithmic one leaves out those that are not positive.
-    pub fn over(values: impl Iterator<Item = f64>, log: bool) -> Axis {
-        let shown = values.filter(|value| value.is_finite() && (!log || *value > 0.0));
+    pub fn over(values: impl IntoIterator<Item = f64>, log: bool) -> Axis {
+        let shown = values
+            .into_iter()
+            .filter(|value| value.is_finite() && (!log || *value > 0.0));
         let (mut low, mut high) =
             shown.fold((f64::MAX, f64::MIN), |(l, h), v| (l.min(v), h.max(v)));
         if low > high {
@@ -27,7 +29,7 @@ impl Axis {
     }
 
     /// The same axis with a little room at both ends.
-    pub fn with_room(mut self) -> Axis {
+    pub(crate) fn with_room(mut self) -> Axis {
         if self.log {
             let room = (self.high / self.low).powf(0.06);
             (self.low, self.high) = (self.low / room, self.high * room);
@@ -41,7 +43,7 @@ impl Axis {
     }
 
     /// Where `value` lies, from 0 to 1; nothing for what cannot be shown.
-    pub fn place(&self, value: f64) -> Option<f64> {
+    pub(crate) fn place(&self, value: f64) -> Option<f64> {
         if !value.is_finite() || (self.log && value <= 0.0) {
             return None;
         }
@@ -135,7 +137,7 @@ mod tests {
             (5.0, 9.0),
         ] {
             for log in [true, false] {
-                let axis = Axis::over([low, high].into_iter(), log);
+                let axis = Axis::over([low, high], log);
                 let ticks = axis.ticks();
                 assert!(ticks.len() <= 13, "{low} {high} {log}: {ticks:?}");
                 assert!(ticks.iter().all(|tick| {
@@ -144,8 +146,8 @@ mod tests {
                 }));
             }
         }
-        assert!(Axis::over([0.08, 0.45].into_iter(), true).ticks().len() >= 4);
-        assert!(Axis::over(std::iter::empty(), true).place(0.0).is_none());
+        assert!(Axis::over([0.08, 0.45], true).ticks().len() >= 4);
+        assert!(Axis::over([], true).place(0.0).is_none());
     }
 
     #[test]
