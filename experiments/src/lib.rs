@@ -55,17 +55,14 @@ struct Lab {
 #[derive(Subcommand)]
 enum Command {
     Bench(Box<bench::Arguments>),
-    #[command(alias = "torture")]
     Check(Box<check::Arguments>),
     Compare(Box<compare::Arguments>),
     Figures(Box<figures::Arguments>),
-    #[command(alias = "giving")]
     FreeRiding(Box<free_riding::Arguments>),
     Graph(Box<graph::Arguments>),
     Grid(Box<grid::Arguments>),
     Hunt(Box<hunt::Arguments>),
     Learn(Box<learn::Arguments>),
-    #[command(alias = "live")]
     LearnOverlay(Box<live::Arguments>),
     Predict(Box<predict::Arguments>),
     Report(Box<report::Arguments>),

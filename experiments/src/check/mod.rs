@@ -46,7 +46,7 @@ enum Part {
     /// Examples:
     ///   hamlet-lab check reconfiguration --seeds 0..99999
     ///   hamlet-lab check reconfiguration --model synchrony --seeds 0..99999
-    #[command(verbatim_doc_comment, alias = "succession")]
+    #[command(verbatim_doc_comment)]
     Reconfiguration(Agreement),
     /// Checks clusters of whole peers whose members change while a stream plays.
     ///

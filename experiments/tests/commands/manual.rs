@@ -7,12 +7,11 @@ use std::{
 };
 
 /// The pages that released programs and their API documentation name.
-const RELEASED: [&str; 9] = [
+const RELEASED: [&str; 8] = [
     "docs/comparison.md",
     "docs/grafana.json",
     "docs/hacking.md",
     "docs/protocol.md",
-    "docs/reference.md",
     "docs/results.md",
     "docs/scenarios.md",
     "docs/streaming.md",
@@ -148,8 +147,6 @@ fn the_index_leads_to_every_page() {
             next.extend(links(&page).iter().filter_map(|it| follow(&path, it)));
         }
     }
-    // A page may be there only for the sake of a release.
-    pages.retain(|(path, _)| !RELEASED.iter().any(|it| path.ends_with(it)));
     let unreached = Vec::from_iter(pages.into_iter().map(|it| it.0));
     assert!(unreached.is_empty(), "{unreached:#?}");
 }

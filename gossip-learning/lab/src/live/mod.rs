@@ -1,4 +1,4 @@
-//! `hamlet-lab live`: gossip learning over the overlay's own links.
+//! `hamlet-lab learn-overlay`: gossip learning over the overlay's own links.
 
 mod world;
 
