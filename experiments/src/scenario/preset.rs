@@ -54,10 +54,7 @@ const PRESETS: [(&str, &str, &str); 35] = presets! {
 /// # Errors
 /// There is none; the message names those that there are.
 pub fn find(name: &str) -> Result<Source, String> {
-    // Earlier versions called them so.
-    let now = name.replace("living", "dynamic");
-    let known = PRESETS.iter().find(|(known, ..)| *known == now);
-    match known {
+    match PRESETS.iter().find(|(known, ..)| *known == name) {
         Some((_, _, text)) => Ok(Source::preset(name, text)),
         None => Err(format!(
             "there is no preset `{name}`; there are:\n{}",
