@@ -33,3 +33,18 @@ pub mod tabs;
 pub mod tickets;
 pub mod unsaved;
 mod uplink;
+
+use hamlet_base::tasks::spawn_vital;
+use std::sync::Arc;
+use streaming::Streaming;
+
+/// Starts the tasks that serve viewers. They end with the peer.
+pub fn start(streaming: Streaming) -> Arc<Streaming> {
+    let streaming = Arc::new(streaming);
+    let (tickets, handle) = (streaming.tickets().clone(), streaming.handle().clone());
+    spawn_vital("tickets", tickets.talk(handle));
+    spawn_vital("edges", edges::talk(Arc::downgrade(&streaming)));
+    spawn_vital("storing", unsaved::retry(Arc::downgrade(&streaming)));
+    spawn_vital("the audience", audience::count(Arc::downgrade(&streaming)));
+    streaming
+}

@@ -2,19 +2,16 @@
 
 use crate::{
     archive::{Archive, Retention},
-    audience,
     channel::Channel,
     chat::Chats,
-    edges,
     recordings::Recordings,
     tabs::Tabs,
     tickets::Tickets,
-    unsaved,
 };
 use hamlet_base::{
     diagnosis::Diagnoses,
     error::{Failure, Kind},
-    tasks::{blocking, spawn_vital},
+    tasks::blocking,
 };
 use hamlet_overlay::network::{genesis::Network, view::StreamNumber};
 use hamlet_peer::{
@@ -60,33 +57,27 @@ pub struct Streaming {
 }
 
 impl Streaming {
-    /// Starts it around a running peer. Tabs get STUN at the address `stun`.
-    pub fn start(
+    /// Tabs get STUN at the address `stun`. It does its work once it is [started](crate::start).
+    pub fn new(
         handle: PeerHandle,
         publisher: Arc<Publisher>,
         store_trouble: watch::Receiver<Option<String>>,
         tickets: Tickets,
         stun: Option<SocketAddr>,
-    ) -> Arc<Streaming> {
-        let tickets = Arc::new(tickets.following(handle.terms()));
-        spawn_vital("tickets", tickets.clone().talk(handle.clone()));
-        let streaming = Arc::new(Streaming {
+    ) -> Streaming {
+        Streaming {
+            tickets: Arc::new(tickets.following(handle.terms())),
             playback: Playback::new(handle.clone(), UNWATCHED),
             tally: Tally::follow(&handle),
             handle,
             publisher,
             store_trouble,
-            tickets,
             tabs: Arc::new(Tabs::new(stun)),
             chats: Chats::default(),
             channel: OnceLock::new(),
             adaptive: OnceLock::new(),
             recordings: OnceLock::new(),
-        });
-        spawn_vital("edges", edges::talk(Arc::downgrade(&streaming)));
-        spawn_vital("storing", unsaved::retry(Arc::downgrade(&streaming)));
-        spawn_vital("the audience", audience::count(Arc::downgrade(&streaming)));
-        streaming
+        }
     }
 
     /// The browser tabs that verify streams here.

@@ -161,7 +161,8 @@ impl Node {
             _ => listener.as_ref().and_then(|it| stun_address(settings, it)),
         };
         let stun = testbed.map(|it| it.stun).or(stun);
-        let streaming = Streaming::start(handle.clone(), publisher, trouble, tickets, stun);
+        let streaming = Streaming::new(handle.clone(), publisher, trouble, tickets, stun);
+        let streaming = hamlet_channel::start(streaming);
         let (mut learning, mut topics) = (None, Topics::without("a demonstration has no topics"));
         if testbed.is_none() {
             guard.started().logs = true;

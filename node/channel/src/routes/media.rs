@@ -1,6 +1,11 @@
 //! Serves players: those with read access to this node, and those with a ticket for one stream.
 
-use super::{chat, recordings, refusal::refused, replay, segments, tabs};
+use super::{
+    chat, recordings,
+    refusal::refused,
+    replay::{self, PLACE},
+    segments, tabs,
+};
 use crate::{
     archive::Kept,
     diagnose::diagnose,
@@ -47,8 +52,6 @@ use tokio::time::timeout;
 
 /// How long a request waits for a stream that has not begun; then the client has to ask again.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// The place where the next part begins.
-pub(super) const PLACE: HeaderName = HeaderName::from_static("x-hamlet-place");
 const PLAYLIST_FILE: &str = "live.m3u8";
 
 /// The routes of players. All of them are about one peer, so they can be nested under any path.

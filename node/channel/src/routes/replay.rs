@@ -1,6 +1,6 @@
 //! Stored segments for tabs, as [`hamlet_tabs::replay`] encodes them, and changes to stored shows.
 
-use super::{media::PLACE, refusal::refused};
+use super::refusal::refused;
 use crate::{
     archive::{Action, Position},
     streaming::Streaming,
@@ -8,7 +8,7 @@ use crate::{
 use axum::{
     Extension, Json,
     extract::{Query, State, rejection::QueryRejection},
-    http::StatusCode,
+    http::{HeaderName, StatusCode},
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
@@ -35,6 +35,8 @@ use hamlet_video::quality::{self, Quality, Rendition};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
+/// The place where the next part begins.
+pub(super) const PLACE: HeaderName = HeaderName::from_static("x-hamlet-place");
 #[derive(Deserialize)]
 pub(super) struct Request {
     ticket: String,
