@@ -63,9 +63,6 @@ pub struct EpochStart {
     pub state: Hash,
 }
 
-#[doc(hidden)]
-pub use self::{EpochConfig as Charter, EpochStart as Origin};
-
 /// Fixed members of a cluster. Each of their signatures is bound to its id.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Epoch {

@@ -25,7 +25,6 @@ pub mod block;
 pub mod certificate;
 pub mod check;
 pub mod command;
-mod compat;
 pub mod ed25519;
 pub mod epoch;
 pub mod evidence;
@@ -51,8 +50,6 @@ pub mod wire;
 
 pub use allowance::Allowance;
 pub use application::Application;
-#[doc(hidden)]
-pub use compat::succession;
 pub use epoch::{Epoch, Terms};
 pub use fault_model::{FaultModel, Model};
 pub use io::{Input, Output, Settings};

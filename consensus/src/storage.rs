@@ -3,10 +3,6 @@
 //! A crash may lose any number of the last records that were not synced yet, and may tear the last one left: its end
 //! may be missing or zeros. Any other damage is noticed.
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::Storage;
-
 use crate::{
     block::Block,
     certificate::Certificate,

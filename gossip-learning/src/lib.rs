@@ -13,7 +13,6 @@ pub mod adversary;
 pub mod arena;
 pub mod attack;
 pub mod baselines;
-mod compat;
 pub mod compression;
 pub mod data;
 pub mod evaluation;

@@ -17,7 +17,6 @@
 
 pub mod base;
 pub mod cluster;
-mod compat;
 pub mod context;
 pub mod io;
 mod join;
@@ -28,14 +27,3 @@ pub mod stream;
 #[cfg(feature = "test-kit")]
 pub mod test_kit;
 pub mod topic;
-
-// The paths of before there were layers.
-#[doc(hidden)]
-pub use {
-    base::{coding, digest, hash, identity, set, time, wire},
-    cluster as agreement,
-    context::{ablation, report, segment_ops as work},
-    network as membership,
-    network::{evidence, genesis, view},
-    stream as push,
-};

@@ -3,10 +3,6 @@
 //! A network as bad as it can be for the others: colluders hear everything before they speak, and it is they who order the log.
 //! They want a value whose lowest bit is 0, as half of all values are; so an honest beacon suits them half of the time.
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::choices;
-
 use hamlet_consensus::{
     beacon::{Contribution, Key, Refused, Round, SecretKey},
     hash::Hash,
@@ -14,7 +10,7 @@ use hamlet_consensus::{
 };
 
 /// How many ways to complete what is ordered colluders try at most.
-pub(crate) const TRIALS: usize = 64;
+const TRIALS: usize = 64;
 
 /// A cluster and the colluders among its members.
 #[derive(Clone, Copy, Debug)]
@@ -29,9 +25,9 @@ pub struct Setup {
 
 /// One beacon after the other of the same members.
 pub struct Game {
-    pub(crate) setup: Setup,
-    pub(crate) secrets: Vec<SecretKey>,
-    pub(crate) keys: Vec<Key>,
+    setup: Setup,
+    secrets: Vec<SecretKey>,
+    keys: Vec<Key>,
     rounds: u64,
 }
 
@@ -52,7 +48,7 @@ impl Game {
         }
     }
 
-    pub(crate) fn name(&mut self) -> Hash {
+    fn name(&mut self) -> Hash {
         self.rounds += 1;
         let mut name = [0; 32];
         name[..8].copy_from_slice(&self.rounds.to_le_bytes());
@@ -139,10 +135,7 @@ impl Game {
 }
 
 /// The first that is wanted, or else the last.
-pub(crate) fn first_or_last<T>(
-    all: impl Iterator<Item = T>,
-    wanted: impl Fn(&T) -> bool,
-) -> Option<T> {
+fn first_or_last<T>(all: impl Iterator<Item = T>, wanted: impl Fn(&T) -> bool) -> Option<T> {
     let mut last = None;
     for one in all {
         if wanted(&one) {

@@ -17,9 +17,6 @@ use hamlet_overlay::{
 };
 use std::{collections::BTreeMap, sync::OnceLock};
 
-#[doc(hidden)]
-pub use Truth as Scene;
-
 /// The truth about a world.
 pub struct Truth {
     /// The network.

@@ -23,7 +23,6 @@ pub mod behaviour;
 pub mod calendar;
 pub mod churn;
 pub mod compare;
-mod compat;
 mod consistency;
 pub mod control;
 pub mod directory;
@@ -59,11 +58,9 @@ pub mod world;
 pub mod wrong;
 
 pub use figures::Figures;
-#[doc(hidden)]
-pub use ground_truth as scene;
 #[cfg(feature = "ablation")]
 pub use hamlet_overlay::context::ablation::Mechanism;
-pub use hamlet_overlay::{genesis::Parameters, time::Time};
+pub use hamlet_overlay::{base::time::Time, network::genesis::Parameters};
 pub use options::Options;
 pub use settings::Settings;
 pub use world::World;

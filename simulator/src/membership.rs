@@ -131,11 +131,3 @@ impl Membership {
         }
     }
 }
-
-impl Membership {
-    #[doc(hidden)]
-    #[deprecated(note = "use `share_cluster`")]
-    pub fn are_fellows(&self, one: usize, other: usize) -> bool {
-        self.share_cluster(one, other)
-    }
-}

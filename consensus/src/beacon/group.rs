@@ -11,12 +11,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 use std::sync::LazyLock;
 
 /// The generator for keys and secrets. Nobody knows its logarithm to the base point.
-pub(crate) static OTHER: LazyLock<RistrettoPoint> =
+pub(super) static OTHER: LazyLock<RistrettoPoint> =
     LazyLock::new(|| Transcript::new(b"generator").point());
 
 /// An element of the group, decoded and valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Point(pub RistrettoPoint);
+pub(super) struct Point(pub RistrettoPoint);
 
 impl Point {
     pub fn bytes(&self) -> [u8; 32] {
@@ -60,7 +60,7 @@ impl<'de> Deserialize<'de> for Number {
 
 /// The input of a hash to challenges, points and scalars: a label, then runs of 32 bytes.
 #[derive(Clone)]
-pub(crate) struct Transcript(blake3::Hasher);
+pub(super) struct Transcript(blake3::Hasher);
 
 impl Transcript {
     pub fn new(label: &'static [u8]) -> Transcript {

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 /// safe beside that.
 #[derive(Clone)]
 pub struct SecretKey {
-    pub(crate) secret: Scalar,
+    pub(super) secret: Scalar,
     key: Key,
 }
 
@@ -49,7 +49,7 @@ impl SecretKey {
 
 /// A member's public key for beacons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Key(pub(crate) Point);
+pub struct Key(pub(super) Point);
 
 /// A key with the proof that its peer knows the secret, so that nobody registers one made from others' keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

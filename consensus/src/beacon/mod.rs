@@ -32,16 +32,13 @@
 //! accordingly.
 
 mod dealing;
-pub(crate) mod group;
+mod group;
 mod key;
-pub(crate) mod proof;
+mod proof;
 mod round;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::lottery;
 pub use dealing::{Dealing, Share};
 pub use key::{Key, Registration, SecretKey};
 pub use round::{Contribution, Impossible, Refused, Round};

@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 
 /// Proof that its maker knows the number which takes each base to its image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Proof {
+pub(super) struct Proof {
     challenge: Number,
     response: Number,
 }
 
 /// A base and its image.
-pub(crate) type Pair = (Point, Point);
+pub(super) type Pair = (Point, Point);
 
 impl Proof {
     /// Makes a proof that holds for `context` alone.

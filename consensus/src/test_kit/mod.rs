@@ -17,6 +17,4 @@ pub use keys::{CheapKeys, CheapSigner};
 pub use ledger::Ledger;
 pub use notes::Notes;
 pub use signing::{certify, end_epoch};
-#[doc(hidden)]
-pub use world::Effect as Wish;
 pub use world::{Course, Effect, Machine, World};

@@ -20,9 +20,6 @@ mod record;
 mod rule;
 mod sieve;
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::clip;
 pub use jury::{Asked, Objection, judge};
 pub(crate) use panel::{Memory, Note, Panel, middle};
 pub use record::Record;

@@ -2,7 +2,7 @@
 
 use super::peers::{Gullible, PEERS, card, id, joined, messages, network, of_mesh};
 use bytes::Bytes;
-use hamlet_consensus::{Settings, beacon::SecretKey, succession::Stored};
+use hamlet_consensus::{Settings, beacon::SecretKey, reconfiguration::Stored};
 use hamlet_overlay::{
     base::{
         time::{Duration, Time},

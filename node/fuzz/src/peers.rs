@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use hamlet_consensus::{
     beacon::SecretKey,
-    succession::Transfer,
+    reconfiguration::Transfer,
     vote::{SignedVote, Vote},
     wire::encode,
 };

@@ -2,8 +2,8 @@
 
 use hamlet_base::text::from_hex;
 use hamlet_consensus::{
-    epoch::{Charter, Origin},
-    succession::{Handover, Way},
+    epoch::{EpochConfig, EpochStart},
+    reconfiguration::{EpochTransition, Way},
     wire::{decode, encode},
 };
 use hamlet_overlay::{cluster::command::Nonce, network::evidence::Evidence};
@@ -25,7 +25,7 @@ fn every_record_is_written_as_it_was_read() {
                 .to_le_bytes()
                 .to_vec(),
             "links" => again::<Way>(&written),
-            "openings" => again::<(Charter, Origin, Vec<Handover>)>(&written),
+            "openings" => again::<(EpochConfig, EpochStart, Vec<EpochTransition>)>(&written),
             "home" => again::<Home>(&written),
             "met" => again::<Met>(&written),
             "lost" | "forgot" => Nonce::try_from(&written[..]).unwrap().to_vec(),

@@ -57,13 +57,12 @@ pub(crate) static HALF_PRODUCTS: [[[u8; 16]; 2]; 256] = {
     products
 };
 
-/// Writes `c` times `input` to `out`, or adds it with `ADD`. It works on every processor, and so returns true.
-pub(crate) fn plain<const ADD: bool>(c: u8, input: &[u8], out: &mut [u8]) -> bool {
+/// Adds `c` times `input` to `out`. It works on every processor, and so returns true.
+pub(crate) fn plain(c: u8, input: &[u8], out: &mut [u8]) -> bool {
     assert_eq!(input.len(), out.len());
     let [low, high] = &HALF_PRODUCTS[usize::from(c)];
     for (byte, place) in input.iter().zip(out) {
-        let product = low[usize::from(byte & 0x0F)] ^ high[usize::from(byte >> 4)];
-        *place = if ADD { *place ^ product } else { product };
+        *place ^= low[usize::from(byte & 0x0F)] ^ high[usize::from(byte >> 4)];
     }
     true
 }

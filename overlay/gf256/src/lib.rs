@@ -1,17 +1,12 @@
 //! Polynomials over GF(2⁸), with slices multiplied by vector instructions.
 
-#[cfg(feature = "reed-solomon-erasure")]
-mod compat;
 mod field;
 mod slices;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 mod vectors;
 
-#[cfg(feature = "reed-solomon-erasure")]
-pub use compat::Field;
-
 use field::{quotient, times};
-use slices::multiply;
+use slices::multiply_add;
 
 /// Evaluates the polynomials that have the `known` values at the known points, one for each place in the slices, at the
 /// `wanted` points. That is both the encoding and the decoding of a systematic Reed–Solomon code whose shard `i` holds the
@@ -35,7 +30,7 @@ pub fn interpolate<'a>(
         out.fill(0);
         for ((point, values), denominator) in known.iter().zip(&denominators) {
             let factor = quotient(numerator, times(x ^ point, *denominator));
-            multiply::<true>(factor, values, out);
+            multiply_add(factor, values, out);
         }
     }
 }
@@ -45,7 +40,7 @@ mod tests {
     use super::*;
     use reed_solomon_erasure::galois_8::ReedSolomon;
 
-    /// Earlier releases code with that library.
+    /// Recordings are signed over parity shards, so the code must stay that of this library.
     #[test]
     fn any_shards_give_the_others_as_reed_solomon_erasure_has_them() {
         for (k, n) in [(1, 2), (2, 3), (5, 12), (16, 40), (100, 255), (254, 255)] {

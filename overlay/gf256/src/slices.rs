@@ -4,25 +4,22 @@ use crate::field::plain;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 use crate::vectors;
 
-/// Writes `c` times `input` to `out`, or adds it with `ADD`. Returns false, and does nothing, if the processor lacks
-/// the instructions.
+/// Adds `c` times `input` to `out`. Returns false, and does nothing, if the processor lacks the instructions.
 type Way = fn(c: u8, input: &[u8], out: &mut [u8]) -> bool;
 
 /// All ways to multiply, the fastest first. The last one always works.
-const fn ways<const ADD: bool>() -> &'static [Way] {
-    &[
-        #[cfg(target_arch = "x86_64")]
-        vectors::avx2::<ADD>,
-        #[cfg(target_arch = "x86_64")]
-        vectors::ssse3::<ADD>,
-        #[cfg(target_arch = "aarch64")]
-        vectors::neon::<ADD>,
-        plain::<ADD>,
-    ]
-}
+const WAYS: &[Way] = &[
+    #[cfg(target_arch = "x86_64")]
+    vectors::avx2,
+    #[cfg(target_arch = "x86_64")]
+    vectors::ssse3,
+    #[cfg(target_arch = "aarch64")]
+    vectors::neon,
+    plain,
+];
 
-pub(crate) fn multiply<const ADD: bool>(c: u8, input: &[u8], out: &mut [u8]) {
-    ways::<ADD>().iter().any(|way| way(c, input, out));
+pub(crate) fn multiply_add(c: u8, input: &[u8], out: &mut [u8]) {
+    WAYS.iter().any(|way| way(c, input, out));
 }
 
 #[cfg(test)]
@@ -38,7 +35,7 @@ mod tests {
     }
 
     /// For all factors and bytes, and for lengths and offsets that are no multiples of a vector's.
-    fn holds(way: Way, add: bool) {
+    fn holds(way: Way) {
         let bytes: Vec<u8> = (0..512).map(|place| (place * 167) as u8).collect();
         for c in 0..=255 {
             let products: Vec<u8> = (0..=255).map(|byte| product(c, byte)).collect();
@@ -50,9 +47,10 @@ mod tests {
                     assert_eq!(out, before);
                     return;
                 }
-                let sums = input.iter().zip(before).map(|(byte, before)| {
-                    products[usize::from(*byte)] ^ if add { *before } else { 0 }
-                });
+                let sums = input
+                    .iter()
+                    .zip(before)
+                    .map(|(byte, before)| products[usize::from(*byte)] ^ before);
                 assert!(out.iter().copied().eq(sums), "{c} times {length} bytes");
             }
         }
@@ -60,7 +58,6 @@ mod tests {
 
     #[test]
     fn all_ways_lead_to_the_same_products() {
-        ways::<false>().iter().for_each(|way| holds(*way, false));
-        ways::<true>().iter().for_each(|way| holds(*way, true));
+        WAYS.iter().copied().for_each(holds);
     }
 }

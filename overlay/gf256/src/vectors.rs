@@ -11,9 +11,9 @@ use zerocopy::transmute;
 /// Defines a way to multiply from the names of its instructions.
 macro_rules! way {
     ($name:ident, $feature:tt, $vector:ty, $and:ident, $xor:ident, $shift:ident, $look_up:ident) => {
-        pub fn $name<const ADD: bool>(c: u8, input: &[u8], out: &mut [u8]) -> bool {
+        pub fn $name(c: u8, input: &[u8], out: &mut [u8]) -> bool {
             #[target_feature(enable = $feature)]
-            fn multiply<const ADD: bool>(c: u8, input: &[u8], out: &mut [u8]) {
+            fn multiply(c: u8, input: &[u8], out: &mut [u8]) {
                 const BYTES: usize = size_of::<$vector>();
                 let [low, high] =
                     HALF_PRODUCTS[usize::from(c)].map(|table| transmute!([table; BYTES / 16]));
@@ -22,16 +22,13 @@ macro_rules! way {
                 let (places, rest_of_out) = out.as_chunks_mut::<BYTES>();
                 for (vector, place) in vectors.iter().zip(places) {
                     let vector: $vector = transmute!(*vector);
-                    let mut product = $xor(
+                    let product = $xor(
                         $look_up(low, $and(vector, lower)),
                         $look_up(high, $and($shift::<4>(vector), lower)),
                     );
-                    if ADD {
-                        product = $xor(product, transmute!(*place));
-                    }
-                    *place = transmute!(product);
+                    *place = transmute!($xor(product, transmute!(*place)));
                 }
-                plain::<ADD>(c, rest, rest_of_out);
+                plain(c, rest, rest_of_out);
             }
 
             assert_eq!(input.len(), out.len());
@@ -40,7 +37,7 @@ macro_rules! way {
                 // SAFETY: the processor has these instructions.
                 #[allow(unsafe_code)]
                 unsafe {
-                    multiply::<ADD>(c, input, out);
+                    multiply(c, input, out);
                 }
             }
             here

@@ -301,6 +301,3 @@ fn statement(network: Hash, text: &[u8]) -> Statement<'_> {
         text,
     }
 }
-
-#[doc(hidden)]
-pub use {ClusterCommand as Order, LogEntry as Saying};

@@ -206,6 +206,3 @@ impl Answer {
         wire::encode(&self)
     }
 }
-
-#[doc(hidden)]
-pub use MembershipChange as Wish;

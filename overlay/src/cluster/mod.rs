@@ -38,10 +38,6 @@ mod view_updates;
 mod walks;
 
 pub use crate::network::card;
-#[doc(hidden)]
-pub use command as order;
-#[doc(hidden)]
-pub use io::AgreementStatus as Standing;
 pub use io::{Agreed, AgreementStatus, Papers, Part, Start, Step};
 pub(crate) use outcome::Outcome;
 

@@ -56,9 +56,6 @@ pub trait SegmentOps: Send + Sync {
     }
 }
 
-#[doc(hidden)]
-pub use SegmentOps as Work;
-
 /// Computes everything.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Compute;

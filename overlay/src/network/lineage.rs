@@ -11,10 +11,6 @@
 //!
 //! Either way an older cluster has a smaller number, and JavaScript can hold all numbers exactly.
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::{child, generation, lineage, parent};
-
 use crate::base::hash::{Domain, Hash};
 use serde::{Deserialize, Serialize};
 

@@ -89,9 +89,6 @@ fn statement(network: Hash, text: &[u8]) -> Statement<'_> {
     }
 }
 
-#[doc(hidden)]
-pub use replicas as keepers;
-
 #[cfg(test)]
 mod tests {
     use super::*;

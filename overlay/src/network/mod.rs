@@ -30,6 +30,3 @@ pub mod roster;
 pub mod slots;
 pub mod view;
 pub mod walk;
-
-#[doc(hidden)]
-pub use crate::compat::tenure;

@@ -8,7 +8,7 @@ mod mesh;
 mod receiving;
 mod terms;
 
-pub use crate::{join::Phase, push::Sizes};
+pub use crate::{join::Phase, stream::Sizes};
 
 use crate::{
     base::{

@@ -23,8 +23,6 @@ pub use change::{
 pub use command::{
     Attestation, MAX_CHANGES_BYTES, Manifest, ReplicaSet, Report, TopicCommand, Write,
 };
-#[doc(hidden)]
-pub use command::{ReplicaSet as Keepers, TopicCommand as TopicOrder};
 pub use ledger::{Account, Ledger, MAX_RECENT, Standing};
 pub use mutant::Mutant;
 pub use state::{Leaf, Topic};

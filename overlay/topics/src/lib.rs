@@ -16,6 +16,3 @@ pub mod proof;
 pub mod replica;
 pub mod store;
 pub mod topic_log;
-
-#[doc(hidden)]
-pub use {replica as keeper, topic_log as shelf};

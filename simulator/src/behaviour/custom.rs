@@ -2,14 +2,14 @@
 
 use super::{Behaviour, Chain, Schedule, Scheduled};
 use crate::span::Stretch;
-use std::{fmt, panic::RefUnwindSafe, sync::Arc};
+use std::{fmt, sync::Arc};
 
 /// A [`Behaviour`] of the caller's own, with its name. Every Byzantine peer has it beside the behaviour of its group, and at the
 /// same times.
 #[derive(Clone)]
 pub struct Custom {
     name: String,
-    start: Arc<dyn Fn(u64) -> Box<dyn Behaviour> + Send + Sync + RefUnwindSafe>,
+    start: Arc<dyn Fn(u64) -> Box<dyn Behaviour> + Send + Sync>,
 }
 
 impl Custom {
@@ -17,7 +17,7 @@ impl Custom {
     /// parameters there. Worlds repeat exactly only if its behaviours share no state and read no clock.
     pub fn new<B: Behaviour + 'static>(
         name: impl Into<String>,
-        start: impl Fn() -> B + Send + Sync + RefUnwindSafe + 'static,
+        start: impl Fn() -> B + Send + Sync + 'static,
     ) -> Custom {
         Custom::seeded(name, move |_| start())
     }
@@ -26,7 +26,7 @@ impl Custom {
     /// their own, mix [`Place::me`](super::Place::me) in.
     pub fn seeded<B: Behaviour + 'static>(
         name: impl Into<String>,
-        start: impl Fn(u64) -> B + Send + Sync + RefUnwindSafe + 'static,
+        start: impl Fn(u64) -> B + Send + Sync + 'static,
     ) -> Custom {
         Custom {
             name: name.into(),

@@ -29,8 +29,6 @@ pub use giving::{Late, Mute, Pollute, Withhold};
 pub use satiate::Satiate;
 pub use schedule::{Rhythm, Schedule, Scheduled};
 pub use spec::{AdversarySpec, Kind, ParseSpecError};
-#[doc(hidden)]
-pub use {AdversarySpec as Conduct, Collusion as Mind, ParseSpecError as ParseConductError};
 
 use flood::Heard;
 use giving::gives;

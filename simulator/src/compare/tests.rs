@@ -286,10 +286,3 @@ fn overstated_uplinks_buy_the_relays_of_rotor_and_silence_can_begin_later() {
     settings.adversaries[0].from_s = 2.0;
     assert_eq!(of(&settings, None), 0.5, "seed {SEED}");
 }
-
-/// It compiles as long as a context has its released auto traits.
-fn _auto_traits<P: Protocol<Message = u8, Timer = u8>>(
-    context: Context<'_, P>,
-) -> impl Send + Sync + std::panic::RefUnwindSafe {
-    context
-}

@@ -24,8 +24,6 @@ mod world;
 pub use hamlet_consensus::test_kit::{CheapKeys, CheapSigner, Ledger};
 pub use oracle::Violation;
 pub use plan::Plan;
-#[doc(hidden)]
-pub use reconfiguration as succession;
 pub use tactic::Tactic;
 pub use world::{Outcome, run, run_with};
 

@@ -108,11 +108,6 @@ impl World {
         &self.truth
     }
 
-    #[doc(hidden)]
-    pub fn scene(&self) -> &Truth {
-        self.truth()
-    }
-
     /// The rules broken so far, in the order of time; the first `MAX_VIOLATIONS_KEPT` of them.
     pub fn violations(&self) -> Vec<Violation> {
         let all = self.regions.iter().flat_map(|region| &region.violations);

@@ -9,8 +9,5 @@ pub mod program;
 pub mod segmenter;
 pub mod trailer;
 
-#[doc(hidden)]
-pub use {packet as framing, program as clock, program as tables};
-
 #[cfg(any(test, feature = "test-kit"))]
 pub mod fixtures;

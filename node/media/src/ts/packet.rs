@@ -431,14 +431,6 @@ impl Framer {
     }
 }
 
-impl Framer {
-    #[doc(hidden)]
-    #[deprecated(note = "use `unbounded`")]
-    pub fn patient() -> Framer {
-        Framer::unbounded()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,7 +10,7 @@
 //! # Why no honest peer is barred
 //!
 //! An honest source signs one digest for each number and links it to the one before, whatever it forgot
-//! ([`digest`](crate::digest)). An honest member has every vote on disk before it sends it, and after a loss it skips
+//! ([`digest`](crate::base::digest)). An honest member has every vote on disk before it sends it, and after a loss it skips
 //! all epochs in which it may have voted. This rests on nobody else, so it holds in captured clusters too. Two nodes
 //! with one key are not honest in this sense, and nobody could tell them from a Byzantine peer.
 //!

@@ -8,8 +8,8 @@
 mod timeline;
 
 pub use crate::{
-    digest::{SegmentNumber, StreamNumber},
-    membership::slots::{Cluster, EpochName, most_relieved, rotation},
+    base::digest::{SegmentNumber, StreamNumber},
+    network::slots::{Cluster, EpochName, most_relieved, rotation},
 };
 pub use timeline::{Change, First, Next};
 

@@ -290,15 +290,3 @@ impl Parts {
         Ok(())
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "use `TopicReplica`")]
-pub type Keeper = TopicReplica;
-
-impl TopicReplica {
-    #[doc(hidden)]
-    #[deprecated(note = "use `topic_logs`")]
-    pub fn shelves(&self) -> impl Iterator<Item = &TopicLog> {
-        self.topic_logs()
-    }
-}

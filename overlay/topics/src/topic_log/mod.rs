@@ -155,7 +155,3 @@ impl TopicLog {
         Key::TopicLog(self.id).delete(store)
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "use `TopicLog`")]
-pub type Shelf = TopicLog;

@@ -19,16 +19,20 @@ use hamlet_gossip_learning::{
     random,
 };
 use hamlet_overlay::{
-    genesis::{Founder, Genesis, Parameters},
-    hash::Hash,
-    identity::{PeerId, SimulatedAuthority},
+    base::{
+        hash::Hash,
+        identity::{PeerId, SimulatedAuthority},
+        time::Time,
+        wire::{self, Frame},
+    },
+    context::segment_ops::Compute,
     io::{Input, Output},
     message::VERSION,
+    network::{
+        genesis::{Founder, Genesis, Parameters},
+        view::View,
+    },
     peer::{Peer, Setup},
-    time::Time,
-    view::View,
-    wire::{self, Frame},
-    work::Compute,
 };
 use hamlet_simulator::{
     directory::Directory,
