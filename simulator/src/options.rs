@@ -8,7 +8,6 @@ use std::time::Duration;
 
 /// The options of a world. By default it has none.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Options {
     /// The [link model of packets](crate::packets), in place of whole messages.
     pub packets: Option<Packets>,

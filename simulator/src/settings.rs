@@ -70,7 +70,6 @@ pub struct Settings {
 /// A command that creates networks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Origin {
     /// `hamlet network init`: publishers are certified for at least [`Parameters::INIT_BITS_PER_S`], and the first source is the only
     /// contact that a newcomer is given. Membership must be dynamic.

@@ -438,15 +438,15 @@ impl Scenario {
 
     /// The options of its worlds.
     pub fn options(&self) -> Options {
-        let mut options = Options::default();
-        options.packets = self
-            .has_packets()
-            .then(|| self.packets.clone().unwrap_or_default());
-        options.attack = self.attack;
-        options.wait = Duration::from_secs(self.wait_s.unwrap_or(0).into());
-        options.adaptive_rate = self.adaptive_rate;
-        options.custom = custom::get().cloned();
-        options
+        Options {
+            packets: self
+                .has_packets()
+                .then(|| self.packets.clone().unwrap_or_default()),
+            attack: self.attack,
+            wait: Duration::from_secs(self.wait_s.unwrap_or(0).into()),
+            adaptive_rate: self.adaptive_rate,
+            custom: custom::get().cloned(),
+        }
     }
 
     /// The same with one seed.

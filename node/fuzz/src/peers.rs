@@ -183,11 +183,18 @@ pub fn of_mesh() -> Vec<Vec<u8>> {
         credential: Credential::Key,
         watches: false,
     };
-    let mut wanted = Subscription::default();
-    (wanted.slots, wanted.list) = (Set64(0b1011), true);
-    let mut offer = ShardOffer::default();
-    (offer.segment, offer.spare) = (3, 8);
-    (offer.early, offer.decoded_ms) = (vec![(1, 40), (5, 20)], Some(10));
+    let wanted = Subscription {
+        slots: Set64(0b1011),
+        list: true,
+        ..Subscription::default()
+    };
+    let offer = ShardOffer {
+        segment: 3,
+        spare: 8,
+        early: vec![(1, 40), (5, 20)],
+        decoded_ms: Some(10),
+        ..ShardOffer::default()
+    };
     let frames = [
         hello.frame_with(encode(&record(0)).into()),
         Message::FindPeers { count: 4 }.frame(),

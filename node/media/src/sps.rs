@@ -8,7 +8,6 @@ use h264_reader::nal::{
 
 /// The size and rate of a video.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Sps {
     /// Width and height in pixels.
     pub size: (u32, u32),

@@ -124,11 +124,15 @@ fn access_line(line: &Line) -> AccessLine {
     let Loss::Independent(loss) = line.loss else {
         panic!("simulated access lines have no bursts");
     };
-    let mut access = AccessLine::default();
-    (access.delay_ms, access.jitter_ms) = (line.delay_ms, line.jitter_ms);
-    (access.upload, access.download) = (rate(line.up_mbit), rate(line.down_mbit));
-    (access.loss, access.queue_ms) = (loss, line.queue_ms);
-    access
+    AccessLine {
+        delay_ms: line.delay_ms,
+        jitter_ms: line.jitter_ms,
+        upload: rate(line.up_mbit),
+        download: rate(line.down_mbit),
+        loss,
+        queue_ms: line.queue_ms,
+        ..AccessLine::default()
+    }
 }
 
 /// The figures from the bytes that the source and all peers had sent when the scoring began and ended.
@@ -211,11 +215,14 @@ impl Case {
     }
 
     fn packets(&self) -> Packets {
-        let mut packets = Packets::default();
-        // The film is padded to a constant rate, and every NAT can be punched.
-        (packets.keyframe_ratio, packets.hole_punching_failure) = (1.0, 0.0);
-        packets.source = access_line(&self.source);
-        packets.viewers = self.viewers.iter().map(access_line).collect();
+        let mut packets = Packets {
+            // The film is padded to a constant rate, and every NAT can be punched.
+            keyframe_ratio: 1.0,
+            hole_punching_failure: 0.0,
+            source: access_line(&self.source),
+            viewers: self.viewers.iter().map(access_line).collect(),
+            ..Packets::default()
+        };
         let until = |to_s| Span {
             from_s: Some(TROUBLE.start),
             to_s,
@@ -250,8 +257,10 @@ impl Case {
             .unwrap(),
             ..Settings::usual(peers, Duration::from_secs(SCORED.end + 2))
         };
-        let mut options = hamlet_simulator::Options::default();
-        options.packets = Some(self.packets());
+        let options = hamlet_simulator::Options {
+            packets: Some(self.packets()),
+            ..Default::default()
+        };
         let mut world = World::with_options(settings, &options, 1).unwrap();
         let sent = [SCORED.start, SCORED.end].map(|second| {
             world.run_until(Time::ZERO + Settings::WARM_UP + Duration::from_secs(second));

@@ -162,7 +162,11 @@ pub fn payload(origin: Origin, title: &str, audio: u8) -> Vec<u8> {
     [
         tables.concat(),
         origin.packet(0),
-        About::new(title.into(), 7).packet(1),
+        About {
+            title: title.into(),
+            audience: 7,
+        }
+        .packet(1),
     ]
     .concat()
 }

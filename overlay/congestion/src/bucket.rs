@@ -11,7 +11,6 @@ const PACED_BURST: Duration = Duration::from_millis(10);
 /// passes, and the long-run rate holds. A sender that returns late, because it lacked the processor, keeps up to 100 ms of what it
 /// could have sent meanwhile. Times count from any moment.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct TokenBucket {
     limit: u64,
     bytes_per_s: f64,

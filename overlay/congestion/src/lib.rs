@@ -46,7 +46,6 @@ pub fn floor(streams: u64) -> Option<u64> {
 
 /// What one connection saw since the last sample, or what several have in common.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Sample {
     /// The mean queuing delay of the acknowledged bytes.
     pub delay: Duration,

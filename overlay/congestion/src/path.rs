@@ -36,7 +36,6 @@ struct Tally {
 
 /// The state of one connection.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Path {
     /// The current sample first.
     tallies: [Tally; SAMPLES],

@@ -65,7 +65,6 @@ pub trait Queued {
 /// the oldest segment, since a live stream is better served by new ones. Frames that have waited too long are dropped too:
 /// nobody could play them any more.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct SendQueue<F, T> {
     classes: [VecDeque<(F, T)>; Class::ALL.len()],
     /// The segment of the last live shard that has left. A part of a segment is of little use.

@@ -4,7 +4,6 @@ use crate::base::time::{Duration, Time};
 
 /// Lets through `rate` units per second, and `burst` at once.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Bucket {
     rate_per_s: u64,
     burst: u64,

@@ -8,7 +8,6 @@ const LEAST_PERCENT: u8 = 10;
 
 /// How a peer receives a stream and passes it on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Reception {
     /// The stream's measured rate; 0 while no segments come.
     pub bits_per_s: u64,

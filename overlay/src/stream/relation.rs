@@ -9,7 +9,6 @@ use crate::{
 
 /// What a peer has to do with a connected one in the forests of all streams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Relation {
     /// The other peer.
     pub peer: PeerId,

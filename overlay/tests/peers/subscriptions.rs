@@ -209,9 +209,13 @@ fn a_peer_that_offers_everything_and_grants_nothing_keeps_nobody_waiting() {
     town.course.withheld.clear();
     for _ in 0..400 {
         for serial in 0..=u8::MAX {
-            let mut offer = ShardOffer::default();
-            (offer.serial, offer.spare) = (serial, u8::MAX);
-            (offer.segment, offer.decoded_ms) = (town.newest(), Some(5_000));
+            let offer = ShardOffer {
+                serial,
+                spare: u8::MAX,
+                segment: town.newest(),
+                decoded_ms: Some(5_000),
+                ..ShardOffer::default()
+            };
             let (from, frame) = (byzantine, Message::ShardOffer(offer).frame());
             town.input(victim, Input::Frame { from, frame });
         }

@@ -39,7 +39,6 @@ pub fn each<'a, T>(lines: &'a [T], version: &'static str, files: &[Input]) -> Ve
 
 /// A file that a run has read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Input {
     /// Its path from the folder of the results.
     pub path: PathBuf,

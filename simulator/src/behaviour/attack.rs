@@ -26,7 +26,6 @@ const REFERRED: usize = 8;
 /// What Byzantine peers do beside their behaviour, and before that begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Attack {
     /// They claim a large uplink and early shards, and grant every subscription. They serve only what fits.
     Overstate,

@@ -76,8 +76,10 @@ impl Everywhere {
             .connected
             .iter()
             .filter(|it| !self.own.contains_key(it));
-        let mut wanted = Subscription::default();
-        wanted.serial = self.serial;
+        let wanted = Subscription {
+            serial: self.serial,
+            ..Subscription::default()
+        };
         outputs.push(send(
             others.copied().collect(),
             whole_stream(at, wanted),

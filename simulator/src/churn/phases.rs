@@ -20,7 +20,6 @@ use serde::{Deserialize, Serialize};
 /// whoever is there.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Phase {
     /// The law; not a trace.
     pub sessions: Sessions,
@@ -38,7 +37,6 @@ pub struct Phase {
 /// The peers that a [`Phase`] concerns. Sources are never among them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Group {
     /// Honest and Byzantine peers.
     #[default]

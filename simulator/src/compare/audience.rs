@@ -26,7 +26,6 @@ pub(super) const LONGEST_DEADLINE: Duration = Duration::from_secs(20);
 
 /// What a peer is after. Each protocol has its own version of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Conduct {
     /// It follows the protocol.
     Honest,

@@ -10,7 +10,6 @@ use crate::{Options, settings::Settings};
 use std::fmt::Display;
 
 /// A protocol in a comparison.
-#[non_exhaustive]
 pub struct Contender {
     /// Its name on the command line and in JSON.
     pub name: &'static str,

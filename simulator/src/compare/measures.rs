@@ -22,7 +22,6 @@ const NEVER: u32 = u32::MAX;
 /// How one protocol did in one world. Viewers are the honest peers without the source. Upload is the bytes handed to the transport
 /// over the bytes of the stream while the peer was there.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Measures {
     /// Delivery at each of [`DEADLINES_S`].
     pub delivery: Vec<Delivery>,
@@ -42,7 +41,6 @@ pub struct Measures {
 
 /// Delivery within one deadline. A segment is owed to the viewers that are there from 10 s before its cut until the deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Delivery {
     /// Seconds from the cut of a segment.
     pub deadline_s: f64,

@@ -34,7 +34,6 @@ use crate::settings::SettingsError;
 
 /// Why a protocol has no measures.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The settings make no world, or none that all protocols can share.
     #[error(transparent)]

@@ -14,7 +14,6 @@ use crate::{
 use std::{ops::RangeInclusive, time::Duration};
 
 /// A published figure, and how to measure it in the model.
-#[non_exhaustive]
 pub struct Anchor {
     /// The [name](super::Contender::name) of the protocol.
     pub protocol: &'static str,

@@ -209,8 +209,10 @@ fn a_subscriber_is_owed_the_slots_of_its_last_subscription() {
     let sends = |subscriptions: &[SlotSet]| {
         let mut rule = duty::OwedOnly::new(truth.directory.len());
         for &slots in subscriptions {
-            let mut wanted = Subscription::default();
-            wanted.slots = slots;
+            let wanted = Subscription {
+                slots,
+                ..Subscription::default()
+            };
             let received = Step::Received {
                 from: subscriber,
                 frame: &Message::Subscribe(wanted).frame(),

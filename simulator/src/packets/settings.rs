@@ -13,7 +13,6 @@ use std::time::Duration;
 /// What a world with packets has beyond its [`LinkSettings`](crate::links::LinkSettings).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Packets {
     /// That of all peers.
     pub congestion_control: CongestionControl,
@@ -46,7 +45,6 @@ impl Default for Packets {
 /// How peers choose their rates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum CongestionControl {
     /// As nodes do.
     Hamlet,
@@ -57,7 +55,6 @@ pub enum CongestionControl {
 /// The line between a peer and the Internet. Delay, jitter and loss hold in each direction, and add to those of the links.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct AccessLine {
     /// The propagation delay.
     pub delay_ms: f64,
@@ -95,7 +92,6 @@ impl Default for AccessLine {
 /// A time in which a line has other rates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Dip {
     /// When.
     pub during: Span,

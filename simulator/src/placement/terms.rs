@@ -19,7 +19,6 @@ use rand_core::{Rng, SeedableRng};
 /// What the adversaries do. Those that walk leave the clusters that they cannot capture, and walk again and again until
 /// they come to one that they can.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Strategy {
     /// They keep their places.
     Stay,
@@ -35,7 +34,6 @@ pub enum Strategy {
 
 /// When a cluster counts as captured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Capture {
     /// More of its members are Byzantine than it tolerates.
     OverBound,
@@ -45,7 +43,6 @@ pub enum Capture {
 
 /// The network of the model.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Model {
     parameters: Parameters,
     peers: usize,
@@ -60,7 +57,6 @@ pub struct Model {
 
 /// The result of a run.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Outcome {
     /// The share of captured clusters, as a mean over time.
     pub captured_ratio: f64,

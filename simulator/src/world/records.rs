@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 
 /// The raw data of a run. Times are in seconds after the first segment was cut.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Records {
     /// All peers, those included that came in the places of others.
     pub peers: Vec<PeerRecord>,
@@ -26,7 +25,6 @@ pub struct Records {
 
 /// One peer.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct PeerRecord {
     /// The seed of its world.
     pub seed: u64,
@@ -68,7 +66,6 @@ pub struct PeerRecord {
 
 /// One segment at an honest viewer that decoded it, or that counts in a share on time.
 #[derive(Clone, Copy, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Delivery {
     /// The seed of its world.
     pub seed: u64,
@@ -94,7 +91,6 @@ pub struct Delivery {
 
 /// One cluster.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ClusterRecord {
     /// Its number.
     pub cluster: u64,

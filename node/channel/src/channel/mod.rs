@@ -279,7 +279,10 @@ impl Channel {
     /// What its segments say of their show.
     pub fn about(&self) -> About {
         let state = self.state();
-        About::new(state.stored.title.clone(), state.audience)
+        About {
+            title: state.stored.title.clone(),
+            audience: state.audience,
+        }
     }
 
     /// It blocks.

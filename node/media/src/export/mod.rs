@@ -10,7 +10,6 @@ use track::{MOVIE_HZ, Track};
 
 /// Why a stream makes no MP4 file.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// It has a track with this codec.
     #[error("only H.264 and AAC go into MP4, and this has {0}")]
@@ -24,7 +23,6 @@ pub enum Error {
 }
 
 /// A file that is being written. It keeps some bytes in memory for each frame.
-#[non_exhaustive]
 pub struct Mp4File {
     remuxer: Remuxer,
     init: Option<Arc<Init>>,

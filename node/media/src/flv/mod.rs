@@ -112,7 +112,6 @@ enum Content<'a> {
 
 /// A track that a [`Remuxer`] does not take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum OtherCodec {
     /// Its video.
     #[error("video other than H.264")]

@@ -20,7 +20,6 @@ const WINDOW: u32 = 1 << 30;
 
 /// Why a session has to end.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The client has named another key.
     #[error("the stream key is wrong")]
@@ -35,7 +34,6 @@ pub enum Error {
 
 /// What some bytes of a client lead to.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Received {
     /// What to send back.
     pub reply: Vec<u8>,

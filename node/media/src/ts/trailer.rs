@@ -37,7 +37,6 @@ pub fn entries(payload: &[u8], pid: u16) -> impl Iterator<Item = &[u8]> {
 
 /// What a channel says of its show.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct About {
     /// At most [`MAX_TITLE_BYTES`].
     pub title: String,
@@ -46,11 +45,6 @@ pub struct About {
 }
 
 impl About {
-    /// A show with this title and this many viewers.
-    pub fn new(title: String, audience: u32) -> About {
-        About { title, audience }
-    }
-
     /// Reads it from a segment's trailer.
     pub fn of(payload: &[u8]) -> Option<About> {
         let (audience, title) = entries(payload, ABOUT_PID).next()?.split_first_chunk()?;

@@ -10,7 +10,6 @@ pub const MAX_BANNED: usize = 1024;
 
 /// A change that the owner's operator wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Amendment {
     /// This key may publish at this rate. A new key gets the next stream number, which is its own for ever.
     Certify(Publisher),
@@ -24,7 +23,6 @@ pub enum Amendment {
 
 /// Why an amendment was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum AmendError {
     /// The network is closed, or its genesis has rules from before terms.
     #[error("this network has no owner: it is closed, or its genesis has rules below 2")]

@@ -2,7 +2,6 @@
 
 /// A rule that is broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Mutant {
     /// A roster counts whoever signed it.
     UnsignedRoster,

@@ -30,7 +30,6 @@ pub struct Call {
 
 /// How a peer fares in the present term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Status {
     /// It is a member of a cluster that decides.
     Member,

@@ -26,7 +26,6 @@ const GUESTS_IN_FOREST: usize = 4;
 
 /// The result of a roll call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Tally {
     /// The peers that answered, and the owner.
     pub present: usize,

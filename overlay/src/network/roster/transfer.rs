@@ -12,7 +12,6 @@ const DECODED_BYTES: usize = 2 * MAX_FRAME_BYTES;
 
 /// A roster as its difference from another one, or from none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Transfer {
     term: Term,
     head: Head,
