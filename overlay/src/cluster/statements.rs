@@ -37,7 +37,6 @@ pub(super) struct Statements {
     location: Submitted,
     uplink: Submitted,
     rules: Submitted,
-    may_upgrade: bool,
 }
 
 impl Agreement {
@@ -159,20 +158,10 @@ impl Agreement {
         gains && state.executable_by(self.me) < self.executes
     }
 
-    /// Notes whether all members run recent programs. A quorum could move on alone, but the others would stop, and the
-    /// cluster would tolerate no further fault.
-    pub(crate) fn review_programs(&mut self, is_recent: impl Fn(PeerId) -> bool) {
-        let state = self.state().filter(|state| self.has_newer_rules(state));
-        self.statements.may_upgrade = state.is_some_and(|state| {
-            let mut others = state.members().iter().filter(|member| **member != self.me);
-            others.all(|member| is_recent(*member))
-        });
-    }
-
     /// When it has to state that its program can execute newer rules than the log knows.
     pub(super) fn rules_at(&self) -> Time {
         let has_newer = |state| self.has_newer_rules(state);
-        match self.statements.may_upgrade && self.state().is_some_and(has_newer) {
+        match self.state().is_some_and(has_newer) {
             true => self.statements.rules.again_at(self.log_height()),
             false => Time::NEVER,
         }

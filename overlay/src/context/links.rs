@@ -198,11 +198,6 @@ impl Links {
         self.connected(link) && version <= self.versions[link]
     }
 
-    /// The message version that a linked peer understood when it was last connected.
-    pub(crate) fn version_of(&self, peer: PeerId) -> Option<Version> {
-        self.find(peer).map(|link| self.versions[link])
-    }
-
     /// The connected peers that understand messages of this version.
     pub fn understanding(&self, version: Version) -> Vec<PeerId> {
         let links = (0..self.len()).filter(|&link| self.understands(link, version));

@@ -19,7 +19,7 @@ pub type Rules = u16;
 /// The newest rules that this program can execute.
 pub const RULES: Rules = 3;
 /// The first rules under which a genesis has an [owner](super::genesis::Network::owner). Clusters execute them as they do
-/// rules 1, so no cluster moves up to them: that would only shut out older programs.
+/// rules 1, so no cluster moves up to them.
 pub const TERMS: Rules = 2;
 /// The first rules with the [raised limits](crate::topic::Ledger::has_raised_limits) of topics. Only clusters that can have
 /// topics move up to them.

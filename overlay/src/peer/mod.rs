@@ -24,7 +24,7 @@ use crate::{
     context::{PeerContext, links::LinkId, report::Report, segment_ops::SegmentOps},
     io::{Class, Event, Input, Output, PublishError},
     join::Join,
-    message::{Message, Receipt, TERMS, Version},
+    message::{Message, Receipt, Version},
     network::{
         admission::Admission,
         draw::Partnership,
@@ -400,7 +400,6 @@ impl Peer {
         let (context, streams, join) = (&mut self.context, &mut self.streams, &mut self.join);
         let Some(home) = &mut join.home else { return };
         self.locations.mine = home.claim_location(self.locations.mine);
-        home.review_programs(|member| context.links.version_of(member) >= Some(TERMS));
         home.act(|| streams.heads(), |peer| streams.given_by(context, peer));
         join.carry_out(context);
         if join.follow_home(context) {

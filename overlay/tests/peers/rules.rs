@@ -1,4 +1,4 @@
-//! Networks that are upgraded node by node: the rules that members execute rise once enough programs can, and clusters split for ever.
+//! The rules that members execute rise once enough programs can, and clusters split for ever.
 
 use crate::town::{Town, seconds};
 use hamlet_overlay::{
@@ -59,7 +59,7 @@ fn rules_rise_once_a_quorum_of_every_cluster_around_can_execute_them() {
 }
 
 #[test]
-fn members_offer_newer_rules_only_once_they_have_met_all_others() {
+fn a_member_that_was_away_follows_its_cluster_to_newer_rules() {
     let mut town = Town::under(RULES, 1, 4, Admission::Closed, |parameters| {
         parameters.epoch_ms = 1_000;
     });
@@ -67,7 +67,7 @@ fn members_offer_newer_rules_only_once_they_have_met_all_others() {
     town.kill(members[3]);
     upgrade(&mut town, &members[..3], RULES + 1);
     town.run_for(seconds(20));
-    assert_eq!(rules(&town, &members[..3]), [Some(RULES); 3]);
+    assert_eq!(rules(&town, &members[..3]), [Some(RULES + 1); 3]);
     town.executes.insert(members[3], RULES + 1);
     town.start(members[3]);
     town.run_for(seconds(20));

@@ -1,6 +1,6 @@
 //! How clusters come to execute newer rules, from rules 1 on.
 //!
-//! While operators upgrade a network node by node, members run different versions, but all of a cluster have to execute
+//! Members may run programs that know different rules, but all of a cluster have to execute
 //! its log alike. So each logs the newest rules that its program can execute. Every epoch has rules of one version, and
 //! tells its neighbours the newest that a quorum of its members can execute. The next epoch uses the newest that a
 //! quorum can execute here and in all neighbouring clusters, and never older ones than before. A member whose program
