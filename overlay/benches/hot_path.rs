@@ -16,7 +16,6 @@ use hamlet_overlay::{
         wire::Frame,
     },
     io::{Class, Cut, Input, Output},
-    message::VERSION,
     network::genesis::Parameters,
     peer::Peer,
 };
@@ -82,7 +81,7 @@ fn fresh(world: &World) -> Peer {
     let setup = world.setup(id, Box::new(world.authority.signer(id)), 0);
     let mut peer = Peer::new(Time::ZERO, setup.expect("a founder"));
     for link in peer.view().links(id) {
-        peer.handle(Time::ZERO, Input::Connected(link, VERSION));
+        peer.handle(Time::ZERO, Input::Connected(link));
     }
     peer.handle(Time::ZERO, Input::Subscribe(0));
     while peer.poll().is_some() {}

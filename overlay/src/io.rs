@@ -5,7 +5,7 @@ pub use crate::message::{Class, Refusal};
 use crate::{
     base::{digest::Equivocation, identity::PeerId, time::Time, wire::Frame},
     cluster::{Agreed, Step, card::Card, command::ClusterCommand},
-    message::{Channel, Version},
+    message::Channel,
     network::{
         evidence::{Evidence, Kind},
         roster::Roster,
@@ -21,11 +21,11 @@ use std::{fmt, sync::Arc, time::Duration};
 pub enum Input {
     /// The time for which the peer asked to be woken.
     Wake,
-    /// Frames to and from this peer pass now. It understands messages up to this version.
-    Connected(PeerId, Version),
+    /// Frames to and from this peer pass now.
+    Connected(PeerId),
     /// The same, but a third peer relays the connection. Between viewers it carries no shards: the relay could send
     /// them itself at the same cost. Both ends have to be told so.
-    Relayed(PeerId, Version),
+    Relayed(PeerId),
     /// An uninvited peer has connected. It is sent away unless a link to it becomes wanted.
     Visitor(PeerId),
     /// Frames to this peer are lost from now on.
@@ -45,10 +45,10 @@ pub enum Input {
     Unsubscribe(StreamNumber),
     /// Propose this command to the peer's cluster.
     Propose(ClusterCommand),
-    /// Send this to a connected peer that understands learning, after everything else. The peer itself does not look
+    /// Send this to a connected peer, after everything else. The peer itself does not look
     /// into it.
     Learning(PeerId, Bytes),
-    /// Send this to those of these peers that are connected and have channels.
+    /// Send this to those of these peers that are connected.
     Channel(Channel, Vec<PeerId>, Bytes),
     /// This peer can be reached at these addresses from now on, the best first: 1 to
     /// [`MAX_ADDRESSES`](crate::network::card::MAX_ADDRESSES).

@@ -90,7 +90,13 @@ fn kind(frame: &Frame, of_commands: &mut dyn FnMut(Kind, u64)) -> Kind {
         Message::Learning => "learning",
         Message::Channel(_) => "channel",
         Message::Addresses => "addresses",
-        Message::Hello { .. } | Message::FindPeers { .. } | Message::Referral => "mesh",
+        Message::Hello { .. }
+        | Message::FindPeers { .. }
+        | Message::Referral
+        | Message::Relayed(_)
+        | Message::Ping(_)
+        | Message::Pong { .. }
+        | Message::Padding => "mesh",
         Message::Evidence(_) | Message::Proofs(_) | Message::Prove(_) => "evidence",
         Message::RollCall(_) | Message::Answers { .. } => "roll_call",
         Message::Term(_) | Message::RosterRequest { .. } | Message::Roster => "roster",
@@ -100,7 +106,17 @@ fn kind(frame: &Frame, of_commands: &mut dyn FnMut(Kind, u64)) -> Kind {
         | Message::Digest { .. }
         | Message::Subscribe(_)
         | Message::ShardOffer(_)
-        | Message::Notices(_) => "push",
+        | Message::Notices(_)
+        | Message::WantReceiverReport(_)
+        | Message::WantHead { .. }
+        | Message::Pause { .. }
+        | Message::End { .. }
+        | Message::Receipt { .. }
+        | Message::WantAny { .. }
+        | Message::Roots { .. }
+        | Message::RootReport { .. }
+        | Message::Shortage { .. }
+        | Message::ReceiverReport { .. } => "push",
     }
 }
 

@@ -11,7 +11,6 @@ use hamlet_overlay::{
     cluster::{Papers, Start, Step},
     context::segment_ops::Compute,
     io::{Cut, Input, Output},
-    message::VERSION,
     network::{admission::Credential, genesis::Network, lineage::RULES, view::View},
     peer::{Peer, Setup},
 };
@@ -52,7 +51,7 @@ pub fn start(network: &Network, number: u8) -> Peer {
     };
     peer.agree(&begins).expect("nothing is stored");
     for link in links {
-        peer.handle(Time::ZERO, Input::Connected(link, VERSION));
+        peer.handle(Time::ZERO, Input::Connected(link));
     }
     peer
 }

@@ -19,9 +19,7 @@ use hamlet_overlay::{
         card::Card,
         command::{Ask, ClusterCommand, EpochProof, LogEntry, Said},
     },
-    message::{
-        Extension, Message, Notice, Proof, RootReport, ShardOffer, ShardWants, Subscription,
-    },
+    message::{Message, Notice, Proof, RootReport, ShardOffer, ShardWants, Subscription},
     network::{
         address_record::AddressRecord,
         admission::{Admission, Credential},
@@ -152,23 +150,23 @@ pub fn messages() -> Vec<Vec<u8>> {
 /// The messages with which a source makes its peers roots, and all that they may then be told.
 pub fn of_forest() -> Vec<Vec<u8>> {
     let stream = 0;
-    let extensions = [
-        Extension::Roots {
+    let messages = [
+        Message::Roots {
             stream,
             serial: 1,
             roots: (1..4).map(id).collect(),
         },
-        Extension::RootReport {
+        Message::RootReport {
             stream,
             report: RootReport::default(),
         },
-        Extension::Pause {
+        Message::Pause {
             stream,
             from: 3,
             resume: 7,
         },
     ];
-    extensions
+    messages
         .iter()
         .map(|it| joined(&it.frame()))
         .chain(of_mesh())

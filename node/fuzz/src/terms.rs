@@ -11,7 +11,7 @@ use hamlet_overlay::{
         wire::MAX_FRAME_BYTES,
     },
     io::{Event, Input, Output},
-    message::{Extension, Message},
+    message::Message,
     network::{
         admission::Credential,
         genesis::{Genesis, MAX_PUBLISHERS, Network, Publisher},
@@ -245,7 +245,7 @@ fn hears(peer: u8, bytes: &[u8]) {
             assert_is_bounded(roster);
         }
         Output::Send { frame, .. } => {
-            assert!(Message::decode(frame).is_ok() || Extension::decode(frame).is_ok())
+            assert!(Message::decode(frame).is_ok())
         }
         _ => {}
     });

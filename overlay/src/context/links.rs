@@ -5,7 +5,7 @@ use crate::{
         identity::PeerId,
         time::{Duration, Time},
     },
-    message::{FIRST_VERSION, MAX_NOTICES, Notice, Version},
+    message::{MAX_NOTICES, Notice},
 };
 use std::collections::VecDeque;
 
@@ -64,8 +64,6 @@ pub(crate) struct Links {
     peers: Vec<PeerId>,
     /// When anything last arrived over each.
     heard: Vec<Time>,
-    /// The message version that the other side of each understands.
-    versions: Vec<Version>,
     /// The links that are wanted, and those that are connected.
     wanted: LinkSet,
     connected: LinkSet,
@@ -193,14 +191,9 @@ impl Links {
         self.connected(link) && !self.relayed.contains(link)
     }
 
-    /// Whether a link is connected to a peer that understands messages of this version.
-    pub fn understands(&self, link: LinkId, version: Version) -> bool {
-        self.connected(link) && version <= self.versions[link]
-    }
-
-    /// The connected peers that understand messages of this version.
-    pub fn understanding(&self, version: Version) -> Vec<PeerId> {
-        let links = (0..self.len()).filter(|&link| self.understands(link, version));
+    /// The connected peers.
+    pub fn connected_peers(&self) -> Vec<PeerId> {
+        let links = (0..self.len()).filter(|&link| self.connected(link));
         links.map(|link| self.peer(link)).collect()
     }
 
@@ -273,7 +266,6 @@ impl Links {
         self.notices.push(Vec::new());
         self.peers.push(peer);
         self.heard.push(Time::ZERO);
-        self.versions.push(FIRST_VERSION);
         if self.len() * 2 > self.table.len() {
             self.table = vec![None; (self.len() * 4).next_power_of_two()];
             self.fill_table();
@@ -284,10 +276,9 @@ impl Links {
     }
 
     /// Frames pass over a link from now on.
-    pub fn connect(&mut self, link: LinkId, version: Version) {
+    pub fn connect(&mut self, link: LinkId) {
         self.connected.insert(link);
         self.relayed.remove(link);
-        self.versions[link] = version;
     }
 
     /// A link that was just connected leads through a relay.
@@ -363,7 +354,7 @@ mod tests {
             (vec![peer(1)], Some(0))
         );
         links.want(&[peer(2), peer(3)], at(3), quarantine);
-        links.connect(0, FIRST_VERSION);
+        links.connect(0);
         let change = links.want(&[peer(2), peer(3), peer(4)], at(12), quarantine);
         assert_eq!((change.reused, links.len()), (vec![], 4));
         let change = links.want(&[peer(2), peer(3), peer(4), peer(5)], at(13), quarantine);

@@ -17,7 +17,6 @@ use crate::{
         hash::Hash,
         identity::{PeerId, Signer, Verifier},
         time::{Duration, Time},
-        wire::Frame,
     },
     cluster::{Agreed, Step},
     context::{
@@ -32,7 +31,7 @@ use crate::{
         upload::Upload,
     },
     io::{Class, Event, Output, Refusal},
-    message::{Extension, Message, Notice},
+    message::{Message, Notice},
     network::{
         evidence::{Evidence, Laws, Votes},
         view::{Change, SegmentNumber, StreamNumber, View},
@@ -298,7 +297,7 @@ impl PeerContext {
         &self.tables[self.tables.len() - 1]
     }
 
-    /// Sends a message with its body to those of the links that are connected and understand it.
+    /// Sends a message with its body to those of the links that are connected.
     pub fn send(
         &mut self,
         to: &[LinkId],
@@ -307,42 +306,12 @@ impl PeerContext {
         class: Class,
         segment: SegmentNumber,
     ) {
-        let version = message.version();
-        let to: Vec<PeerId> = to
-            .iter()
-            .filter(|&&link| self.links.understands(link, version))
-            .map(|&link| self.links.peer(link))
-            .collect();
-        if !to.is_empty() {
-            let (stream, frame) = (message.stream(), message.frame_with(body));
-            self.send_frame(to, frame, class, stream, segment);
+        let connected = to.iter().filter(|&&link| self.links.connected(link));
+        let to: Vec<PeerId> = connected.map(|&link| self.links.peer(link)).collect();
+        if to.is_empty() {
+            return;
         }
-    }
-
-    /// Sends an extension to those of these links that understand it.
-    pub fn send_extension(&mut self, to: impl IntoIterator<Item = LinkId>, extension: &Extension) {
-        let understands = |link: &LinkId| self.links.understands(*link, extension.version());
-        let to = to.into_iter().filter(understands);
-        let to: Vec<PeerId> = to.map(|link| self.links.peer(link)).collect();
-        if !to.is_empty() {
-            self.send_frame(
-                to,
-                extension.frame(),
-                Class::Notice,
-                None,
-                SegmentNumber::MAX,
-            );
-        }
-    }
-
-    fn send_frame(
-        &mut self,
-        to: Vec<PeerId>,
-        frame: Frame,
-        class: Class,
-        stream: Option<StreamNumber>,
-        segment: SegmentNumber,
-    ) {
+        let (stream, frame) = (message.stream(), message.frame_with(body));
         self.count_sent(class, frame.len() * to.len());
         self.outputs.push_back(Output::Send {
             to,
@@ -351,6 +320,18 @@ impl PeerContext {
             stream,
             segment,
         });
+    }
+
+    /// Sends a message without a body, in the class of notices.
+    pub fn signal(&mut self, to: impl IntoIterator<Item = LinkId>, message: &Message) {
+        let to = Vec::from_iter(to);
+        self.send(
+            &to,
+            message,
+            Bytes::new(),
+            Class::Notice,
+            SegmentNumber::MAX,
+        );
     }
 
     fn count_sent(&mut self, class: Class, bytes: usize) {
@@ -447,9 +428,7 @@ impl PeerContext {
     pub fn poll(&mut self) -> Option<Output> {
         if self.outputs.is_empty() {
             while let Some((link, notices)) = self.links.take_notices() {
-                let frame = Message::Notices(notices).frame();
-                let peer = self.links.peer(link);
-                self.send_frame(vec![peer], frame, Class::Notice, None, SegmentNumber::MAX);
+                self.signal([link], &Message::Notices(notices));
             }
         }
         self.outputs.pop_front()

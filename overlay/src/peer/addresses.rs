@@ -12,7 +12,7 @@ use crate::{
         time::{Duration, Time},
     },
     io::{Output, Refusal},
-    message::{ADDRESSES, MAX_RECORD_BYTES, Message},
+    message::{MAX_RECORD_BYTES, Message},
     network::address_record::AddressRecord,
 };
 use bytes::Bytes;
@@ -86,7 +86,7 @@ impl Peer {
     pub(super) fn move_to(&mut self, number: u64, addresses: Vec<String>) {
         let context = &self.context;
         let record = AddressRecord::sign(context.network(), &*context.signer, number, addresses);
-        let links = context.links.understanding(ADDRESSES);
+        let links = context.links.connected_peers();
         self.tell_addresses(&links, vec![record.clone()]);
         self.addresses.keep(record, self.context.now);
     }
@@ -129,7 +129,7 @@ impl Peer {
             if !record.is_valid(self.context.network(), &*self.context.verifier) {
                 return Err(Refusal::Mismatch);
             }
-            let mut others = self.context.links.understanding(ADDRESSES);
+            let mut others = self.context.links.connected_peers();
             others.retain(|peer| *peer != from && *peer != record.peer);
             self.tell_addresses(&others, vec![record.clone()]);
             let addresses = record.addresses.clone();

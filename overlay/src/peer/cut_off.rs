@@ -10,7 +10,7 @@ use crate::{
     base::{identity::PeerId, time::Duration},
     context::links::LinkId,
     io::Refusal,
-    message::Extension,
+    message::Message,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,7 +85,7 @@ impl Peer {
             .partners
             .cut_off
             .retain(|link, until| now < *until && links.connected(*link));
-        context.send_extension(to, &Extension::Relayed(relayed));
+        context.signal(to, &Message::Relayed(relayed));
     }
 }
 

@@ -24,7 +24,7 @@ use crate::{
     context::{PeerContext, links::LinkId, report::Report, segment_ops::SegmentOps},
     io::{Class, Event, Input, Output, PublishError},
     join::Join,
-    message::{Message, Receipt, Version},
+    message::{Message, Receipt},
     network::{
         admission::Admission,
         draw::Partnership,
@@ -193,9 +193,9 @@ impl Peer {
         &self.context.view
     }
 
-    /// The connected peers that understand messages of this version.
-    pub fn understanding(&self, version: Version) -> Vec<PeerId> {
-        let mut peers = self.context.links.understanding(version);
+    /// The connected peers, except those that have yet to show an invitation.
+    pub fn connected_peers(&self) -> Vec<PeerId> {
+        let mut peers = self.context.links.connected_peers();
         peers.retain(|peer| !self.is_uninvited(*peer));
         peers
     }
@@ -301,9 +301,9 @@ impl Peer {
                 }
                 self.review_mesh();
             }
-            Input::Connected(peer, version) => self.set_connected(peer, Some(version), false),
-            Input::Relayed(peer, version) => self.set_connected(peer, Some(version), true),
-            Input::Disconnected(peer) => self.set_connected(peer, None, false),
+            Input::Connected(peer) => self.set_connected(peer, true, false),
+            Input::Relayed(peer) => self.set_connected(peer, true, true),
+            Input::Disconnected(peer) => self.set_connected(peer, false, false),
             Input::Visitor(peer) => join.on_visitor(context, peer),
             Input::Frame { from, frame } => {
                 context.report.received_bytes += frame.len() as u64;
@@ -462,15 +462,15 @@ impl Peer {
         }
     }
 
-    /// A link has come up, with the newest message version that the other side understands, or is gone.
-    fn set_connected(&mut self, peer: PeerId, version: Option<Version>, is_relayed: bool) {
+    /// A link has come up, or is gone.
+    fn set_connected(&mut self, peer: PeerId, connected: bool, is_relayed: bool) {
         let (context, join) = (&mut self.context, &mut self.join);
         let Some(link) = context.links.find(peer) else {
             return;
         };
-        match version {
-            Some(version) => context.links.connect(link, version),
-            None => context.links.disconnect(link),
+        match connected {
+            true => context.links.connect(link),
+            false => context.links.disconnect(link),
         }
         // A source behind NAT has no other way to those whom it cannot reach.
         let publishes = |peer| context.view.stream(peer).is_some();
@@ -480,7 +480,6 @@ impl Peer {
         if is_relayed && !publishes(peer) && !publishes(context.me) && !is_bound {
             context.links.note_relayed(link);
         }
-        let connected = version.is_some();
         context.count_links();
         if let Some(home) = join.home.as_mut().filter(|_| connected)
             && context.view.newest().own.place(peer).is_none()

@@ -3,7 +3,7 @@ use crate::{
     base::{hash::Hash, identity::SimulatedAuthority, time::Duration, wire::Frame},
     context::segment_ops::Compute,
     io::Refusal,
-    message::{Message, VERSION},
+    message::Message,
     network::{
         admission::{Admission, Credential},
         genesis::{Founder, Genesis, Parameters, Publisher},
@@ -85,7 +85,7 @@ fn strangers_that_were_sent_away_are_forgotten() {
     for number in 100..120 {
         let stranger = id(number);
         peer.handle(now, Input::Visitor(stranger));
-        peer.handle(now, Input::Connected(stranger, VERSION));
+        peer.handle(now, Input::Connected(stranger));
         let claim = LocationClaim::sign(network, &authority.signer(stranger), 0, 0, 7);
         let message = Message::Location {
             claim: Box::new(claim),
@@ -140,9 +140,9 @@ fn a_visitor_without_an_invitation_learns_no_address_and_is_kept_from_applicatio
             },
         );
         peer.handle(now, Input::Visitor(id(9)));
-        peer.handle(now, Input::Connected(id(9), VERSION));
+        peer.handle(now, Input::Connected(id(9)));
         let is_told = said(&mut peer).0.iter().any(|(to, _)| to.contains(&id(9)));
-        let is_listed = peer.understanding(VERSION).contains(&id(9));
+        let is_listed = peer.connected_peers().contains(&id(9));
         assert_eq!([is_told, is_listed], [is_served; 2]);
         let model = Message::Learning.frame_with(b"model"[..].into());
         for frame in [Message::EpochRequest { epoch: 0 }.frame(), model] {
@@ -161,13 +161,7 @@ fn a_new_address_is_passed_on_once_and_only_its_peer_can_tell_it() {
     for peer in &mut peers {
         let me = peer.id();
         for other in (0..8).filter(|other| id(*other) != me) {
-            // The last one is an older program.
-            let version = if other == 4 {
-                crate::message::ADDRESSES - 1
-            } else {
-                VERSION
-            };
-            peer.handle(now, Input::Connected(id(other), version));
+            peer.handle(now, Input::Connected(id(other)));
         }
         assert_eq!(said(peer), (Vec::new(), Vec::new()));
     }
@@ -182,7 +176,7 @@ fn a_new_address_is_passed_on_once_and_only_its_peer_can_tell_it() {
     let [(to, _)] = &told[..] else {
         panic!("{told:?}");
     };
-    assert_eq!(*to, [id(1), id(2), id(3), id(7)]);
+    assert_eq!(*to, [id(1), id(2), id(3), id(4), id(7)]);
     let frame = |frame: &Frame, from| Input::Frame {
         from: id(from),
         frame: Frame::received([&frame.head[..], &frame.body].concat().into()),
@@ -191,7 +185,7 @@ fn a_new_address_is_passed_on_once_and_only_its_peer_can_tell_it() {
     let (passed, learned) = said(second);
     assert_eq!(learned, [(id(0), there.clone())]);
     assert!(passed[0].0.contains(&id(3)), "{passed:?}");
-    assert!(!passed[0].0.contains(&id(0)) && !passed[0].0.contains(&id(4)));
+    assert!(!passed[0].0.contains(&id(0)));
     // It comes again by others, and is known by then.
     second.handle(now, frame(&told[0].1, 3));
     assert_eq!(said(second), (Vec::new(), Vec::new()));
@@ -221,6 +215,6 @@ fn a_new_address_is_passed_on_once_and_only_its_peer_can_tell_it() {
     }
     // Whoever links later hears of it then.
     mover.handle(now, Input::Disconnected(id(1)));
-    mover.handle(now, Input::Connected(id(1), VERSION));
+    mover.handle(now, Input::Connected(id(1)));
     assert_eq!(said(mover).0[0].0, [id(1)]);
 }

@@ -20,7 +20,7 @@ use crate::{
         time::{Duration, Time},
     },
     context::{PeerContext, links::LinkId},
-    message::Extension,
+    message::Message,
     network::view::SegmentNumber,
 };
 use std::collections::BTreeSet;
@@ -166,9 +166,9 @@ impl Stream {
             )
             .chain(context.links.find(self.state.source));
         let senders: BTreeSet<LinkId> = senders.collect();
-        context.send_extension(
+        context.signal(
             senders,
-            &Extension::Pause {
+            &Message::Pause {
                 stream,
                 from,
                 resume,

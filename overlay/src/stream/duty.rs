@@ -8,8 +8,7 @@
 //!   well; only the first if the list is long and the receiver wants no reserve. These shards travel between clusters
 //!   together with the list.
 //! * **column forwarding**: a relay sends its shard to the holder of the same slot in every neighbouring cluster.
-//! * **substitutes**: a late shard is requested from the next slot that the receiver does not call silent. Peers from
-//!   before subscriptions send such shards unasked to a receiver with hardly enough working slots.
+//! * **substitutes**: a late shard is requested from the next slot that the receiver does not call silent.
 //! * **trials**: a relay owes a member that calls it silent one segment in [`TRIAL`], and a member that it *refuses* one in
 //!   [`LAST_TRIAL`]. Shard `j` of segment `s` is a trial for the holder of slot `u` where `s + j + u` is a multiple of that
 //!   number. Both sides can compute it, so two honest peers that refuse each other try each other at once, and come to
@@ -108,37 +107,12 @@ impl Rotation {
         }
     }
 
-    /// The shards of silent slots that substitutes from before subscriptions send to a receiver.
-    pub fn imported(self, wants: &ShardWants, parity: u8) -> ShardSet {
-        if wants.silent.is_empty() {
-            return ShardSet::EMPTY;
-        }
-        let wanted = self.k.saturating_add(wants.extra);
-        let lacking = wanted.saturating_sub(self.owed(wants, parity).len());
-        let relays = self.n.saturating_sub(wants.silent.len());
-        let poor = wanted.saturating_add(spare(self.k)).saturating_sub(relays);
-        let missing = lacking.max(poor).min(self.k);
-        if wants.idle || missing == 0 {
-            return ShardSet::EMPTY;
-        }
-        self.shards(wants.silent).lowest(missing)
-    }
-
     /// The slots that may stand in for a shard's relay, in order: those after the relay's that are not silent.
     pub fn substitutes(self, shard: u8, silent: SlotSet) -> impl Iterator<Item = u8> {
         let relay = self.slot(shard);
         (1..self.n)
             .map(move |step| (relay + step) % self.n)
             .filter(move |&slot| !silent.contains(slot))
-    }
-
-    /// The shards of these that the holder of `mine` sends.
-    pub fn substituted(self, wants: &ShardWants, parity: u8, mine: SlotSet) -> ShardSet {
-        let by_me = |shard: &u8| {
-            let first = self.substitutes(*shard, wants.silent).next();
-            first.is_some_and(|slot| mine.contains(slot))
-        };
-        self.imported(wants, parity).iter().filter(by_me).collect()
     }
 
     /// The shards whose relays owe a receiver the list of leaves.
@@ -150,36 +124,10 @@ impl Rotation {
     }
 }
 
-/// How many working relays beyond those needed a receiver has before substitutes owe it nothing.
-fn spare(k: u8) -> u8 {
-    k / 8
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
-
-    #[test]
-    fn the_next_slots_owe_the_shards_of_silent_ones() {
-        let rotation = Rotation {
-            by: 3,
-            n: 32,
-            k: 16,
-        };
-        let wants = |silent: u8, extra| ShardWants {
-            silent: SlotSet::below(silent),
-            extra,
-            ..ShardWants::default()
-        };
-        // 19 slots are left of 18 wanted; 17 of 18; 15 of 19.
-        assert_eq!(rotation.imported(&wants(13, 0), 16), ShardSet::EMPTY);
-        assert_eq!(rotation.imported(&wants(15, 0), 16), Set64::one(3));
-        let four: ShardSet = [3, 4, 5, 6].into_iter().collect();
-        assert_eq!(rotation.imported(&wants(17, 1), 16), four);
-        let all = |slot| rotation.substituted(&wants(17, 1), 16, SlotSet::one(slot));
-        assert_eq!((all(17), all(18)), (four, ShardSet::EMPTY));
-    }
 
     #[test]
     fn a_long_list_has_a_second_carrier_only_for_a_receiver_that_wants_a_reserve() {
@@ -211,16 +159,6 @@ mod tests {
             for shard in owed.iter() {
                 prop_assert!(!silent.contains(rotation.slot(shard)));
                 prop_assert_eq!(rotation.shard(rotation.slot(shard)), shard);
-            }
-            let imported = rotation.imported(&wants, parity);
-            prop_assert!(imported.len() <= 16);
-            for shard in imported.iter() {
-                prop_assert!(silent.contains(rotation.slot(shard)));
-                let owing = (0..32).filter(|&slot| {
-                    rotation.substituted(&wants, parity, Set64::one(slot)).contains(shard)
-                });
-                // A receiver that calls every slot silent has no substitutes.
-                prop_assert_eq!(owing.count(), usize::from(silent != Set64::below(32)));
             }
         }
     }

@@ -10,7 +10,7 @@ use crate::{
     base::{digest::Header, identity::PeerId, time::Time},
     context::{PeerContext, links::LinkId},
     io::Refusal,
-    message::{Extension, Notice, RECEIPTS, Receipt},
+    message::{Message, Notice, Receipt},
     network::view::SegmentNumber,
 };
 use std::collections::BTreeMap;
@@ -63,7 +63,7 @@ impl Stream {
                 open.push(link);
             }
         }
-        context.send_extension(open, &Extension::End { stream, last });
+        context.signal(open, &Message::End { stream, last });
         self.ending.receipts.clone()
     }
 
@@ -82,12 +82,12 @@ impl Stream {
         }
         self.ending.note(last, context.now);
         self.ask_for_head(context);
-        let receipt = Extension::Receipt {
+        let receipt = Message::Receipt {
             stream: self.state.number,
             last,
             receipt: self.receipt(context.now, last),
         };
-        context.send_extension([from], &receipt);
+        context.signal([from], &receipt);
         Ok(())
     }
 
@@ -150,8 +150,8 @@ impl Stream {
         match self.state.newest.filter(|_| self.state.playout.begun()) {
             Some(above) => {
                 let in_turn = around.get(self.ending.asked % around.len().max(1));
-                let request = Extension::WantHead { stream, above };
-                context.send_extension(source.or(in_turn.copied()), &request);
+                let request = Message::WantHead { stream, above };
+                context.signal(source.or(in_turn.copied()), &request);
             }
             // Only while the source waits: a later viewer is to get nothing of a show that is over.
             None => {
@@ -201,9 +201,9 @@ impl Stream {
     }
 }
 
-/// The connected peers of the network that know these messages.
+/// The connected peers of the network.
 fn peers_around(context: &PeerContext) -> Vec<LinkId> {
     let links = 0..context.links.len();
-    let links = links.filter(|it| context.links.understands(*it, RECEIPTS));
+    let links = links.filter(|it| context.links.connected(*it));
     links.filter(|it| context.is_admitted(*it)).collect()
 }

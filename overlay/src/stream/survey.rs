@@ -18,7 +18,7 @@ use crate::{
     },
     context::{PeerContext, links::LinkId},
     io::Refusal,
-    message::{Extension, ReceiverReport},
+    message::{Message, ReceiverReport},
 };
 use std::{collections::BTreeMap, ops::Range};
 
@@ -150,8 +150,8 @@ impl Stream {
             reports: asked.into_iter().map(|it| (it, last(it))).collect(),
         };
         let to = self.survey.reports.keys().filter_map(|it| links.find(*it));
-        let request = Extension::WantReceiverReport(self.state.number);
-        context.send_extension(to.collect::<Vec<_>>(), &request);
+        let request = Message::WantReceiverReport(self.state.number);
+        context.signal(to.collect::<Vec<_>>(), &request);
     }
 
     /// A link requests a report. A peer that does not decode the stream has none.
@@ -186,7 +186,7 @@ impl Stream {
                 spare_percent: self.spare_percent(),
                 is_downlink_short: has_parents && self.state.downlink.is_short(context.now),
             };
-            context.send_extension([from], &Extension::ReceiverReport { stream, report });
+            context.signal([from], &Message::ReceiverReport { stream, report });
         }
         Ok(())
     }

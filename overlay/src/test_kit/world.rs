@@ -10,7 +10,7 @@ use crate::{
     cluster::{Part, Step},
     context::segment_ops::Compute,
     io::{Class, Cut, Input, Output},
-    message::{Message, VERSION},
+    message::Message,
     network::{
         genesis::Network,
         view::{SegmentNumber, View},
@@ -368,8 +368,8 @@ impl<C: Course> World<C> {
                         true => Input::Relayed,
                         false => Input::Connected,
                     };
-                    self.input(a, connected(named_b, VERSION));
-                    self.input(b, connected(named_a, VERSION));
+                    self.input(a, connected(named_b));
+                    self.input(b, connected(named_a));
                 }
                 _ if self.addresses.is_none() => {}
                 (true, _) => self.input(b, Input::Visitor(named_a)),

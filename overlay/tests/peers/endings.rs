@@ -4,7 +4,7 @@ use crate::stream::{World, id, number};
 use hamlet_overlay::{
     base::time::Duration,
     io::{Event, Input},
-    message::{Extension, Receipt},
+    message::{Message, Receipt},
 };
 
 /// Does for this long what drivers do, and returns the receipts of the peers after the source.
@@ -86,7 +86,7 @@ fn a_source_that_begins_again_leaves_a_gap_only_where_its_end_was_missed() {
     world.start(0, 1_800_000_000_000);
     world.run_for(Duration::from_secs(1));
     let (stream, last) = (0, 1_800_000_000_003);
-    let (from, frame) = (id(0), Extension::End { stream, last }.frame());
+    let (from, frame) = (id(0), Message::End { stream, last }.frame());
     // At one peer the new end comes before the new beginning.
     world.input(id(2), Input::Frame { from, frame });
     world.publish(4, 20_000);

@@ -1,5 +1,5 @@
-//! A frame of every message and every command, byte for byte as the first release wrote them. Networks are upgraded node by node, so what
-//! they mean stays: each is decoded, and encoded to the same bytes again.
+//! A frame of every message and every command: each is decoded, and encoded to the same bytes again. The head of a frame changes
+//! only with the wire version. Commands, votes and evidence never change, since they are signed and stored.
 //!
 //! A line of `golden/frames.txt` says what a frame is, and its bytes in hexadecimal. A new message gets a line of its own.
 
@@ -45,7 +45,7 @@ fn encoded_again(frame: &Frame) -> Result<Vec<u8>, Malformed> {
         Message::Batch => again::<Batch>(&body)?,
         Message::Lineage => again::<Lineage>(&body)?,
         Message::Hello { .. } => again::<AddressRecord>(&body)?,
-        Message::Referral => again::<Vec<AddressRecord>>(&body)?,
+        Message::Addresses | Message::Referral => again::<Vec<AddressRecord>>(&body)?,
         Message::Answers { .. } => again::<Vec<Answer>>(&body)?,
         Message::Roster => encode(&roster::Transfer::decode(&body)?).into(),
         _ => body,
@@ -55,7 +55,7 @@ fn encoded_again(frame: &Frame) -> Result<Vec<u8>, Malformed> {
 }
 
 #[test]
-fn every_frame_means_what_it_always_did() {
+fn every_frame_keeps_its_bytes() {
     for line in include_str!("../golden/frames.txt").lines() {
         let (name, bytes) = line.rsplit_once(' ').unwrap();
         let digits = bytes.as_bytes().chunks(2);

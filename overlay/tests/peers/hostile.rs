@@ -9,7 +9,7 @@ use hamlet_overlay::{
         wire::Frame,
     },
     io::{Class, Cut, Event, Input, Output, Refusal, StopReason},
-    message::{MAX_NOTICES, Message, Notice, ShardWants, VERSION},
+    message::{MAX_NOTICES, Message, Notice, ShardWants},
     network::view::View,
     peer::Peer,
 };
@@ -226,7 +226,7 @@ fn a_source_with_two_faces_is_proved_and_stopped_everywhere() {
     let mut twin = Peer::new(Time::ZERO, setup.unwrap());
     let links = twin.view().links(id(0));
     for &peer in &links {
-        twin.handle(world.now, Input::Connected(peer, VERSION));
+        twin.handle(world.now, Input::Connected(peer));
     }
     let cut = Cut {
         payload: Bytes::from(vec![1; 8_000]),

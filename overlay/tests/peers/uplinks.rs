@@ -7,7 +7,6 @@ use crate::{
 use hamlet_overlay::{
     base::identity::PeerId,
     io::{Class, Input},
-    message::VERSION,
     network::admission::Admission,
 };
 
@@ -53,7 +52,7 @@ fn the_source_serves_viewers_that_reach_each_other_only_through_relays() {
     let viewers = viewers(&town);
     for &id in &viewers {
         for &other in viewers.iter().filter(|other| **other != id) {
-            town.input(id, Input::Relayed(other, VERSION));
+            town.input(id, Input::Relayed(other));
         }
     }
     town.run_for(seconds(10));

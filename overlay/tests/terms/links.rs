@@ -10,7 +10,7 @@ use hamlet_overlay::{
     },
     cluster::Step,
     io::{Class, Event, Output, Refusal},
-    message::{Message, TERMS},
+    message::Message,
     network::roster::roll::Call,
     peer::Peer,
     test_kit::{Course, World},
@@ -104,7 +104,14 @@ impl Course for Links {
                 if let (Message::RollCall(call), true) = (&message, is_owner) {
                     self.call = Some(*call);
                 }
-                if message.version() >= TERMS {
+                if matches!(
+                    message,
+                    Message::RollCall(_)
+                        | Message::Answers { .. }
+                        | Message::Term(_)
+                        | Message::RosterRequest { .. }
+                        | Message::Roster
+                ) {
                     self.sent.push(Sent {
                         to: to.clone(),
                         message,

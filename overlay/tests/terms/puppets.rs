@@ -5,7 +5,7 @@ use bytes::Bytes;
 use hamlet_overlay::{
     base::{identity::PeerId, wire::encode},
     io::Input,
-    message::{Message, VERSION},
+    message::Message,
     network::{
         address_record::AddressRecord,
         admission::{Admission, Credential},
@@ -34,11 +34,11 @@ impl Show {
     /// A puppet connects to a peer, unless it is connected, and shows a credential.
     pub fn connect_with(&mut self, puppet: PeerId, to: PeerId, credential: Credential) {
         self.course.oracle.byzantine.insert(puppet);
-        if self.peers[&to].understanding(VERSION).contains(&puppet) {
+        if self.peers[&to].connected_peers().contains(&puppet) {
             return;
         }
         self.input(to, Input::Visitor(puppet));
-        self.input(to, Input::Connected(puppet, VERSION));
+        self.input(to, Input::Connected(puppet));
         let record =
             AddressRecord::sign(self.network.id(), &signer(puppet), 7, vec!["here".into()]);
         let hello = Message::Hello {

@@ -15,7 +15,6 @@ use hamlet_overlay::{
         entry::Act,
     },
     io::Input,
-    message::VERSION,
     network::{
         admission::{Admission, Credential},
         genesis::{Genesis, Network, Parameters},
@@ -229,8 +228,8 @@ impl Show {
             {
                 self.input(one, Input::Disconnected(other));
                 self.input(other, Input::Disconnected(one));
-                self.input(one, Input::Connected(other, VERSION));
-                self.input(other, Input::Connected(one, VERSION));
+                self.input(one, Input::Connected(other));
+                self.input(other, Input::Connected(one));
             }
         }
     }
@@ -240,7 +239,7 @@ impl Show {
         let mut linked = self
             .peers
             .get(&id)
-            .map_or_else(Vec::new, |peer| peer.understanding(VERSION));
+            .map_or_else(Vec::new, |peer| peer.connected_peers());
         linked.retain(|other| self.peers.contains_key(other));
         linked
     }

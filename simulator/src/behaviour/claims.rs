@@ -4,7 +4,7 @@ use super::{Behaviour, Heard, Place};
 use hamlet_overlay::{
     base::set::{ShardSet, SlotSet},
     io::{Class, Input, Output},
-    message::{Extension, Message, Notice, ShardWants},
+    message::{Message, Notice, ShardWants},
     network::view::{SegmentNumber, StreamNumber},
 };
 
@@ -111,10 +111,10 @@ fn accuse_roots(at: &Place, mut output: Output) -> Output {
         class: Class::Notice,
         ..
     } = &mut output
-        && let Ok(Extension::RootReport { stream, mut report }) = Extension::decode(frame)
+        && let Ok((Message::RootReport { stream, mut report }, _)) = Message::decode(frame)
     {
         (report.served, report.failed) = (SlotSet::EMPTY, SlotSet::below(at.view.parameters.n));
-        *frame = Extension::RootReport { stream, report }.frame();
+        *frame = Message::RootReport { stream, report }.frame();
     }
     output
 }

@@ -124,7 +124,7 @@ impl Behaviour for Everywhere {
             self.subscribe(at, outputs);
         }
         match &input {
-            Input::Connected(peer, _) => {
+            Input::Connected(peer) => {
                 self.connected.insert(*peer);
                 if let Some(hello) = self.hello.as_ref().filter(|_| self.extra.contains(peer)) {
                     outputs.push(send(vec![*peer], hello.clone(), Class::Control));

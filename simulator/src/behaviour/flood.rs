@@ -24,7 +24,7 @@ impl Heard {
     /// Takes note of an input. Gives the stream and the segment that it is the first to tell of, if it is.
     pub fn hear(&mut self, input: &Input) -> Option<(StreamNumber, SegmentNumber)> {
         match input {
-            Input::Connected(peer, _) | Input::Relayed(peer, _) => {
+            Input::Connected(peer) | Input::Relayed(peer) => {
                 self.connected.insert(*peer);
             }
             Input::Disconnected(peer) => {

@@ -11,7 +11,7 @@ use hamlet_overlay::{
         wire::Frame,
     },
     io::Class,
-    message::{Message, Notice, ShardWants, VERSION},
+    message::{Message, Notice, ShardWants},
 };
 
 /// One adversary among honest peers, and what it lets out.
@@ -73,10 +73,7 @@ impl Stage {
     /// Connects it with the other members of its cluster, and lets it hear of a segment.
     fn hears_of(&mut self, segment: u64) -> Vec<Output> {
         for cluster_member in self.cluster_members() {
-            assert_eq!(
-                self.hears(Input::Connected(cluster_member, VERSION)).len(),
-                0
-            );
+            assert_eq!(self.hears(Input::Connected(cluster_member)).len(), 0);
         }
         let from = self.cluster_members()[1];
         let frame = shard(segment);

@@ -20,7 +20,6 @@ use hamlet_overlay::{
         wire::Frame,
     },
     io::{Class, Input},
-    message::VERSION,
     network::view::{SegmentNumber, StreamNumber},
 };
 use std::sync::Arc;
@@ -95,8 +94,8 @@ impl Region {
             self.with_host(peer, |host, now| host.open(now, from, round_trip));
             let other = truth.directory.id(from as usize);
             let input = match self.actor(peer).ends.relay(from) {
-                Some(_) => Input::Relayed(other, VERSION),
-                None => Input::Connected(other, VERSION),
+                Some(_) => Input::Relayed(other),
+                None => Input::Connected(other),
             };
             self.give(truth, peer, input);
         }

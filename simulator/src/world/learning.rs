@@ -15,7 +15,6 @@ use hamlet_live_learning::{
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
     io::Input,
-    message::LEARNING,
 };
 use std::sync::Arc;
 
@@ -95,7 +94,7 @@ impl Region {
         if !actor.learning.as_deref().is_some_and(is_due) {
             return;
         }
-        let linked = actor.peer().understanding(LEARNING).into_iter().collect();
+        let linked = actor.peer().connected_peers().into_iter().collect();
         let around = actor.view().newest().clone();
         let messages = (actor.learning.as_mut())
             .map(|tasks| tasks.act(unix_ms, &linked, &around))

@@ -11,7 +11,7 @@ use hamlet_overlay::{
     cluster::Step,
     context::segment_ops::Compute,
     io::{Cut, Input, Output},
-    message::{Message, VERSION},
+    message::Message,
     network::{
         genesis::Network,
         view::{Epoch, View},
@@ -71,7 +71,7 @@ impl Victim {
             epoch: None,
         };
         for link in victim.links() {
-            victim.take(Input::Connected(link, VERSION));
+            victim.take(Input::Connected(link));
         }
         victim.take(Input::Subscribe(1));
         victim.take(Input::Publish(Cut {

@@ -11,7 +11,7 @@ use hamlet_overlay::{
     base::{digest::Claim, identity::PeerId, time::Time},
     cluster::command::{ClusterCommand, LogEntry},
     io::{self, Cut, Event, Segment},
-    message::{CHANNELS, Channel, Receipt, Version},
+    message::{Channel, Receipt},
     network::{
         genesis::Network,
         roster::amendment::{AmendError, Amendment},
@@ -69,7 +69,7 @@ pub(super) enum Request {
     Way(oneshot::Sender<Vec<Way>>),
     Listen(Channel, mpsc::Sender<(PeerId, Bytes)>),
     Send(Channel, Vec<PeerId>, Bytes),
-    Understanding(Version, oneshot::Sender<Vec<PeerId>>),
+    Listeners(oneshot::Sender<Vec<PeerId>>),
     Amend(
         Amendment,
         oneshot::Sender<Result<Option<Terms>, AmendError>>,
@@ -189,7 +189,7 @@ impl PeerHandle {
         asked.map(|()| receiver).map_err(|_| Stopped)
     }
 
-    /// Sends something about learning to a linked peer that understands it, after everything else.
+    /// Sends something about learning to a linked peer, after everything else.
     pub async fn teach(&self, to: PeerId, body: Bytes) -> Result<(), Stopped> {
         let asked = self.requests.send(Request::Teach(to, body)).await;
         asked.map_err(|_| Stopped)
@@ -216,15 +216,9 @@ impl PeerHandle {
         asked.map_err(|_| Stopped)
     }
 
-    /// The linked peers that have channels.
+    /// The connected peers that services may talk to.
     pub async fn listeners(&self) -> Result<Vec<PeerId>, Stopped> {
-        self.understanding(CHANNELS).await
-    }
-
-    /// The linked peers that understand this version of the messages.
-    pub async fn understanding(&self, version: Version) -> Result<Vec<PeerId>, Stopped> {
-        self.ask(|answer| Request::Understanding(version, answer))
-            .await
+        self.ask(Request::Listeners).await
     }
 
     /// What the peer knows of its cluster's topics, from now on.

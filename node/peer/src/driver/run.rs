@@ -218,12 +218,12 @@ impl<T: Transport> Driver<T> {
                 self.input(Input::Frame { from, frame });
                 drop(room);
             }
-            TransportEvent::Connected(peer, version) => {
+            TransportEvent::Connected(peer) => {
                 self.connected.insert(peer);
                 self.input(
                     match self.routes.get(&peer).is_some_and(Route::is_circuit) {
-                        true => Input::Relayed(peer, version),
-                        false => Input::Connected(peer, version),
+                        true => Input::Relayed(peer),
+                        false => Input::Connected(peer),
                     },
                 );
             }

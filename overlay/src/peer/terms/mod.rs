@@ -90,7 +90,7 @@ impl Peer {
     }
 
     /// Whether a linked peer has yet to show its invitation. Until then it learns no addresses, and applications do not hear of it.
-    /// Only in a network with an owner do all versions show theirs.
+    /// That holds only in a network with an owner.
     pub(super) fn is_uninvited(&self, peer: PeerId) -> bool {
         let network = &self.context.view.founding;
         matches!(network.admitted().policy, Admission::Invitation { .. })

@@ -16,7 +16,7 @@ use crate::{
         time::{Duration, Time},
     },
     io::Refusal,
-    message::{MAX_ANSWERS, Message, TERMS},
+    message::{MAX_ANSWERS, Message},
     network::roster::{
         MAX_MEMBERS, Mutant,
         roll::{Answer, Call, OPEN},
@@ -115,7 +115,7 @@ impl Peer {
         self.terms.roll.replace(call, self.context.now);
         // Nobody should send answers to a peer that only watches.
         if !self.context.watches {
-            let mut links = self.context.links.understanding(TERMS);
+            let mut links = self.context.links.connected_peers();
             links.retain(|peer| Some(*peer) != from);
             self.context
                 .tell(&links, &Message::RollCall(call), Bytes::new());

@@ -143,7 +143,7 @@ impl Peer {
     }
 
     pub(super) fn announce_term(&mut self) {
-        let links = self.context.links.understanding(crate::message::TERMS);
+        let links = self.context.links.connected_peers();
         self.announce_term_to(&links);
     }
 

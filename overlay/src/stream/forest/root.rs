@@ -9,7 +9,7 @@ use crate::{
         time::{Duration, Time},
     },
     context::links::LinkId,
-    message::{Extension, OPEN_REQUESTS, RootReport},
+    message::{Message, RootReport},
 };
 
 /// The source replaces a root after three reports that do not come.
@@ -89,8 +89,7 @@ impl Root {
         let source = links.find(shared.source);
         let Some(source) = source.filter(is_fed) else {
             // Between shows the source tells it of each change.
-            let is_kept = |it| links.connected(it) && links.understands(it, OPEN_REQUESTS);
-            if shared.is_live() || !source.is_some_and(is_kept) {
+            if shared.is_live() || !source.is_some_and(|it| links.connected(it)) {
                 *self = Root::default();
             }
             return;
@@ -110,9 +109,9 @@ impl Root {
                 report.failed.insert(slot);
             }
         }
-        shared.context.send_extension(
+        shared.context.signal(
             [source],
-            &Extension::RootReport {
+            &Message::RootReport {
                 stream: shared.stream,
                 report,
             },
@@ -121,7 +120,7 @@ impl Root {
             let stream = shared.stream;
             shared
                 .context
-                .send_extension([source], &Extension::Shortage { stream, waits });
+                .signal([source], &Message::Shortage { stream, waits });
         }
     }
 }

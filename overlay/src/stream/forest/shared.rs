@@ -7,7 +7,7 @@ use crate::{
         links::{LinkId, LinkSet},
     },
     io::Class,
-    message::{Message, Notice, SPEED_TESTS, SUBSCRIPTIONS},
+    message::{Message, Notice},
     network::{
         draw::Partnership,
         view::{SegmentNumber, StreamNumber},
@@ -94,7 +94,6 @@ impl Shared<'_> {
     pub fn is_usable(&self, link: LinkId) -> bool {
         let links = &self.context.links;
         links.carries_shards(link)
-            && links.understands(link, SUBSCRIPTIONS)
             && self.context.is_admitted(link)
             && !self.distrusted.contains(link)
     }
@@ -121,11 +120,11 @@ impl Shared<'_> {
         let context = &mut *self.context;
         loop {
             let links = &context.links;
-            let candidates = links
-                .admitted()
-                .filter(|it| links.carries_shards(*it) && links.understands(*it, SPEED_TESTS));
+            let candidates = links.admitted().filter(|it| links.carries_shards(*it));
             match context.speed_test.step(context.now, candidates) {
-                Ok((message, to)) => context.send_extension(to, &message),
+                Ok((message, body, to)) => {
+                    context.send(&to, &message, body, Class::Notice, SegmentNumber::MAX)
+                }
                 Err(due) => return due,
             }
         }

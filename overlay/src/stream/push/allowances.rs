@@ -4,7 +4,6 @@ use super::{Push, StreamState};
 use crate::{
     base::set::SlotSet,
     context::{PeerContext, links::LinkId, slot_table::SlotTable},
-    message::SUBSCRIPTIONS,
     network::view::{SegmentNumber, View},
 };
 
@@ -56,7 +55,7 @@ impl Push {
     /// of a segment; others a shard now and then; those that are short or accused, or refuse this peer and never
     /// deliver, nothing.
     /// Neighbours get a shard of every segment even if they did not deliver lately: a cluster that lives on its
-    /// neighbours comes last in every column, and has nothing to give. Those that can subscribe get it as a [`LOAN`].
+    /// neighbours comes last in every column, and has nothing to give. They get it as a [`LOAN`].
     pub fn refill_allowances(
         &mut self,
         stream: &mut StreamState,
@@ -110,19 +109,17 @@ impl Push {
                 state.unanswered /= 2;
             }
         }
-        let is_rare_turn = |link: LinkId| {
-            newest.is_multiple_of(RARELY) || !context.links.understands(link, SUBSCRIPTIONS)
-        };
-        // Guests have no duties either. Those that can subscribe need few requests.
-        for &link in &table.guests {
-            if is_rare_turn(link) {
+        let is_rare_turn = newest.is_multiple_of(RARELY);
+        // Guests have no duties either. They subscribe, and so need few requests.
+        if is_rare_turn {
+            for &link in &table.guests {
                 self.refill(link, 1, small);
             }
         }
         for &link in &table.outward {
             let has_requested = *self.allowance(link) < small;
             let state = stream.link(link);
-            state.borrowed = state.borrowed.saturating_sub(is_rare_turn(link).into());
+            state.borrowed = state.borrowed.saturating_sub(is_rare_turn.into());
             if state.gave_lately(context.now) {
                 self.refill(link, across, large);
             } else if has_requested && state.borrowed < LOAN {

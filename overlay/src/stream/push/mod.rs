@@ -1,4 +1,4 @@
-//! The coded push: each slot has one relay in each cluster. It serves small audiences, networks without an owner, and older peers.
+//! The coded push: each slot has one relay in each cluster. It serves small audiences, and networks without an owner.
 //!
 //! | module | question |
 //! | --- | --- |

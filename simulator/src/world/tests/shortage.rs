@@ -10,7 +10,7 @@ use crate::{
 use hamlet_overlay::{
     base::time::{Duration, Time},
     io::Output,
-    message::{Extension, ReceiverReport},
+    message::{Message, ReceiverReport},
     network::genesis::Parameters,
 };
 
@@ -118,10 +118,10 @@ struct Falsify(fn(&mut ReceiverReport));
 impl Behaviour for Falsify {
     fn output(&mut self, _: &Place, mut output: Output, outputs: &mut Vec<Output>) {
         if let Output::Send { frame, .. } = &mut output
-            && let Ok(Extension::ReceiverReport { stream, mut report }) = Extension::decode(frame)
+            && let Ok((Message::ReceiverReport { stream, mut report }, _)) = Message::decode(frame)
         {
             (self.0)(&mut report);
-            *frame = Extension::ReceiverReport { stream, report }.frame();
+            *frame = Message::ReceiverReport { stream, report }.frame();
         }
         outputs.push(output);
     }

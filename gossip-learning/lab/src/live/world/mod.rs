@@ -27,7 +27,6 @@ use hamlet_overlay::{
     },
     context::segment_ops::Compute,
     io::{Input, Output},
-    message::VERSION,
     network::{
         genesis::{Founder, Genesis, Parameters},
         view::View,
@@ -264,8 +263,8 @@ impl Learning {
                 let came_up = self.members[a].ends.come_up(b as u32, LIFE, self.now);
                 if self.members[b].ends.come_up(a as u32, LIFE, self.now) && came_up {
                     let [id_a, id_b] = [a, b].map(|peer| self.directory.id(peer));
-                    self.give(a, Input::Connected(id_b, VERSION));
-                    self.give(b, Input::Connected(id_a, VERSION));
+                    self.give(a, Input::Connected(id_b));
+                    self.give(b, Input::Connected(id_a));
                     self.relink(a);
                     self.relink(b);
                 }

@@ -9,7 +9,6 @@ use crate::driver::{
 use hamlet_overlay::{
     cluster::command::{ClusterCommand, LogEntry},
     io::{self, Cut, Input, Segment},
-    message::LEARNING,
     network::{
         roster::amendment::{AmendError, Amendment},
         view::{self, SegmentNumber, StreamNumber, View},
@@ -54,9 +53,7 @@ impl<T: Transport> Driver<T> {
             Request::Teach(to, body) => self.input(Input::Learning(to, body)),
             Request::Listen(channel, sender) => drop(self.channels.insert(channel, sender)),
             Request::Send(channel, to, body) => self.input(Input::Channel(channel, to, body)),
-            Request::Understanding(version, answer) => {
-                let _ = answer.send(self.made.peer.understanding(version));
-            }
+            Request::Listeners(answer) => drop(answer.send(self.made.peer.connected_peers())),
             Request::Topics(answer) => drop(answer.send(self.topics.subscribe())),
             Request::Way(answer) => drop(answer.send(self.made.peer.way())),
             Request::Amend(amendment, answer) => drop(answer.send(self.amend(amendment))),
@@ -146,7 +143,7 @@ impl<T: Transport> Driver<T> {
                 estimated_bits_per_s: peer.uplink_estimate(),
                 fitting_bits_per_s: self.uplink.fitting_rate(),
             },
-            learners: peer.understanding(LEARNING),
+            learners: peer.connected_peers(),
             running_ms: self.clock.now().since(self.started).as_millis() as u64,
             report: peer.report().clone(),
             transport: self.transport.report(),

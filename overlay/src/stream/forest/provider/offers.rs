@@ -7,7 +7,7 @@ use super::{
 use crate::{
     base::time::{Duration, Time},
     context::links::LinkId,
-    message::{Message, OPEN_REQUESTS, ShardOffer, Subscription},
+    message::{Message, ShardOffer, Subscription},
     network::view::SegmentNumber,
     stream::forest::forecast,
 };
@@ -139,8 +139,6 @@ impl Provider {
             } else {
                 free
             };
-            let understands =
-                forecast.is_none() || shared.context.links.understands(link, OPEN_REQUESTS);
             let mut offer = ShardOffer {
                 stream: shared.stream,
                 serial,
@@ -150,7 +148,7 @@ impl Provider {
             if let Some(timing) = self
                 .timing
                 .as_ref()
-                .filter(|it| it.holds(now) && understands && !child.credit.is_refused(now))
+                .filter(|it| it.holds(now) && !child.credit.is_refused(now))
             {
                 // A full root offers only its own slots, for which others have to make room.
                 let is_reserved =

@@ -4,9 +4,7 @@
 //! * **replacement**: a parent is of no use, or is no partner while one has not been tried in this term → another takes its place.
 
 use super::{PARENTS, Parent, Receiver, Root, Shared, UNUSED};
-use crate::{
-    base::time::Duration, context::links::LinkId, message::EXTENSIONS, network::draw::Partnership,
-};
+use crate::{base::time::Duration, context::links::LinkId, network::draw::Partnership};
 
 /// A peer without a player only wants to hear whether the stream is live.
 const IDLE_PARENTS: usize = 5;
@@ -110,9 +108,7 @@ impl Receiver {
 fn in_order(shared: &Shared, mut candidates: Vec<LinkId>, is_short: bool) -> Vec<LinkId> {
     let (now, links) = (shared.now(), &shared.context.links);
     candidates.retain(|it| {
-        links.understands(*it, EXTENSIONS)
-            && !shared.leads_to_source(*it)
-            && shared.links[*it].avoid_until <= now
+        links.connected(*it) && !shared.leads_to_source(*it) && shared.links[*it].avoid_until <= now
     });
     candidates.sort_unstable_by_key(|&it| {
         let state = &shared.links[it];

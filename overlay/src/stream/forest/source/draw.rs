@@ -9,7 +9,6 @@ use super::{Roots, Seat, Shared, TRIAL};
 use crate::{
     base::{hash::Domain, identity::PeerId, time::Duration},
     context::links::LinkId,
-    message::EXTENSIONS,
 };
 
 /// If this share of the peers is Byzantine, they hold too many roots in at most that share of the draws.
@@ -102,7 +101,7 @@ impl Roots {
                 || shared.now() < links.heard_over(link) + HEARD && !links.only_watches(link)
         };
         let mut all: Vec<_> = (0..links.len())
-            .filter(|&it| shared.is_usable(it) && links.understands(it, EXTENSIONS) && is_there(it))
+            .filter(|&it| shared.is_usable(it) && is_there(it))
             .collect();
         let is_first = self.all.iter().all(|it| it.report.is_none());
         all.sort_by_cached_key(|&link| {

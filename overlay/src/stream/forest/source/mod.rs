@@ -17,7 +17,7 @@ use crate::{
     },
     context::links::LinkId,
     io::Class,
-    message::{Extension, OPEN_REQUESTS, RootReport},
+    message::{Message, RootReport},
     network::view::SegmentNumber,
 };
 use std::collections::BTreeMap;
@@ -241,14 +241,13 @@ impl Roots {
         let links: Vec<LinkId> = peers
             .iter()
             .filter_map(|it| shared.context.links.find(*it))
-            .filter(|it| shared.is_live() || shared.context.links.understands(*it, OPEN_REQUESTS))
             .collect();
-        let roots = Extension::Roots {
+        let roots = Message::Roots {
             stream: shared.stream,
             serial: self.serial,
             roots: self.peers().collect(),
         };
-        shared.context.send_extension(links, &roots);
+        shared.context.signal(links, &roots);
     }
 }
 

@@ -11,7 +11,6 @@ use crate::{
         time::{Duration, Time},
     },
     context::{PeerContext, links::LinkId},
-    message::SUBSCRIPTIONS,
 };
 
 const CANDIDATES: usize = 14;
@@ -67,8 +66,7 @@ impl Providers {
         }
         let table = context.newest();
         let may = |&link: &LinkId| {
-            context.links.understands(link, SUBSCRIPTIONS)
-                && context.links.carries_shards(link)
+            context.links.carries_shards(link)
                 && !self.all.contains_key(&link)
                 && !stream.distrusts(link)
                 && context.is_admitted(link)
