@@ -1,6 +1,7 @@
 //! What browser tabs send to their node and to each other: rows of messages, each after its sender and its length.
 
 use bytes::Bytes;
+use hamlet_consensus::wire;
 use hamlet_overlay::base::{
     coding::Coder,
     digest::{Digest, Header, leaf},
@@ -12,7 +13,7 @@ use hamlet_overlay::base::{
 use hamlet_tabs::{
     coded::Coded,
     hub::Hub,
-    message::{Reason, Role, ToNode, ToTab, VERSION},
+    message::{Reason, Role, ToNode, ToTab},
     planner::Planner,
     stream::Stream,
     tab::{Input, Mode, Output, Tab},
@@ -51,16 +52,18 @@ fn stream() -> Stream {
 }
 
 fn row(messages: impl IntoIterator<Item = (u8, Bytes)>) -> Vec<u8> {
-    let framed = |(from, bytes): (u8, Bytes)| [&[from, bytes.len() as u8], &bytes[..]].concat();
+    let framed = |(from, bytes): (u8, Bytes)| {
+        [&[from][..], &(bytes.len() as u16).to_le_bytes(), &bytes].concat()
+    };
     messages.into_iter().flat_map(framed).collect()
 }
 
 fn messages(mut row: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
     std::iter::from_fn(move || {
-        let ([from, length], rest) = row.split_first_chunk()?;
+        let (&[from, low, high], rest) = row.split_first_chunk()?;
         let message;
-        (message, row) = rest.split_at(rest.len().min((*length).into()));
-        Some((*from, message))
+        (message, row) = rest.split_at(rest.len().min(u16::from_le_bytes([low, high]).into()));
+        Some((from, message))
     })
 }
 
@@ -100,7 +103,7 @@ pub fn planner(bytes: &[u8]) {
 /// Whatever one tab reports, another is served.
 fn hub(bytes: &[u8]) {
     let (mut hub, mut now) = (Hub::default(), Time::ZERO);
-    (0..2).for_each(|id| hub.join(now, id, (), stream(), VERSION));
+    (0..2).for_each(|id| hub.join(now, id, (), stream()));
     for (pause, message) in messages(bytes) {
         now += Duration::from_millis(u64::from(pause) * 40);
         if hub.receive(now, 0, message).is_err() {
@@ -119,7 +122,12 @@ fn hub(bytes: &[u8]) {
 
 /// Each relay sends its stripe.
 pub fn to_tab() -> Vec<Vec<u8>> {
-    vec![row((0..).zip(SEGMENT.shards(ALL)))]
+    let stripe = |shard: Bytes| match (wire::decode(&SEGMENT.header), wire::decode(&shard)) {
+        (Ok(ToTab::Header(claim)), Ok(ToTab::Shard(shard))) => ToTab::Stripe(claim, vec![shard]),
+        _ => unreachable!("a segment has a header and shards"),
+    };
+    let stripes = SEGMENT.shards(ALL).map(|it| stripe(it).encode());
+    vec![row((0..).zip(stripes))]
 }
 
 /// Whatever its relays send, a tab plays the source's payload once.

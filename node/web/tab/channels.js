@@ -14,8 +14,6 @@ export class Channels {
   #tell;
   /** @type {RTCIceServer[]} */
   iceServers = [];
-  /** Whether the node pairs this tab only with those that read compact signalling. */
-  isCompact = false;
 
   /** @param {Tell} tell */
   constructor(tell) {
@@ -105,11 +103,7 @@ export class Channels {
    * @param {import("./sdp.js").Signal} message
    */
   #signal(pair, message) {
-    this.#tell(
-      Input.signal,
-      pair,
-      new TextEncoder().encode(JSON.stringify(this.isCompact ? compress(message) : message)),
-    );
+    this.#tell(Input.signal, pair, new TextEncoder().encode(JSON.stringify(compress(message))));
   }
 
   /**

@@ -60,8 +60,6 @@ export class Feed {
   #origin = "";
   #hasDelivered = false;
   #heard = 0;
-  /** Whether the node measures its uplink. Older ones disconnect a tab that says it is busy. */
-  #isMeasured = false;
   #stallDueAt = 0;
   /** @type {Error | null} */
   #ended = null;
@@ -78,7 +76,7 @@ export class Feed {
   #failures = 0;
   /** Why the player has to go without this feed, if it has to. @type {"browser" | "node" | null} */
   unverified = null;
-  load = new Load(() => this.#isMeasured && this.#sockets?.send(JSON.stringify("busy")));
+  load = new Load(() => this.#sockets?.send(JSON.stringify("busy")));
   qualities = new Qualities(this.load);
   /** What the node says holds this tab back: "uplink", "viewer" or "unknown". @type {string | null} */
   bottleneck = null;
@@ -186,14 +184,14 @@ export class Feed {
 
   /** Tells the node that the video has stalled, for the streamer's page. */
   noteStall() {
-    if (!this.#isMeasured || performance.now() < this.#stallDueAt) return;
+    if (performance.now() < this.#stallDueAt) return;
     this.#stallDueAt = performance.now() + STALLS_MS;
     this.#sockets?.send(JSON.stringify("stalled"));
   }
 
   close() {
     this.#sockets?.close();
-    [this.#sockets, this.bottleneck, this.#isMeasured] = [null, null, false];
+    [this.#sockets, this.bottleneck] = [null, null];
     this.#channels.closeAll();
     this.#parts = new PartQueue();
     // A player that was closed must not wait on, and take the parts of the next.
@@ -213,7 +211,6 @@ export class Feed {
     const quality = this.#wanted ?? this.qualities.chosen ?? this.qualities.playing;
     if (quality !== null) url.searchParams.set("quality", String(quality));
     url.searchParams.set("version", String(VERSION));
-    url.searchParams.set("bundles", "true");
     this.#cuts = [];
     this.qualities.reset();
     const sockets = new Sockets(
@@ -274,9 +271,12 @@ export class Feed {
     if (error) this.#end(refusal({ status: Number(status) }, String(error)));
     else if (sent_ms !== undefined) this.qualities.arrives(Number(sent_ms));
     else if (left !== undefined) this.qualities.padding(Number(left));
-    else if (quality !== undefined) {
+    else if (quality !== undefined && version !== VERSION) {
+      // The verifier would take its messages for forgeries.
+      this.#sockets?.close();
+      this.#end(failure("failed", "This page and the node run different versions of Hamlet; reload the page."));
+    } else if (quality !== undefined) {
       [this.#wanted, this.#isAtSource] = [null, is_source === true];
-      this.#channels.isCompact = Number(version) >= VERSION;
       this.qualities.begins(quality ? Number(quality) : null);
       this.#tell(Input.quality);
       this.#tell(Input[this.#mode]);
@@ -292,7 +292,6 @@ export class Feed {
     // More sockets would only add to the load that makes the tab lag.
     if (session && !this.load.isSaturated) this.#sockets?.widen(String(session), Number(extra_sockets));
     this.#channels.iceServers = stun_port ? [{ urls: `stun:${stun_host ?? url.hostname}:${Number(stun_port)}` }] : [];
-    this.#isMeasured = waits !== undefined;
     this.isShort = typeof (room_bits_per_s ?? heartbeat.lowered_bits_per_s) === "number";
     this.bottleneck = bottleneck ? String(bottleneck) : null;
     this.qualities.uplink(waits === true, Number(room_bits_per_s ?? Number.POSITIVE_INFINITY));

@@ -2,8 +2,8 @@
 
 import { Backoff, retryAfterMs } from "../player-backoff.js";
 
-/** `COMPACT` in `overlay/tabs/src/message.rs`. */
-export const VERSION = 3;
+/** As in `overlay/tabs/src/message.rs`. */
+export const VERSION = 4;
 
 export const Input = {
   connected: 0,

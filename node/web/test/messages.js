@@ -30,6 +30,7 @@ const SENTENCES = [
   ["api/http/plain.rs", "This channel is private"],
   ["api/http/recordings.rs", "this recording is hidden"],
   ["api/http/replay.rs", "the streamer's uplink is short"],
+  ["api/http/tabs.rs", "This page and the node"],
 ];
 
 const read = (/** @type {string} */ path) => readFileSync(new URL(path, WEB), "utf8");

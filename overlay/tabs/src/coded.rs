@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 /// A segment as the messages that a node sends to its tabs.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Coded {
     /// Its number.
     pub number: SegmentNumber,

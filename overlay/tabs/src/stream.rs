@@ -25,7 +25,6 @@ pub const ADAPTIVE: Quality = 2;
 
 /// A stream, as a node describes it to a tab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Stream {
     pub(crate) network: Hash,
     pub(crate) source: PeerId,

@@ -22,7 +22,6 @@ const ARRIVAL: Duration = Duration::from_secs(20);
 
 /// What a Byzantine tab does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Fault {
     /// It forwards damaged shards.
     Pollute,
@@ -36,7 +35,6 @@ pub enum Fault {
 
 /// The uplinks of tabs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Uplinks {
     /// Evenly from 2 to 20 Mbit/s.
     Slow,
@@ -46,7 +44,6 @@ pub enum Uplinks {
 
 /// An audience.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Audience {
     /// The seed of all randomness.
     pub seed: u64,
@@ -128,7 +125,6 @@ impl Default for Audience {
 
 /// How an audience fared. All but the node's upload are figures of honest tabs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Figures {
     /// The seed.
     pub seed: u64,

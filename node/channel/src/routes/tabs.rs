@@ -36,7 +36,7 @@ use hamlet_overlay::{base::time::Time, network::view::SegmentNumber};
 use hamlet_peer::storage::data::Ticket;
 use hamlet_tabs::{
     hub::{Bottleneck, Condition},
-    message::{COMPACT, MAX_TO_NODE_BYTES},
+    message::{MAX_TO_NODE_BYTES, VERSION},
     stream::ADAPTIVE,
 };
 use hamlet_video::{
@@ -70,8 +70,10 @@ const REQUEST_EVERY: Duration = Duration::from_millis(250);
 const REQUESTS_AT_ONCE: u32 = 8;
 /// A tab gets extra sockets if it lags at two checks within this time.
 const LAGS_WITHIN: Duration = Duration::from_secs(3);
+/// `node/web/tab/feed.js` says the same of a node that names another version.
+const RELOAD: &str = "This page and the node run different versions of Hamlet; reload the page.";
 
-/// How a session fares. Released pages take every text message that they do not know for one of these.
+/// How a session fares.
 #[derive(Serialize)]
 struct Heartbeat {
     stun_host: Option<String>,
@@ -113,12 +115,9 @@ pub(super) struct Request {
     quality: Option<Quality>,
     /// A tab that connects again under the same number keeps its seat.
     player: Option<u64>,
-    /// The tab's [version](hamlet_tabs::message::VERSION).
+    /// The tab's [`VERSION`].
     #[serde(default)]
     version: u8,
-    /// Whether it takes several shards in one message.
-    #[serde(default)]
-    bundles: bool,
     /// For an extra socket, the secret of its session and its number.
     session: Option<u64>,
     socket: Option<u8>,
@@ -126,20 +125,25 @@ pub(super) struct Request {
 
 /// Why a session ends.
 enum End {
-    Refused(Denial),
+    /// The tab is told this status and reason.
+    Refused(StatusCode, String),
     /// The tab is gone, too slow, or broke the protocol; or the node stops.
     Closed,
 }
 
 impl From<Refusal> for End {
     fn from(refusal: Refusal) -> End {
-        End::Refused(refusal.into())
+        Denial::from(refusal).into()
     }
 }
 
 impl From<Denial> for End {
     fn from(denial: Denial) -> End {
-        End::Refused(denial)
+        let status = match denial.is_temporary() {
+            true => StatusCode::SERVICE_UNAVAILABLE,
+            false => StatusCode::FORBIDDEN,
+        };
+        End::Refused(status, denial.to_string())
     }
 }
 
@@ -167,14 +171,10 @@ pub(super) async fn connect(
                 .tabs()
                 .switchboard
                 .connect(secret, (number, socket));
-        } else if let Err(End::Refused(why)) =
+        } else if let Err(End::Refused(status, why)) =
             serve(streaming, &mut socket, request, from, is_on_host).await
         {
-            let status = match why.is_temporary() {
-                true => StatusCode::SERVICE_UNAVAILABLE,
-                false => StatusCode::FORBIDDEN,
-            };
-            let text = json!({ "status": status.as_u16(), "error": why.to_string() });
+            let text = json!({ "status": status.as_u16(), "error": why });
             let farewell = async {
                 socket.send(Message::text(text.to_string())).await?;
                 socket.send(Message::Close(None)).await
@@ -207,7 +207,6 @@ struct Session<'a> {
     sockets: Sockets<'a>,
     ticket: Ticket,
     seat: Seat,
-    version: u8,
     from: Option<Visitor>,
     is_on_host: bool,
     /// Whether it was the streamer's own tab at the last check.
@@ -240,6 +239,10 @@ async fn serve(
 ) -> Result<(), End> {
     let tickets = streaming.tickets().clone();
     let ticket = tickets.accept(&request.ticket)?;
+    if request.version != VERSION {
+        streaming.tabs().note_other_version(request.version);
+        return Err(End::Refused(StatusCode::UPGRADE_REQUIRED, RELOAD.into()));
+    }
     let number = request.player.or_else(|| getrandom::u64().ok());
     let viewer = tickets.seat_tab(&ticket, number.ok_or(End::Closed)?, from)?;
     let lost = tickets.occupy(viewer);
@@ -252,10 +255,9 @@ async fn serve(
     let mut session = Session {
         streaming: Arc::downgrade(&streaming),
         tabs: streaming.tabs().clone(),
-        sockets: Sockets::new(socket, request.bundles),
+        sockets: Sockets::new(socket),
         ticket,
         seat,
-        version: request.version,
         from,
         is_on_host,
         is_own: false,
@@ -328,7 +330,6 @@ impl Session<'_> {
         let member = self.tabs.join(
             link,
             stream.in_quality(quality),
-            self.version,
             self.from.map(|it| it.0),
             self.is_on_host,
         );
@@ -341,7 +342,7 @@ impl Session<'_> {
         // To the page that is no quality to choose.
         let quality = quality.filter(|it| *it != ADAPTIVE);
         let is_source = source == Some(streaming.handle().id());
-        let text = json!({ "quality": quality, "is_source": is_source, "version": COMPACT });
+        let text = json!({ "quality": quality, "is_source": is_source, "version": VERSION });
         self.sockets.send_json(text);
         Ok(Feed {
             player,
@@ -410,9 +411,7 @@ impl Session<'_> {
         tickets.seat_tab(&self.ticket, viewer.1, self.from)?;
         let lags =
             std::mem::replace(&mut self.lagged_at, condition.lagged_at).zip(condition.lagged_at);
-        if self.version >= 1
-            && lags.is_some_and(|(before, last)| before < last && last < before + LAGS_WITHIN)
-        {
+        if lags.is_some_and(|(before, last)| before < last && last < before + LAGS_WITHIN) {
             self.sockets
                 .widen(&self.tabs.switchboard, condition.bits_per_s);
         }

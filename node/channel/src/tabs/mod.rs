@@ -15,13 +15,14 @@ use hamlet_tabs::{
     adaptive::Supply,
     coded::Coded,
     hub::{Condition, Hub, Outgoing, Players, Summary},
+    message::VERSION,
     planner::{TabId, Violation},
     stream::{Quality, Stream},
 };
 use serde::{Deserialize, Serialize};
 use sockets::Switchboard;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt,
     hash::{BuildHasher, RandomState},
     net::{IpAddr, SocketAddr},
@@ -57,6 +58,7 @@ struct Shared {
     hub: Hub<LinkName>,
     /// The sessions that wait for a message to send.
     idle: BTreeMap<TabId, Waker>,
+    refused_versions: BTreeSet<u8>,
 }
 
 /// The tabs at a node.
@@ -115,20 +117,30 @@ impl Tabs {
         self.announced_stun.get().cloned().or(own)
     }
 
-    /// Adds a tab of this version, and perhaps at this public address or on this host, to the audience of a link.
+    /// Logs that a tab of another version was refused, once for each version.
+    pub fn note_other_version(&self, version: u8) {
+        if self.with(|it, _| it.refused_versions.insert(version)) {
+            tracing::warn!(
+                "a viewer's page is from another version of Hamlet, and is told to reload \
+                 (its tab protocol is {version}, this node's is {VERSION}); \
+                 if another node serves that page, upgrade all nodes together"
+            );
+        }
+    }
+
+    /// Adds a tab, perhaps at this public address or on this host, to the audience of a link.
     pub fn join(
         self: &Arc<Self>,
         link: LinkName,
         stream: Stream,
-        version: u8,
         from: Option<IpAddr>,
         is_on_host: bool,
     ) -> Member {
         let id = self.joined.fetch_add(1, Relaxed);
         self.with(|it, now| {
             match is_on_host {
-                true => it.hub.join_on_host(now, id, link, stream, version),
-                false => it.hub.join(now, id, link, stream, version),
+                true => it.hub.join_on_host(now, id, link, stream),
+                false => it.hub.join(now, id, link, stream),
             }
             if let Some(address) = from {
                 it.hub.set_address(id, self.addresses.hash_one(address));

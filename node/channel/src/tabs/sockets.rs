@@ -4,8 +4,8 @@
 //! *extra* sockets, which take turns with its shards. In place of each such shard, `{"via": …}` on the first socket names the
 //! one that has it, and the tab reads all messages in their order.
 //!
-//! Each message costs a browser a task. So shards that follow each other on the first socket go as one *bundle*, if the tab
-//! takes these: the byte [`BUNDLE`], and then each shard after its length, a big-endian `u32`.
+//! Each message costs a browser a task. So shards that follow each other on the first socket go as one *bundle*:
+//! the byte [`BUNDLE`], and then each shard after its length, a big-endian `u32`.
 
 use axum::extract::ws::{Message, WebSocket};
 use bytes::{BufMut, Bytes};
@@ -81,20 +81,20 @@ pub(crate) struct Sockets<'a> {
     /// What the first has not taken yet; and since when, and for how many bytes, it has not been flushed.
     queue: VecDeque<Message>,
     unflushed: Option<(Instant, usize)>,
-    /// The bundle that follows the queue, if the tab takes bundles.
-    bundle: Option<Vec<u8>>,
+    /// The bundle that follows the queue.
+    bundle: Vec<u8>,
     /// The one whose turn it is comes first.
     extras: VecDeque<Extra>,
     grant: Option<Grant>,
 }
 
 impl<'a> Sockets<'a> {
-    pub fn new(first: &'a mut WebSocket, takes_bundles: bool) -> Self {
+    pub fn new(first: &'a mut WebSocket) -> Self {
         Sockets {
             first,
             queue: VecDeque::new(),
             unflushed: None,
-            bundle: takes_bundles.then(Vec::new),
+            bundle: Vec::new(),
             extras: VecDeque::new(),
             grant: None,
         }
@@ -151,9 +151,9 @@ impl<'a> Sockets<'a> {
     }
 
     fn end_bundle(&mut self) {
-        if let Some(bundle) = self.bundle.as_mut().filter(|it| !it.is_empty()) {
+        if !self.bundle.is_empty() {
             self.queue
-                .push_back(Message::binary(std::mem::take(bundle)));
+                .push_back(Message::binary(std::mem::take(&mut self.bundle)));
         }
     }
 
@@ -177,15 +177,13 @@ impl<'a> Sockets<'a> {
             let via = json!({ "via": number });
             self.extras.rotate_left(1);
             self.send_json(via);
-        } else if let Some(bundle) = &mut self.bundle {
-            if bundle.is_empty() {
-                bundle.put_u8(BUNDLE);
-            }
-            bundle.put_u32(shard.len() as u32);
-            bundle.put_slice(&shard);
-            self.count_unflushed(shard.len());
         } else {
-            self.send(Message::Binary(shard));
+            if self.bundle.is_empty() {
+                self.bundle.put_u8(BUNDLE);
+            }
+            self.bundle.put_u32(shard.len() as u32);
+            self.bundle.put_slice(&shard);
+            self.count_unflushed(shard.len());
         }
         Ok(())
     }

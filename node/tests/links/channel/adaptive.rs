@@ -12,6 +12,7 @@ use crate::{
         wall_clock::{now, since},
     },
 };
+use hamlet_tabs::message::VERSION;
 use socket2::SockRef;
 use std::{
     fs,
@@ -290,7 +291,10 @@ fn the_streamers_tab_leaves_the_upload_limit_to_the_first_player_from_the_intern
     let link = live.ask(&["link"])["link"].take();
     let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
     let ticket = ticket.split_once('.').unwrap().0;
-    let address = format!("ws://{}/live.ws?ticket={ticket}", live.at());
+    let address = format!(
+        "ws://{}/live.ws?version={VERSION}&ticket={ticket}",
+        live.at()
+    );
     let mut tab = tungstenite::connect(address).unwrap().0;
     let player = Player {
         live: &live,

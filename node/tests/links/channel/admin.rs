@@ -11,6 +11,7 @@ use crate::support::{
     town::{run, text, wait},
     viewer::{SMALL, Viewer},
 };
+use hamlet_tabs::message::VERSION;
 use serde_json::{Value, json};
 use std::{fs, net::UdpSocket};
 
@@ -78,7 +79,7 @@ fn web_listen_binds_the_page_and_not_stun() {
     let entry: Value =
         serde_json::from_slice(&request(live.at(), "GET", "/channel.json", "", b"").1).unwrap();
     let address = format!(
-        "ws://{}/live.ws?ticket={}",
+        "ws://{}/live.ws?version={VERSION}&ticket={}",
         live.at(),
         entry["fragment"].as_str().unwrap()
     );

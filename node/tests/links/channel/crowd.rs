@@ -8,6 +8,7 @@ use crate::support::{
     town::run,
     wall_clock::{now, since},
 };
+use bytes::{Buf, Bytes};
 use data_encoding::BASE64URL_NOPAD;
 use futures::{SinkExt, StreamExt, future::join_all};
 use hamlet_overlay::base::{
@@ -16,7 +17,7 @@ use hamlet_overlay::base::{
 };
 use hamlet_simulator::tabs::Audience;
 use hamlet_tabs::{
-    message::{COMPACT, PairId, Role},
+    message::{PairId, Role, VERSION},
     tab::{Input, Mode, Output, Tab},
 };
 use serde_json::{Value, json};
@@ -141,7 +142,7 @@ impl Crowd {
             self.clone(),
             format!("?ticket={ticket}"),
         );
-        let path = format!("/live.ws{query}&version={COMPACT}");
+        let path = format!("/live.ws{query}&version={VERSION}");
         let page = tokio::spawn(async move {
             let mut messages = 0;
             tokio::select! {
@@ -266,11 +267,24 @@ impl Crowd {
                 _ = inputs.recv_many(&mut batch, 64) => {}
                 message = socket.next() => if let Message::Binary(bytes) = message?.ok()? {
                     self.count(bytes.len());
-                    batch.push(Input::FromNode(bytes));
+                    batch.extend(unbundle(bytes).into_iter().map(Input::FromNode));
                 },
             }
         }
     }
+}
+
+/// The messages in a bundle, as in `web/tab/sockets.js`.
+fn unbundle(mut bytes: Bytes) -> Vec<Bytes> {
+    if bytes[0] != 0xff {
+        return vec![bytes];
+    }
+    bytes.advance(1);
+    let next = || {
+        let length = bytes.try_get_u32().ok()?;
+        Some(bytes.split_to(length as usize))
+    };
+    std::iter::from_fn(next).collect()
 }
 
 /// The processor time of a process in seconds, and its peak memory in MB.

@@ -4,6 +4,7 @@ use crate::support::{
     live::Live,
     town::{text, wait},
 };
+use hamlet_tabs::message::VERSION;
 use serde_json::Value;
 use std::{
     io::{Read, Write},
@@ -78,7 +79,10 @@ fn beside_a_visitor_one_tab_of_this_host_is_outside_the_upload_limit() {
     let link = live.ask(&["link"])["link"].take();
     let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
     let ticket = ticket.split_once('.').unwrap().0;
-    let address = format!("ws://{}/live.ws?ticket={ticket}", live.at());
+    let address = format!(
+        "ws://{}/live.ws?version={VERSION}&ticket={ticket}",
+        live.at()
+    );
     let (direct, proxied) = (("Accept", "*/*"), ("Via", "1.1 proxy"));
     let headers = [("X-Forwarded-For", "203.0.113.1"), proxied, direct, direct];
     let mut tabs = headers.map(|(name, value)| {
@@ -103,6 +107,26 @@ fn beside_a_visitor_one_tab_of_this_host_is_outside_the_upload_limit() {
             (waits == [false, true, false, true]).then_some(())
         },
     );
+}
+
+#[test]
+fn a_tab_of_another_version_is_told_to_reload_and_each_version_is_logged_once() {
+    let live = Live::new(&["--clip"]);
+    let link = live.ask(&["link"])["link"].take();
+    let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
+    let ticket = ticket.split_once('.').unwrap().0;
+    let [older, newer] = [VERSION - 1, VERSION + 1].map(|it| format!("&version={it}"));
+    for version in [&older, &older, "", &newer] {
+        let address = format!("ws://{}/live.ws?ticket={ticket}{version}", live.at());
+        let mut tab = tungstenite::connect(address).unwrap().0;
+        let answer: Value = serde_json::from_slice(&tab.read().unwrap().into_data()).unwrap();
+        assert_eq!(answer["status"], 426, "{version}");
+        assert!(answer["error"].as_str().unwrap().contains("reload"));
+        assert!(tab.read().unwrap().is_close());
+    }
+    let source = live.process.as_ref().unwrap();
+    source.logs(&format!("its tab protocol is {}", VERSION + 1));
+    assert_eq!(source.log().matches("is told to reload").count(), 3);
 }
 
 #[test]

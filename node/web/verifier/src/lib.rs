@@ -68,12 +68,11 @@ impl Module {
             Output::ToNode(bytes) => (Kind::ToNode, 0, bytes),
             Output::ToPeer(pair, bytes) => (Kind::ToPeer, pair, bytes),
             Output::Open(pair, Role::Relay) => (Kind::OpenAsRelay, pair, none),
-            Output::Open(pair, _) => (Kind::OpenAsReceiver, pair, none),
+            Output::Open(pair, Role::Receiver) => (Kind::OpenAsReceiver, pair, none),
             Output::Signal(pair, text) => (Kind::Signal, pair, text.into()),
             Output::Close(pair) => (Kind::Close, pair, none),
             Output::InvalidNode => (Kind::InvalidNode, 0, none),
             Output::Play(segment) => return self.remux(&segment),
-            _ => return,
         });
     }
 

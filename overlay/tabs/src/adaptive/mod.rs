@@ -51,7 +51,6 @@ const TRIAL: Duration = Duration::from_secs(30);
 
 /// What a node and its viewers can give, and what these need. The [hub](crate::hub::Hub::supply) knows that of tabs.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Supply {
     /// What the node has for video and pages; `None` without a known limit. It is negative if players lack upload and are not added yet.
     pub(crate) budget: Option<f64>,
@@ -126,7 +125,6 @@ impl Supply {
 
 /// Chooses the rate.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct RateControl {
     floor: u64,
     rate: Option<u64>,

@@ -24,7 +24,6 @@ const TRIAL: Duration = Duration::from_secs(15);
 
 /// Chooses the rate of the stream itself.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct StreamRateControl {
     floor: u64,
     rate: Option<u64>,

@@ -15,7 +15,6 @@ const PEAK_KEPT: f64 = 0.9;
 
 /// How the players fare, which fetch the stream without being tabs.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub enum Players {
     /// There are none.
     #[default]

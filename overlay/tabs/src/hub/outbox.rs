@@ -19,7 +19,6 @@ const SIGNALLING: usize = 2048;
 
 /// A message for a tab.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Outgoing {
     /// Its bytes.
     pub message: Bytes,

@@ -19,7 +19,6 @@ const USABLE_SUPPLY: f64 = 0.85;
 /// Why a tab gets less than the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Bottleneck {
     /// The node's uplink.
     Uplink,
@@ -31,7 +30,6 @@ pub enum Bottleneck {
 
 /// How one tab fares.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Condition {
     /// The share of the stream that it does not get from other tabs, without repairs.
     pub share_from_node: f64,
@@ -51,7 +49,6 @@ pub struct Condition {
 
 /// How all tabs of a node fare.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Summary {
     /// How many are connected.
     pub tabs: usize,

@@ -24,8 +24,6 @@ const UNPROVEN: usize = 2;
 pub(crate) struct Standing {
     /// Whether the node sends it only the stripes of which it is a root.
     pub waits: bool,
-    /// Whether it forwards shards that come from other tabs.
-    pub forwards_relayed: bool,
     /// Whether its processor is busy.
     pub is_busy: bool,
     /// Whether it is the streamer's. The node feeds it for free, and it would relay over the node's uplink, so it gets no pairs.

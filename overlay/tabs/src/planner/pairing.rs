@@ -83,7 +83,7 @@ impl Planner {
     }
 
     fn trees(&self) -> u8 {
-        match self.has_trees && self.tabs.len() >= LARGE {
+        match self.tabs.len() >= LARGE {
             true => self.stream.trees(),
             false => self.stream.stripes(),
         }

@@ -50,10 +50,7 @@ struct World {
 impl World {
     fn new(scarcity: Option<Scarcity>, viewers: impl IntoIterator<Item = Viewer>) -> World {
         let mut world = World {
-            planner: Planner::of_version(
-                Stream::new(stream(1).network, stream(1).source, 16, 40),
-                true,
-            ),
+            planner: Planner::new(Stream::new(stream(1).network, stream(1).source, 16, 40)),
             now_ms: 0,
             scarcity,
             viewers: Vec::new(),
@@ -69,7 +66,6 @@ impl World {
         self.planner.join(id);
         let standing = Standing {
             waits: self.scarcity.is_some(),
-            forwards_relayed: true,
             is_busy: false,
             is_own: false,
             address: Some(viewer.subnet.map_or(id + 1, |_| 0)),

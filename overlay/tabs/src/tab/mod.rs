@@ -25,10 +25,10 @@ pub(crate) use window::SKIP_AFTER;
 
 use crate::{
     message::{
-        COMPACT, DISPLACING, MAX_RECEIVERS, MAX_TO_NODE_BYTES, PHONE_STREAMS, PairId, Reason,
-        RepairSource, Role, ToNode, ToTab,
+        DISPLACING, MAX_TO_NODE_BYTES, PHONE_STREAMS, PairId, Reason, RepairSource, Role, ToNode,
+        ToTab,
     },
-    stream::{Fingerprint, MAX_STRIPES, MAX_TREES, Stream},
+    stream::{Fingerprint, MAX_TREES, Stream},
 };
 use bytes::Bytes;
 use hamlet_overlay::{
@@ -59,7 +59,6 @@ const MESSAGES_PER_S: u64 = 200;
 
 /// What a viewer allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Mode {
     /// No connection with other tabs, so these never learn its address.
     ServerOnly,
@@ -73,7 +72,6 @@ pub enum Mode {
 
 /// What happens to a tab.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Input {
     /// It has a new connection with a node, instead of the one before, and plays from where that begins.
     Connected,
@@ -97,7 +95,6 @@ pub enum Input {
 
 /// What a tab wants.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum Output {
     /// Send this to the node.
     ToNode(Bytes),
@@ -117,7 +114,6 @@ pub enum Output {
 
 /// What a tab has got and given.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Counts {
     /// The bytes of verified shards that the node has sent.
     pub from_node_bytes: u64,
@@ -138,7 +134,6 @@ fn allowance() -> Bucket {
 }
 
 /// The state of a tab.
-#[non_exhaustive]
 pub struct Tab {
     fingerprint: Fingerprint,
     verifier: Arc<dyn Verifier>,
@@ -147,10 +142,7 @@ pub struct Tab {
     hears_node: bool,
     stream: Option<Stream>,
     window: Window,
-    /// `None` if the node does not know version [`TREES`](crate::message::TREES).
-    repair_source: Option<RepairSource>,
-    /// Whether the node knows [`Reason::Silent`].
-    reports_silence: bool,
+    repair_source: RepairSource,
     /// The first segment that the node has named, and the last one that it has named without a header.
     first: Option<SegmentNumber>,
     announced: Option<SegmentNumber>,
@@ -179,8 +171,7 @@ impl Tab {
             hears_node: false,
             stream: None,
             window: Window::default(),
-            repair_source: None,
-            reports_silence: false,
+            repair_source: RepairSource::Node,
             first: None,
             announced: None,
             relays: BTreeMap::new(),
@@ -209,8 +200,10 @@ impl Tab {
                 }
             }
             Input::FromPeer(id, bytes) => {
-                let taken = self.on_peer(now, id, bytes);
-                self.close_if_invalid(id, taken);
+                if self.on_peer(now, id, bytes).is_err() {
+                    self.counts.invalid_senders += 1;
+                    self.close(id, Reason::Invalid);
+                }
             }
             Input::Signal(id, text) if self.has_pair(id) => {
                 let signal = ToNode::Signal(id, text).encode();
@@ -273,13 +266,8 @@ impl Tab {
         self.relays.contains_key(&id) || self.receivers.contains_key(&id)
     }
 
-    fn has_trees(&self) -> bool {
-        self.repair_source.is_some()
-    }
-
     fn is_scarce(&self) -> bool {
-        self.repair_source
-            .is_some_and(|it| it != RepairSource::Node)
+        self.repair_source != RepairSource::Node
     }
 
     fn timeout(&self) -> Duration {
@@ -303,8 +291,8 @@ impl Tab {
         let pairs = relays.chain(std::mem::take(&mut self.receivers).into_keys());
         self.outputs.extend(pairs.map(Output::Close));
         (self.hears_node, self.stream, self.told) = (false, None, None);
-        (self.repair_source, self.first, self.announced) = (None, None, None);
-        (self.window, self.reports_silence) = (Window::default(), false);
+        (self.first, self.announced) = (None, None);
+        (self.window, self.repair_source) = (Window::default(), RepairSource::Node);
         self.speed.forget_stream();
         self.uplink.forget_delays();
     }
@@ -332,7 +320,6 @@ impl Tab {
                 self.first.get_or_insert(claim.signed.header.segment);
                 self.take_header(now, &stream, claim)?;
                 self.tell(ToNode::Probe(now.as_micros() / 1000));
-                self.take_early_shards(now, &stream);
             }
             ToTab::Shard(shard) => {
                 let (number, bytes) = (shard.segment, shard.bytes.len() as u64);
@@ -361,8 +348,7 @@ impl Tab {
             }
             ToTab::Signal(..) => {}
             ToTab::Resume => self.window.give_up(),
-            ToTab::Repairs(source) => self.repair_source = Some(source),
-            ToTab::Version(version) => self.reports_silence = version >= COMPACT,
+            ToTab::Repairs(source) => self.repair_source = source,
             ToTab::Newest(number) => {
                 self.first.get_or_insert(number);
                 if self.window.newest() < self.announced.replace(number) {
@@ -405,10 +391,7 @@ impl Tab {
 
     /// How many stripes it may send of each segment, repairs included.
     fn limit(&self, stream: &Stream) -> u8 {
-        let carried = match self.has_trees() {
-            true => self.speed.limit(stream),
-            false => MAX_RECEIVERS,
-        };
+        let carried = self.speed.limit(stream);
         let allowed = match self.mode {
             Mode::ServerOnly | Mode::Receive => 0,
             Mode::Phone => PHONE_STREAMS * stream.stripes(),
@@ -417,26 +400,19 @@ impl Tab {
         self.uplink.capacity().min(carried).min(allowed)
     }
 
-    /// How many receivers it takes; `None` if it connects with nobody. In trees a sixteenth is left for repairs.
+    /// How many receivers it takes; `None` if it connects with nobody. A sixteenth is left for repairs.
     fn capacity(&self, stream: &Stream) -> Option<u8> {
         let limit = self.limit(stream);
-        let reserve = if self.has_trees() {
-            (limit + 7) / 16
-        } else {
-            0
-        };
+        let reserve = (limit + 7) / 16;
         (self.mode != Mode::ServerOnly).then_some(limit - reserve)
     }
 
-    /// The pairs in which it has this role, the oldest first, and how many it may have. In trees, a new pair overlaps the one
-    /// that it replaces.
+    /// The pairs in which it has this role, the oldest first, and how many it may have. A new pair overlaps the one that it replaces.
     fn pairs_as(&self, stream: &Stream, role: Role) -> (Vec<PairId>, usize) {
-        let most = match (role, self.capacity(stream), self.has_trees()) {
-            (_, None, _) | (Role::Relay, Some(0), _) => 0,
-            (Role::Relay, Some(capacity), true) => usize::from(capacity) + DISPLACING,
-            (Role::Relay, Some(capacity), false) => capacity.into(),
-            (Role::Receiver, _, true) => 2 * MAX_TREES,
-            (Role::Receiver, _, false) => MAX_STRIPES.into(),
+        let most = match (role, self.capacity(stream)) {
+            (_, None) | (Role::Relay, Some(0)) => 0,
+            (Role::Relay, Some(capacity)) => usize::from(capacity) + DISPLACING,
+            (Role::Receiver, _) => 2 * MAX_TREES,
         };
         match role {
             Role::Relay => (self.receivers.keys().copied().collect(), most),
@@ -473,13 +449,6 @@ impl Tab {
             self.request_owed(&stream, relay.stripe);
         }
         true
-    }
-
-    fn close_if_invalid(&mut self, id: PairId, taken: Result<(), Invalid>) {
-        if taken.is_err() {
-            self.counts.invalid_senders += 1;
-            self.close(id, Reason::Invalid);
-        }
     }
 
     /// Tells the node of a new capacity, and closes the newest pairs beyond it.

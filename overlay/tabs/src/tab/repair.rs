@@ -130,7 +130,7 @@ impl Tab {
         if is_scarce && !is_retry {
             self.stop_expecting(now, stream, segment, have);
         }
-        if is_retry || !has_asked || self.repair_source == Some(RepairSource::Both) {
+        if is_retry || !has_asked || self.repair_source == RepairSource::Both {
             let missing = stream.data_shards().without(have).lowest(deficit);
             self.note_request(segment, missing);
             self.tell(ToNode::Want(segment, missing));

@@ -40,8 +40,6 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
 pub(super) struct Request {
-    /// Released pages have the ticket here.
-    key: Option<String>,
     #[serde(default)]
     h264: bool,
 }
@@ -57,8 +55,7 @@ pub(super) async fn connect(
         .get(header::SEC_WEBSOCKET_PROTOCOL)
         .or(headers.get("x-hamlet-key"));
     let named = named.and_then(|it| it.to_str().ok()?.rsplit([',', ' ']).next());
-    let key = request.key.as_deref().or(named).unwrap_or_default();
-    let studio = streaming.own_channel()?.studio(key);
+    let studio = streaming.own_channel()?.studio(named.unwrap_or_default());
     // Without the ticket a socket would stay open, outside the limits on connections.
     let studio =
         studio.ok_or_else(|| with_status(StatusCode::FORBIDDEN, Kind::Refused, NO_TICKET))?;

@@ -4,7 +4,7 @@ use super::{SEEDS, SEGMENT_BYTES, SEGMENT_MS, Viewer, World};
 use crate::{
     adaptive::{FLOOR_BITS_PER_S, RateControl},
     hub::{Bottleneck, Players},
-    message::{ToNode, VERSION},
+    message::ToNode,
     stream::ADAPTIVE,
     tests::at,
 };
@@ -56,7 +56,7 @@ impl Show {
         let id = self.world.viewers.len() as u64;
         self.world.hub.note_page(at(self.world.now_ms), id);
         self.run(1);
-        self.world.join(VERSION);
+        self.world.join();
         self.world.hub.set_address(id, id);
     }
 
@@ -65,8 +65,8 @@ impl Show {
         let world = &mut self.world;
         let (now, id) = (at(world.now_ms), world.viewers.len() as u64);
         match is_on_host {
-            true => world.hub.join_on_host(now, id, (), world.stream, VERSION),
-            false => world.hub.join(now, id, (), world.stream, VERSION),
+            true => world.hub.join_on_host(now, id, (), world.stream),
+            false => world.hub.join(now, id, (), world.stream),
         }
         world.viewers.push(Viewer {
             downlink: 1000.0,

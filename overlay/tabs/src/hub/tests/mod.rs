@@ -4,13 +4,13 @@ mod few_viewers;
 
 use super::{
     Bottleneck, Hub,
-    path::Reading,
+    path::{Path, Reading},
     supply::Adapting,
     uplink::{Load, Uplink},
 };
 use crate::{
     coded::Coded,
-    message::{COMPACT, Role, TREES, ToNode, ToTab, VERSION},
+    message::{Role, ToNode, ToTab},
     stream::{ADAPTIVE, Stream},
     tests::{K, PAYLOAD, at, coded, stream},
 };
@@ -71,19 +71,14 @@ impl World {
             foreign_queue_ms: 0,
             viewers: Vec::new(),
         };
-        (0..tabs).for_each(|_| world.join(VERSION));
+        (0..tabs).for_each(|_| world.join());
         world.run(4);
         world
     }
 
-    fn join(&mut self, version: u8) {
-        self.hub.join(
-            at(self.now_ms),
-            self.viewers.len() as u64,
-            (),
-            self.stream,
-            version,
-        );
+    fn join(&mut self) {
+        self.hub
+            .join(at(self.now_ms), self.viewers.len() as u64, (), self.stream);
         self.viewers.push(Viewer {
             downlink: 20.0,
             latency_ms: self.dice.within(10, 100),
@@ -175,8 +170,8 @@ impl World {
 fn on_a_short_uplink_the_first_play_on_and_the_others_wait_while_it_lasts() {
     for seed in SEEDS {
         let mut world = World::new(seed, 5.0, 3);
-        for version in [VERSION, VERSION, VERSION, VERSION, 0] {
-            world.join(version);
+        for _ in 0..5 {
+            world.join();
             assert_eq!(world.run(2)[..3], [1.0; 3]);
         }
         assert_eq!(world.run(120)[..3], [1.0; 3]);
@@ -193,7 +188,7 @@ fn on_a_short_uplink_the_first_play_on_and_the_others_wait_while_it_lasts() {
         world.run(30);
         assert_eq!(world.run(130), [1.0; 8]);
         assert_eq!(world.hub.spare_bits_per_s(at(world.now_ms)), None);
-        assert!(world.viewers[6].resumes > 0 && world.viewers[7].resumes == 0);
+        assert!(world.viewers[6].resumes > 0 && world.viewers[7].resumes > 0);
     }
 }
 
@@ -203,12 +198,12 @@ fn in_a_large_audience_tabs_that_others_carry_yield_to_the_pages_of_newcomers() 
         let mut world = World::new(0, 1000.0, 0);
         let capacity = ToNode::Capacity(Some(24)).encode();
         for id in 0..tabs as u64 {
-            world.join(TREES);
+            world.join();
             world.hub.receive(at(world.now_ms), id, &capacity).unwrap();
         }
         world.run(30);
         let (hub, now) = (&mut world.hub, at(world.now_ms));
-        let planner = &hub.audiences[&((), true, false)].planner;
+        let planner = &hub.audiences[&()].planner;
         let id = (0..tabs as u64).find(|id| planner.is_carried(*id)).unwrap();
         hub.sessions.get_mut(&id).unwrap().repaired_share = 0.1;
         hub.budget.note_shortage(now);
@@ -224,7 +219,7 @@ fn repairs_for_tabs_that_wait_stay_within_their_share_of_the_budget() {
     let mut world = World::new(0, 1000.0, 0);
     let capacity = ToNode::Capacity(Some(24)).encode();
     for id in 0..20 {
-        world.join(TREES);
+        world.join();
         world.hub.receive(at(world.now_ms), id, &capacity).unwrap();
     }
     world.run(30);
@@ -259,7 +254,7 @@ fn tabs_are_pairable_if_one_offers_to_relay_and_another_has_not_opted_out() {
     ] {
         let mut world = World::new(0, 1000.0, 0);
         for (id, capacity) in (0..).zip(capacities) {
-            world.join(TREES);
+            world.join();
             let message = ToNode::Capacity(capacity).encode();
             world.hub.receive(at(0), id, &message).unwrap();
         }
@@ -323,14 +318,21 @@ fn the_last_reading_of_a_dead_line_does_not_hide_a_short_uplink() {
 }
 
 #[test]
-fn the_last_reading_of_a_tab_that_waits_hides_no_congestion() {
+fn the_idle_paths_of_tabs_that_wait_hide_no_congestion() {
     for (seed, waits) in SEEDS.flat_map(|seed| [(seed, false), (seed, true)]) {
-        let mut world = World::new(seed, 20.0, 3);
+        let mut world = World::new(seed, 20.0, 4);
         world.viewers[0].downlink = 0.5;
         world.viewers[1].downlink = 0.5;
         world.run(2);
         let now = at(world.now_ms);
-        world.hub.sessions.get_mut(&2).unwrap().waits = waits;
+        for session in world.hub.sessions.values_mut().skip(2) {
+            (session.waits, session.path) = (waits, Path::default());
+            // It has carried only headers.
+            for ms in (1..=8).rev().map(|ago| world.now_ms - ago * SEGMENT_MS) {
+                session.path.begin(at(ms), at(ms));
+                session.path.acknowledge(at(ms + 50), ms + 25);
+            }
+        }
         (0..2).for_each(|_| world.hub.measure(now));
         assert_eq!(world.hub.budget.uplink.is_congested(now), waits);
     }
@@ -441,7 +443,7 @@ fn signalling_overtakes_video() {
 fn a_newcomer_that_fills_its_buffer_does_not_make_the_uplink_look_short() {
     for seed in SEEDS {
         let mut world = World::new(seed, 5.6, 3);
-        world.join(VERSION);
+        world.join();
         let mut segment = world.segment.clone();
         for number in 4..16 {
             (segment.number, segment.random_access) = (number, number == 4);
@@ -513,7 +515,7 @@ fn a_crowd_gets_no_backlog_even_while_the_uplink_is_unknown() {
         let mut hub = Hub::default();
         for id in 0..watching + newcomers {
             let joined = at(if id < watching { 0 } else { 60_000 });
-            hub.join(joined, id, (), stream(1), COMPACT);
+            hub.join(joined, id, (), stream(1));
             hub.set_address(id, id);
         }
         assert_eq!(hub.backlog(at(60_000)), backlog, "{watching}, {newcomers}");
@@ -591,8 +593,8 @@ fn a_tab_that_lags_alone_sets_the_budget_while_a_newcomer_cannot_be_measured() {
     for seed in SEEDS {
         let mut world = World::new(seed, 100.0, 0);
         world.uplink = 0.7;
-        world.join(VERSION);
-        world.join(VERSION);
+        world.join();
+        world.join();
         world.viewers[1].latency_ms = 10_000;
         world.viewers[1].is_local = true;
         (0..2).for_each(|id| world.hub.set_address(id, id));
@@ -652,19 +654,6 @@ fn a_slow_downlink_is_no_overload_of_an_uplink_that_is_known() {
 }
 
 #[test]
-fn only_tabs_that_know_compact_signalling_are_told_of_it_and_they_pair_with_no_others() {
-    let mut hub = Hub::default();
-    for (id, version) in [(0, TREES), (1, COMPACT), (2, COMPACT + 1)] {
-        hub.join(at(0), id, (), stream(1), version);
-        let mut messages = std::iter::from_fn(|| hub.poll(at(0), id));
-        let is_told = messages.any(|it| it.message == ToTab::Version(COMPACT).encode());
-        assert_eq!(is_told, version >= COMPACT);
-    }
-    let sizes = hub.audiences.values().map(|it| it.planner.len());
-    assert!(sizes.eq([1, 2]));
-}
-
-#[test]
 fn a_capacity_that_keeps_the_rate_low_ages() {
     for (is_lowered, seconds, grows) in [(false, 90, false), (true, 25, false), (true, 90, true)] {
         let mut uplink = Uplink::default();
@@ -688,7 +677,7 @@ fn one_address_counts_for_no_more_than_all_others_and_its_page_only_until_it_con
     let (mut hub, adaptive) = (Hub::default(), stream(1).in_quality(Some(ADAPTIVE)));
     (0..6).for_each(|address| hub.note_page(at(0), address));
     for id in 0..54 {
-        hub.join(at(0), id, (), adaptive, COMPACT);
+        hub.join(at(0), id, (), adaptive);
         hub.set_address(id, id.min(4));
     }
     let audience = [0, 10_000].map(|ms| hub.supply(at(ms)).audience());
