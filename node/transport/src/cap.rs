@@ -72,16 +72,6 @@ impl Bucket {
         }
     }
 
-    /// Whether something may be sent right now.
-    pub fn is_free(&self) -> bool {
-        self.with(|level, now| level.wait(false, now).is_zero())
-    }
-
-    /// Takes what is sent without a turn out of the bucket.
-    pub fn spend(&self, bytes: usize) {
-        self.with(|level, now| level.spend(bytes, now));
-    }
-
     fn with<T>(&self, change: impl FnOnce(&mut TokenBucket, Duration) -> T) -> T {
         change(
             &mut self.level.lock().unwrap_or_else(PoisonError::into_inner),
@@ -93,6 +83,6 @@ impl Bucket {
 impl Turn<'_> {
     /// Takes what is sent out of the bucket.
     pub fn spend(self, bytes: usize) {
-        self.bucket.spend(bytes);
+        self.bucket.with(|level, now| level.spend(bytes, now));
     }
 }

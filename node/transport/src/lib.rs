@@ -119,15 +119,7 @@ pub struct Route {
     /// The address at the other end, as a multiaddress.
     pub address: String,
     /// The peer that brought the two together or forwards between them, in hexadecimal.
-    #[serde(default)]
     pub through: Option<String>,
-}
-
-impl Route {
-    /// Whether it leads over a circuit, which both ends know to be a detour. Earlier versions relay through ports.
-    pub fn is_circuit(&self) -> bool {
-        self.address.ends_with("/p2p-circuit")
-    }
 }
 
 /// In which way a link was made.

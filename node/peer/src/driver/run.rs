@@ -26,7 +26,7 @@ use hamlet_overlay::{
     },
     topic::{self, Ledger},
 };
-use hamlet_transport::{Route, Transport, TransportEvent};
+use hamlet_transport::{Route, Transport, TransportEvent, Way};
 use std::{
     collections::{BTreeMap, BTreeSet},
     pin::Pin,
@@ -221,7 +221,11 @@ impl<T: Transport> Driver<T> {
             TransportEvent::Connected(peer) => {
                 self.connected.insert(peer);
                 self.input(
-                    match self.routes.get(&peer).is_some_and(Route::is_circuit) {
+                    match self
+                        .routes
+                        .get(&peer)
+                        .is_some_and(|it| it.way == Way::Relayed)
+                    {
                         true => Input::Relayed(peer),
                         false => Input::Connected(peer),
                     },

@@ -28,10 +28,10 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 /// How long a dial may take before somebody is asked to bring the two together.
 const SLOW: Duration = Duration::from_millis(1500);
 /// How long hole punching may take, and how soon the same relay may call for it again.
-const MEETING: Duration = Duration::from_secs(8);
-const MEET_AGAIN: Duration = Duration::from_secs(2);
+const PUNCHING: Duration = Duration::from_secs(8);
+const PUNCH_AGAIN: Duration = Duration::from_secs(2);
 /// How many introductions are remembered.
-const MEETINGS: usize = 16;
+const INTRODUCTIONS: usize = 16;
 /// How long a relay gets to connect a peer of which no address can be dialled.
 const RELAYING: Duration = Duration::from_secs(3);
 /// When hole punching is first tried again beside a relay, and the longest pause between such tries.
@@ -81,8 +81,6 @@ pub struct Introduction {
     pub by: PeerId,
     /// Where the neighbour's datagrams come from.
     pub seen: Option<SocketAddr>,
-    /// The relay's port that leads to it, in the first version.
-    pub port: Option<SocketAddr>,
     /// Whether this peer has asked for it.
     pub has_asked: bool,
 }
@@ -114,7 +112,7 @@ pub struct Neighbour {
     ask_at: Option<Instant>,
     upgrade_after: Duration,
     /// The last introductions, the oldest first.
-    meetings: Vec<(Instant, Introduction)>,
+    introductions: Vec<(Instant, Introduction)>,
     other_dials: Dials,
     /// Whether it may not connect before the next attempt.
     pub punished: bool,
@@ -172,7 +170,7 @@ impl Neighbour {
             dial: None,
             ask_at: None,
             upgrade_after: FIRST_UPGRADE,
-            meetings: Vec::new(),
+            introductions: Vec::new(),
             other_dials,
             punished: false,
             link: None,
@@ -265,34 +263,37 @@ impl Neighbour {
 
     /// When a relay last answered this peer's question about it.
     pub fn asked_at(&self, relay: PeerId) -> Option<Instant> {
-        let mut all = self.meetings.iter().rev();
+        let mut all = self.introductions.iter().rev();
         all.find(|(_, one)| one.by == relay && one.has_asked)
             .map(|(at, _)| *at)
     }
 
     /// Whether this address has just been dialled for hole punching.
     pub fn is_punching(&self, seen: Option<SocketAddr>) -> bool {
-        let mut all = self.meetings.iter();
+        let mut all = self.introductions.iter();
         all.any(|(at, one)| one.seen == seen && at.elapsed() < FIRST_PAUSE)
     }
 
     /// Says whether to dial at a relay's word. Anybody may name addresses, so not too often for the same relay; but no relay
     /// can hold up another.
-    pub fn meet(&mut self, new: Introduction) -> bool {
+    pub fn introduce(&mut self, new: Introduction) -> bool {
         let is_same = |one: &Introduction| (one.by, one.has_asked) == (new.by, new.has_asked);
-        let is_soon = |(at, one): &(Instant, _)| is_same(one) && at.elapsed() < MEET_AGAIN;
+        let is_soon = |(at, one): &(Instant, _)| is_same(one) && at.elapsed() < PUNCH_AGAIN;
         if self.seen_at().is_some()
             || self.punished
-            || !new.has_asked && self.meetings.iter().any(is_soon)
+            || !new.has_asked && self.introductions.iter().any(is_soon)
         {
             return false;
         }
-        self.meetings.retain(|(_, one)| !is_same(one));
-        if self.meetings.len() == MEETINGS {
-            let called = self.meetings.iter().position(|(_, one)| !one.has_asked);
-            self.meetings.remove(called.unwrap_or(0));
+        self.introductions.retain(|(_, one)| !is_same(one));
+        if self.introductions.len() == INTRODUCTIONS {
+            let called = self
+                .introductions
+                .iter()
+                .position(|(_, one)| !one.has_asked);
+            self.introductions.remove(called.unwrap_or(0));
         }
-        self.meetings.push((Instant::now(), new));
+        self.introductions.push((Instant::now(), new));
         true
     }
 
@@ -386,10 +387,7 @@ impl Neighbour {
     ) -> Vec<ConnectionId> {
         let now = Instant::now();
         (self.dial, self.failed_dials) = (None, 0);
-        let is_port = |one: &&Introduction| one.port.is_some() && one.port == ip_socket(&remote);
-        let by_port = self.meetings.iter().map(|(_, one)| one).find(is_port);
-        let by_circuit = Circuits::relay_of(&remote).and_then(|name| identity::from_libp2p(&name));
-        let relay = by_circuit.or(by_port.map(|one| one.by));
+        let relay = Circuits::relay_of(&remote).and_then(|name| identity::from_libp2p(&name));
         let connection = Connection {
             dialer,
             since: now,
@@ -457,9 +455,13 @@ impl Neighbour {
     /// How the link was made.
     pub fn route(&self) -> Option<Route> {
         let newest = self.newest()?;
-        let met = |(at, _): &&(Instant, _)| newest.since.duration_since(*at) < MEETING;
-        let met = self.meetings.last().filter(met).map(|(_, one)| one.by);
-        let way = match (newest.relay, met, self.has_dialled(newest)) {
+        let punched = |(at, _): &&(Instant, _)| newest.since.duration_since(*at) < PUNCHING;
+        let punched = self
+            .introductions
+            .last()
+            .filter(punched)
+            .map(|(_, one)| one.by);
+        let way = match (newest.relay, punched, self.has_dialled(newest)) {
             (Some(_), ..) => Way::Relayed,
             (_, Some(_), _) => Way::Punched,
             (_, _, true) => Way::Dialled,
@@ -475,7 +477,7 @@ impl Neighbour {
                 .map(|(_, part)| part)
                 .collect::<Multiaddr>()
                 .to_string(),
-            through: newest.relay.or(met).map(|by| by.to_string()),
+            through: newest.relay.or(punched).map(|by| by.to_string()),
         })
     }
 }
@@ -490,6 +492,7 @@ fn pause(failures: u32, longest: Duration, random: &mut impl Rng) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use hamlet_overlay::base::identity::{Ed25519Signer, Signer};
     use rand_chacha::ChaCha12Rng;
     use rand_core::SeedableRng;
 
@@ -565,7 +568,6 @@ mod tests {
         Introduction {
             by: PeerId([relay; 32]),
             seen: None,
-            port: None,
             has_asked: false,
         }
     }
@@ -574,39 +576,41 @@ mod tests {
     async fn no_relay_holds_up_hole_punching_by_others() {
         let mut one = neighbour(true, Dials::Too, false);
         one.dials(Dial::UnderWay(ConnectionId::new_unchecked(1)));
-        assert!(one.meet(called_by(5)));
-        assert!(!one.meet(called_by(5)), "too soon");
-        assert!(one.meet(called_by(6)));
+        assert!(one.introduce(called_by(5)));
+        assert!(!one.introduce(called_by(5)), "too soon");
+        assert!(one.introduce(called_by(6)));
         assert!(!one.dial_ended(Dial::UnderWay(ConnectionId::new_unchecked(2))));
         assert!(one.seeks_way(Instant::now() + SLOW));
 
-        assert!(one.meet(Introduction {
+        assert!(one.introduce(Introduction {
             has_asked: true,
             ..called_by(5)
         }));
-        (7..100).for_each(|relay| assert!(one.meet(called_by(relay))));
+        (7..100).for_each(|relay| assert!(one.introduce(called_by(relay))));
         assert!(one.asked_at(PeerId([5; 32])) > one.asked_at(PeerId([6; 32])));
     }
 
     #[test]
     fn a_relay_serves_until_the_two_reach_each_other() {
         let id = ConnectionId::new_unchecked;
-        let relay = ip_socket(&at(9)).unwrap();
+        let relay = Ed25519Signer::from_secret(&[5; 32]).id();
+        let name = identity::to_libp2p(relay).unwrap();
+        let circuit = Multiaddr::from(Protocol::P2p(name)).with(Protocol::P2pCircuit);
         let mut one = neighbour(true, Dials::Too, false);
-        assert!(one.meet(Introduction {
-            port: Some(relay),
+        assert!(one.introduce(Introduction {
+            by: relay,
             ..called_by(5)
         }));
-        assert_eq!(one.connected(id(1), Dialer::Lower, at(9)), []);
+        assert_eq!(one.connected(id(1), Dialer::Lower, circuit.clone()), []);
         let route = one.route().unwrap();
         assert_eq!((route.way, one.seen_at()), (Way::Relayed, None));
-        assert_eq!(route.through, Some(PeerId([5; 32]).to_string()));
+        assert_eq!(route.through, Some(relay.to_string()));
         assert!(one.seeks_way(Instant::now() + FIRST_UPGRADE));
         assert_eq!(one.connected(id(2), Dialer::Higher, at(1)), [id(1)]);
         assert!(!one.seeks_way(Instant::now() + 2 * LONGEST_UPGRADE));
         one.disconnected(id(1));
         assert_eq!(one.route().unwrap().way, Way::Punched);
-        // The relay's port answers as well, too late.
-        assert_eq!(one.connected(id(3), Dialer::Lower, at(9)), [id(3)]);
+        // A circuit comes as well, too late.
+        assert_eq!(one.connected(id(3), Dialer::Lower, circuit), [id(3)]);
     }
 }

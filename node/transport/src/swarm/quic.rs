@@ -507,7 +507,7 @@ impl Transport for Quic {
     }
 }
 
-/// The socket address in `/ip4/…/udp/…/quic-v1`, with or without a peer's name behind it, and a relay's.
+/// The socket address in `/ip4/…/udp/…/quic-v1`, with or without a peer's name behind it.
 fn to_socket_address(address: &Multiaddr) -> Option<SocketAddr> {
     let mut parts = address.iter();
     let ip = match parts.next()? {
@@ -519,7 +519,7 @@ fn to_socket_address(address: &Multiaddr) -> Option<SocketAddr> {
         return None;
     };
     let is_quic = parts.next()? == Protocol::QuicV1;
-    let names_peers = parts.all(|part| matches!(part, Protocol::P2p(_) | Protocol::P2pCircuit));
+    let names_peers = parts.all(|part| matches!(part, Protocol::P2p(_)));
     (is_quic && names_peers).then_some(SocketAddr::new(ip, port))
 }
 

@@ -1,5 +1,5 @@
-//! All addresses of a peer are dialled at once, but for those that are less wanted: the other protocol than the preferred one,
-//! and the way through a relay, follow a little later. The first that answers counts.
+//! All addresses of a peer are dialled at once, but those of the other protocol than the preferred one follow a little later.
+//! The first that answers counts.
 
 use super::multiaddress::kind;
 use crate::TransportKind;
@@ -11,7 +11,6 @@ use libp2p::{
         muxing::StreamMuxerBox,
         transport::{Boxed, DialOpts, ListenerId, TransportError, TransportEvent},
     },
-    multiaddr::Protocol,
 };
 use std::{
     pin::Pin,
@@ -22,8 +21,6 @@ use tokio::time::sleep;
 
 /// How much later the other protocol is tried: the preferred one needs two round trips.
 const OTHER_PROTOCOL: Duration = Duration::from_secs(1);
-/// How much later a relay is: two routers open with the second packet that each side sends.
-const RELAY: Duration = Duration::from_millis(1500);
 
 type Inner = Boxed<(PeerId, StreamMuxerBox)>;
 
@@ -42,11 +39,9 @@ impl Staggered {
 
 /// How long an address waits for better ones.
 fn pause(address: &Multiaddr, prefer: TransportKind) -> Duration {
-    let is_relayed = address.iter().any(|part| part == Protocol::P2pCircuit);
-    match (is_relayed, kind(address) == prefer) {
-        (true, _) => RELAY,
-        (false, true) => Duration::ZERO,
-        (false, false) => OTHER_PROTOCOL,
+    match kind(address) == prefer {
+        true => Duration::ZERO,
+        false => OTHER_PROTOCOL,
     }
 }
 
@@ -100,7 +95,5 @@ mod tests {
         assert_eq!(pause(by_tcp, tcp), Duration::ZERO);
         let direct = [pause(by_quic, tcp), pause(by_tcp, quic)];
         assert_eq!(direct, [OTHER_PROTOCOL; 2]);
-        let relayed = pause(&format!("{by_quic}/p2p-circuit"), quic);
-        assert!(relayed > direct[0]);
     }
 }

@@ -1,8 +1,8 @@
 //! The task that owns the libp2p swarm: what the driver asks for, and what is due.
 
+mod circuits;
 mod connections;
 mod dialing;
-mod meetings;
 mod sessions;
 mod uplink;
 mod visitors;
@@ -13,12 +13,10 @@ use super::{
     build::{self, Behaviour, BehaviourEvent, kind, listen},
     identity, introduction,
     nat::{
-        circuit::{self, Circuits, Places},
+        circuit::{self, Circuits, Gate, Places},
         lan::Lan,
-        meeting::{self, Heard},
         outside::{Outside, is_hidden_from},
         port_mapping::PortMappings,
-        relay::Relays,
     },
     neighbour::{Dials, Neighbour},
     quic::Endpoints,
@@ -126,8 +124,6 @@ pub struct Task {
     found_sender: mpsc::Sender<Found>,
     found: mpsc::Receiver<Found>,
     outside: Outside,
-    /// What others say about meetings.
-    heard: mpsc::Receiver<Heard>,
     circuit_sender: mpsc::Sender<circuit::Event>,
     circuit_events: mpsc::Receiver<circuit::Event>,
     circuits: Circuits,
@@ -137,7 +133,7 @@ pub struct Task {
     prefer: TransportKind,
     pacing: Pacing,
     /// `None` if this peer forwards nothing.
-    relays: Option<Relays>,
+    gate: Option<Gate>,
     /// The protocols and ports on which it listens.
     listens: Vec<(TransportKind, u16)>,
     /// The addresses that the router forwards.
@@ -196,12 +192,6 @@ impl Task {
             let incoming = incoming.map_err(|_| io::Error::other("it is told already"))?;
             taker.spawn(introduction::tell_all(incoming, genesis.clone()));
         }
-        let (heard_sender, heard) = mpsc::channel(REPORTS);
-        let incoming = control.clone().accept(meeting::PROTOCOL);
-        let incoming = incoming.map_err(|_| io::Error::other("meetings are taken already"))?;
-        taker.spawn(serve_all(incoming, move |from, stream| {
-            meeting::serve(from, stream, heard_sender.clone())
-        }));
         let (circuit_sender, circuit_events) = mpsc::channel(REPORTS);
         let incoming = control.clone().accept(circuit::PROTOCOL);
         let incoming = incoming.map_err(|_| io::Error::other("circuits are taken already"))?;
@@ -211,8 +201,11 @@ impl Task {
         }));
         let mut early = Vec::new();
         let listening = listen(&mut swarm, &config.listen, &mut early).await?;
-        let relays = (config.relay_bits_per_s)
-            .map(|rate| Relays::new(rate, cap.clone(), inbox.counters.clone()));
+        let gate = config.relay_bits_per_s.map(|rate| Gate {
+            rate: Arc::new(Bucket::new(rate)),
+            cap: cap.clone(),
+            counters: inbox.counters.clone(),
+        });
         let sockets = listening.iter().filter_map(|address| {
             let address: Multiaddr = address.parse().ok()?;
             Some((kind(&address), build::ip_socket(&address)?))
@@ -248,7 +241,6 @@ impl Task {
             found_sender,
             found,
             outside: Outside::default(),
-            heard,
             circuit_sender,
             circuit_events,
             circuits,
@@ -256,7 +248,7 @@ impl Task {
             lan,
             prefer: config.prefer,
             pacing: Pacing::new(cap.clone()),
-            relays,
+            gate,
             listens: (sockets.iter())
                 .map(|(kind, at)| (*kind, at.port()))
                 .collect(),
@@ -320,7 +312,6 @@ impl Task {
                 },
                 Some(opened) = self.opened.recv() => self.opened(opened).await,
                 Some(found) = self.found.recv() => self.found(found),
-                Some(heard) = self.heard.recv() => self.hear(heard),
                 Some(event) = self.circuit_events.recv() => self.circuit_event(event),
                 () = sleep_until(self.pacing.due) => self.pace().await,
                 _ = look.tick() => self.follow_address().await,

@@ -60,11 +60,6 @@ impl Outside {
         there.is_some_and(|there| ip_towards(there).is_ok_and(|own| own != there.ip()))
     }
 
-    /// Whether others see this host at an address of its own, so that they reach all its ports unless something forbids it.
-    pub fn is_open(&self) -> bool {
-        !self.known.is_empty() && !self.is_behind_router()
-    }
-
     /// Whether any peer sees this one at this address.
     pub fn is_seen_at(&self, ip: IpAddr) -> bool {
         self.said

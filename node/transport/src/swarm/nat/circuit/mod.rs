@@ -6,15 +6,16 @@
 //!    their hosts have written to.
 //! 3. The relay joins the two streams to a *circuit*. If hole punching fails, the peers run Noise and Yamux over it.
 
+mod gate;
 mod places;
 mod transport;
 
 pub(crate) use {
+    gate::Gate,
     places::{Place, Places},
     transport::Circuits,
 };
 
-use super::{meeting, relay::Gate};
 use crate::swarm::identity;
 use futures::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, io::BufReader};
 use hamlet_overlay::base::{
@@ -22,7 +23,7 @@ use hamlet_overlay::base::{
     wire::{Frame, decode, encode},
 };
 use libp2p::{Stream, StreamProtocol};
-use libp2p_stream::{Control, OpenStreamError};
+use libp2p_stream::Control;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::{io, net::SocketAddr, time::Duration};
 use tokio::{
@@ -30,7 +31,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/hamlet/2/meeting");
+pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/hamlet/3/circuit");
 /// How long a request or an answer may take.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// How long hole punching gets before the circuit is used.
@@ -61,8 +62,6 @@ enum Answer {
     /// The other peer dials now. The relay adds where its datagrams come from.
     Accepted(Option<SocketAddr>),
     Refused,
-    /// The other peer knows only [the first version](meeting).
-    Unsupported,
 }
 
 /// A peer that dials this one now.
@@ -96,8 +95,6 @@ pub(crate) enum Event {
     Called(Punch, oneshot::Sender<()>),
     /// The peer that this one asked for has accepted.
     Accepted(Punch),
-    /// The same in the first version.
-    Met(PeerId, meeting::Meeting),
     /// Hole punching has had its time. The side that asked begins the handshake.
     Ready {
         punch: Punch,
@@ -115,30 +112,20 @@ pub(crate) async fn ask(
 ) -> Option<()> {
     for relay in relays {
         let name = identity::to_libp2p(relay)?;
-        match request(&mut control, name, &Request::Connect { peer, circuit }).await {
-            Some((Answer::Accepted(seen), stream)) => {
-                let punch = Punch { relay, peer, seen };
-                events.send(Event::Accepted(punch)).await.ok()?;
-                circuit.then_some(())?;
-                sleep(PUNCHING).await;
-                let end = BufReader::new(stream?);
-                return events
-                    .send(Event::Ready {
-                        punch,
-                        end,
-                        has_asked: true,
-                    })
-                    .await
-                    .ok();
-            }
-            // Earlier versions do not come while they are connected.
-            Some((Answer::Unsupported, _)) if circuit => {
-                if let Some(met) = meeting::ask(&mut control, name, peer).await {
-                    return events.send(Event::Met(relay, met)).await.ok();
-                }
-            }
-            _ => {}
-        }
+        let asked = request(&mut control, name, &Request::Connect { peer, circuit }).await;
+        let Some((Answer::Accepted(seen), stream)) = asked else {
+            continue;
+        };
+        let punch = Punch { relay, peer, seen };
+        events.send(Event::Accepted(punch)).await.ok()?;
+        circuit.then_some(())?;
+        sleep(PUNCHING).await;
+        let ready = Event::Ready {
+            punch,
+            end: BufReader::new(stream),
+            has_asked: true,
+        };
+        return events.send(ready).await.ok();
     }
     None
 }
@@ -175,12 +162,9 @@ pub(crate) async fn serve(
                 peer: from,
                 seen: seen[0],
             };
-            let other = match request(&mut control, name, &incoming).await {
-                Some((Answer::Accepted(_), other)) => other?,
-                Some((Answer::Unsupported, None)) => {
-                    return write(&mut stream, &Answer::Unsupported).await.ok();
-                }
-                _ => return write(&mut stream, &Answer::Refused).await.ok(),
+            let Some((Answer::Accepted(_), other)) = request(&mut control, name, &incoming).await
+            else {
+                return write(&mut stream, &Answer::Refused).await.ok();
             };
             write(&mut stream, &Answer::Accepted(seen[1])).await.ok()?;
             circuit.then_some(())?;
@@ -222,26 +206,20 @@ pub(crate) async fn serve(
     }
 }
 
-/// Sends a request on a new stream. Returns the answer, and the stream if the other side speaks this protocol.
+/// Sends a request on a new stream. Returns the answer, and that stream.
 async fn request(
     control: &mut Control,
     name: libp2p::PeerId,
     request: &Request,
-) -> Option<(Answer, Option<Stream>)> {
+) -> Option<(Answer, Stream)> {
     let answer = async {
         let mut pauses = REOPEN_AFTER_MS.into_iter().map(Duration::from_millis);
         loop {
-            let mut stream = match control.open_stream(name, PROTOCOL).await {
-                Ok(stream) => stream,
-                Err(OpenStreamError::UnsupportedProtocol(_)) => {
-                    return Some((Answer::Unsupported, None));
-                }
-                Err(_) => return None,
-            };
+            let mut stream = control.open_stream(name, PROTOCOL).await.ok()?;
             if write(&mut stream, request).await.is_ok()
                 && let Ok(answer) = read(&mut stream).await
             {
-                return Some((answer, Some(stream)));
+                return Some((answer, stream));
             }
             sleep(pauses.next()?).await;
         }

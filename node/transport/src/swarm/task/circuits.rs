@@ -1,5 +1,4 @@
-//! How the swarm's task takes part in hole punching and relaying: by [circuits](circuit), and with earlier versions by
-//! [meetings](meeting).
+//! How the swarm's task takes part in hole punching and relaying, by [circuits](circuit).
 
 use super::Task;
 use crate::{
@@ -10,7 +9,6 @@ use crate::{
         nat::{
             circuit::{self, End, Event, Pair, Punch},
             lan::is_local,
-            meeting::{self, Heard, Meeting},
         },
         neighbour::Introduction,
     },
@@ -18,12 +16,10 @@ use crate::{
 use hamlet_overlay::base::identity::PeerId;
 use libp2p::{
     Multiaddr,
-    multiaddr::Protocol,
     swarm::dial_opts::{DialOpts, PeerCondition},
 };
 use rand_core::Rng;
 use std::net::SocketAddr;
-use tokio::sync::oneshot;
 
 /// How many connected peers are asked, one after the other.
 const ASKED: usize = 8;
@@ -76,12 +72,11 @@ impl Task {
                 }
             }
             Event::Called(punch, answer) => {
-                if self.punch(punch, None, false) {
+                if self.punch(punch, false) {
                     let _ = answer.send(());
                 }
             }
-            Event::Accepted(punch) => drop(self.punch(punch, None, true)),
-            Event::Met(by, meeting) => self.meet(by, &meeting, true),
+            Event::Accepted(punch) => drop(self.punch(punch, true)),
             Event::Ready {
                 punch,
                 end,
@@ -90,56 +85,42 @@ impl Task {
         }
     }
 
-    pub(super) fn hear(&mut self, heard: Heard) {
-        match heard {
-            Heard::Wanted { by, peer, answer } => self.bring_together(by, peer, answer),
-            Heard::Invited(by, meeting) => self.meet(by, &meeting, false),
-        }
-    }
-
-    /// Where a directly connected peer is now, and the same if its datagrams come from there.
-    fn locate(&self, peer: PeerId) -> Option<(SocketAddr, Option<SocketAddr>)> {
+    /// Where the datagrams of a directly connected peer come from now; `Some(None)` if it is connected by TCP.
+    fn locate(&self, peer: PeerId) -> Option<Option<SocketAddr>> {
         let neighbour = self.neighbours.get(&peer)?;
         let seen = neighbour.seen_at()?;
         let first = ip_socket(seen)?;
-        Some(match kind(seen) {
-            TransportKind::Tcp => (first, None),
-            TransportKind::Quic => {
-                let now = self
-                    .endpoints
-                    .migrated(neighbour.name, first)
-                    .unwrap_or(first);
-                (now, Some(now))
-            }
-        })
+        let now = || {
+            self.endpoints
+                .migrated(neighbour.name, first)
+                .unwrap_or(first)
+        };
+        Some((kind(seen) == TransportKind::Quic).then(now))
     }
 
     /// Relays between two peers, if both are connected directly and there is room.
     fn pair(&mut self, asker: PeerId, wanted: PeerId, circuit: bool) -> Option<Pair> {
-        let gate = self.relays.as_ref().filter(|_| asker != wanted)?.gate();
+        let gate = self.gate.clone().filter(|_| asker != wanted)?;
         Some(Pair {
             name: identity::to_libp2p(wanted)?,
-            seen: [self.locate(asker)?.1, self.locate(wanted)?.1],
+            seen: [self.locate(asker)?, self.locate(wanted)?],
             place: self.places.take((asker, wanted, circuit))?,
             gate,
         })
     }
 
-    /// Dials a peer that dials this one at the same moment. A relay of the first version has a `port` that leads to it. Returns
-    /// whether a connection is wanted.
-    fn punch(&mut self, punch: Punch, port: Option<SocketAddr>, has_asked: bool) -> bool {
+    /// Dials a peer that dials this one at the same moment. Returns whether a connection is wanted.
+    fn punch(&mut self, punch: Punch, has_asked: bool) -> bool {
         let Punch { relay, peer, seen } = punch;
-        let relay_name = self.neighbours.get(&relay).map(|one| one.name);
-        let (Some(relay_name), Some(neighbour)) = (relay_name, self.neighbours.get_mut(&peer))
-        else {
+        let is_known = self.neighbours.contains_key(&relay);
+        let Some(neighbour) = self.neighbours.get_mut(&peer).filter(|_| is_known) else {
             return false;
         };
         // Both sides may have asked at once.
-        let is_under_way = port.is_none() && neighbour.is_punching(seen);
-        if !neighbour.meet(Introduction {
+        let is_under_way = neighbour.is_punching(seen);
+        if !neighbour.introduce(Introduction {
             by: relay,
             seen,
-            port,
             has_asked,
         }) {
             return false;
@@ -152,12 +133,7 @@ impl Task {
                 .filter(|seen| !neighbour.addresses.contains(seen)),
         );
         let name = neighbour.name;
-        let mut addresses = self.dialable(addresses);
-        addresses.extend(port.map(|at| {
-            quic(at)
-                .with(Protocol::P2p(relay_name))
-                .with(Protocol::P2pCircuit)
-        }));
+        let addresses = self.dialable(addresses);
         if !is_under_way {
             self.dial_all(name, addresses, PeerCondition::Always);
         }
@@ -185,57 +161,6 @@ impl Task {
         let dial = |address| self.swarm.dial(options.addresses(vec![address]).build());
         if let Err(error) = self.circuits.with(relay, end, dial) {
             tracing::debug!(peer = %punch.peer, %error, "cannot use a circuit");
-        }
-    }
-
-    /// Brings two peers together of which one knows only the first version. For that they have to reach any port of this host.
-    fn bring_together(&mut self, asker: PeerId, wanted: PeerId, answer: oneshot::Sender<Meeting>) {
-        let (Some((one, one_seen)), Some((other, other_seen)), Some(name)) = (
-            self.locate(asker),
-            self.locate(wanted),
-            identity::to_libp2p(wanted),
-        ) else {
-            return;
-        };
-        let Some(relays) = self.relays.as_mut().filter(|_| self.outside.is_open()) else {
-            return;
-        };
-        let Some([to_asker, to_wanted]) = relays.open([asker, wanted], [one.ip(), other.ip()])
-        else {
-            return;
-        };
-        tracing::debug!(%asker, %wanted, "bringing two peers together");
-        let control = self.control.clone();
-        tokio::spawn(async move {
-            let meeting = Meeting {
-                peer: asker,
-                seen: one_seen,
-                relay: to_wanted,
-            };
-            // Peers from before hole punching do not come.
-            if meeting::invite(control, name, meeting).await.is_ok() {
-                // The asker may have gone.
-                let _ = answer.send(Meeting {
-                    peer: wanted,
-                    seen: other_seen,
-                    relay: to_asker,
-                });
-            }
-        });
-    }
-
-    fn meet(&mut self, by: PeerId, meeting: &Meeting, has_asked: bool) {
-        if let Some((host, _)) = self.locate(by) {
-            let punch = Punch {
-                relay: by,
-                peer: meeting.peer,
-                seen: meeting.seen,
-            };
-            self.punch(
-                punch,
-                Some(SocketAddr::new(host.ip(), meeting.relay)),
-                has_asked,
-            );
         }
     }
 }
