@@ -47,6 +47,8 @@ pub enum Reason {
     Removed,
     /// The network's owner has banned this peer's key.
     Banned,
+    /// Peers of the network run another version of Hamlet.
+    OtherVersion,
 
     /// Browsers cannot play the stream, or its audio.
     Unplayable,
@@ -85,7 +87,7 @@ pub enum Reason {
 
 impl Reason {
     /// All that this version gives for a stream.
-    pub const ALL: [Reason; 12] = [
+    pub const ALL: [Reason; 13] = [
         Reason::NoPeer,
         Reason::SourceAway,
         Reason::NotPublishing,
@@ -98,6 +100,7 @@ impl Reason {
         Reason::Ended,
         Reason::Removed,
         Reason::Banned,
+        Reason::OtherVersion,
     ];
 
     pub fn because(self, says: impl Into<String>, remedy: &str) -> Option<Diagnosis> {

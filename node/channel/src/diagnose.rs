@@ -7,6 +7,7 @@ use hamlet_overlay::{
     network::{genesis::Network, view::StreamNumber},
 };
 use hamlet_peer::{config::Rate, driver::PeerStatus};
+use hamlet_transport::{counters::OtherVersion, swarm::UPGRADE};
 use hamlet_video::ingest::certificate;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -104,6 +105,8 @@ struct Symptoms {
     has_viewers: bool,
     /// Whether a connection with the source is wanted.
     wants_source: bool,
+    /// That the source runs another version, or that peers do while none is connected.
+    other_version: Option<Diagnosis>,
     /// How long the peer has had a place in a cluster, if it has one.
     member_for: Option<Duration>,
     /// How long the stream has been played here, if it is; and whether a decoder could start.
@@ -125,6 +128,26 @@ struct Symptoms {
     denies: bool,
     /// At the source, if its audience has too little upload: the rate that would fit.
     audience_carries: Option<u64>,
+}
+
+/// That peers run another version, if any of those that `matter` does.
+pub fn other_version(
+    status: &PeerStatus,
+    matters: impl Fn(&OtherVersion) -> bool,
+) -> Option<Diagnosis> {
+    let peers = status.transport.other_versions.iter();
+    let peers = peers.filter(|it| matters(it));
+    let newer = peers.clone().filter(|it| it.is_newer).count();
+    let says = match (peers.count(), newer) {
+        (0, _) => return None,
+        (1, 0) => "a peer runs another version of Hamlet, an older one than this node".into(),
+        (1, _) => "a peer runs another version of Hamlet, a newer one than this node".into(),
+        (all, newer) => format!(
+            "{all} peers run another version of Hamlet, {} an older one than this node and {newer} a newer one",
+            all - newer
+        ),
+    };
+    Reason::OtherVersion.because(says, UPGRADE)
 }
 
 /// Why a stream does not play at this node, or does not leave it; `None` if nothing is wrong.
@@ -155,7 +178,10 @@ pub async fn diagnose(
     }
     let (playback, tally) = (streaming.playback(), streaming.tally());
     let reading = playback.reading(stream).await;
+    let is_alone = status.transport.connections == 0;
+    let matters = |it: &OtherVersion| it.peer == publisher.stream || is_alone && it.is_wanted;
     let symptoms = Symptoms {
+        other_version: other_version(status, matters),
         reception: Reception::of(status, stream),
         certified: publisher.max_bits_per_s,
         k: network.parameters().k,
@@ -248,6 +274,9 @@ impl Symptoms {
 
     fn at_viewer(&self) -> Option<Diagnosis> {
         let reception = &self.reception;
+        if self.other_version.is_some() && (self.connected == 0 || !reception.is_on_air()) {
+            return self.other_version.clone();
+        }
         if self.connected == 0 {
             return Reason::NoPeer.because(
                 "no peer is reachable, so the source is away or this machine is cut off",
@@ -405,6 +434,9 @@ mod tests {
         assert_eq!(reason(&it), Some(SourceAway));
         it.connected = 0;
         assert_eq!(reason(&it), Some(NoPeer));
+        let other = Reason::OtherVersion;
+        it.other_version = other.because("", "");
+        assert_eq!(reason(&it), Some(other));
     }
 
     #[test]

@@ -135,6 +135,10 @@ async fn ask<'a>(
                 io::ErrorKind::ConnectionRefused if refusals < REFUSALS => {
                     waiting.push((contact, refusals + 1));
                 }
+                io::ErrorKind::Unsupported => {
+                    let text = format!("cannot join: the peer at {} {error}", contact.address);
+                    failure = Some(Failure::new(Kind::Refused, text));
+                }
                 _ => failure = Some(no_genesis(contact, &error)),
             }
         }

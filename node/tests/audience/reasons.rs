@@ -2,8 +2,15 @@
 
 use super::show::{Show, Viewer, first_segments};
 use crate::support::town::{ask, run, wait};
+use hamlet_overlay::base::identity::{Ed25519Signer, Signer};
+use hamlet_peer::storage::data::{Folder, SecretKey};
+use hamlet_transport::{
+    LinkShape, TransportKind,
+    swarm::{Swarm, SwarmConfig},
+};
+use libp2p::StreamProtocol;
 use serde_json::Value;
-use std::process::Command;
+use std::{fs, process::Command};
 
 /// Waits until the node behind this `hamlet status` gives a reason; `Null` for none.
 fn wait_for_reason(status: impl Fn() -> Command, reason: impl Into<Value>) {
@@ -53,6 +60,51 @@ fn a_viewer_is_told_what_became_of_the_source() {
     wait("the video to return", || {
         (viewers[0].played() > before).then_some(())
     });
+}
+
+#[test]
+fn a_viewer_and_a_newcomer_are_told_that_the_source_runs_another_version() {
+    let show = Show::new();
+    let (node, publisher) = show.begin();
+    let viewers = show.audience(1);
+    let listen = serde_json::from_value(show.status()["listening"].take()).unwrap();
+    publisher.stop();
+    node.stop();
+
+    // It returns with other protocol names.
+    let folder = Folder::at(show.town.path("source"));
+    let (network, key) = (
+        folder.network().unwrap().id(),
+        SecretKey::read(&folder.key()).unwrap(),
+    );
+    let name = |lane| StreamProtocol::try_from_owned(format!("/hamlet/99/{network}/{lane}"));
+    let config = SwarmConfig {
+        me: Ed25519Signer::from_secret(&key.secret()).id(),
+        secret: key.secret(),
+        seed: [0; 32],
+        protocols: ["live", "repair"].map(|lane| name(lane).unwrap()),
+        listen,
+        addresses: Default::default(),
+        upload_bits_per_s: None,
+        relay_bits_per_s: None,
+        asks_router: None,
+        prefer: TransportKind::Quic,
+        shape: LinkShape::default(),
+        visitors: Some(fs::read_to_string(folder.genesis()).unwrap().into()),
+        metrics: None,
+    };
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let _source = runtime.block_on(Swarm::start(config)).unwrap();
+
+    let says = "runs another version of Hamlet, a newer one than this node";
+    assert_says(&viewers[0], "other_version", says);
+    viewers[0].node.as_ref().unwrap().logs(says);
+    let mut join = show
+        .town
+        .hamlet(&["node", "--join", &show.address, "--folder"]);
+    join.arg(show.town.path("newcomer"));
+    let (code, _, error) = run(join);
+    assert!(code == 7 && error.contains(says), "{code}: {error}");
 }
 
 #[test]

@@ -158,8 +158,7 @@ async fn attack(network: Arc<Network>) {
         .unwrap()
         .with_swarm_config(|config| config.with_idle_connection_timeout(Duration::MAX))
         .build();
-    // It speaks as the first release did.
-    let (_, protocols) = protocol_names(network.id()).pop().unwrap();
+    let protocols = protocol_names(network.id());
     let known = Known::default();
     let mut control = swarm.behaviour().new_control();
     let mut tasks = JoinSet::new();

@@ -8,14 +8,14 @@ use hamlet_overlay::{
         wire::{Frame, MAX_FRAME_BYTES},
     },
     io::Class,
-    message::{FIRST_VERSION, VERSION, Version},
 };
 use hamlet_transport::{
     LinkShape, Parcel, Transport, TransportEvent, TransportKind, Way,
-    counters::TransportReport,
+    counters::{OtherVersion, TransportReport},
     swarm::{Swarm, SwarmConfig, introduction, protocol_names},
 };
-use std::{collections::BTreeMap, net::TcpListener, time::Duration};
+use libp2p::StreamProtocol;
+use std::{collections::BTreeMap, io::ErrorKind, net::TcpListener, time::Duration};
 use tokio::{net::TcpStream, time::timeout};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -98,14 +98,8 @@ async fn next(swarm: &mut Swarm) -> TransportEvent {
         .expect("the transport goes on")
 }
 
-/// Waits until a link is up, and returns what the peer understands.
-async fn connected(swarm: &mut Swarm, peer: PeerId) -> Version {
-    loop {
-        match next(swarm).await {
-            TransportEvent::Connected(other, version) if other == peer => return version,
-            _ => {}
-        }
-    }
+async fn connected(swarm: &mut Swarm, peer: PeerId) {
+    while !matches!(next(swarm).await, TransportEvent::Connected(other) if other == peer) {}
 }
 
 async fn disconnected(swarm: &mut Swarm, peer: PeerId) {
@@ -150,30 +144,76 @@ async fn a_peer_that_connects_while_further_listeners_open_is_served() {
     );
 }
 
+/// Has a peer take the protocol names of this version.
+fn set_version(config: &mut SwarmConfig, version: u32) {
+    let name = |lane| format!("/hamlet/{version}/{NETWORK}/{lane}");
+    config.protocols =
+        ["live", "repair"].map(|it| StreamProtocol::try_from_owned(name(it)).unwrap());
+}
+
+async fn reports(swarm: &Swarm, peer: PeerId, is_newer: bool, is_wanted: bool) {
+    let other = OtherVersion {
+        peer,
+        is_newer,
+        is_wanted,
+    };
+    until(swarm, |report| report.other_versions == [other]).await;
+    assert_eq!(swarm.report().connections, 0);
+}
+
 #[tokio::test]
-async fn links_between_old_and_new_programs_say_what_each_side_understands() {
-    for kind in [TransportKind::Quic, TransportKind::Tcp] {
-        for old in [None, Some(1), Some(2)] {
-            let [(mut one, one_id), (mut other, other_id)] = pair(kind, |config| {
-                // The first release knows the oldest names only.
-                if old.map(id) == Some(config.me) {
-                    config.protocols.drain(..config.protocols.len() - 1);
+async fn peers_of_two_versions_both_report_that_whichever_dials() {
+    for (kind, version) in [(TransportKind::Quic, 2), (TransportKind::Tcp, 10)] {
+        for odd in [id(1), id(2)] {
+            let [(one, one_id), (other, other_id)] = pair(kind, |config| {
+                if config.me == odd {
+                    set_version(config, version);
                 }
             })
             .await;
-            let versions =
-                tokio::join!(connected(&mut one, other_id), connected(&mut other, one_id));
-            let expected = match old {
-                None => VERSION,
-                Some(_) => FIRST_VERSION,
-            };
-            // Towards an old program that is what it understands; a new one tells an old one no more than that knows.
-            assert_eq!(versions, (expected, expected), "{old:?}");
-            send(&mut one, other_id, parcel(Class::Live, &b"shard"[..]));
-            send(&mut other, one_id, parcel(Class::Live, &b"shard"[..]));
-            assert_eq!(frame(&mut one).await.0, other_id);
-            assert_eq!(frame(&mut other).await.0, one_id);
+            let is_newer = |peer| (peer == odd) == (version == 10);
+            reports(&one, other_id, is_newer(other_id), true).await;
+            reports(&other, one_id, is_newer(one_id), true).await;
         }
+    }
+}
+
+#[tokio::test]
+async fn a_visitor_of_another_version_is_reported_until_it_is_upgraded() {
+    let kind = TransportKind::Quic;
+    let mut open = config(1, any_port(kind), &[], kind);
+    open.visitors = Some("genesis".into());
+    let mut open = Swarm::start(open).await.unwrap();
+    let known = [(1, open.listening()[0].clone())];
+    let mut old = config(2, any_port(kind), &known, kind);
+    set_version(&mut old, 2);
+    let mut old = Swarm::start(old).await.unwrap();
+    old.visit(id(1));
+    reports(&open, id(2), false, false).await;
+    reports(&old, id(1), true, true).await;
+    old.close().await;
+
+    let new = Swarm::start(config(2, any_port(kind), &known, kind));
+    let mut new = new.await.unwrap();
+    new.visit(id(1));
+    tokio::join!(host(&mut open, 1), connected(&mut new, id(1)));
+    until(&open, |report| report.other_versions.is_empty()).await;
+}
+
+#[tokio::test]
+async fn a_newcomer_is_told_that_its_contact_runs_another_version() {
+    for (kind, version, age) in [
+        (TransportKind::Quic, 2, "older"),
+        (TransportKind::Tcp, 10, "newer"),
+    ] {
+        let mut contact = config(1, any_port(kind), &[], kind);
+        contact.visitors = Some("genesis".into());
+        set_version(&mut contact, version);
+        let contact = Swarm::start(contact).await.unwrap();
+        let error = introduction::ask(id(1), &contact.listening()[0]).await;
+        let error = error.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Unsupported);
+        assert!(error.to_string().contains(age), "{error}");
     }
 }
 
@@ -416,9 +456,7 @@ async fn heard(swarm: &mut Swarm, peer: PeerId, last: &[u8]) -> Vec<String> {
     let mut heard = Vec::new();
     loop {
         match next(swarm).await {
-            TransportEvent::Connected(other, _) if other == peer => {
-                heard.push("connected".to_owned())
-            }
+            TransportEvent::Connected(other) if other == peer => heard.push("connected".to_owned()),
             TransportEvent::Disconnected(other) if other == peer => {
                 heard.push("disconnected".to_owned());
             }
@@ -503,6 +541,20 @@ async fn strangers_and_other_networks_are_not_heard() {
     let nobody = timeout(Duration::from_millis(500), host.next()).await;
     assert!(nobody.is_err(), "{nobody:?}");
     assert_eq!(host.report().connections, 0);
+}
+
+#[tokio::test]
+async fn another_network_is_not_taken_for_another_version() {
+    let [(one, _), (other, _)] = pair(TransportKind::Quic, |config| {
+        if config.me == id(1) {
+            config.protocols = ["/hamlet/2/x/live", "/hamlet/2/x/repair"].map(StreamProtocol::new);
+        }
+    })
+    .await;
+    until(&one, |report| report.connections_made > 0).await;
+    // The list is brought up to date every second.
+    tokio::time::sleep(Duration::from_millis(2500)).await;
+    assert_eq!([one, other].map(|it| it.report().other_versions), [[], []]);
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@
 //! and read from TCP sockets, so encryption, acknowledgements, repetitions (QUIC) and handshakes are in
 //! it and the headers of IP, UDP and TCP are not.
 
-use hamlet_overlay::io::Class;
+use hamlet_overlay::{base::identity::PeerId, io::Class};
 use serde::Serialize;
 use std::{
     collections::BTreeMap,
@@ -45,6 +45,7 @@ pub struct Counters {
     /// See [`Transport::is_line_congested`](super::Transport::is_line_congested).
     pub(super) is_line_congested: AtomicBool,
     twin: Mutex<Option<String>>,
+    other_versions: Mutex<Vec<OtherVersion>>,
 }
 
 /// Adds to a counter.
@@ -71,6 +72,10 @@ impl Counters {
         is_news
     }
 
+    pub(super) fn set_other_versions(&self, peers: Vec<OtherVersion>) {
+        *(self.other_versions.lock()).unwrap_or_else(PoisonError::into_inner) = peers;
+    }
+
     /// The current values.
     pub fn report(&self, connections: usize) -> TransportReport {
         let by_class = |counters: &[AtomicU64; Class::ALL.len()]| {
@@ -95,6 +100,9 @@ impl Counters {
             broken_streams: self.broken_streams.load(Relaxed),
             punished: self.punished.load(Relaxed),
             twin: (self.twin.lock())
+                .unwrap_or_else(PoisonError::into_inner)
+                .clone(),
+            other_versions: (self.other_versions.lock())
                 .unwrap_or_else(PoisonError::into_inner)
                 .clone(),
         }
@@ -134,6 +142,20 @@ pub struct TransportReport {
     pub punished: u64,
     /// The address of another process with this peer's key, if one runs.
     pub twin: Option<String>,
+    /// Some of the peers that run another version of Hamlet, and were connected in the last two minutes.
+    #[serde(skip)]
+    pub other_versions: Vec<OtherVersion>,
+}
+
+/// A peer of this network with which no frames pass, because it runs another version of Hamlet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OtherVersion {
+    /// Its key.
+    pub peer: PeerId,
+    /// Whether its version is the newer one.
+    pub is_newer: bool,
+    /// Whether the driver has asked for it. Otherwise it is a visitor, which anybody can be.
+    pub is_wanted: bool,
 }
 
 impl TransportReport {

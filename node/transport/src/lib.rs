@@ -27,7 +27,6 @@ use hamlet_base::error::{Kind, kinds};
 use hamlet_overlay::{
     base::{identity::PeerId, wire::Frame},
     io::Class,
-    message::Version,
     network::view::{SegmentNumber, StreamNumber},
 };
 use serde::{Deserialize, Serialize};
@@ -84,9 +83,8 @@ impl Lane {
 /// An event for the driver.
 #[derive(Debug)]
 pub enum TransportEvent {
-    /// Frames to and from this peer pass from now on, and it understands messages up to this version. No earlier frame comes
-    /// any more, and the other side begins anew as well.
-    Connected(PeerId, Version),
+    /// Frames to and from this peer pass from now on. No earlier frame comes any more, and the other side begins anew as well.
+    Connected(PeerId),
     /// Frames to this peer are lost from now on.
     Disconnected(PeerId),
     /// Others see this peer at these addresses now.

@@ -30,8 +30,6 @@ struct Weeks {
     seed: u64,
     shows: Shows,
     nodes: Pair,
-    /// Whether the friend's node knows only notices.
-    is_older: bool,
     channel: Channel,
     links: Vec<Given>,
     /// The banned authors, and whether each ban is stored.
@@ -78,8 +76,7 @@ fn fill_disk(folder: &Folder, is_full: bool) {
 impl Weeks {
     fn new(seed: u64) -> Weeks {
         CLOCK_ERROR_S.set(0);
-        let is_older = seed.is_multiple_of(3);
-        let mut nodes = Pair::new(is_older);
+        let mut nodes = Pair::new();
         nodes.restart_source(true);
         let options = Options {
             is_private: true,
@@ -93,7 +90,6 @@ impl Weeks {
             shows: Shows::new(seed),
             chat_ms: channel.now_unix_ms(),
             nodes,
-            is_older,
             channel,
             links: Vec::new(),
             banned: BTreeMap::new(),
@@ -265,7 +261,7 @@ impl Weeks {
             let works = source.check_again(&link.ticket).is_ok();
             assert_eq!(works, is_valid, "seed {seed}: at the source");
             let works = friend.check_again(&link.ticket).is_ok();
-            if is_informed || !self.is_older && !self.nodes.are_connected {
+            if is_informed || !self.nodes.are_connected {
                 assert_eq!(works, is_valid && is_informed, "seed {seed}: at the friend");
             }
         }

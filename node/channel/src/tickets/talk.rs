@@ -12,17 +12,13 @@ use super::{
     unix_s,
 };
 use hamlet_consensus::wire;
-use hamlet_overlay::{
-    base::identity::PeerId,
-    message::{Channel, Version},
-};
+use hamlet_overlay::{base::identity::PeerId, message::Channel};
 use hamlet_peer::{
     config::Origin,
     driver::{PeerHandle, Stopped},
 };
 use serde::{Deserialize, Serialize};
 use std::{
-    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
@@ -38,9 +34,6 @@ const OFFER_EVERY: u64 = 5;
 const NOTICES_EVERY: u64 = 60;
 /// The most notices for one node at a time: a reader that falls behind misses some.
 const NOTICES_AT_ONCE: usize = 32;
-/// The first versions of the peers' messages that have [`Message::Edge`] and [`Message::Links`].
-const EDGES: Version = 8;
-const LINKS: Version = 10;
 /// The most messages of edges that wait, and the longest from a node that is no source.
 const WAITING: usize = 64;
 const MAX_REPORT_BYTES: usize = 2048;
@@ -52,11 +45,11 @@ pub(super) enum Message {
         seats: u16,
     },
     Notice(Notice),
-    /// Only for a source that announces an audience: released nodes do not know it.
+    /// Only for a source that announces an audience.
     Viewers(u16),
-    /// Between the nodes of a channel, from [`EDGES`] on.
+    /// Between the nodes of a channel.
     Edge(Vec<u8>),
-    /// The ids of the sender's links, if it has a private channel. From [`LINKS`] on.
+    /// The ids of the sender's links, if it has a private channel.
     Links(Option<BTreeSet<u64>>),
 }
 
@@ -67,8 +60,6 @@ pub(super) type Mail = Vec<(Vec<PeerId>, Message)>;
 #[derive(Default)]
 pub(super) struct Talk {
     linked: Vec<PeerId>,
-    /// Those of them that do not know [`Message::Links`].
-    older: BTreeSet<PeerId>,
     looks: u64,
     /// Those who sent nonsense are not heard until the next look.
     muted: BTreeSet<PeerId>,
@@ -86,11 +77,8 @@ impl Tickets {
         mail
     }
 
-    /// Sends a message to another node of a channel, if that is connected and knows such messages.
+    /// Sends a message to another node of a channel, if that is connected.
     pub async fn send(handle: &PeerHandle, to: PeerId, body: Vec<u8>) -> Result<(), Stopped> {
-        if !handle.understanding(EDGES).await?.contains(&to) {
-            return Ok(());
-        }
         handle
             .send(
                 Channel::Tickets,
@@ -119,8 +107,7 @@ impl Tickets {
                     for (stream, reception) in handle.receptions().await? {
                         self.state().rates.measure(stream, reception.bits_per_s);
                     }
-                    let linked = handle.listeners().await?;
-                    talk.look(self, linked, &handle.understanding(LINKS).await?)
+                    talk.look(self, handle.listeners().await?)
                 }
                 _ = changed.changed() => talk.announce(self),
                 mail = mail.recv() => {
@@ -141,10 +128,8 @@ impl Tickets {
 }
 
 impl Talk {
-    /// Takes the connected nodes, and those of them that know [`Message::Links`].
-    pub fn look(&mut self, tickets: &Tickets, linked: Vec<PeerId>, newer: &[PeerId]) -> Mail {
-        let older = linked.iter().copied().filter(|it| !newer.contains(it));
-        let were_older = std::mem::replace(&mut self.older, older.collect());
+    /// Takes the connected nodes.
+    pub fn look(&mut self, tickets: &Tickets, linked: Vec<PeerId>) -> Mail {
         let before = std::mem::replace(&mut self.linked, linked);
         let linked = &self.linked;
         self.looks += 1;
@@ -163,10 +148,6 @@ impl Talk {
         }
         let audiences = state.audience.own.clone().into_iter();
         drop(state);
-        // A source of an earlier release has only notices. One look may have caught a connection as it ended.
-        for source in self.older.intersection(&were_older) {
-            tickets.hear_links(*source, None);
-        }
 
         let audiences = audiences.filter(|(source, _)| linked.contains(source));
         mail.extend(audiences.map(|(source, viewers)| (vec![source], Message::Viewers(viewers))));
@@ -193,21 +174,20 @@ impl Talk {
         mail
     }
 
-    /// The list of links, for those of these nodes that can read it.
+    /// The list of links, for those of these nodes that are connected.
     fn links(&self, tickets: &Tickets, mut to: Vec<PeerId>) -> (Vec<PeerId>, Message) {
-        to.retain(|it| self.linked.contains(it) && !self.older.contains(it));
+        to.retain(|it| self.linked.contains(it));
         (to, Message::Links(tickets.state().access.ids()))
     }
 
-    /// The next notices that each connected node has to get. Earlier releases keep 256, so those that expire last come first.
+    /// The next notices that each connected node has to get.
     fn notices(&mut self, tickets: &Tickets) -> Mail {
         let (state, now) = (tickets.state(), unix_s());
         let notices = state.access.notices.values();
-        let mut notices: Vec<(&Notice, bool)> = notices
+        let notices: Vec<(&Notice, bool)> = notices
             .filter(|it| it.ticket.terms.until_unix_s > now)
             .map(|it| (it, !it.unconfirmed().is_empty()))
             .collect();
-        notices.sort_by_key(|(it, _)| Reverse(it.ticket.terms.until_unix_s));
         let mut mail = Mail::new();
         for &node in &self.linked {
             let (offers, told) = (

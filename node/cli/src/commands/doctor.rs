@@ -181,6 +181,7 @@ fn video(stream: &StreamStatus) -> Finding {
 /// A finding for each diagnosis that the status does not have.
 fn others(diagnoses: &[Diagnosis], status: &Status) -> Vec<Finding> {
     let about = |reason| match reason {
+        Reason::OtherVersion => Some("links"),
         _ if Reason::ALL.contains(&reason) => None,
         Reason::NoNumbers if status.standstill.iter().any(|it| it.what == Halted::Stream) => None,
         Reason::NotRecording

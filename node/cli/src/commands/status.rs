@@ -67,6 +67,9 @@ fn text(status: &Status) -> String {
     if let Some(twin) = &status.twin {
         line("attention", twin.clone());
     }
+    if let Some(diagnosis) = &status.other_version {
+        line("attention", diagnosis.to_string());
+    }
     line("listening", status.listening.join(" "));
     if !status.seen_at.is_empty() {
         line("seen at", status.seen_at.join(" "));

@@ -12,7 +12,7 @@ pub use term::TermStatus;
 use crate::{parts::Parts, peer_numbers::PeerNumber};
 use hamlet_base::diagnosis::{Diagnosis, Reason};
 use hamlet_channel::{
-    diagnose::{STALLED, diagnose},
+    diagnose::{STALLED, diagnose, other_version},
     tabs::TabsStatus,
 };
 use hamlet_overlay::{
@@ -83,6 +83,8 @@ pub struct Status {
     /// A warning if another process runs with this peer's key.
     #[serde(default)]
     pub twin: Option<String>,
+    /// A warning if peers of the network run another version of Hamlet, also if they only visit.
+    pub other_version: Option<Diagnosis>,
     /// The address of the node's page.
     #[serde(default)]
     pub page: String,
@@ -234,6 +236,7 @@ impl Status {
         let running = Duration::from_millis(status.running_ms);
         let standstill = standstill::all(&parts.streaming, &status.report, &agreement, running);
         let twin = status.transport.twin.as_ref();
+        let other_version = other_version(&status, |_| true);
         let mut findings = Vec::new();
         for stream in (0..=StreamNumber::MAX).take(network.publishers().len()) {
             let diagnosis = diagnose(&parts.streaming, &status, stream).await;
@@ -348,6 +351,7 @@ impl Status {
             refused: kinds.collect(),
             streams: streams.collect(),
             standstill,
+            other_version,
             twin: twin.map(|address| {
                 format!(
                     "another process runs with this peer's key, last seen at {address}: {REMEDY}"

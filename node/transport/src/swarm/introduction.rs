@@ -1,7 +1,13 @@
 //! Tells newcomers the genesis, where visitors may come: they need to know only one peer of the network. The genesis proves
 //! itself, since its hash is the network's name.
 
-use super::{SwarmConfig, build, identity, names, protocol_names, wire::Silence, with_tcp};
+use super::{
+    SwarmConfig,
+    build::{self, BehaviourEvent},
+    identity, names, protocol_names, version,
+    wire::Silence,
+    with_tcp,
+};
 use crate::LinkShape;
 use futures::{AsyncReadExt, AsyncWriteExt, StreamExt};
 use hamlet_overlay::base::{
@@ -9,7 +15,7 @@ use hamlet_overlay::base::{
     identity::{Ed25519Signer, PeerId, Signer},
 };
 use libp2p::{
-    StreamProtocol,
+    StreamProtocol, identify,
     swarm::{DialError, SwarmEvent, dial_opts::DialOpts},
 };
 use libp2p_stream::IncomingStreams;
@@ -19,7 +25,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-/// The protocol under which it is asked for.
+/// The protocol under which it is asked for. It is the same in all versions.
 pub const PROTOCOL: StreamProtocol = StreamProtocol::new("/hamlet/1/genesis");
 /// The longest genesis that is taken: some thousands of founders.
 const BYTES_MAX: u64 = 4 << 20;
@@ -61,8 +67,8 @@ pub async fn ask(peer: PeerId, address: &str) -> io::Result<String> {
 ///
 /// # Errors
 /// [`HostUnreachable`](io::ErrorKind::HostUnreachable) or [`TimedOut`](io::ErrorKind::TimedOut) if the peer is away,
-/// [`ConnectionRefused`](io::ErrorKind::ConnectionRefused) if it is there and does not tell, and other kinds where asking again
-/// does not help.
+/// [`ConnectionRefused`](io::ErrorKind::ConnectionRefused) if it is there and does not tell,
+/// [`Unsupported`](io::ErrorKind::Unsupported) if it runs another version, and other kinds where asking again does not help.
 pub async fn ask_as(secret: [u8; 32], peer: PeerId, address: &str) -> io::Result<String> {
     match timeout(TIMEOUT, fetch(secret, peer, address)).await {
         Ok(answer) => answer,
@@ -139,18 +145,33 @@ async fn fetch(secret: [u8; 32], peer: PeerId, address: &str) -> io::Result<Stri
             sleep(AGAIN).await;
         }
     };
-    // The swarm goes on until there is an answer.
-    let mut answer = std::pin::pin!(answer);
-    let answer: io::Result<String> = loop {
+    // The swarm goes on until there is an answer, and the peer has said which protocols it takes.
+    let (mut answer, mut answered, mut spoken) = (std::pin::pin!(answer), None, None);
+    let (answer, spoken): (io::Result<String>, Vec<_>) = loop {
         tokio::select! {
-            answer = &mut answer => break answer,
-            _ = swarm.select_next_some() => {}
+            answer = &mut answer, if answered.is_none() => answered = Some(answer),
+            event = swarm.select_next_some() => match event {
+                SwarmEvent::Behaviour(BehaviourEvent::Identify(identify::Event::Received { info, .. })) => {
+                    spoken = Some(info.protocols);
+                }
+                SwarmEvent::Behaviour(BehaviourEvent::Identify(identify::Event::Error { .. }))
+                | SwarmEvent::ConnectionClosed { .. } => _ = spoken.get_or_insert_default(),
+                _ => {}
+            }
+        }
+        match (answered, spoken) {
+            (Some(answer), Some(spoken)) => break (answer, spoken),
+            so_far => (answered, spoken) = so_far,
         }
     };
     // The other side must not take this connection for that of the node, which comes next under the same key.
     let _ = swarm.disconnect_peer_id(name);
     while swarm.is_connected(&name) {
         swarm.select_next_some().await;
+    }
+    if let Some(is_newer) = version::is_newer(&spoken, None) {
+        let why = version::explain(is_newer);
+        return Err(io::Error::new(io::ErrorKind::Unsupported, why));
     }
     answer.map_err(|error| io::Error::new(io::ErrorKind::ConnectionRefused, error))
 }

@@ -11,8 +11,8 @@
 //!   (`nat`). Private addresses are dialled only from nearby.
 //! - Each host has room for a few handshakes (`handshakes`) and visitors.
 //! - A link is a session of four one-way streams, one per [`Lane`] and direction, that begin and end together (`session`);
-//!   the side that dials begins it. Their protocol names contain a version and the network's identity, so no other network
-//!   takes them. The newest name that the other side takes says what it understands, and nothing newer is said to it.
+//!   the side that dials begins it. Their protocol names contain the version and the network's identity, so no other
+//!   network or version takes them. A peer of another version is reported (`version`).
 //! - What fails is tried again after a pause that doubles from a quarter of a second to half a minute, give or take half; to
 //!   two seconds for a visitor's dials, and for those of a peer without any connection. A peer that broke the framing or sent no
 //!   valid message is refused meanwhile.
@@ -35,6 +35,7 @@ mod session;
 mod staggered;
 mod task;
 mod twin;
+mod version;
 mod wire;
 
 pub use build::explain;
@@ -44,6 +45,7 @@ pub use multiaddress::with_tcp;
 pub use nat::lan::{is_local, outbound_ips};
 pub use nat::{outside::is_carrier_grade, port_mapping::PortMappings};
 pub use twin::REMEDY;
+pub use version::{Protocols, UPGRADE, protocol_names};
 
 use crate::{
     Lane, LinkShape, Parcel, Transport, TransportError, TransportEvent, TransportKind,
@@ -52,11 +54,7 @@ use crate::{
     link::{Gates, Inbox, Outbox},
     require_files_for,
 };
-use hamlet_overlay::{
-    base::{hash::Hash, identity::PeerId},
-    message::{FIRST_VERSION, Version},
-};
-use libp2p::StreamProtocol;
+use hamlet_overlay::base::identity::PeerId;
 use std::{
     collections::BTreeMap,
     sync::{
@@ -79,24 +77,6 @@ const EVENTS: usize = 1024;
 const ROOM_BYTES: usize = 16 << 20;
 /// How long a farewell may take.
 const FAREWELL: Duration = Duration::from_secs(2);
-
-/// The protocol names of the two lanes in a network, per version of them; the newest first.
-pub type Protocols = Vec<(Version, [StreamProtocol; Lane::ALL.len()])>;
-
-/// The protocol names of a network: version, network, and what travels on the stream. From the second version on, the side
-/// that takes a stream answers what it understands, so later versions need no names of their own.
-pub fn protocol_names(network: Hash) -> Protocols {
-    let names = |version: Version| {
-        let names = ["live", "repair"].map(|lane| {
-            match StreamProtocol::try_from_owned(format!("/hamlet/{version}/{network}/{lane}")) {
-                Ok(name) => name,
-                Err(_) => unreachable!("the name begins with a slash"),
-            }
-        });
-        (version, names)
-    };
-    vec![names(2), names(FIRST_VERSION)]
-}
 
 /// The configuration of the transport.
 pub struct SwarmConfig {

@@ -1,9 +1,9 @@
 //! A session with a neighbour: four one-way streams, a lane each way, that begin and end together.
 //!
 //! One side leads: it opens its two streams under a number of its own, and the other side answers with its two under the
-//! same number. Every stream begins with that number. The side that takes the stream answers with one byte: the newest
-//! version of messages that it understands. The session is up when all four streams are there, and ends when one of them
-//! ends. So both sides begin anew together, and neither takes what was said in one session for a part of the next.
+//! same number. Every stream begins with that number. The side that takes the stream acknowledges that with one byte.
+//! The session is up when all four streams are there, and ends when one of them ends.
+//! So both sides begin anew together, and neither takes what was said in one session for a part of the next.
 
 use super::{Protocols, identity};
 use crate::{
@@ -15,12 +15,9 @@ use futures::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     stream,
 };
-use hamlet_overlay::{
-    base::identity::PeerId,
-    message::{FIRST_VERSION, VERSION, Version},
-};
+use hamlet_overlay::base::identity::PeerId;
 use libp2p::{Stream, StreamProtocol};
-use libp2p_stream::{Control, IncomingStreams, OpenStreamError};
+use libp2p_stream::{Control, IncomingStreams};
 use std::{collections::BTreeMap, io, time::Duration};
 use tokio::{
     sync::mpsc,
@@ -55,9 +52,9 @@ pub struct Session {
 }
 
 impl Session {
-    /// Begins the session, tells `up` what the neighbour understands once all streams are there, and then lets frames pass
+    /// Begins the session, calls `up` once all streams are there, and then lets frames pass
     /// until a stream ends. Returns why it ended.
-    pub async fn run(self, up: impl AsyncFnOnce(Version)) -> FramingError {
+    pub async fn run(self, up: impl AsyncFnOnce()) -> FramingError {
         let Session {
             peer,
             name,
@@ -69,12 +66,12 @@ impl Session {
             inbox,
         } = self;
         let begun = begin(open(control, name, protocols, number), take(opened));
-        let ((outgoing, version), incoming) = match timeout(START_TIMEOUT, begun).await {
+        let (outgoing, incoming) = match timeout(START_TIMEOUT, begun).await {
             Ok(Ok(streams)) => streams,
             Ok(Err(error)) => return error.into(),
             Err(_) => return io::Error::from(io::ErrorKind::TimedOut).into(),
         };
-        up(version).await;
+        up().await;
         let mut tasks = JoinSet::new();
         for (writer, stream) in writers.into_iter().zip(outgoing) {
             tasks.spawn(async move { FramingError::Io(writer.run(stream).await) });
@@ -100,11 +97,11 @@ type Lanes<S> = [S; Lane::ALL.len()];
 /// Opens our streams and takes the other side's. Once ours are taken, nothing comes back on them, so if one ends meanwhile
 /// the other side has given up, and this side need not wait for the time-out.
 async fn begin<S: AsyncRead + Unpin>(
-    open: impl Future<Output = io::Result<(Lanes<S>, Version)>>,
+    open: impl Future<Output = io::Result<Lanes<S>>>,
     take: impl Future<Output = io::Result<Lanes<S>>>,
-) -> io::Result<((Lanes<S>, Version), Lanes<S>)> {
+) -> io::Result<(Lanes<S>, Lanes<S>)> {
     tokio::pin!(open, take);
-    let (([mut live, mut repair], version), taken) = tokio::select! {
+    let ([mut live, mut repair], taken) = tokio::select! {
         opened = &mut open => (opened?, None),
         taken = &mut take => {
             let taken = taken?;
@@ -112,41 +109,25 @@ async fn begin<S: AsyncRead + Unpin>(
         }
     };
     if let Some(taken) = taken {
-        return Ok((([live, repair], version), taken));
+        return Ok(([live, repair], taken));
     }
     let (mut first, mut second) = ([0], [0]);
     tokio::select! {
-        taken = &mut take => Ok((([live, repair], version), taken?)),
+        taken = &mut take => Ok(([live, repair], taken?)),
         _ = live.read(&mut first) => Err(io::ErrorKind::ConnectionReset.into()),
         _ = repair.read(&mut second) => Err(io::ErrorKind::ConnectionReset.into()),
     }
 }
 
-/// Opens a stream per lane under the newest names that the other side takes, and waits until it has taken them. Returns
-/// them and what it understands.
+/// Opens a stream per lane, and waits until the other side has taken them.
 async fn open(
     mut control: Control,
     name: libp2p::PeerId,
-    protocols: Protocols,
+    [live, repair]: Protocols,
     number: u64,
-) -> io::Result<(Lanes<Stream>, Version)> {
-    let mut unsupported = io::Error::from(io::ErrorKind::Unsupported);
-    for (version, [live, repair]) in protocols {
-        let opened = match open_lane(&mut control, name, live, number, version).await {
-            Ok(live) => open_lane(&mut control, name, repair, number, version)
-                .await
-                .map(|repair| (live, repair)),
-            Err(error) => Err(error),
-        };
-        match opened {
-            Ok(((live, version), (repair, _))) => return Ok(([live, repair], version)),
-            Err(error @ OpenStreamError::UnsupportedProtocol(_)) => {
-                unsupported = io::Error::other(error);
-            }
-            Err(error) => return Err(io::Error::other(error)),
-        }
-    }
-    Err(unsupported)
+) -> io::Result<Lanes<Stream>> {
+    let live = open_lane(&mut control, name, live, number).await?;
+    Ok([live, open_lane(&mut control, name, repair, number).await?])
 }
 
 /// Opens one stream, and again if the other side drops it unanswered.
@@ -155,13 +136,13 @@ async fn open_lane(
     name: libp2p::PeerId,
     protocol: StreamProtocol,
     number: u64,
-    version: Version,
-) -> Result<(Stream, Version), OpenStreamError> {
+) -> io::Result<Stream> {
     let mut pauses = REOPEN_AFTER_MS.into_iter().map(Duration::from_millis);
     loop {
-        let mut stream = control.open_stream(name, protocol.clone()).await?;
-        match announce(&mut stream, number, version).await {
-            Ok(understands) => return Ok((stream, understands)),
+        let stream = control.open_stream(name, protocol.clone()).await;
+        let mut stream = stream.map_err(io::Error::other)?;
+        match announce(&mut stream, number).await {
+            Ok(()) => return Ok(stream),
             Err(error) => sleep(pauses.next().ok_or(error)?).await,
         }
     }
@@ -180,37 +161,21 @@ async fn take(mut opened: mpsc::Receiver<(Lane, Stream)>) -> io::Result<[Stream;
     }
 }
 
-/// Says which session a stream belongs to, waits until the other side has taken it, and returns what that understands.
+/// Says which session a stream belongs to, and waits until the other side has taken it.
 async fn announce<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     number: u64,
-    version: Version,
-) -> io::Result<Version> {
+) -> io::Result<()> {
     stream.write_all(&number.to_le_bytes()).await?;
     stream.flush().await?;
-    let mut sign = [0];
-    stream.read_exact(&mut sign).await?;
-    let [understands] = sign;
-    let fits = match version {
-        FIRST_VERSION => understands == FIRST_VERSION,
-        _ => understands >= version,
-    };
-    fits.then_some(understands)
-        .ok_or_else(|| io::ErrorKind::InvalidData.into())
+    stream.read_exact(&mut [0]).await
 }
 
-/// Takes a stream that the other side opened under a name of this version, and returns the number of its session.
-async fn welcome<S: AsyncRead + AsyncWrite + Unpin>(
-    stream: &mut S,
-    version: Version,
-) -> io::Result<u64> {
+/// Takes a stream that the other side opened, and returns the number of its session.
+async fn welcome<S: AsyncRead + AsyncWrite + Unpin>(stream: &mut S) -> io::Result<u64> {
     let mut number = [0; 8];
     stream.read_exact(&mut number).await?;
-    let understands = match version {
-        FIRST_VERSION => FIRST_VERSION,
-        _ => VERSION,
-    };
-    stream.write_all(&[understands]).await?;
+    stream.write_all(&[1]).await?;
     stream.flush().await?;
     Ok(u64::from_le_bytes(number))
 }
@@ -228,15 +193,11 @@ pub struct Opened {
 }
 
 /// Takes the streams that others open and hands them to `opened`, until the future is dropped. Each kind of them comes with
-/// its lane and the version of its name. It runs in a task of its own, because libp2p-stream drops a stream that nobody
-/// waits for.
-pub async fn take_all(
-    incoming: Vec<(Lane, Version, IncomingStreams)>,
-    opened: mpsc::Sender<Opened>,
-) {
+/// its lane. It runs in a task of its own, because libp2p-stream drops a stream that nobody waits for.
+pub async fn take_all(incoming: Vec<(Lane, IncomingStreams)>, opened: mpsc::Sender<Opened>) {
     let incoming = incoming
         .into_iter()
-        .map(|(lane, version, streams)| streams.map(move |stream| (lane, version, stream)));
+        .map(|(lane, streams)| streams.map(move |stream| (lane, stream)));
     let mut incoming = stream::select_all(incoming);
     let mut arriving = JoinSet::new();
     // One per lane and peer: a stream opened anew replaces one that has not said its session yet.
@@ -244,11 +205,11 @@ pub async fn take_all(
     loop {
         tokio::select! {
             next = incoming.next() => {
-                let Some((lane, version, (name, mut stream))) = next else { return };
+                let Some((lane, (name, mut stream))) = next else { return };
                 let Some(peer) = identity::from_libp2p(&name) else { continue };
                 let opened = opened.clone();
                 let arrival = arriving.spawn(async move {
-                    match welcome(&mut stream, version).await {
+                    match welcome(&mut stream).await {
                         // The swarm's task is gone only when all ends.
                         Ok(session) => drop(opened.send(Opened { peer, lane, session, stream }).await),
                         Err(error) => tracing::trace!(%peer, %error, "a stream broke at its beginning"),

@@ -22,6 +22,7 @@ use super::{
     quic::Endpoints,
     session::{self, Opened},
     twin::Twin,
+    version::OtherVersions,
     wire::Silence,
 };
 use crate::{
@@ -32,7 +33,7 @@ use crate::{
 };
 use futures::StreamExt;
 
-use hamlet_overlay::{base::identity::PeerId, message::Version};
+use hamlet_overlay::base::identity::PeerId;
 use libp2p::{Multiaddr, Stream, Swarm, metrics::Metrics, swarm::SwarmEvent};
 use libp2p_stream::{Control, IncomingStreams};
 use rand_chacha::ChaCha12Rng;
@@ -71,8 +72,8 @@ const ASK_EVERY: Duration = Duration::from_secs(60);
 
 /// A report of a session, with its peer and its place among all sessions.
 enum Report {
-    /// All its streams are there, and the other side understands this version. Frames pass once this is answered.
-    Up(PeerId, u64, Version, oneshot::Sender<()>),
+    /// All its streams are there. Frames pass once this is answered.
+    Up(PeerId, u64, oneshot::Sender<()>),
     /// It has ended.
     Down(PeerId, u64, FramingError),
 }
@@ -148,6 +149,7 @@ pub struct Task {
     random: ChaCha12Rng,
     generation: u64,
     twin: Twin,
+    other_versions: OtherVersions,
 }
 
 impl Task {
@@ -176,13 +178,11 @@ impl Task {
         lan.trust(addresses.values().flatten());
         let control = swarm.behaviour().streams.new_control();
         let mut incoming = Vec::new();
-        for (version, names) in &config.protocols {
-            for lane in Lane::ALL {
-                let streams = control.clone().accept(names[lane as usize].clone());
-                let streams =
-                    streams.map_err(|_| io::Error::other("two lanes under one protocol name"))?;
-                incoming.push((lane, *version, streams));
-            }
+        for (lane, name) in Lane::ALL.into_iter().zip(config.protocols.clone()) {
+            let streams = control.clone().accept(name);
+            let streams =
+                streams.map_err(|_| io::Error::other("two lanes under one protocol name"))?;
+            incoming.push((lane, streams));
         }
         let (opened_sender, opened) = mpsc::channel(REPORTS);
         let mut taker = JoinSet::new();
@@ -260,6 +260,7 @@ impl Task {
             random: ChaCha12Rng::from_seed(config.seed),
             generation: 0,
             twin: Twin::new(),
+            other_versions: OtherVersions::default(),
         };
         Ok((task, listening))
     }
@@ -314,7 +315,10 @@ impl Task {
                 Some(found) = self.found.recv() => self.found(found),
                 Some(event) = self.circuit_events.recv() => self.circuit_event(event),
                 () = sleep_until(self.pacing.due) => self.pace().await,
-                _ = look.tick() => self.follow_address().await,
+                _ = look.tick() => {
+                    self.report_other_versions();
+                    self.follow_address().await;
+                }
                 Some(forwarded) = self.forwarded.recv() => {
                     let addresses = forwarded.into_iter().map(|(kind, at)| build::address(kind, at));
                     let addresses = addresses.map(|address| address.to_string()).collect();

@@ -285,7 +285,7 @@ fn at_a_full_node_an_address_beyond_its_share_yields_to_another_link() {
 
 #[test]
 fn a_full_list_has_room_for_the_main_link_and_stays_bounded() {
-    let pair = pair::Pair::new(false);
+    let pair = pair::Pair::new();
     let add = |name: &str| {
         let link = Link {
             name: name.into(),

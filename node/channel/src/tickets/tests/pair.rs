@@ -21,8 +21,6 @@ pub(crate) struct Pair {
     pub folders: [Folder; 2],
     pub diagnoses: Diagnoses,
     pub are_connected: bool,
-    /// Whether they talk as if the friend were of a release that knows only notices.
-    is_older: bool,
     talks: [Talk; 2],
     _folder: TempDir,
 }
@@ -48,7 +46,7 @@ fn open(folder: &Folder, number: u8, diagnoses: &Diagnoses) -> Tickets {
 }
 
 impl Pair {
-    pub fn new(is_older: bool) -> Pair {
+    pub fn new() -> Pair {
         // Syncing is quicker there.
         let folder = tempfile::tempdir_in("/dev/shm")
             .or_else(|_| tempfile::tempdir())
@@ -62,7 +60,6 @@ impl Pair {
             folders,
             diagnoses,
             are_connected: true,
-            is_older,
             talks: Default::default(),
             _folder: folder,
         }
@@ -70,7 +67,7 @@ impl Pair {
 
     /// As after a kill, with or without `--with`. The friend notices that the connection has ended.
     pub fn restart_source(&mut self, has_friend: bool) {
-        self.talks[1].look(&self.friend, Vec::new(), &[]);
+        self.talks[1].look(&self.friend, Vec::new());
         self.source = open(&self.folders[0], 0, &self.diagnoses);
         self.talks[0] = Talk::default();
         self.source
@@ -78,7 +75,7 @@ impl Pair {
     }
 
     pub fn restart_friend(&mut self) {
-        self.talks[0].look(&self.source, Vec::new(), &[]);
+        self.talks[0].look(&self.source, Vec::new());
         self.friend = open(&self.folders[1], 1, &Diagnoses::default());
         self.talks[1] = Talk::default();
     }
@@ -99,8 +96,7 @@ impl Pair {
         let nodes = [&self.source, &self.friend];
         for first in [1, 0] {
             let linked = Vec::from_iter(self.are_connected.then(|| nodes[1 - first].me()));
-            let newer = if self.is_older { &[][..] } else { &linked };
-            let mut mail = self.talks[first].look(nodes[first], linked.clone(), newer);
+            let mut mail = self.talks[first].look(nodes[first], linked);
             mail.extend(self.talks[first].announce(nodes[first]));
             let mut sent: VecDeque<_> = mail.into_iter().map(|it| (first, it)).collect();
             while let Some((from, (to, message))) = sent.pop_front() {

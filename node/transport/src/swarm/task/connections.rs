@@ -3,16 +3,17 @@
 use super::Task;
 use crate::{
     TransportEvent,
-    counters::add,
+    counters::{OtherVersion, add},
     swarm::{
         build::{BehaviourEvent, kind},
         identity,
-        neighbour::Dialer,
+        neighbour::{Dialer, Neighbour},
+        version,
     },
 };
 use hamlet_overlay::base::identity::PeerId;
 use libp2p::{
-    Multiaddr,
+    Multiaddr, StreamProtocol,
     core::{ConnectedPoint, Endpoint},
     identify,
     metrics::Recorder,
@@ -76,6 +77,9 @@ impl Task {
                 connection_id,
             })) => {
                 self.identified(connection_id, &info.protocols);
+                if let Some(peer) = identity::from_libp2p(&peer_id) {
+                    self.compare_version(peer, &info.protocols);
+                }
                 // Nobody answers at the port of a protocol with which this peer only dials.
                 let seen = kind(&info.observed_addr);
                 let listens = self.listens.iter().any(|(kind, _)| *kind == seen);
@@ -94,6 +98,32 @@ impl Task {
             }
             _ => {}
         }
+    }
+
+    /// Takes note of whether a connected peer that takes these protocols runs another version.
+    fn compare_version(&mut self, peer: PeerId, spoken: &[StreamProtocol]) {
+        let Some(is_newer) = version::is_newer(spoken, Some(&self.protocols)) else {
+            return self.other_versions.forget(peer);
+        };
+        let neighbour = self.neighbours.get(&peer);
+        let other = OtherVersion {
+            peer,
+            is_newer,
+            is_wanted: neighbour.is_some(),
+        };
+        let visitor = self.visitors.get(&peer).map(|visit| &visit.remote);
+        let address = neighbour.and_then(Neighbour::seen_at).or(visitor);
+        self.other_versions.note(other, address);
+    }
+
+    pub(super) fn report_other_versions(&mut self) {
+        let is_connected = |peer| {
+            self.neighbours
+                .get(&peer)
+                .is_some_and(Neighbour::is_connected)
+        };
+        let peers = self.other_versions.list(is_connected);
+        self.inbox.counters.set_other_versions(peers);
     }
 
     async fn established(

@@ -58,12 +58,10 @@ impl Task {
         };
         let reports = self.report_sender.clone();
         let task = tokio::spawn(async move {
-            let up = async |version| {
+            let up = async || {
                 let (go, gone) = oneshot::channel();
                 // The swarm's task ends after its sessions do.
-                let _ = reports
-                    .send(Report::Up(peer, generation, version, go))
-                    .await;
+                let _ = reports.send(Report::Up(peer, generation, go)).await;
                 let _ = gone.await;
             };
             let why = session.run(up).await;
@@ -126,14 +124,14 @@ impl Task {
             return;
         };
         match report {
-            Report::Up(_, _, version, go) => {
+            Report::Up(_, _, go) => {
                 link.up_since = Some(Instant::now());
                 let route = neighbour.route();
                 self.connected.fetch_add(1, Relaxed);
                 if let Some(route) = route {
                     self.tell(TransportEvent::Made(peer, route)).await;
                 }
-                self.tell(TransportEvent::Connected(peer, version)).await;
+                self.tell(TransportEvent::Connected(peer)).await;
                 // Afterwards, so that no frame comes before.
                 let _ = go.send(());
             }

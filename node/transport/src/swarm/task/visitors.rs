@@ -117,8 +117,7 @@ impl Task {
         let Some(visit) = visit.filter(|visit| visit.streams.is_empty()) else {
             return;
         };
-        let mut ours = self.protocols.iter().flat_map(|(_, names)| names);
-        visit.knock_at = match ours.any(|name| spoken.contains(name)) {
+        visit.knock_at = match self.protocols.iter().any(|name| spoken.contains(name)) {
             true => Instant::now(),
             false => visit.until,
         };
