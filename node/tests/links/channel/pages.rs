@@ -235,7 +235,7 @@ async fn the_admin_page_copies_and_draws_its_link_and_only_the_streamer_writes_l
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium and npm"]
 async fn axe_finds_nothing_serious_on_any_page() {
-    let axe = npm_packages(&["axe-core@4.14.1"]).join("node_modules/axe-core/axe.min.js");
+    let axe = npm_packages(&["axe-core@4.14.2"]).join("node_modules/axe-core/axe.min.js");
     let axe = fs::read_to_string(axe).unwrap();
     let live = Live::new(&["--clip", "--chat", "--keep-shows", "1"]);
     change(

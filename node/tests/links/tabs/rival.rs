@@ -13,9 +13,9 @@ use std::{fs, path::PathBuf, process::Command, time::Duration};
 use tokio::{net::TcpListener, time::sleep};
 
 const PACKAGES: [&str; 4] = [
-    "p2p-media-loader-hlsjs@2.3.1",
-    "p2p-media-loader-core@2.3.1",
-    "hls.js@1.6.19",
+    "p2p-media-loader-hlsjs@5.1.0",
+    "p2p-media-loader-core@5.1.0",
+    "hls.js@1.7.5",
     "bittorrent-tracker@11.2.3",
 ];
 const TRACKER: &str = "const { default: Server } = await import('bittorrent-tracker/server');
@@ -25,12 +25,15 @@ const HLS: &str = "-c copy -f hls -hls_time 1 -hls_list_size 12 -hls_flags delet
 const PAGE: &str = r#"<!doctype html><video id="video" muted autoplay></video>
 <script src="node_modules/hls.js/dist/hls.min.js"></script>
 <script type="importmap">
-    { "imports": { "p2p-media-loader-core": "./node_modules/p2p-media-loader-core/dist/p2p-media-loader-core.es.min.js" } }
+    { "imports": {
+        "p2p-media-loader-core": "./node_modules/p2p-media-loader-core/dist/p2p-media-loader-core-hls.es.min.js",
+        "p2p-media-loader-core/hls": "./node_modules/p2p-media-loader-core/dist/p2p-media-loader-core-hls.es.min.js"
+    } }
 </script>
 <script type="module">
     import { HlsJsP2PEngine } from './node_modules/p2p-media-loader-hlsjs/dist/p2p-media-loader-hlsjs.es.min.js';
     const sharing = { from_peers_bytes: 0, from_node_bytes: 0 };
-    const core = { announceTrackers: [location.hash.slice(1)], rtcConfig: { iceServers: [] }, highDemandTimeWindow: 1 };
+    const core = { announceTrackers: [location.hash.slice(1)], rtcConfig: { iceServers: [] }, urgentBufferThreshold: 1 };
     const hls = new (HlsJsP2PEngine.injectMixin(Hls))({ enableWorker: false, liveSyncDurationCount: 3, p2p: { core } });
     hls.p2pEngine.addEventListener('onChunkDownloaded', (bytes, source) => {
         sharing[source === 'p2p' ? 'from_peers_bytes' : 'from_node_bytes'] += bytes;
