@@ -10,4 +10,3 @@ mod fuzz;
 mod hostile;
 mod node;
 mod peers;
-mod transport;
