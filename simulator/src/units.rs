@@ -1,5 +1,7 @@
 //! Quantities as people write them, on the command line and in scenarios: `1Mbit`, `20..100`.
 
+pub use hamlet_overlay::base::rate::{ParseRateError, Rate};
+
 use hamlet_overlay::base::duration;
 use serde::{
     Deserialize, Deserializer, Serialize,
@@ -75,43 +77,6 @@ macro_rules! as_text {
 }
 pub(crate) use as_text;
 
-/// A bit rate: a number of bits per second, or one with a unit, as in `500kbit` or `1.5Mbit`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Rate {
-    /// In bits per second.
-    pub bits_per_s: u64,
-}
-
-/// An invalid bit rate.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("invalid bit rate `{0}`: expected bits per second, or 500kbit, 1.5Mbit, 1Gbit")]
-pub struct ParseRateError(String);
-
-impl FromStr for Rate {
-    type Err = ParseRateError;
-
-    fn from_str(text: &str) -> Result<Rate, ParseRateError> {
-        match hamlet_overlay::base::rate::parse_bits_per_s(text) {
-            Some(bits_per_s @ ..=1_000_000_000_000_000) => Ok(Rate { bits_per_s }),
-            _ => Err(ParseRateError(text.to_owned())),
-        }
-    }
-}
-
-impl fmt::Display for Rate {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let bits = self.bits_per_s;
-        match () {
-            () if bits.is_multiple_of(1_000_000) => write!(f, "{}Mbit", bits / 1_000_000),
-            () if bits.is_multiple_of(1_000) => write!(f, "{}kbit", bits / 1_000),
-            () => write!(f, "{bits}bit"),
-        }
-    }
-}
-
-as_text!(Rate);
-
 /// A range of milliseconds, as in `20..100`, or one number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Milliseconds(pub RangeInclusive<Duration>);
@@ -167,18 +132,6 @@ pub fn seconds(text: &str) -> Result<Duration, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn rates_are_read_as_people_write_them() {
-        let bits = |text: &str| text.parse::<Rate>().map(|rate| rate.bits_per_s).ok();
-        assert_eq!(bits("1Mbit"), Some(1_000_000));
-        assert_eq!(bits("1.5 mbit/s"), Some(1_500_000));
-        assert_eq!(bits("64000"), Some(64_000));
-        assert_eq!(bits("500kbit"), Some(500_000));
-        for wrong in ["", "fast", "0", "-1Mbit", "1MB", "1e30", "nan"] {
-            assert_eq!(bits(wrong), None, "{wrong}");
-        }
-    }
 
     #[test]
     fn stretches_of_milliseconds_are_read() {

@@ -5,7 +5,6 @@ mod file;
 pub mod keep;
 mod listeners;
 pub mod network;
-pub mod rate;
 mod settings;
 mod time;
 pub mod uri;
@@ -13,9 +12,9 @@ mod visitors;
 
 pub use address::{check_address, parse_address, parse_contact, parse_listener};
 pub use file::{ConfigError, ConfigFile, EXAMPLE, LogFormat};
+pub use hamlet_overlay::base::rate::{Allowance, Rate};
 pub use listeners::addresses;
 pub use listeners::all_addresses;
-pub use rate::{Allowance, Rate};
 pub use settings::{
     CertificateFiles, DEFAULT_HTTP, DEFAULT_LOG, LogSettings, Overrides, Settings, parse_protocol,
 };
