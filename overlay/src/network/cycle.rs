@@ -27,9 +27,6 @@ pub enum Side {
 }
 
 impl Side {
-    /// Both.
-    pub const BOTH: [Side; 2] = [Side::Before, Side::After];
-
     pub(super) fn other(self) -> Side {
         match self {
             Side::Before => Side::After,

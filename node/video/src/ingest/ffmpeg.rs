@@ -210,11 +210,6 @@ impl Feed {
         Ok((read > 0).then(|| bytes.freeze()))
     }
 
-    /// Whether a publisher with a wrong stream key came.
-    pub fn is_refusing(&self) -> bool {
-        self.said.borrow().refusing
-    }
-
     /// The last line of its log.
     pub fn last_line(&self) -> String {
         self.said.borrow().line.clone()

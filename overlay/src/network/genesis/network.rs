@@ -60,14 +60,6 @@ impl Network {
         &self.coder
     }
 
-    /// Whether an uplink of this rate can carry all streams at their highest rates. A member uploads about as much as
-    /// it receives.
-    pub fn is_borne_by(&self, bits_per_s: u64) -> bool {
-        let rates = self.publishers().iter();
-        let all = rates.fold(0, |sum: u64, one| sum.saturating_add(one.max_bits_per_s));
-        bits_per_s >= all
-    }
-
     /// The parameters of the genesis.
     pub fn parameters(&self) -> &Parameters {
         &self.genesis.parameters
@@ -101,13 +93,6 @@ impl Network {
             founding: self.clusters.len(),
             rules: self.genesis.rules,
         }
-    }
-
-    /// The founding cluster from which the cluster of this number comes by splits; `None` if no cluster can have the
-    /// number, or if the number does not tell.
-    pub fn root_of(&self, number: u64) -> Option<&Cluster> {
-        self.way(&self.numbers().lineage(number)?)
-            .map(|(root, _)| root)
     }
 
     /// The founding cluster of a lineage, and the clusters that lead from there to its end, each split from the one

@@ -228,11 +228,6 @@ impl Batch {
         batch
     }
 
-    /// Whether it has nothing but its keys.
-    pub fn is_hollow(&self) -> bool {
-        self.parts().all(|(_, values)| values.is_none())
-    }
-
     /// Whether none of its values was dropped.
     pub(crate) fn is_whole(&self) -> bool {
         self.parts().all(|(_, values)| values.is_some())
