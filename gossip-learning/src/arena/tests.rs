@@ -154,7 +154,7 @@ fn hooks_see_the_messages_of_chosen_peers_and_merge_in_place_of_the_mean() {
             forged += usize::from(is_forged);
         }
         out.fill(3.0);
-        Ok::<(), std::convert::Infallible>(())
+        Ok::<(), !>(())
     };
     let hooks = Hooks {
         attack: Some(&mut attack),

@@ -16,7 +16,6 @@ use hamlet_overlay::{
 };
 use std::{
     collections::BTreeSet,
-    convert::Infallible,
     ops::{Deref, DerefMut},
     sync::Arc,
 };
@@ -48,9 +47,9 @@ pub fn number(id: PeerId) -> usize {
 }
 
 impl Course for Links {
-    type Event = Infallible;
+    type Event = !;
 
-    fn happen(_: &mut test_kit::World<Links>, event: Infallible) {
+    fn happen(_: &mut test_kit::World<Links>, event: !) {
         match event {}
     }
 

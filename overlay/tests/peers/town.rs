@@ -27,7 +27,6 @@ use hamlet_overlay::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     ops::{Deref, DerefMut},
     sync::Arc,
 };
@@ -95,9 +94,9 @@ impl Downlink {
 }
 
 impl Course for Links {
-    type Event = Infallible;
+    type Event = !;
 
-    fn happen(_: &mut World<Links>, event: Infallible) {
+    fn happen(_: &mut World<Links>, event: !) {
         match event {}
     }
 

@@ -15,10 +15,7 @@ use hamlet_overlay::{
     peer::Peer,
     test_kit::{Course, World},
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How many frames of each class eavesdroppers keep.
 const KEPT: usize = 512;
@@ -54,9 +51,9 @@ pub struct Links {
 }
 
 impl Course for Links {
-    type Event = Infallible;
+    type Event = !;
 
-    fn happen(_: &mut World<Links>, event: Infallible) {
+    fn happen(_: &mut World<Links>, event: !) {
         match event {}
     }
 

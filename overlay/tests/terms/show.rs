@@ -239,7 +239,7 @@ impl Show {
         let mut linked = self
             .peers
             .get(&id)
-            .map_or_else(Vec::new, |peer| peer.connected_peers());
+            .map_or_default(|peer| peer.connected_peers());
         linked.retain(|other| self.peers.contains_key(other));
         linked
     }

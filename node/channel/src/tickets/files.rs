@@ -10,7 +10,6 @@ use hamlet_overlay::base::identity::PeerId;
 use hamlet_peer::storage::data::{Folder, json, write_private};
 use std::{
     collections::BTreeMap,
-    convert::Infallible,
     path::PathBuf,
     sync::{Arc, PoisonError},
     time::Duration,
@@ -112,7 +111,7 @@ impl Tickets {
 
     /// Stores each change, and tries again until the disk takes it.
     #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-    pub(super) async fn keep_saving(self: &Arc<Self>) -> Infallible {
+    pub(super) async fn keep_saving(self: &Arc<Self>) -> ! {
         let mut changed = self.changed.subscribe();
         loop {
             if !self.state().access.unsaved.is_empty() {

@@ -92,7 +92,7 @@ impl Tickets {
     pub async fn talk(self: Arc<Self>, handle: PeerHandle) -> Result<(), Stopped> {
         tokio::select! {
             stopped = self.exchange(&handle) => stopped,
-            never = self.keep_saving() => match never {},
+            never = self.keep_saving() => never,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use hamlet_base::diagnosis::Reason;
 use hamlet_runtime::status::{Status, StreamStatus};
-use std::{collections::BTreeSet, convert::Infallible, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -13,7 +13,7 @@ const READ_EVERY: Duration = Duration::from_millis(1_500);
 pub(super) async fn log(
     status: impl AsyncFn() -> Option<Status>,
     matter: impl Fn(&StreamStatus) -> bool,
-) -> Infallible {
+) -> ! {
     let (mut logged, mut last): (Option<BTreeSet<Reason>>, _) = (None, None);
     loop {
         sleep(READ_EVERY).await;

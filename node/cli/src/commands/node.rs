@@ -148,7 +148,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     node.log_start();
     let status = async || Status::of(node.parts(), "").await.ok();
     let interrupted = tokio::select! {
-        never = diagnoses::log(status, matters) => match never {},
+        never = diagnoses::log(status, matters) => never,
         interrupted = &mut interrupted => interrupted,
         () = node.parts().left.notified() => Ok(()),
     };

@@ -18,7 +18,6 @@ use hamlet_video::ingest::{
     Format, Input, Published, SharedInput, certificate, delivery, source::lead,
 };
 use std::{
-    convert::Infallible,
     future::{pending, ready},
     io::{IsTerminal, stdout},
     path::PathBuf,
@@ -116,7 +115,7 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             let status = async || Status::of(node.parts(), "").await.ok();
             let published = tokio::select! {
                 published = publishing => published.map(Some),
-                never = diagnoses::log(status, |stream| stream.own) => match never {},
+                never = diagnoses::log(status, |stream| stream.own) => never,
                 interrupted = signals::interrupted() => interrupted
                     .map(|()| None)
                     .map_err(|error| Failure::new(Kind::Failed, error)),
@@ -200,7 +199,7 @@ impl Arguments {
             let status = async || client.status().await.ok();
             let published = tokio::select! {
                 published = client.publish(input.clone(), format, self.source.rate) => published,
-                never = diagnoses::log(status, |stream| stream.own) => match never {},
+                never = diagnoses::log(status, |stream| stream.own) => never,
             };
             let failure = match published {
                 Err(failure) if failure.kind == Kind::Unreachable => failure,
@@ -236,11 +235,11 @@ impl Arguments {
             if format == Format::LiveTs {
                 input.for_each(|_| ready(())).await;
             }
-            pending::<Infallible>().await
+            pending().await
         };
         tokio::select! {
             client = back => Some(client),
-            never = lost => match never {},
+            never = lost => never,
             () = sleep(Duration::from_secs(self.wait)) => None,
         }
     }

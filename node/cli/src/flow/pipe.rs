@@ -15,7 +15,7 @@ use hamlet_broker::{
 };
 use hamlet_overlay::topic::{Cursor, Move};
 use hamlet_topics::replica::MAX_WRITE_BYTES;
-use std::{cell::RefCell, convert::Infallible, time::Duration};
+use std::{cell::RefCell, time::Duration};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{info, warn};
 
@@ -77,7 +77,7 @@ pub async fn run(node: &RetryingClient, pipe: &Pipe, drains: bool) -> Result<(),
     };
     tokio::select! {
         result = working => result.map_err(|why: Failure| Failure::new(why.kind, format!("pipe {}: {why}", pipe.cursor))),
-        never = run.tell() => match never {},
+        never = run.tell() => never,
     }
 }
 
@@ -330,7 +330,7 @@ impl Run<'_> {
     }
 
     /// Tells the node how the pipe does, for its page and for `hamlet flow show`.
-    async fn tell(&self) -> Infallible {
+    async fn tell(&self) -> ! {
         let node = RetryingClient {
             patience: Duration::ZERO,
             ..self.node.clone()

@@ -7,13 +7,13 @@ use hamlet_base::{
 };
 use hamlet_channel::{channel::Channel, routes::channel::health, streaming::Streaming};
 use hamlet_peer::storage::data::Folder;
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 use tokio::time::sleep;
 use tracing::info;
 
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-pub(super) async fn run(streaming: &Streaming, channel: &Channel) -> Infallible {
+pub(super) async fn run(streaming: &Streaming, channel: &Channel) -> ! {
     let (mut serving, mut raised) = (Vec::new(), Vec::<Raised>::new());
     loop {
         sleep(LOOK_EVERY).await;
@@ -47,7 +47,7 @@ pub(super) async fn run(streaming: &Streaming, channel: &Channel) -> Infallible 
     }
 }
 
-pub(super) async fn watch_disk(folder: &Folder, channel: &Channel) -> Infallible {
+pub(super) async fn watch_disk(folder: &Folder, channel: &Channel) -> ! {
     loop {
         let path = folder.path().to_owned();
         let space = blocking(move || disk::space(path)).await;

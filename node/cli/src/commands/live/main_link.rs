@@ -6,7 +6,7 @@ use hamlet_channel::{
     streaming::Streaming,
     tickets::{links::Link, unix_s},
 };
-use std::{convert::Infallible, future::pending, time::Duration};
+use std::{future::pending, time::Duration};
 use tokio::time::sleep;
 use tracing::warn;
 
@@ -29,7 +29,7 @@ impl MainLink {
     }
 
     /// Creates another when it has expired, or could not be created. Revoking it creates none.
-    pub async fn renew(mut self, streaming: &Streaming) -> Infallible {
+    pub async fn renew(mut self, streaming: &Streaming) -> ! {
         while let Some(link) = &self.0 {
             sleep(LOOK_EVERY).await;
             if link

@@ -252,7 +252,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
         };
         tokio::select! {
             ended = arguments.serve(node, settings, listener, &router, forwarding) => ended,
-            never = renewal => match never {},
+            never = renewal => never,
             () = node.parts().left.notified() => Ok(()),
         }
     };
@@ -573,12 +573,12 @@ impl Arguments {
         tokio::select! {
             failure = asked => Err(failure),
             failure = shows.publish() => Err(failure),
-            never = diagnoses::log(status, matters) => match never {},
-            never = router.follow(channel) => match never {},
-            never = on_show::follow(self.on_show.as_deref(), streaming, on_air) => match never {},
-            never = main_link.renew(streaming) => match never {},
-            never = checkup::run(streaming, channel) => match never {},
-            never = checkup::watch_disk(&folder, channel) => match never {},
+            never = diagnoses::log(status, matters) => never,
+            never = router.follow(channel) => never,
+            never = on_show::follow(self.on_show.as_deref(), streaming, on_air) => never,
+            never = main_link.renew(streaming) => never,
+            never = checkup::run(streaming, channel) => never,
+            never = checkup::watch_disk(&folder, channel) => never,
         }
     }
 }

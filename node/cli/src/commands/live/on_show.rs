@@ -3,7 +3,6 @@
 use hamlet_channel::{routes::links::private::link_to_watch, streaming::Streaming};
 use hamlet_video::show::{Phase, Source};
 use std::{
-    convert::Infallible,
     env,
     future::pending,
     path::{self, Path, PathBuf},
@@ -123,7 +122,7 @@ pub(super) async fn follow(
     program: Option<&Path>,
     streaming: &Streaming,
     source: watch::Receiver<Option<Source>>,
-) -> Infallible {
+) -> ! {
     let Some((program, channel)) = program.zip(streaming.channel()) else {
         pending().await
     };

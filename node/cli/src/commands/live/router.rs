@@ -8,7 +8,6 @@ use hamlet_transport::{
     swarm::{PortMappings, is_carrier_grade, is_local},
 };
 use std::{
-    convert::Infallible,
     future::pending,
     net::{IpAddr, SocketAddr},
     time::Duration,
@@ -192,7 +191,7 @@ impl Router {
     }
 
     /// Keeps the advice on the admin page up to date, and logs it whenever a mapping changes it.
-    pub async fn follow(&self, channel: &Channel) -> Infallible {
+    pub async fn follow(&self, channel: &Channel) -> ! {
         let (mut mapping, mut allowed) = (self.mappings.first(), self.allowed.clone());
         mapping.mark_changed();
         loop {

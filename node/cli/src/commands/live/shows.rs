@@ -22,7 +22,6 @@ use hamlet_video::{
     show::Source,
 };
 use std::{
-    convert::Infallible,
     future::{pending, ready},
     path::Path,
     sync::Arc,
@@ -213,8 +212,8 @@ impl<'a> Shows<'a> {
             let on_air = OnAir(self.channel);
             let published = tokio::select! {
                 published = publisher.publish_show(Box::pin(input.clone()), format, self.arguments.source.rate) => published,
-                never = on_air.note() => match never {},
-                never = discard(&waiting) => match never {},
+                never = on_air.note() => never,
+                never = discard(&waiting) => never,
                 another = self.next.next() => {
                     shows.push(Show { input, format, from });
                     next = another;
@@ -232,7 +231,7 @@ impl<'a> Shows<'a> {
             }
             next = tokio::select! {
                 another = self.next.next() => another,
-                never = discard(&waiting) => match never {},
+                never = discard(&waiting) => never,
                 () = sleep(RETURN_AFTER) => None,
             };
             shows.retain_mut(|it| it.from != Source::Encoder || !has_ended(&mut it.input));
@@ -245,7 +244,7 @@ fn has_ended(input: &mut SharedInput) -> bool {
 }
 
 /// Drops what an encoder among these sends.
-async fn discard(shows: &[Show]) -> Infallible {
+async fn discard(shows: &[Show]) -> ! {
     if let Some(show) = shows.iter().find(|it| it.from == Source::Encoder) {
         show.input.clone().for_each(|_| ready(())).await;
     }
@@ -256,7 +255,7 @@ async fn discard(shows: &[Show]) -> Infallible {
 struct OnAir<'a>(&'a Arc<Channel>);
 
 impl OnAir<'_> {
-    async fn note(&self) -> Infallible {
+    async fn note(&self) -> ! {
         loop {
             self.0.set_live(true);
             sleep(NOTE_EVERY).await;

@@ -28,7 +28,6 @@ use instant_acme::{
     OrderStatus, RetryPolicy,
 };
 use std::{
-    convert::Infallible,
     error::Error,
     fs, io, iter,
     path::PathBuf,
@@ -135,7 +134,7 @@ impl Acme {
     }
 
     /// Replaces that file after two thirds of its lifetime. Servers read it again for new connections.
-    pub async fn renew(&self, diagnoses: &Diagnoses) -> Infallible {
+    pub async fn renew(&self, diagnoses: &Diagnoses) -> ! {
         let mut is_new = false;
         loop {
             let pause = match self.validity().await {
