@@ -30,7 +30,8 @@ pub struct Settings {
     /// How long a leader waits after a block before it proposes commands, so that more of them share the next block's
     /// votes; and a quarter of that after the first command came. If more members sent commands than may be faulty, it
     /// waits a quarter as long.
-    pub pace: Duration,
+    #[serde(rename = "pace")]
+    pub block_interval: Duration,
     /// How many bytes of new commands a replica accepts from each other member. Commands beyond that arrive in a block, or
     /// are sent again later.
     pub intake: Allowance,
@@ -44,7 +45,7 @@ impl Default for Settings {
             delay: Duration::from_millis(150),
             timeout_max: Duration::from_secs(20),
             beat: Duration::from_secs(1),
-            pace: Duration::ZERO,
+            block_interval: Duration::ZERO,
             intake: Allowance {
                 at_once: 32 << 10,
                 per_second: 16 << 10,

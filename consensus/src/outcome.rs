@@ -1,4 +1,4 @@
-//! Outcomes of commands, the hash tree over those of a height, and proofs for outsiders.
+//! Outcomes of commands, the Merkle tree over those of a height, and proofs for outsiders.
 
 use crate::{
     certificate::{Certificate, Claim},
@@ -41,7 +41,7 @@ fn node(left: &Hash, right: &Hash) -> Hash {
     Domain::Node.hash(&text)
 }
 
-/// The root of the binary hash tree over these outcomes. A last node without a sibling goes up unchanged. The root of
+/// The root of the binary Merkle tree over these outcomes. A last node without a sibling goes up unchanged. The root of
 /// no outcomes is zeros.
 pub fn root(outcomes: &[Outcome]) -> Hash {
     let mut level: Vec<Hash> = outcomes.iter().map(Outcome::leaf).collect();

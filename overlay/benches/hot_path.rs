@@ -155,8 +155,8 @@ fn coding(criterion: &mut Criterion) {
         let mut some: Vec<_> = shards.iter().cloned().map(Some).collect();
         some[..lost].fill(None);
         some[usize::from(k) + lost..].fill(None);
-        group.bench_function("restore a quarter", |bencher| {
-            bencher.iter(|| coder.restore(black_box(&some)));
+        group.bench_function("decode a quarter", |bencher| {
+            bencher.iter(|| coder.decode(black_box(&some)));
         });
 
         // The alternative that was not taken, measured at the same sizes.
@@ -183,7 +183,7 @@ fn coding(criterion: &mut Criterion) {
         group.bench_function("encode, reed-solomon-simd", |bencher| {
             bencher.iter(|| encode().map(|parity| black_box(parity).len()));
         });
-        group.bench_function("restore a quarter, reed-solomon-simd", |bencher| {
+        group.bench_function("decode a quarter, reed-solomon-simd", |bencher| {
             bencher.iter(|| {
                 let mut decoder = ReedSolomonDecoder::new(data, parity, len)?;
                 for (place, shard) in padded.iter().enumerate().skip(lost) {
@@ -192,8 +192,8 @@ fn coding(criterion: &mut Criterion) {
                 for (place, shard) in recovery.iter().enumerate().take(lost) {
                     decoder.add_recovery_shard(place, shard)?;
                 }
-                let restored = decoder.decode()?.restored_original_iter().count();
-                Ok::<_, reed_solomon_simd::Error>(black_box(restored))
+                let decoded = decoder.decode()?.restored_original_iter().count();
+                Ok::<_, reed_solomon_simd::Error>(black_box(decoded))
             });
         });
         group.finish();

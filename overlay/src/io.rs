@@ -39,7 +39,7 @@ pub enum Input {
     },
     /// Publish the next segment of this peer's own stream, cut now.
     Publish(Cut),
-    /// Receive a stream, restore its segments and hand them out.
+    /// Receive a stream, decode its segments and hand them out.
     Subscribe(StreamNumber),
     /// Only relay a stream from now on.
     Unsubscribe(StreamNumber),
@@ -165,7 +165,7 @@ pub enum Event {
     /// This peer, as the source, did not publish a segment.
     NotPublished(PublishError),
     /// A segment was decoded and verified, possibly out of order.
-    Restored {
+    Decoded {
         /// The stream.
         stream: StreamNumber,
         /// The segment.

@@ -161,7 +161,7 @@ fn of_command(command: &Command) -> (Kind, Kind) {
         return ("command_malformed", "block_malformed");
     };
     let said = match command {
-        ClusterCommand::Said(said) => said.saying,
+        ClusterCommand::Said(said) => said.entry,
         ClusterCommand::Neighbour(_) => return ("command_neighbour", "block_neighbour"),
         ClusterCommand::Ask(_) => return ("command_ask", "block_ask"),
         ClusterCommand::Walks(_) => return ("command_walks", "block_walks"),

@@ -3,7 +3,7 @@
 use crate::{
     behaviour::Kind,
     churn::{Group, Sessions, State},
-    links::{Rates, Routers},
+    links::{NatSettings, Rates},
     machines::Fault,
     packets::{AccessLine, Packets},
     settings::{Membership, Settings},
@@ -165,7 +165,7 @@ impl Findings<'_> {
             ..
         } = self.settings;
         self.add(
-            links.routers.share == 0.0 && links.routers != Routers::default(),
+            links.routers.share == 0.0 && links.routers != NatSettings::default(),
             "links.routers.own_ports",
             "nobody is behind NAT",
         );

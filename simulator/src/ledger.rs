@@ -28,12 +28,12 @@ impl Sent {
 /// The fate of one segment at the honest receivers.
 #[derive(Clone, Debug, Default)]
 pub struct Arrivals {
-    /// The peers that restored it, and how long after the cut, in microseconds.
-    pub restored: Vec<(u32, u32)>,
+    /// The peers that decoded it, and how long after the cut, in microseconds.
+    pub decoded: Vec<(u32, u32)>,
     /// How many of those who handed it out handed out something else than the source cut.
     pub altered: u64,
     there: FixedBitSet,
-    /// The peers that restored it within the deadline.
+    /// The peers that decoded it within the deadline.
     pub on_time: FixedBitSet,
     /// Those that had to ask for shards.
     pub repaired: FixedBitSet,
@@ -43,7 +43,7 @@ pub struct Arrivals {
 
 impl Arrivals {
     fn add(&mut self, other: &Arrivals) {
-        self.restored.extend(&other.restored);
+        self.decoded.extend(&other.decoded);
         self.altered += other.altered;
         self.there.union_with(&other.there);
         self.on_time.union_with(&other.on_time);
@@ -125,9 +125,9 @@ impl Ledger {
         }
     }
 
-    /// An honest receiver restored the segment at this place, this long after it was cut. Only the first time
+    /// An honest receiver decoded the segment at this place, this long after it was cut. Only the first time
     /// counts.
-    pub fn restored(&mut self, peer: usize, place: usize, after: Duration, repaired: bool) {
+    pub fn decoded(&mut self, peer: usize, place: usize, after: Duration, repaired: bool) {
         if let Some(arrivals) = self.by_segment.get_mut(place) {
             if arrivals.there.contains(peer) {
                 return;
@@ -140,7 +140,7 @@ impl Ledger {
                 arrivals.repaired.grow_and_insert(peer);
             }
             let micros = after.as_micros().min(u32::MAX.into());
-            arrivals.restored.push((peer as u32, micros as u32));
+            arrivals.decoded.push((peer as u32, micros as u32));
         }
     }
 

@@ -55,8 +55,8 @@ pub enum Purpose {
     Beacons,
     /// The peers that newcomers know.
     Contacts,
-    /// Who is behind a router.
-    Routers,
+    /// Who is behind NAT.
+    Nat,
 }
 
 /// The random numbers of one world that serve one purpose.

@@ -22,7 +22,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 pub use crate::links::LinkSettings;
 pub use hamlet_consensus::Model as FaultModel;
-pub use hamlet_overlay::network::lineage::{RULES, Rules, TERMS};
+pub use hamlet_overlay::network::lineage::{NEWEST_PROTOCOL, ProtocolVersion, TERMS};
 
 /// Everything that a world is made from.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,8 +37,8 @@ pub struct Settings {
     pub parameters: Parameters,
     /// How peers come to their places in clusters.
     pub membership: Membership,
-    /// The rules that members of clusters execute at first.
-    pub rules: Rules,
+    /// The protocol version that clusters execute at first.
+    pub rules: ProtocolVersion,
     /// How many streams there are, each of a source of its own.
     pub streams: usize,
     /// The rate of each stream, in bits per second.
@@ -166,7 +166,7 @@ impl Settings {
     pub const WARM_UP: Duration = span::WARM_UP;
     /// How long a segment is waited for. The world goes on for this long after the last one was cut.
     pub const DRAIN: Duration = Duration::from_secs(5);
-    /// A segment restored within this time of its cut is on time.
+    /// A segment decoded within this time of its cut is on time.
     pub const DEADLINE: Duration = Duration::from_millis(1500);
     /// After how long in the network a peer that came (back) must get every segment on time.
     pub const SETTLING: Duration = Duration::from_secs(10);

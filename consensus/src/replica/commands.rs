@@ -6,7 +6,7 @@
 //!
 //! **Command intake** bounds a flood. A Byzantine member can send different commands to each member, and all of them get
 //! ordered: 16 KiB a second in the long run. As a leader it can also fill a block of 256 KiB, once in `n` views, and each
-//! honest leader's view lasts at least a quarter of the block interval (`pace`). With 10 of 32 members Byzantine and a
+//! honest leader's view lasts at least a quarter of the block interval. With 10 of 32 members Byzantine and a
 //! block interval of 1 s, that is at most 625 KiB a second (`tests/replicas/flood.rs`). Honest commands have their turn in
 //! every block.
 

@@ -24,7 +24,7 @@ impl<A: Application> Replica<A> {
             return;
         }
         let is_late = self.timing.is_late(self.now);
-        if voted || !is_late && (!self.timing.fresh || self.now < self.paced()) {
+        if voted || !is_late && (!self.timing.fresh || self.now < self.proposal_due()) {
             return;
         }
         self.timing.fresh = false;

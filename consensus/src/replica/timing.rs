@@ -119,23 +119,25 @@ impl<A: Application> Replica<A> {
     }
 
     /// When leaders may propose commands: sooner if more members sent some than may be faulty.
-    pub(super) fn paced(&self) -> Time {
-        let pace = self.settings.pace;
-        let usual = self.paced_at_most();
+    pub(super) fn proposal_due(&self) -> Time {
+        let block_interval = self.settings.block_interval;
+        let usual = self.proposal_due_at_most();
         if self.pool.speakers() <= self.epoch.faults() {
             return usual;
         }
         let decided = self.timing.decided;
-        let decided = decided.map_or(Time::ZERO, |decided| decided + pace / 4);
-        decided.max(self.timing.heard + pace / 8).min(usual)
+        let decided = decided.map_or(Time::ZERO, |decided| decided + block_interval / 4);
+        decided
+            .max(self.timing.heard + block_interval / 8)
+            .min(usual)
     }
 
     /// The same, if other members sent none.
-    fn paced_at_most(&self) -> Time {
-        let pace = self.settings.pace;
+    fn proposal_due_at_most(&self) -> Time {
+        let block_interval = self.settings.block_interval;
         let decided = self.timing.decided;
-        let decided = decided.map_or(Time::ZERO, |decided| decided + pace);
-        decided.max(self.timing.waits + pace / 4)
+        let decided = decided.map_or(Time::ZERO, |decided| decided + block_interval);
+        decided.max(self.timing.waits + block_interval / 4)
     }
 
     /// How many views have passed since the last commit.
@@ -156,13 +158,13 @@ impl<A: Application> Replica<A> {
             self.timing.deadline = None;
             self.timing.late = None;
         } else if self.timing.deadline.is_none() {
-            let from = self.now.max(self.ripe()).max(self.paced_at_most());
+            let from = self.now.max(self.ripe()).max(self.proposal_due_at_most());
             self.timing.deadline = Some(from + timeout);
             self.timing.late = Some(from + timeout / 3);
         }
         if busy || self.seals.are_wanted() {
             // The delays let a member hear that all have given up the view at its time-out.
-            let from = self.now.max(self.paced_at_most()) + self.delay() * 2;
+            let from = self.now.max(self.proposal_due_at_most()) + self.delay() * 2;
             self.timing.repeat.get_or_insert(from + timeout);
         } else {
             self.timing.repeat = None;
@@ -172,7 +174,7 @@ impl<A: Application> Replica<A> {
             self.timing.beat = self.now + self.settings.beat;
             let new = std::mem::take(&mut self.timing.greets);
             // While all is well, blocks get decided without help.
-            let late = self.paced_at_most() + self.settings.delay * 2;
+            let late = self.proposal_due_at_most() + self.settings.delay * 2;
             // In an epoch that is over, members that are behind ask by themselves.
             if self.ending().is_none() {
                 self.send_status(self.epoch.all(), busy && self.now >= late || new);
@@ -323,7 +325,7 @@ impl<A: Application> Replica<A> {
                 .late
                 .filter(|late| self.epoch.leader(self.view) == self.me && *late > self.now),
             self.timing.repeat,
-            Some(self.paced()).filter(|paced| *paced > self.now && self.timing.fresh),
+            Some(self.proposal_due()).filter(|due| *due > self.now && self.timing.fresh),
             self.catch_up.due(&self.settings, self.epoch.size()),
             Some(self.timing.beat),
         ];

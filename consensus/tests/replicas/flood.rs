@@ -33,7 +33,7 @@ fn junk(height: u64, to: u8, tick: usize) -> Message {
 /// second, and does not propose.
 fn flooded(intake: Allowance) -> (usize, usize) {
     let mut cluster = cluster(Settings {
-        pace: Duration::from_millis(500),
+        block_interval: Duration::from_millis(500),
         intake,
         ..Settings::default()
     });

@@ -64,13 +64,13 @@ fn a_stuck_member_asks_for_the_certificates_that_it_lacks() {
     assert!(member.has_sent(asks(member.replica.view())));
 }
 
-/// Commands of several members within the pace share one block.
+/// Commands of several members within the block interval share one block.
 #[test]
 fn leaders_wait_for_more_to_say() {
-    let pace = Duration::from_secs(1);
-    let blocks = |pace| {
+    let block_interval = Duration::from_secs(1);
+    let blocks = |block_interval| {
         let mut cluster = cluster(Settings {
-            pace,
+            block_interval,
             ..Settings::default()
         });
         for round in 0..3 {
@@ -86,16 +86,16 @@ fn leaders_wait_for_more_to_say() {
         assert_eq!((said, &heights[..]), (24, &[heights[0]; 4][..]));
         heights[0]
     };
-    assert_eq!(blocks(pace), 3);
+    assert_eq!(blocks(block_interval), 3);
     assert_eq!(blocks(Duration::ZERO), 12);
 }
 
-/// Commands of more than `f` members do not wait for the whole pace.
+/// Commands of more than `f` members do not wait for the whole block interval.
 #[test]
 fn commands_of_many_members_are_decided_soon() {
     let decided = |speakers| {
         let mut cluster = cluster(Settings {
-            pace: Duration::from_secs(8),
+            block_interval: Duration::from_secs(8),
             ..Settings::default()
         });
         let say = |cluster: &mut crate::common::Cluster, members, text: &str| {

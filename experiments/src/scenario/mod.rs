@@ -32,7 +32,8 @@ use hamlet_simulator::{
     packets::Packets,
     publisher::SourceSettings,
     settings::{
-        Adversaries, FaultModel, Membership, Origin, Rules, SettingsError, Signatures, TERMS,
+        Adversaries, FaultModel, Membership, Origin, ProtocolVersion, SettingsError, Signatures,
+        TERMS,
     },
     wrong::Wrong,
 };
@@ -67,7 +68,7 @@ pub struct Scenario {
     pub membership: Option<Membership>,
     /// The protocol version that members of clusters execute at first.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub rules: Option<Rules>,
+    pub rules: Option<ProtocolVersion>,
     /// Whether links carry whole messages or packets. Left out, packets if the scenario has settings for them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link_model: Option<LinkModel>,
@@ -335,7 +336,7 @@ impl Scenario {
         })
     }
 
-    fn rules(&self) -> Rules {
+    fn rules(&self) -> ProtocolVersion {
         self.rules.unwrap_or(if self.is_init() { TERMS } else { 0 })
     }
 

@@ -14,9 +14,9 @@ use hamlet_overlay::base::duration;
 use hamlet_simulator::{
     behaviour::{AdversarySpec, Attack, Kind},
     churn::Sessions,
-    links::{Latency, Loss, Rates, Routers},
+    links::{Latency, Loss, NatSettings, Rates},
     publisher::Publishing,
-    settings::{Adversaries, FaultModel, Membership, Origin, RULES, Rules},
+    settings::{Adversaries, FaultModel, Membership, NEWEST_PROTOCOL, Origin, ProtocolVersion},
 };
 use std::{path::PathBuf, time::Duration};
 
@@ -96,8 +96,8 @@ pub struct Overrides {
     #[arg(long, value_name = "MEMBERSHIP", value_parser = membership)]
     membership: Option<Membership>,
     /// The protocol version that clusters begin with: 0 to 3
-    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(Rules).range(..=i64::from(RULES)))]
-    rules: Option<Rules>,
+    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(ProtocolVersion).range(..=i64::from(NEWEST_PROTOCOL)))]
+    rules: Option<ProtocolVersion>,
     /// How long an epoch of a cluster lasts at least [default: 4000]
     #[arg(long, value_name = "MS", value_parser = duration::milliseconds::<u32>(0..=u32::MAX.into()))]
     epoch_ms: Option<u32>,
@@ -126,9 +126,9 @@ pub struct Overrides {
     /// The share of messages or packets that are lost [default: 0]
     #[arg(long, value_name = "SHARE")]
     loss: Option<Loss>,
-    /// The share of peers behind routers, which others cannot dial [default: 0]
+    /// The share of peers behind NAT, which others cannot dial [default: 0]
     #[arg(long, value_name = "SHARE")]
-    routers: Option<Routers>,
+    routers: Option<NatSettings>,
     /// The rate at which a peer can send, over all its links, the source too [default: any amount]
     #[arg(long, value_name = "RATE")]
     uplink: Option<Rate>,

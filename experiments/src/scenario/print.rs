@@ -61,7 +61,7 @@ pub fn commented(source: &Source) -> Result<String, String> {
     Ok(all)
 }
 
-/// A comment in lines of a bearable length.
+/// A comment in lines of a readable length.
 fn comment(to: &mut String, text: &str) {
     let mut line = String::from("#");
     for word in text.split_whitespace() {

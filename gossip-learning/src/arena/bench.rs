@@ -86,9 +86,11 @@ impl Arena {
         let (peers, graph) = (self.peers(), links(&self.settings, world));
         // Clients judge nothing, so a server keeps its records and notes in the place of the first.
         let is_server = peer == self.server();
-        let seat = if is_server { 0 } else { peer as usize };
+        let holder = if is_server { 0 } else { peer as usize };
         let first = slot * records(&self.settings, world);
-        let own = graph.map_or(seat * peers..(seat + 1) * peers, |graph| graph.arcs(peer));
+        let own = graph.map_or(holder * peers..(holder + 1) * peers, |graph| {
+            graph.arcs(peer)
+        });
         let records = self
             .records
             .get_mut(first + own.start..first + own.end)
@@ -105,9 +107,11 @@ impl Arena {
         };
         // The note of the own merged model lies behind those of others.
         let is_own = |note: &Note| note.from == peer;
-        let merged = inbox.take_back(seat, |numbers, age| Note::read(numbers, age).filter(is_own));
+        let merged = inbox.take_back(holder, |numbers, age| {
+            Note::read(numbers, age).filter(is_own)
+        });
         let held = inbox
-            .held(seat)
+            .held(holder)
             .filter_map(|(numbers, age)| Note::read(numbers, age));
         before.clear();
         before.extend(held.filter(|note| !is_own(note)));
@@ -122,7 +126,7 @@ impl Arena {
         let mut numbers = [0.0; Note::WIDTH];
         for note in notes.iter().chain([&merged]) {
             note.write(&mut numbers);
-            inbox.push(seat, &numbers, note.age);
+            inbox.push(holder, &numbers, note.age);
         }
     }
 }

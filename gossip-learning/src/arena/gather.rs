@@ -97,7 +97,7 @@ pub(super) fn gather(
 }
 
 /// Merges the newest model with the own one, half and half, unless the jury objects. The merged one is as old as
-/// the older of both, as far as the jury lets the newest claim its age. A jury of fewer than half its seats does
+/// the older of both, as far as the jury lets the newest claim its age. A jury that is less than half full does
 /// not judge, and lets nothing in.
 ///
 /// The newest, and those that judge it, are what models have `learned` beyond the one that everybody began with. A regression begins
@@ -110,7 +110,7 @@ fn one_by_one(
     (weights, learned, age): (&[f32], &[f32], u32),
     scratch: &mut Scratch,
 ) -> bool {
-    if 2 * inbox.len(peer) < inbox.seats() {
+    if 2 * inbox.len(peer) < inbox.capacity() {
         return true;
     }
     let own = slot.newest.iter().zip(start);

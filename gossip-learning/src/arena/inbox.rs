@@ -53,7 +53,7 @@ impl Inbox {
     }
 
     /// How many models a peer can hold.
-    pub(super) fn seats(&self) -> usize {
+    pub(super) fn capacity(&self) -> usize {
         self.models
     }
 

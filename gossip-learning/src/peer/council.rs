@@ -14,7 +14,7 @@ use std::{collections::VecDeque, mem};
 const MAX_WAITING: usize = 16;
 const MAX_SENDERS: usize = 64;
 /// The earlier models that a panel looks at, as many as in a simulation.
-const SEATS: usize = 32;
+const PANEL_SIZE: usize = 32;
 /// How many times as far off as its sketch a model may be. By chance it is within a third of that; one that is further off
 /// was aimed past the sketch by somebody who knows its signs.
 const HIDDEN: f32 = 2.0;
@@ -130,7 +130,8 @@ impl Council {
         let mut found = Vec::new();
         self.merged = Some(self.panel.weigh(own_note, &mut notes, memory, &mut found));
         self.before.extend(notes);
-        self.before.drain(..self.before.len().saturating_sub(SEATS));
+        self.before
+            .drain(..self.before.len().saturating_sub(PANEL_SIZE));
         let mut weights = vec![0.0; came.len()];
         (places.into_iter().zip(found)).for_each(|(place, weight)| weights[place] = weight);
         weights

@@ -11,7 +11,7 @@ use hamlet_overlay::{
     cluster::{Papers, Start, Step},
     context::segment_ops::Compute,
     io::{Cut, Input, Output},
-    network::{admission::Credential, genesis::Network, lineage::RULES, view::View},
+    network::{admission::Credential, genesis::Network, lineage::NEWEST_PROTOCOL, view::View},
     peer::{Peer, Setup},
 };
 use std::{collections::BTreeMap, sync::Arc};
@@ -47,7 +47,7 @@ pub fn start(network: &Network, number: u8) -> Peer {
         }),
         nonce: [0; 16],
         forgetful: false,
-        executes: RULES,
+        executes: NEWEST_PROTOCOL,
     };
     peer.agree(&begins).expect("nothing is stored");
     for link in links {

@@ -107,7 +107,7 @@ pub fn message(bytes: &[u8]) {
             has_raised_limits: true,
             ..Ledger::default()
         }),
-        keepers: ReplicaSet {
+        replicas: ReplicaSet {
             network: Hash::default(),
             cluster: 0,
             epoch: 0,

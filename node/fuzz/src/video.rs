@@ -29,7 +29,7 @@ pub fn streams() -> Vec<Vec<u8>> {
     ]
 }
 
-/// Packets of pictures that hold the first byte of a PES header with PTS and DTS, the first two, and so on.
+/// Packets of video that hold the first byte of a PES header with PTS and DTS, the first two, and so on.
 fn short_headers() -> Vec<u8> {
     let header = [
         0, 0, 1, 0xe0, 0, 0, 0x80, 0xc0, 10, 0x31, 0, 1, 0, 1, 0x11, 0, 1, 0, 1,
@@ -80,7 +80,7 @@ pub fn transport_stream(bytes: &[u8]) {
     cutter.end();
 }
 
-/// Remuxed pictures and sound are not longer than the segments that they came from, but for the boxes around them.
+/// Remuxed video and sound are not longer than the segments that they came from, but for the boxes around them.
 pub fn remuxed(bytes: &[u8]) {
     let (mut remuxer, mut segments, mut fragments) = (Remuxer::default(), 0, 0);
     for (number, payload) in (0..).zip(bytes.chunks(10 * PACKET_BYTES)) {
@@ -94,7 +94,7 @@ pub fn remuxed(bytes: &[u8]) {
         };
         segments += payload.len();
         for fragment in remuxer.push(&segment, number % 5 == 4) {
-            // No picture and no frame of sound is shorter than a byte, and each takes 16 bytes of tables and a
+            // No frame of video or sound is shorter than a byte, and each takes 16 bytes of tables and a
             // length or two.
             fragments += fragment.bytes.len();
             assert!(fragment.bytes.starts_with(&[0, 0]) && !fragment.init.bytes.is_empty());

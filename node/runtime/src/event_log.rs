@@ -1,6 +1,8 @@
 //! Log lines about what happens to the peer.
 
-use hamlet_overlay::{base::identity::PeerId, cluster::Agreed, io::Event, network::lineage::RULES};
+use hamlet_overlay::{
+    base::identity::PeerId, cluster::Agreed, io::Event, network::lineage::NEWEST_PROTOCOL,
+};
 use hamlet_peer::driver::PeerHandle;
 use tokio::sync::broadcast::error::RecvError;
 use tracing::{debug, error, info, warn};
@@ -94,7 +96,7 @@ pub(super) fn log_events(handle: &PeerHandle, closed: bool) {
                 }
                 Ok((_, Event::Agreed(Agreed::Outdated(rules)))) => {
                     error!(
-                        "this peer's cluster now uses protocol version {rules}, and this program knows versions up to {RULES}: the peer still relays, but \
+                        "this peer's cluster now uses protocol version {rules}, and this program knows versions up to {NEWEST_PROTOCOL}: the peer still relays, but \
                          has lost its place. Install a newer version of hamlet and restart the node"
                     );
                 }

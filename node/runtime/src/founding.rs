@@ -11,7 +11,7 @@ use hamlet_overlay::{
     network::{
         admission::Admission,
         genesis::{Founder, Genesis, Model, Network, Parameters, Publisher},
-        lineage::{RAISED_LIMITS, Rules, TERMS},
+        lineage::{ProtocolVersion, RAISED_LIMITS, TERMS},
     },
 };
 use hamlet_peer::{
@@ -292,8 +292,8 @@ impl Draft<'_> {
         })
     }
 
-    /// The newest rules by which such a network gains anything.
-    fn rules(&self) -> Rules {
+    /// The newest protocol version by which such a network gains anything.
+    fn rules(&self) -> ProtocolVersion {
         match self.admit {
             Admit::Closed => RAISED_LIMITS,
             _ if self.no_owner => TERMS - 1,

@@ -135,7 +135,7 @@ impl Node {
             testbed.apply(&mut config);
         }
         let tickets = Tickets::open(tickets::Setup {
-            path: folder.taken_back(),
+            path: folder.revoked_links(),
             network: network.id(),
             publishers: network.genesis().publishers.clone(),
             signer: Ed25519Signer::from_secret(&key.secret()),

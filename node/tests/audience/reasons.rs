@@ -155,12 +155,12 @@ fn peers_outside_the_cluster_are_listed_with_their_addresses() {
 fn viewer_limits_follow_the_measured_rate() {
     let show = Show::new();
     let _node = show.source(&["--upload-limit", "20Mbit", "--viewers", "100"]);
-    let seats_of = |words: &[&str]| ask(show.at_source(words))?["nodes"][0]["seats"].as_u64();
-    assert_eq!(seats_of(&["link"]), Some(100));
-    let seats = || seats_of(&["link", "--server-only"]);
-    assert_eq!(seats(), Some(20));
+    let limit_of = |words: &[&str]| ask(show.at_source(words))?["nodes"][0]["seats"].as_u64();
+    assert_eq!(limit_of(&["link"]), Some(100));
+    let limit = || limit_of(&["link", "--server-only"]);
+    assert_eq!(limit(), Some(20));
     let _publisher = show.publish(&["--clip", "--rate", "2Mbit"]);
-    wait("fewer seats", || {
-        seats().filter(|seats| (6..=9).contains(seats))
+    wait("a lower viewer limit", || {
+        limit().filter(|limit| (6..=9).contains(limit))
     });
 }

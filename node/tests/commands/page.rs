@@ -185,7 +185,7 @@ fn check_dashboard(metrics: &str) {
     assert!(asked.len() > 10, "{asked:?}");
     let counted = |name: &&str| metrics.lines().any(|line| line.starts_with(*name));
     let missing: Vec<_> = asked.into_iter().filter(|name| !counted(name)).collect();
-    // A source has nothing to restore, and this one neither learns nor has topics.
+    // A source has nothing to decode, and this one neither learns nor has topics.
     let absent = [
         "hamlet_learning_error",
         "hamlet_learning_models_total",

@@ -24,8 +24,8 @@ use tokio::{
 
 /// How long anything may take before a test gives it up.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// Pictures that come before and after the source was away: more than before alone.
-const PICTURES: &str = "240";
+/// Frames that come before and after the source was away: more than before alone.
+const FRAMES: &str = "240";
 const CLIP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/video/assets/clip.ts");
 
 /// Limits the demonstrations that run at a time: each has encoders, players or a browser beside it, and on a busy machine
@@ -144,7 +144,7 @@ async fn the_page_plays_the_stream_in_mid_stream() {
     let (mut browser, page) = demonstration.page(&chromium).await;
     let mut seen = Vec::new();
     let begun = Instant::now();
-    // Three times, each later than the one before in time and pictures.
+    // Three times, each later than the one before in time and frames.
     while seen.len() < 3 {
         assert!(begun.elapsed() < TIMEOUT, "{seen:?}");
         sleep(Duration::from_millis(300)).await;
@@ -241,12 +241,12 @@ async fn a_page_plays_on_when_its_source_returns() {
     demonstration.stop().await;
 }
 
-/// An encoder of ffmpeg's test picture and tone, which sends by UDP until it is dropped. All of them send from
+/// An encoder of ffmpeg's test pattern and tone, which sends by UDP until it is dropped. All of them send from
 /// the same port: for the node they are one source.
 fn encoder(ffmpeg: &Path, to: u16, from: u16, arguments: &str) -> Child {
     let url = format!("udp://127.0.0.1:{to}?localport={from}&pkt_size=1316");
-    let picture = "-f lavfi -i testsrc2=s=320x180:r=30 -f lavfi -i sine=r=48000 -pix_fmt yuv420p";
-    send(ffmpeg, &format!("{picture} {arguments} -f mpegts {url}"))
+    let pattern = "-f lavfi -i testsrc2=s=320x180:r=30 -f lavfi -i sine=r=48000 -pix_fmt yuv420p";
+    send(ffmpeg, &format!("{pattern} {arguments} -f mpegts {url}"))
 }
 
 /// An ffmpeg that sends what these words say until it is dropped.
@@ -300,7 +300,7 @@ async fn the_page_says_what_browsers_cannot_play_and_what_to_do() {
             ],
         ),
         (
-            // A wide picture of narrow pixels.
+            // A wide frame of narrow pixels.
             format!("{h264} -vf scale=720:576,setsar=64/45 -c:a aac"),
             vec![
                 plays.to_owned(),
@@ -499,7 +499,7 @@ async fn leaves_and_returns(ffmpeg: &Path, format: &str, url: &str) {
     let watching = format!("{}/live.mp4", demonstration.base);
     // One request for all of it: the viewer touches nothing.
     let words = format!(
-        "-hide_banner -v error -i {watching} -frames:v {PICTURES} -f null -progress - -stats_period 0.2 -"
+        "-hide_banner -v error -i {watching} -frames:v {FRAMES} -f null -progress - -stats_period 0.2 -"
     );
     let viewer = Command::new(ffmpeg)
         .args(words.split(' '))
@@ -527,7 +527,7 @@ async fn leaves_and_returns(ffmpeg: &Path, format: &str, url: &str) {
     tokio::pin!(watched);
     let output = loop {
         tokio::select! {
-            output = &mut watched => break output.expect("all pictures come").unwrap(),
+            output = &mut watched => break output.expect("all frames come").unwrap(),
             status = encoder.wait() => {
                 // The port takes a moment to be listened on again.
                 assert!(begun.elapsed() < TIMEOUT, "{status:?}");
@@ -542,7 +542,7 @@ async fn leaves_and_returns(ffmpeg: &Path, format: &str, url: &str) {
         .lines()
         .rev()
         .find_map(|line| line.strip_prefix("frame="));
-    assert_eq!(shown, Some(PICTURES), "{progress}");
+    assert_eq!(shown, Some(FRAMES), "{progress}");
     demonstration.stop().await;
 }
 

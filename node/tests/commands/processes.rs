@@ -213,7 +213,7 @@ fn every_process_writes_what_was_published_while_some_are_killed() {
                 let status = watcher.process.wait();
                 assert_eq!(status.code(), Some(6), "{}", watcher.process.log());
                 let bytes = watcher.bytes();
-                // Only a service description comes before the clip's first picture.
+                // Only a service description comes before the clip's first frame.
                 let began = if *name == "ts" { 188 } else { 0 };
                 assert!(bytes.len() > 50_000 && source.bytes[began..].starts_with(&bytes));
             } else {

@@ -9,7 +9,7 @@ use hamlet_overlay::{
     io::{Cut, Segment},
     network::{
         genesis::{Founder, Genesis, Network, Parameters, Publisher},
-        lineage::RULES,
+        lineage::NEWEST_PROTOCOL,
     },
 };
 use hamlet_peer::driver::{self, Clock, DriverConfig, PeerHandle, StartError};
@@ -51,7 +51,7 @@ pub fn found(peers: usize, kind: TransportKind) -> Arc<Network> {
     founders.sort_by_key(|founder| founder.id);
     let genesis = Genesis {
         follows: Vec::new(),
-        rules: RULES,
+        rules: NEWEST_PROTOCOL,
         admission: Default::default(),
         name: "test".to_owned(),
         parameters: Parameters::for_peers(peers),

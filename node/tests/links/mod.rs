@@ -63,7 +63,7 @@ fn a_link_opens_its_stream_and_nothing_else_until_it_ends() {
     let part = |player: u64, ticket: &str| {
         get(&format!("/live.mp4?after=&player={player}&ticket={ticket}"))
     };
-    wait("a picture", || (part(1, &ticket).0 == 200).then_some(()));
+    wait("video", || (part(1, &ticket).0 == 200).then_some(()));
     assert_eq!(get("/w").0, 200);
     assert_eq!(get(&format!("/live.json?ticket={ticket}")).0, 200);
     let playlist = format!("/hls/live.m3u8?player=1&ticket={ticket}");
@@ -115,9 +115,9 @@ fn a_link_opens_its_stream_and_nothing_else_until_it_ends() {
         let answer = town.request(0, "GET", &format!("{path}{ticket}"), &elsewhere);
         assert_eq!(answer.unwrap().0, code, "{path}");
     }
-    // An endless answer would keep no seat.
+    // An endless answer would keep no session.
     assert_eq!(get(&format!("/live.mp4?player=1&ticket={ticket}")).0, 400);
-    // Two seats are taken by whoever asks first.
+    // The two that ask first are admitted.
     assert!(matches!(part(2, &ticket).0, 200 | 204));
     let (code, full) = part(3, &ticket);
     assert!(code == 503 && full.contains("viewer limit"), "{full}");
@@ -143,7 +143,7 @@ async fn a_browser_shows_the_stream_behind_a_link() {
     let town = Town::found(1, &[]);
     let (node, publish, at) = node(&town);
     let (link, ticket) = link(&town, &at, &[]);
-    wait("a picture", || {
+    wait("video", || {
         let path = format!("/live.mp4?after=&player=1&ticket={ticket}");
         (ask(&at, "GET", &path).0 == 200).then_some(())
     });
@@ -162,7 +162,7 @@ async fn a_browser_shows_the_stream_behind_a_link() {
         }
     };
     let text = |seen: &Value, part: &str| seen[part].as_str().unwrap_or_default().to_owned();
-    until("the picture moves", &|seen| {
+    until("the video moves", &|seen| {
         seen["time"].as_f64() > Some(2.0)
             && text(seen, "says").is_empty()
             && text(seen, "delay").contains("behind live")

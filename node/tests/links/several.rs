@@ -17,7 +17,7 @@ use tokio::{
     time::sleep,
 };
 
-/// Notes in a page when its first picture came, the longest time without one, and how often the video began anew.
+/// Notes in a page when its first frame came, the longest time without one, and how often the video began anew.
 const PROBE: &str = "window.seen = { first: 0, last: 0, still: 0, frames: 0, begun: 0 };
     addEventListener('loadstart', ({ target }) => {
         const frame = now => {
@@ -30,7 +30,7 @@ const PROBE: &str = "window.seen = { first: 0, last: 0, still: 0, frames: 0, beg
         if (!seen.begun++) target.requestVideoFrameCallback(frame);
     }, true);";
 
-/// Nodes with seats, of which the first publishes.
+/// Nodes that serve viewers, of which the first publishes.
 struct Stage {
     nodes: Vec<Process>,
     _publish: Process,
@@ -39,16 +39,19 @@ struct Stage {
 }
 
 impl Stage {
-    /// The source has no seats, so that viewers go on to nodes that may fail.
-    fn new(peers: usize, seats: u16, source: &[&str], words: &[&str]) -> Stage {
+    /// The source serves no viewers, so that viewers go on to nodes that may fail.
+    fn new(peers: usize, viewer_limit: u16, source: &[&str], words: &[&str]) -> Stage {
         let town = Town::found(peers, &[]);
         let nodes = (0..peers).map(|peer| {
-            let seats = if peer == 0 { 0 } else { seats }.to_string();
-            let command = town.on(peer, &[&["node", "--viewers", &seats], words].concat());
+            let viewer_limit = if peer == 0 { 0 } else { viewer_limit }.to_string();
+            let command = town.on(
+                peer,
+                &[&["node", "--viewers", &viewer_limit], words].concat(),
+            );
             town.start(&format!("node-{peer}"), command)
         });
         let nodes = nodes.collect();
-        let link = wait("the seats of all nodes", || {
+        let link = wait("the offers of all nodes", || {
             let written = town.ask(0, &["link"])?;
             (written["nodes"].as_array()?.len() == peers)
                 .then(|| written["link"].as_str().unwrap().to_owned())
@@ -70,7 +73,7 @@ impl Stage {
         self.link.split_once('#').unwrap().1
     }
 
-    /// Sends a signal to the node of a page. Returns how long its picture stands, in milliseconds.
+    /// Sends a signal to the node of a page. Returns how long its video stands still, in milliseconds.
     async fn fail(&self, browser: &mut Browser, page: &Page, signal: &str) -> f64 {
         let site = until(
             browser,
@@ -112,7 +115,7 @@ async fn a_page_goes_on_in_its_buffer_when_nodes_are_full_killed_or_silent() {
 }
 
 #[test]
-fn a_node_that_was_away_learns_that_a_link_is_taken_back() {
+fn a_node_that_was_away_learns_that_a_link_is_revoked() {
     let mut stage = Stage::new(3, 5, &["--clip"], &[]);
     stage.nodes.pop().unwrap().kill();
     let about = |peer| {
@@ -122,7 +125,7 @@ fn a_node_that_was_away_learns_that_a_link_is_taken_back() {
             &format!("/live.json?ticket={}", stage.ticket()),
         )
     };
-    let take_back = || {
+    let revoke = || {
         stage
             .town
             .ask(0, &["link", "--revoke", &stage.link])
@@ -131,7 +134,7 @@ fn a_node_that_was_away_learns_that_a_link_is_taken_back() {
     };
     assert_eq!(about(1).0, 200);
     let away = json!([format!("http://{}", stage.at(2))]);
-    wait("the second node", || (take_back() == away).then_some(()));
+    wait("the second node", || (revoke() == away).then_some(()));
     assert!(about(1).1.contains("revoked"));
     let _back = stage
         .town
@@ -142,7 +145,7 @@ fn a_node_that_was_away_learns_that_a_link_is_taken_back() {
             .status(2)
             .filter(|_| about(2).1.contains("revoked"))
     });
-    assert_eq!(take_back(), json!([]));
+    assert_eq!(revoke(), json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -264,11 +267,11 @@ async fn two_hundred_viewers_get_the_whole_stream_from_eight_nodes() {
     let begun = now();
     let viewers = futures::future::join_all((0..200).map(|number| watch(&stage, number))).await;
     let at = |node| viewers.iter().filter(|viewer| viewer.0 == node).count();
-    let seated: Vec<usize> = (0..8).map(at).collect();
+    let admitted: Vec<usize> = (0..8).map(at).collect();
     let pause = viewers.iter().map(|viewer| viewer.1).max().unwrap();
     let rate = viewers.iter().map(|viewer| viewer.2).min().unwrap() * 8 / 30_000;
-    println!("viewers by node: {seated:?}");
-    assert!(seated.iter().all(|viewers| *viewers <= 29));
+    println!("viewers by node: {admitted:?}");
+    assert!(admitted.iter().all(|viewers| *viewers <= 29));
     // The film has 1,850 kbit/s, and the page buffers 1.3 s.
     target(
         &since(begun),

@@ -6,8 +6,8 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-/// Small moving pictures, thirty a second.
-pub const PICTURES: &str = "-f lavfi -i testsrc2=s=320x180:r=30";
+/// A small test pattern, thirty frames a second.
+pub const VIDEO: &str = "-f lavfi -i testsrc2=s=320x180:r=30";
 /// A tone.
 pub const SOUND: &str = "-f lavfi -i sine=r=48000";
 /// How most encoders encode.

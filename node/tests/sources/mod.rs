@@ -15,7 +15,7 @@ use crate::support::{
     tools::tool,
     town::{free_ports, wait},
 };
-use encoder::{Encoder, PICTURES, SOUND, X264, make};
+use encoder::{Encoder, SOUND, VIDEO, X264, make};
 use hamlet_overlay::network::genesis::Parameters;
 use hamlet_video::ingest::{self, source};
 use stage::Stage;
@@ -77,10 +77,10 @@ fn a_publisher_that_lost_its_network_can_return() {
         let url = address(protocol, rest);
         let publisher = stage.publish(&[&url]);
         publisher.logs("waiting for a publisher");
-        let words = format!("{PICTURES} {SOUND} {X264} -f {format} {url}");
+        let words = format!("{VIDEO} {SOUND} {X264} -f {format} {url}");
         let lost = Encoder::sending(&ffmpeg, &words);
         publisher.logs("a publisher has come");
-        stage.wait_for_pictures();
+        stage.wait_for_video();
         lost.freeze();
         let frozen = Instant::now();
         publisher.logs("the publisher has left");
@@ -92,7 +92,7 @@ fn a_publisher_that_lost_its_network_can_return() {
         let _returned = Encoder::taken(&ffmpeg, &words, || {
             publisher.log().matches("a publisher has come").count() == 2
         });
-        stage.wait_for_pictures();
+        stage.wait_for_video();
     }
 }
 
@@ -104,7 +104,7 @@ fn rtmp_is_for_those_who_know_the_key() {
     let url = address("rtmp", "/live/s3cret");
     let publisher = stage.publish(&[&url, "--log", "debug"]);
     publisher.logs("waiting for a publisher");
-    let words = format!("{PICTURES} {X264} -f flv");
+    let words = format!("{VIDEO} {X264} -f flv");
     let wrong = url.replace("s3cret", "wrong");
     let mut stranger = Encoder::sending(&ffmpeg, &format!("{words} {wrong}"));
     publisher.logs("a publisher was refused");
@@ -115,7 +115,7 @@ fn rtmp_is_for_those_who_know_the_key() {
     let _owner = Encoder::taken(&ffmpeg, &format!("{words} {url}"), || {
         publisher.log().contains("a publisher has come")
     });
-    stage.wait_for_pictures();
+    stage.wait_for_video();
     assert!(!publisher.log().contains("s3cret"), "{}", publisher.log());
 }
 
@@ -131,9 +131,9 @@ fn sound_tracks_may_be_silent_or_several() {
     publisher.logs("waiting for a publisher");
     let begun = Instant::now();
     // There is no second key frame, and sound is given up when all ends, after 30 s.
-    let words = format!("{PICTURES} {SOUND} {X264} -g 9999 {mute} -f flv {url}");
+    let words = format!("{VIDEO} {SOUND} {X264} -g 9999 {mute} -f flv {url}");
     let mut encoder = Encoder::sending(&ffmpeg, &words);
-    stage.wait_for_pictures();
+    stage.wait_for_video();
     within(
         Duration::from_secs(25),
         begun.elapsed(),
@@ -148,12 +148,12 @@ fn sound_tracks_may_be_silent_or_several() {
     let url = address("srt", "");
     let publisher = stage.publish(&[&url]);
     publisher.logs("waiting for a publisher");
-    let words = format!("{PICTURES} {SOUND} {X264} {mute} -f mpegts {url}");
+    let words = format!("{VIDEO} {SOUND} {X264} {mute} -f mpegts {url}");
     let encoder = Encoder::sending(&ffmpeg, &words);
-    stage.wait_for_pictures();
+    stage.wait_for_video();
     drop(encoder);
     publisher.logs("the publisher has left");
-    let two = format!("{PICTURES} {SOUND} {SOUND} -map 0 -map 1 -map 2 {X264} -f mpegts {url}");
+    let two = format!("{VIDEO} {SOUND} {SOUND} -map 0 -map 1 -map 2 {X264} -f mpegts {url}");
     let _encoder = Encoder::taken(&ffmpeg, &two, || {
         let streams = stage.probe(&ffmpeg);
         streams.matches("Audio: aac").count() == 2
@@ -165,7 +165,7 @@ fn publishing_again_begins_at_once() {
     let stage = Stage::begin();
     for _ in 0..3 {
         let mut publisher = stage.publish(&["--clip"]);
-        stage.wait_for_pictures();
+        stage.wait_for_video();
         sleep(Duration::from_secs(1));
         let newest = stage.published();
         publisher.signal("-INT");
@@ -199,14 +199,14 @@ fn a_pipe_may_bring_nothing_yet() {
 fn a_stream_outlives_its_node() {
     let mut stage = Stage::begin();
     let mut publisher = stage.publish(&["--clip", "--wait", "20"]);
-    stage.wait_for_pictures();
+    stage.wait_for_video();
     stage.restart();
     publisher.logs("the stream goes on if it is back");
-    stage.wait_for_pictures();
+    stage.wait_for_video();
     publisher.signal("-INT");
     assert!(publisher.wait().success());
     let mut publisher = stage.publish(&["--clip", "--wait", "1"]);
-    stage.wait_for_pictures();
+    stage.wait_for_video();
     stage.end();
     assert_eq!(publisher.wait().code(), Some(6), "{}", publisher.log());
 }
@@ -220,14 +220,14 @@ fn containers_are_published_as_they_are() {
     // The last one is what camcorders and some receivers write.
     for name in ["film.mp4", "film.mkv", "film.mov", "film.flv", "film.m2ts"] {
         let file = folder.join(name);
-        make(&ffmpeg, &format!("{PICTURES} {SOUND} -t 2 {X264}"), &file);
+        make(&ffmpeg, &format!("{VIDEO} {SOUND} -t 2 {X264}"), &file);
         let mut publisher = match name {
             "film.mkv" => stage.publish_piped("-", &file),
             "film.flv" => stage.publish_piped("/dev/stdin", &file),
             _ => stage.publish(&[file.to_str().unwrap()]),
         };
         let begun = Instant::now();
-        let about = stage.wait_for_pictures();
+        let about = stage.wait_for_video();
         // Blu-ray, for which the last one is made, knows no AAC.
         let heard = about["audio"].is_object() || name == "film.m2ts";
         assert!(heard, "{name}: {about}");
@@ -240,10 +240,10 @@ fn containers_are_published_as_they_are() {
     for name in ["film.mp4", "film.m2ts"] {
         let file = folder.join(name);
         let mut publisher = stage.publish(&[file.to_str().unwrap(), "--loop"]);
-        stage.wait_for_pictures();
+        stage.wait_for_video();
         // Its end comes and goes.
         sleep(Duration::from_secs(3));
-        stage.wait_for_pictures();
+        stage.wait_for_video();
         assert_eq!(publisher.code(), None, "{}", publisher.log());
     }
 }
@@ -272,11 +272,11 @@ fn enhanced(flv: &[u8]) -> Vec<u8> {
 
 #[test]
 #[ignore = "needs ffmpeg"]
-fn pictures_that_are_new_to_ffmpeg_are_named() {
+fn video_that_is_new_to_ffmpeg_is_named() {
     let ffmpeg = tool("ffmpeg");
     let stage = Stage::begin();
     let file = stage.folder().join("film.flv");
-    make(&ffmpeg, &format!("{PICTURES} {SOUND} -t 2 {X264}"), &file);
+    make(&ffmpeg, &format!("{VIDEO} {SOUND} -t 2 {X264}"), &file);
     std::fs::write(&file, enhanced(&std::fs::read(&file).unwrap())).unwrap();
     // An ffmpeg that knows them takes them, and then browsers do not.
     stage.publish(&[file.to_str().unwrap()]).logs("HEVC");
@@ -321,7 +321,7 @@ fn streams_that_browsers_cannot_play_are_reported_and_can_be_converted() {
         ),
     ] {
         let file = folder.join(name);
-        make(&ffmpeg, &format!("{PICTURES} {SOUND} -t 4 {codecs}"), &file);
+        make(&ffmpeg, &format!("{VIDEO} {SOUND} -t 4 {codecs}"), &file);
         let file = file.to_str().unwrap();
         if !said.is_empty() {
             let publisher = stage.publish(&[file]);
@@ -346,16 +346,16 @@ fn live_sources_are_converted_too() {
         let url = address(protocol, "");
         let mut publisher = stage.publish(&[&url, "--transcode"]);
         publisher.logs("waiting for");
-        let words = format!("{PICTURES} {SOUND} -c:v mpeg2video -g 15 -c:a mp2 -f mpegts {url}");
+        let words = format!("{VIDEO} {SOUND} -c:v mpeg2video -g 15 -c:a mp2 -f mpegts {url}");
         let encoder = Encoder::sending(&ffmpeg, &words);
         stage.wait_for_codecs("avc1", "mp4a", &mut publisher);
         drop(encoder);
         publisher.logs("the publisher has left");
-        let words = format!("{PICTURES} {SOUND} {X264} -f mpegts {url}");
+        let words = format!("{VIDEO} {SOUND} {X264} -f mpegts {url}");
         let _encoder = Encoder::taken(&ffmpeg, &words, || {
             publisher.log().matches("a publisher has come").count() == 2
         });
-        stage.wait_for_pictures();
+        stage.wait_for_video();
     }
 }
 
@@ -370,9 +370,9 @@ fn mpeg_ts_comes_in_rtp() {
     let to = url.replace("udp", "rtp");
     let _encoder = Encoder::sending(
         &ffmpeg,
-        &format!("{PICTURES} {SOUND} {X264} -f rtp_mpegts {to}"),
+        &format!("{VIDEO} {SOUND} {X264} -f rtp_mpegts {to}"),
     );
-    stage.wait_for_pictures();
+    stage.wait_for_video();
     assert!(!publisher.log().contains("left out"), "{}", publisher.log());
     assert!(
         !stage.node.log().contains("left out"),
@@ -383,14 +383,14 @@ fn mpeg_ts_comes_in_rtp() {
 
 #[tokio::test(start_paused = true)]
 #[ignore = "needs ffmpeg"]
-async fn sound_that_pauses_does_not_stop_the_pictures() {
+async fn sound_that_pauses_does_not_stop_the_video() {
     let ffmpeg = tool("ffmpeg");
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("talk.ts");
     let talk = "-f lavfi -i sine=r=48000:d=12,aselect='lt(mod(t\\,6)\\,2)'";
     make(
         &ffmpeg,
-        &format!("{talk} {PICTURES} -map 1 -map 0 -t 12 {X264}"),
+        &format!("{talk} {VIDEO} -map 1 -map 0 -t 12 {X264}"),
         &file,
     );
     let (input, format) = source::open(&file, &ffmpeg).await.unwrap();
@@ -424,7 +424,7 @@ fn a_stream_waits_while_the_disk_is_full_and_goes_on_by_itself() {
     assert_eq!(stage.published(), 0);
     assert_eq!(node.log().matches("has stopped").count(), 1);
     node.set_full(false);
-    stage.wait_for_pictures();
+    stage.wait_for_video();
     node.logs("there is room again");
 }
 
@@ -433,7 +433,7 @@ fn a_stream_waits_while_the_disk_is_full_and_goes_on_by_itself() {
 fn a_file_that_is_cut_off_is_published_and_fails() {
     let stage = Stage::begin();
     let file = stage.folder().join("film.mkv");
-    make(&tool("ffmpeg"), &format!("{PICTURES} -t 2 {X264}"), &file);
+    make(&tool("ffmpeg"), &format!("{VIDEO} -t 2 {X264}"), &file);
     let whole = std::fs::read(&file).unwrap();
     for (length, code) in [(whole.len() * 3 / 4, 5), (whole.len(), 0)] {
         std::fs::write(&file, &whole[..length]).unwrap();

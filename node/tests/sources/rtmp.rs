@@ -2,7 +2,7 @@
 
 use super::{
     address,
-    encoder::{Encoder, PICTURES, SOUND, X264, make},
+    encoder::{Encoder, SOUND, VIDEO, X264, make},
     film::Film,
     stage::Stage,
 };
@@ -42,7 +42,7 @@ async fn published(film: &Film, ffmpeg: &str, encoding: Option<Encoding>) -> Fil
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs ffmpeg"]
 async fn h264_and_aac_arrive_unchanged_without_ffmpeg() {
-    let film = Film::made(&format!("{PICTURES} {SOUND} -t 3 {X264} -bf 2 -f flv"));
+    let film = Film::made(&format!("{VIDEO} {SOUND} -t 3 {X264} -bf 2 -f flv"));
     let got = published(&film, "/nowhere/ffmpeg", None).await;
     let [sent, got] = [film, got].map(|it| {
         let [video, audio] = ["v", "a"].map(|track| it.frames(track, "pts_time"));
@@ -66,7 +66,7 @@ async fn other_codecs_go_through_ffmpeg() {
         ("-c:a mp3", None, "Audio: mp3"),
         ("-c:v flv1", Some(Encoding::default()), "Audio: aac"),
     ] {
-        let film = Film::made(&format!("{PICTURES} {SOUND} -t 3 {X264} {codecs} -f flv"));
+        let film = Film::made(&format!("{VIDEO} {SOUND} -t 3 {X264} {codecs} -f flv"));
         let got = published(&film, "ffmpeg", encoding).await;
         let described = got.read("-hide_banner");
         assert!(
@@ -84,9 +84,9 @@ fn an_encoder_is_told_why_it_is_refused_and_replaces_only_one_that_has_stalled()
     let (stage, url) = (Stage::begin(), address("rtmp", "/live/key"));
     let publisher = stage.publish(&[&url]);
     publisher.logs("waiting for a publisher");
-    let first = Encoder::sending(&ffmpeg, &format!("{PICTURES} {X264} -f flv {url}"));
-    stage.wait_for_pictures();
-    let film = Film::made(&format!("{PICTURES} -t 1 {X264} -f flv"));
+    let first = Encoder::sending(&ffmpeg, &format!("{VIDEO} {X264} -f flv {url}"));
+    stage.wait_for_video();
+    let film = Film::made(&format!("{VIDEO} -t 1 {X264} -f flv"));
     let send = |suffix| film.read(&format!("-v error -c copy -f flv {url}{suffix}"));
     assert!(send("s").contains("the stream key is wrong"));
     assert!(send("").contains("another encoder is publishing"));

@@ -83,10 +83,10 @@ impl Stage {
         })
     }
 
-    /// Waits until the page plays pictures that are new.
-    pub fn wait_for_pictures(&self) -> Value {
+    /// Waits until the page plays video that is new.
+    pub fn wait_for_video(&self) -> Value {
         let before = self.published();
-        wait("pictures", || {
+        wait("video", || {
             let about = self.about();
             let plays = about["state"] == "playing" && about["video"].is_object();
             (plays && self.published() > before + 2).then_some(about)
@@ -94,13 +94,13 @@ impl Stage {
     }
 
     /// Waits until the page plays these codecs.
-    pub fn wait_for_codecs(&self, pictures: &str, sound: &str, publisher: &mut Process) {
+    pub fn wait_for_codecs(&self, video: &str, sound: &str, publisher: &mut Process) {
         wait("codecs", || {
             assert_eq!(publisher.code(), None, "{}", publisher.log());
             let about = self.about();
             let codecs = about["codecs"].as_str()?;
             let plays = about["state"] == "playing" && about["unsupported"].is_null();
-            (plays && codecs.contains(pictures) && codecs.contains(sound)).then_some(())
+            (plays && codecs.contains(video) && codecs.contains(sound)).then_some(())
         });
     }
 

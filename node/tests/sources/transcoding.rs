@@ -1,7 +1,7 @@
 //! Transcoding of live sources whose encoder or ffmpeg has trouble.
 
 use super::{
-    encoder::{PICTURES, SOUND, X264},
+    encoder::{SOUND, VIDEO, X264},
     film::Film,
     stage::Stage,
 };
@@ -45,7 +45,7 @@ fn wrapped(folder: &Path, command: &str) -> PathBuf {
 #[ignore = "needs ffmpeg"]
 async fn a_stall_between_keyframes_costs_no_frame() {
     let ffmpeg = tool("ffmpeg");
-    let got = transcoded(&sent(&format!("{PICTURES} -t 4 {X264} -g 999")), &ffmpeg).await;
+    let got = transcoded(&sent(&format!("{VIDEO} -t 4 {X264} -g 999")), &ffmpeg).await;
     assert_eq!(got.frames("v", "width").len(), 120);
 }
 
@@ -54,7 +54,7 @@ async fn a_stall_between_keyframes_costs_no_frame() {
 async fn a_turned_phone_and_late_audio_are_followed() {
     let ffmpeg = tool("ffmpeg");
     let parts = ["-an", "-an -s 180x320", "-s 180x320"]
-        .map(|it| sent(&format!("{PICTURES} {SOUND} -t 1.5 {X264} {it}")));
+        .map(|it| sent(&format!("{VIDEO} {SOUND} -t 1.5 {X264} {it}")));
     let got = transcoded(&parts.concat(), &ffmpeg).await;
     assert_eq!(
         got.frames("v", "width"),
@@ -68,7 +68,7 @@ async fn a_turned_phone_and_late_audio_are_followed() {
 async fn slides_become_steady_video() {
     let ffmpeg = tool("ffmpeg");
     let got = transcoded(
-        &sent(&format!("{PICTURES},fps=0.5 {SOUND} -t 10 {X264}")),
+        &sent(&format!("{VIDEO},fps=0.5 {SOUND} -t 10 {X264}")),
         &ffmpeg,
     )
     .await;
@@ -92,9 +92,7 @@ async fn video_after_slides_gets_its_frame_rate_back_and_time_goes_on() {
 async fn video_does_not_wait_for_audio_that_is_only_announced() {
     let ffmpeg = tool("ffmpeg");
     let got = transcoded(
-        &sent(&format!(
-            "{PICTURES} {SOUND} -t 4 {X264} -bsf:a noise=drop=1"
-        )),
+        &sent(&format!("{VIDEO} {SOUND} -t 4 {X264} -bsf:a noise=drop=1")),
         &ffmpeg,
     )
     .await;
@@ -106,7 +104,7 @@ async fn video_does_not_wait_for_audio_that_is_only_announced() {
 async fn a_dead_ffmpeg_is_replaced_at_the_next_keyframe() {
     let folder = tempfile::tempdir().unwrap();
     let dies_once = wrapped(folder.path(), "mkdir \"$0.died\" && kill -9 $$");
-    let got = transcoded(&sent(&format!("{PICTURES} -t 7 {X264}")), &dies_once).await;
+    let got = transcoded(&sent(&format!("{VIDEO} -t 7 {X264}")), &dies_once).await;
     assert_eq!(got.frames("v", "width").len(), 3 * 30);
 }
 
@@ -123,7 +121,7 @@ fn only_an_ffmpeg_that_is_too_slow_for_a_file_is_reported() {
 }
 
 fn only_a_slow_ffmpeg_is_reported(option: &str) {
-    let film = Film::made(&format!("{PICTURES} -t 4 {X264} -f mpegts"));
+    let film = Film::made(&format!("{VIDEO} -t 4 {X264} -f mpegts"));
     let stages = [Stage::begin(), Stage::begin()];
     let [slow, fast] = [(0, "set -- -readrate 0.4 \"$@\""), (1, ":")].map(|(at, command)| {
         let ffmpeg = wrapped(&stages[at].folder(), command);
@@ -136,6 +134,6 @@ fn only_a_slow_ffmpeg_is_reported(option: &str) {
         ])
     });
     slow.logs("transcoding is too slow");
-    stages[1].wait_for_pictures();
+    stages[1].wait_for_video();
     assert!(!fast.log().contains("too slow"), "{}", fast.log());
 }

@@ -147,7 +147,7 @@ impl Thread {
             .topic_logs()
             .map(|topic_log| (topic_log.name.clone(), topic_log.clone()));
         let view = View {
-            shelves: topic_logs.collect(),
+            topic_logs: topic_logs.collect(),
             standing: replica.standing().cloned(),
             content,
             is_current,

@@ -25,7 +25,7 @@ pub fn unix_ms() -> u64 {
 /// The topics of a node as of one moment.
 pub struct View {
     /// The topic logs, by the topic's name.
-    pub shelves: BTreeMap<String, TopicLog>,
+    pub topic_logs: BTreeMap<String, TopicLog>,
     /// What its cluster has agreed on, while the peer is a member.
     pub standing: Option<Standing>,
     /// Readers wait for it while the file is compacted.
@@ -57,7 +57,7 @@ impl View {
             .agreed(name)
             .and_then(Topic::ends_unix_ms)
             .is_none_or(|end| end > unix_ms());
-        match self.shelves.get(name) {
+        match self.topic_logs.get(name) {
             Some(topic_log) if lives => Ok(topic_log),
             Some(_) => Err(Refusal::Unknown.into()),
             None => Err(self
@@ -77,7 +77,7 @@ impl View {
 
     /// Whether the store lacks nothing before its ends, and has room.
     pub(crate) fn is_sound(&self) -> bool {
-        !self.is_full && self.shelves.values().all(TopicLog::is_whole)
+        !self.is_full && self.topic_logs.values().all(TopicLog::is_whole)
     }
 
     /// Whether the cluster takes large records, and commits with metadata.

@@ -128,7 +128,7 @@ pub enum Way {
     Dialled,
     /// The other one dialled this peer.
     Accepted,
-    /// Both dialled at one moment and so opened the routers in between.
+    /// Both dialled at one moment and so opened the NATs in between.
     Punched,
     /// A third peer forwards between them.
     Relayed,

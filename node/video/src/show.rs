@@ -97,7 +97,7 @@ impl Marks {
         Marks {
             title: About::of(payload).unwrap_or_default().title,
             origin: Origin::of(payload),
-            codecs: [codec(Elementary::is_pictures), codec(Elementary::is_sound)],
+            codecs: [codec(Elementary::is_any_video), codec(Elementary::is_sound)],
         }
     }
 

@@ -1,7 +1,7 @@
-//! Reed–Solomon coding of segments: `n` shards, any `k` of which restore the payload.
+//! Reed–Solomon coding of segments: `n` shards, any `k` of which decode to the payload.
 //!
 //! The code is systematic: the first `k` shards are the payload itself, cut in equal pieces (the last
-//! padded with zeros), so that without losses nothing is computed to restore it. Shard `i` holds the values
+//! padded with zeros), so that without losses nothing is computed to decode it. Shard `i` holds the values
 //! at the point `i` of the polynomials that the first `k` shards define.
 
 use bytes::{Bytes, BytesMut};
@@ -27,7 +27,7 @@ impl fmt::Debug for Coder {
 pub struct NoSuchCode;
 
 impl Coder {
-    /// The coder of which any `k` of `n` shards restore a segment.
+    /// The coder that decodes a segment from any `k` of `n` shards.
     pub fn new(k: u8, n: u8) -> Result<Coder, NoSuchCode> {
         (1..n)
             .contains(&k)
@@ -35,7 +35,7 @@ impl Coder {
             .ok_or(NoSuchCode)
     }
 
-    /// Shards needed to restore a segment.
+    /// Shards needed to decode a segment.
     pub fn k(&self) -> usize {
         self.k.into()
     }
@@ -64,9 +64,9 @@ impl Coder {
             .collect()
     }
 
-    /// The data shards, restored from any `k` shards of equal length; `None` with fewer. Present shards are shared, and
-    /// restored ones lie in one buffer of their own.
-    pub fn restore(&self, shards: &[Option<Bytes>]) -> Option<Vec<Bytes>> {
+    /// The data shards, decoded from any `k` shards of equal length; `None` with fewer. Present shards are shared, and
+    /// decoded ones lie in one buffer of their own.
+    pub fn decode(&self, shards: &[Option<Bytes>]) -> Option<Vec<Bytes>> {
         let k = self.k();
         if shards.len() != self.n() {
             return None;
@@ -82,10 +82,10 @@ impl Coder {
         let mut buffer = BytesMut::zeroed(missing().count() * len);
         let numbers = missing().map(|(number, _)| number);
         interpolate(&there, numbers.zip(buffer.chunks_exact_mut(len)));
-        let mut restored = buffer.freeze();
+        let mut decoded = buffer.freeze();
         let data = shards[..k].iter().map(|shard| match shard {
             Some(shard) => shard.clone(),
-            None => restored.split_to(len),
+            None => decoded.split_to(len),
         });
         Some(data.collect())
     }
@@ -119,7 +119,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_k_shards_restore_the_payload(
+        fn any_k_shards_decode_to_the_payload(
             payload in proptest::collection::vec(any::<u8>(), 1..5000),
             order in Just((0..12usize).collect::<Vec<_>>()).prop_shuffle(),
         ) {
@@ -129,11 +129,11 @@ mod tests {
             for &shard in &order[..5] {
                 some[shard] = Some(all[shard].clone());
             }
-            let data = coder.restore(&some).unwrap();
+            let data = coder.decode(&some).unwrap();
             prop_assert_eq!(&data, &all[..5]);
             prop_assert_eq!(coder.parity(&data), &all[5..]);
             some[order[0]] = None;
-            prop_assert!(coder.restore(&some).is_none());
+            prop_assert!(coder.decode(&some).is_none());
         }
     }
 
@@ -159,12 +159,12 @@ mod tests {
 
             let mut last: Vec<_> = shards.iter().cloned().map(Some).collect();
             last[..made.len()].fill(None);
-            assert_eq!(coder.restore(&last).unwrap(), data);
+            assert_eq!(coder.decode(&last).unwrap(), data);
         }
     }
 
     #[test]
-    fn shards_of_unequal_length_restore_nothing() {
+    fn shards_of_unequal_length_decode_to_nothing() {
         let coder = Coder::new(2, 4).unwrap();
         let shards = [
             None,
@@ -172,9 +172,9 @@ mod tests {
             Some(Bytes::from_static(b"abc")),
             None,
         ];
-        assert_eq!(coder.restore(&shards), None);
+        assert_eq!(coder.decode(&shards), None);
         let empty = [None, Some(Bytes::new()), Some(Bytes::new()), None];
-        assert_eq!(coder.restore(&empty), None);
+        assert_eq!(coder.decode(&empty), None);
         assert!(coder.parity(&[Bytes::new(), Bytes::new()]).is_empty());
         for (k, n) in [(0, 1), (2, 2), (3, 2)] {
             assert_eq!(Coder::new(k, n).err(), Some(NoSuchCode));

@@ -1,6 +1,6 @@
 //! Digests: a source signs one for each segment.
 //!
-//! It covers a header and the root of a hash tree over the shards. A receiver checks a shard in one of two ways: with
+//! It covers a header and the root of a Merkle tree over the shards. A receiver checks a shard in one of two ways: with
 //! the *list* of all leaves (inside a cluster, once per member) or with the *path* from its leaf to the root (between
 //! clusters, with the shard).
 //!
@@ -82,7 +82,7 @@ pub struct Header {
     pub previous: Option<Hash>,
 }
 
-/// A header with its source's signature, which also covers the root of the shards' hash tree.
+/// A header with its source's signature, which also covers the root of the shards' Merkle tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedHeader {
     /// The header.
@@ -95,7 +95,7 @@ pub struct SignedHeader {
 pub struct Digest {
     /// The header as it was signed.
     pub signed: SignedHeader,
-    /// The root of the hash tree.
+    /// The root of the Merkle tree.
     pub root: Leaf,
     /// The leaves, once they are known.
     pub leaves: Option<Hashes>,
@@ -137,7 +137,7 @@ impl Digest {
 pub struct Claim {
     /// The header as it was signed.
     pub signed: SignedHeader,
-    /// The root of the shards' hash tree.
+    /// The root of the shards' Merkle tree.
     #[serde(with = "wire::run")]
     pub root: Leaf,
 }
@@ -204,7 +204,7 @@ pub fn leaf(shard: &[u8]) -> Leaf {
     truncate(Domain::Leaf.hash_one(shard))
 }
 
-/// The binary hash tree over the shards of a segment, padded with zero leaves to a power of two.
+/// The binary Merkle tree over the shards of a segment, padded with zero leaves to a power of two.
 pub struct Tree {
     leaves: Hashes,
     /// From the padded leaves up to the root.

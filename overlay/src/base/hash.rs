@@ -25,16 +25,16 @@ pub enum Domain {
     Rotation,
     /// The payload of a segment.
     Payload,
-    /// A leaf of a segment's hash tree: one shard.
+    /// A leaf of a segment's Merkle tree: one shard.
     Leaf,
-    /// An inner node of a segment's hash tree.
+    /// An inner node of a segment's Merkle tree.
     Node,
     /// The link of the digest chain: a whole signed header.
     Chain,
     /// The tag of the simulated signer.
     SimulatedSignature,
     /// The name of a command of a cluster's log.
-    Order,
+    Command,
     /// The name of a walk, and its steps.
     Walk,
     /// The walks that leave a cluster.
@@ -44,7 +44,7 @@ pub enum Domain {
     /// The name of evidence.
     Evidence,
     /// The slots whose holders keep a peer's location claim.
-    Keepers,
+    Replicas,
     /// The name of a learning task.
     Task,
     /// The partners of a learning peer.
@@ -53,9 +53,9 @@ pub enum Domain {
     TopicBatch,
     /// The key under which a batch is stored.
     TopicPlace,
-    /// A leaf of a topic's hash tree.
+    /// A leaf of a topic's Merkle tree.
     TopicLeaf,
-    /// An inner node of a topic's hash tree.
+    /// An inner node of a topic's Merkle tree.
     TopicNode,
     /// What a member or a producer wrote last, and the id of a producer.
     TopicWrite,
@@ -76,12 +76,12 @@ impl Domain {
         Domain::Node,
         Domain::Chain,
         Domain::SimulatedSignature,
-        Domain::Order,
+        Domain::Command,
         Domain::Walk,
         Domain::Walks,
         Domain::Work,
         Domain::Evidence,
-        Domain::Keepers,
+        Domain::Replicas,
         Domain::Task,
         Domain::Partner,
         Domain::TopicBatch,
@@ -106,12 +106,12 @@ impl Domain {
             Domain::Node => "hamlet v1 node",
             Domain::Chain => "hamlet v1 chain",
             Domain::SimulatedSignature => "hamlet v1 simulated signature",
-            Domain::Order => "hamlet v1 order name",
+            Domain::Command => "hamlet v1 order name",
             Domain::Walk => "hamlet v1 walk",
             Domain::Walks => "hamlet v1 walks",
             Domain::Work => "hamlet v1 work",
             Domain::Evidence => "hamlet v1 evidence",
-            Domain::Keepers => "hamlet v1 keepers",
+            Domain::Replicas => "hamlet v1 keepers",
             Domain::Task => "hamlet v1 task",
             Domain::Partner => "hamlet v1 partner",
             Domain::TopicBatch => "hamlet v1 topic batch",

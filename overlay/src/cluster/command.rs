@@ -12,7 +12,7 @@ use crate::{
     network::{
         admission::Credential,
         evidence::Evidence,
-        lineage::{RAISED_LIMITS, Rules},
+        lineage::{ProtocolVersion, RAISED_LIMITS},
         location::LocationClaim,
         walk::Batch,
     },
@@ -76,7 +76,7 @@ pub struct Said {
     /// A nonce, so that others cannot replay the statement.
     pub number: u64,
     /// The log entry that the member signed.
-    pub saying: LogEntry,
+    pub entry: LogEntry,
     signature: Signature,
 }
 
@@ -117,9 +117,9 @@ pub enum LogEntry {
     },
     /// The member's uplink cannot carry a member's share.
     Weak,
-    /// The newest rules that the member's program can execute, newer than the epoch's. Void under rules 0.
-    Executes(Rules),
-    /// Something about topics. Void under rules 0.
+    /// The newest protocol version that the member's program can execute, newer than the epoch's. Void under protocol version 0.
+    Executes(ProtocolVersion),
+    /// Something about topics. Void under protocol version 0.
     Topics(Box<TopicCommand>),
 }
 
@@ -160,10 +160,10 @@ pub struct EpochProof {
 
 impl ClusterCommand {
     /// Decodes a command in an epoch with this protocol version.
-    pub fn decode(bytes: &[u8], rules: Rules) -> Option<ClusterCommand> {
+    pub fn decode(bytes: &[u8], rules: ProtocolVersion) -> Option<ClusterCommand> {
         let command = hamlet_consensus::wire::decode(bytes).ok()?;
         let since = match &command {
-            ClusterCommand::Said(said) => match &said.saying {
+            ClusterCommand::Said(said) => match &said.entry {
                 LogEntry::Topics(command) if command.needs_raised_limits() => RAISED_LIMITS,
                 LogEntry::Executes(_) | LogEntry::Topics(_) => 1,
                 _ => 0,
@@ -175,7 +175,7 @@ impl ClusterCommand {
 
     /// The command's hash, which identifies it.
     pub fn id(&self) -> Hash {
-        Domain::Order.hash(&[&wire::encode(self)])
+        Domain::Command.hash(&[&wire::encode(self)])
     }
 }
 
@@ -196,13 +196,13 @@ impl Said {
             by,
             epoch,
             number,
-            saying: log_entry,
+            entry: log_entry,
         }
     }
 
     /// Whether its member signed it for this cluster.
     pub fn is_signed(&self, network: Hash, cluster: u64, verifier: &dyn Verifier) -> bool {
-        let text = text(cluster, self.by, self.epoch, self.number, &self.saying);
+        let text = text(cluster, self.by, self.epoch, self.number, &self.entry);
         verifier.verify(self.by, statement(network, &text), &self.signature)
     }
 }

@@ -11,7 +11,7 @@ use crate::{
     network::{
         admission::Credential,
         evidence::Evidence,
-        lineage::{Lineage, Rules},
+        lineage::{Lineage, ProtocolVersion},
     },
 };
 use bytes::Bytes;
@@ -49,8 +49,8 @@ pub struct Start {
     /// Whether the peer ever lost its store, and with it the field `left`. If so, it takes part in any cluster only from
     /// epochs that began after it reported the loss there.
     pub forgetful: bool,
-    /// The newest rules that members of this program execute: [`RULES`](crate::network::lineage::RULES).
-    pub executes: Rules,
+    /// The newest protocol version that members of this program execute: [`NEWEST_PROTOCOL`](crate::network::lineage::NEWEST_PROTOCOL).
+    pub executes: ProtocolVersion,
 }
 
 /// Card and credential, which a peer shows when it asks for a walk.
@@ -143,8 +143,8 @@ pub enum Agreed {
     },
     /// More members are faulty than the fault model allows: the cluster's log is no longer reliable.
     Forked,
-    /// The cluster's new rules are newer than this program can execute: the peer takes no part any more.
-    Outdated(Rules),
+    /// The cluster's new protocol version is newer than this program can execute: the peer takes no part any more.
+    Outdated(ProtocolVersion),
 }
 
 /// The status of a cluster's agreement, as one peer sees it.

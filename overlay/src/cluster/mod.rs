@@ -51,7 +51,7 @@ use crate::{
     io::Refusal,
     network::{
         genesis::{Network, Parameters, name_of},
-        lineage::{Lineage, Numbers, Rules},
+        lineage::{Lineage, Numbers, ProtocolVersion},
     },
 };
 use beacon_round::BeaconPart;
@@ -78,12 +78,12 @@ use walks::Walking;
 
 /// How long leaders wait after a commit before they propose again. Nothing here is urgent, and each block costs two
 /// votes of every member to every other.
-fn pace(parameters: &Parameters) -> Duration {
+fn block_interval(parameters: &Parameters) -> Duration {
     parameters.epoch() / 4
 }
 
 /// The intake of commands in a cluster with topics. Each member has one write under way, and blocks follow each other
-/// after a quarter of a pace at the earliest: so writes never use up what agreement needs.
+/// after a quarter of a block interval at the earliest: so writes never use up what agreement needs.
 fn intake_with_topics(parameters: &Parameters, usual: Allowance) -> Allowance {
     let write = consensus::command::MAX_COMMAND_BYTES as u32;
     let blocks_per_s = 16_000u32.div_ceil(parameters.epoch_ms.max(1));
@@ -143,10 +143,10 @@ pub(crate) struct Agreement {
     stall: Stall,
     statements: Statements,
     has_weak_uplink: bool,
-    /// The newest rules that this program executes.
-    executes: Rules,
-    /// The rules of the newest epoch, if they are newer than that.
-    outdated: Option<Rules>,
+    /// The newest protocol version that this program executes.
+    executes: ProtocolVersion,
+    /// The protocol version of the newest epoch, if it is newer than that.
+    outdated: Option<ProtocolVersion>,
     /// The wall clock at [`Time::ZERO`].
     unix_ms: u64,
     /// The number of this peer's last statement.
@@ -168,7 +168,7 @@ enum Timer {
     StoreLoss,
     Location,
     Uplink,
-    Rules,
+    ProtocolVersion,
     Silence,
     Neighbours,
     Walks,
@@ -184,7 +184,7 @@ impl Timer {
         Timer::StoreLoss,
         Timer::Location,
         Timer::Uplink,
-        Timer::Rules,
+        Timer::ProtocolVersion,
         Timer::Silence,
         Timer::Neighbours,
         Timer::Walks,
@@ -223,7 +223,7 @@ impl Agreement {
         };
         let signs = signer.clone();
         let settings = Settings {
-            pace: pace(network.parameters()),
+            block_interval: block_interval(network.parameters()),
             intake: match state.ledger() {
                 Some(_) => intake_with_topics(network.parameters(), start.settings.intake),
                 None => start.settings.intake,
@@ -308,7 +308,7 @@ impl Agreement {
             return;
         }
         let left = std::mem::replace(&mut self.cluster, cluster);
-        // Under rules 0 the number tells the lineage.
+        // Under protocol version 0 the number tells the lineage.
         self.lineage = (self.numbers.lineage(cluster))
             .unwrap_or_else(|| std::mem::take(&mut self.lineage).then(versions.generation));
         let configs = self.epochs.chain().configs();
@@ -401,7 +401,7 @@ impl Agreement {
             Timer::StoreLoss => self.store_loss_at(),
             Timer::Location => self.location_at(),
             Timer::Uplink => self.uplink_at(),
-            Timer::Rules => self.rules_at(),
+            Timer::ProtocolVersion => self.protocol_offer_at(),
             Timer::Silence => self.silence_at(),
             Timer::Neighbours => self.neighbour_sync.due(),
             Timer::Walks => self.walks_at(),
@@ -446,7 +446,7 @@ impl Agreement {
     pub fn act(&mut self, heads: impl Fn() -> Vec<Claim>, given: impl Fn(PeerId) -> u8) {
         self.help_on(heads);
         self.return_to_votes();
-        self.offer_rules();
+        self.offer_protocol();
         self.announce();
         self.tell_silence();
         self.report(given);

@@ -68,7 +68,7 @@ impl Agreement {
         let member = self.epochs.newest().position(from).is_some();
         let may = match &command {
             ClusterCommand::Said(said) => {
-                let own = matches!(said.saying, LogEntry::Lost { .. } | LogEntry::Leave);
+                let own = matches!(said.entry, LogEntry::Lost { .. } | LogEntry::Leave);
                 member && said.by == from && own
             }
             ClusterCommand::Ask(ask) => ask.card.peer == from,

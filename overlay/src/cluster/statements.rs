@@ -16,7 +16,7 @@ use crate::{
     },
     message::Message,
     network::{
-        lineage::{RAISED_LIMITS, Rules, TERMS},
+        lineage::{ProtocolVersion, RAISED_LIMITS, TERMS},
         location::LocationClaim,
     },
 };
@@ -148,8 +148,8 @@ impl Agreement {
         }
     }
 
-    /// Whether the log does not know yet that this program can execute newer rules. Up to rules 3 only topics gain by them.
-    fn has_newer_rules(&self, state: &ClusterState) -> bool {
+    /// Whether the log does not know yet that this program can execute a newer protocol version. Up to 3 only topics gain by it.
+    fn has_newer_protocol(&self, state: &ClusterState) -> bool {
         let gains = match self.executes {
             TERMS => false,
             RAISED_LIMITS => state.ledger().is_some(),
@@ -158,9 +158,9 @@ impl Agreement {
         gains && state.executable_by(self.me) < self.executes
     }
 
-    /// When it has to state that its program can execute newer rules than the log knows.
-    pub(super) fn rules_at(&self) -> Time {
-        let has_newer = |state| self.has_newer_rules(state);
+    /// When it has to state that its program can execute a newer protocol version than the log knows.
+    pub(super) fn protocol_offer_at(&self) -> Time {
+        let has_newer = |state| self.has_newer_protocol(state);
         match self.state().is_some_and(has_newer) {
             true => self.statements.rules.again_at(self.log_height()),
             false => Time::NEVER,
@@ -168,16 +168,16 @@ impl Agreement {
     }
 
     /// Says so, if it is time.
-    pub(super) fn offer_rules(&mut self) {
-        if self.rules_at() <= self.now {
+    pub(super) fn offer_protocol(&mut self) {
+        if self.protocol_offer_at() <= self.now {
             self.statements.rules = Submitted::new(self.log_height(), self.now + AGAIN);
             let command = self.say(LogEntry::Executes(self.executes));
             self.propose(self.now, &command);
         }
     }
 
-    /// The cluster's rules, if this program cannot execute them.
-    pub fn outdated(&self) -> Option<Rules> {
+    /// The cluster's protocol version, if this program cannot execute it.
+    pub fn outdated(&self) -> Option<ProtocolVersion> {
         self.outdated.filter(|_| self.has_arrived)
     }
 }

@@ -36,7 +36,7 @@ impl Agreement {
         let heard = heard.map(|(_, peer)| *peer).collect();
         Some(Standing {
             ledger,
-            keepers: replicas,
+            replicas,
             heard,
         })
     }

@@ -8,7 +8,7 @@
 pub enum Mechanism {
     /// Parity: the source gives out as much as is missing. Without it, always all.
     ParityAdaptation,
-    /// Restoring: a peer that restored a segment sends what it owed and had not received.
+    /// Filling in: a peer that decoded a segment sends what it owed and had not received.
     FillingIn,
     /// Pull and subscriptions: shards that the own cluster lacks are requested elsewhere.
     PullFromNeighbours,

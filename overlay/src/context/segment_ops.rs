@@ -1,4 +1,4 @@
-//! The costliest work of a peer: hashing shards, restoring segments, and other computations that every peer repeats.
+//! The costliest work of a peer: hashing shards, decoding segments, and other computations that every peer repeats.
 //!
 //! These are pure functions behind a trait, because a simulation runs thousands of peers over the same shards and may
 //! reuse one peer's results. A single peer computes everything itself ([`Compute`]).
@@ -35,14 +35,14 @@ pub trait SegmentOps: Send + Sync {
 
     /// The data shards of a segment, from shards that were each verified with its digest; `None` if there are too few,
     /// or if they do not yield the signed payload.
-    fn restore(
+    fn decode(
         &self,
         coder: &Coder,
         digest: &Digest,
         shards: &[Option<Bytes>],
     ) -> Option<Vec<Bytes>>;
 
-    /// The parity shards of a segment that was restored.
+    /// The parity shards of a segment that was decoded.
     fn parity(&self, coder: &Coder, digest: &Digest, data: &[Bytes]) -> Vec<Bytes>;
 
     /// The same bytes, which many peers keep, perhaps in a buffer that they share.
@@ -77,14 +77,14 @@ impl SegmentOps for Compute {
         Arc::new(Tree::new(leaves))
     }
 
-    fn restore(
+    fn decode(
         &self,
         coder: &Coder,
         digest: &Digest,
         shards: &[Option<Bytes>],
     ) -> Option<Vec<Bytes>> {
         let header = digest.header();
-        let data = coder.restore(shards)?;
+        let data = coder.decode(shards)?;
         (payload_hash(&data, header.length as usize) == header.payload).then_some(data)
     }
 

@@ -1,4 +1,4 @@
-//! Lineages of clusters whose numbers do not tell them, from rules 1 on. A member that leads a peer to its cluster
+//! Lineages of clusters whose numbers do not tell them, from protocol version 1 on. A member that leads a peer to its cluster
 //! sends the lineage first. It proves itself: its hashes give the cluster's number.
 
 use super::Join;

@@ -1,5 +1,5 @@
 //! Where a peer can be reached now, as it says itself. The addresses in the genesis or on its card may be out of date, or
-//! those behind its router.
+//! those behind its NAT.
 
 use super::card::{MAX_ADDRESS_BYTES, MAX_ADDRESSES};
 use crate::base::{

@@ -36,7 +36,7 @@ pub enum Admission {
         /// The number of bits.
         bits: u8,
     },
-    /// Anybody, with any number of keys. Then nothing bounds the share of Byzantine peers (Sybil attack).
+    /// Anybody, with as many keys as it likes. Then nothing bounds the share of Byzantine peers (Sybil attack).
     Open,
 }
 

@@ -4,9 +4,9 @@
 //! gets a number that nobody assigns and that never comes again, since a cluster never returns to an earlier
 //! generation:
 //!
-//! * Under rules 0 it is the old number plus the number of clusters that there would be had all split equally often. So
+//! * Under protocol version 0 it is the old number plus the number of clusters that there would be had all split equally often. So
 //!   a number tells its whole lineage (as in linear hashing: Litwin, VLDB 1980), but there are only 32 generations.
-//! * From rules 1 on it is the generation, followed by a hash of the old number and the generation. A [`Lineage`] tells
+//! * From protocol version 1 on it is the generation, followed by a hash of the old number and the generation. A [`Lineage`] tells
 //!   the cluster's origin, and can be checked.
 //!
 //! Either way an older cluster has a smaller number, and JavaScript can hold all numbers exactly.
@@ -15,19 +15,19 @@ use crate::base::hash::{Domain, Hash};
 use serde::{Deserialize, Serialize};
 
 /// A version of the rules that members of clusters execute. The genesis sets the first, and clusters raise it together.
-pub type Rules = u16;
-/// The newest rules that this program can execute.
-pub const RULES: Rules = 3;
-/// The first rules under which a genesis has an [owner](super::genesis::Network::owner). Clusters execute them as they do
-/// rules 1, so no cluster moves up to them.
-pub const TERMS: Rules = 2;
-/// The first rules with the [raised limits](crate::topic::Ledger::has_raised_limits) of topics. Only clusters that can have
+pub type ProtocolVersion = u16;
+/// The newest protocol version that this program can execute.
+pub const NEWEST_PROTOCOL: ProtocolVersion = 3;
+/// The first protocol version under which a genesis has an [owner](super::genesis::Network::owner). Clusters execute it as they do
+/// protocol version 1, so no cluster moves up to it.
+pub const TERMS: ProtocolVersion = 2;
+/// The first protocol version with the [raised limits](crate::topic::Ledger::has_raised_limits) of topics. Only clusters that can have
 /// topics move up to them.
-pub const RAISED_LIMITS: Rules = 3;
+pub const RAISED_LIMITS: ProtocolVersion = 3;
 
-/// The last generation under rules 0. It keeps numbers far below the limit of a `u64`.
+/// The last generation under protocol version 0. It keeps numbers far below the limit of a `u64`.
 const MAX_GENERATION: u32 = 32;
-/// From rules 1 on: the bits of a number, of 53, that are a hash, and the highest generation that the others can hold;
+/// From protocol version 1 on: the bits of a number, of 53, that are a hash, and the highest generation that the others can hold;
 /// later ones look the same.
 const HASHED_BITS: u32 = 40;
 const LAST_TOLD: u32 = (1 << (53 - HASHED_BITS)) - 1;
@@ -41,8 +41,8 @@ pub struct Numbers {
     pub network: Hash,
     /// How many clusters it was founded with.
     pub founding: usize,
-    /// The rules of its genesis.
-    pub rules: Rules,
+    /// The protocol version of its genesis.
+    pub rules: ProtocolVersion,
 }
 
 /// The origin of a cluster: a founding cluster, and the generations of the splits that lead from there to this one.
@@ -90,14 +90,14 @@ impl Numbers {
         }
     }
 
-    /// Under rules 0, the cluster from which this one split; `None` for founding clusters and for numbers that no
+    /// Under protocol version 0, the cluster from which this one split; `None` for founding clusters and for numbers that no
     /// cluster has.
     fn parent(&self, number: u64) -> Option<u64> {
         let before = self.generation(number)?.checked_sub(1)?;
         Some(number - self.count(before))
     }
 
-    /// Whether a cluster can have split from another one as that entered a generation. Only rules from 1 on look at the
+    /// Whether a cluster can have split from another one as that entered a generation. Only protocol versions from 1 on look at the
     /// generation.
     pub fn is_child(&self, number: u64, parent: u64, generation: u32) -> bool {
         match self.rules {
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
     use std::collections::BTreeMap;
 
-    fn numbers(founding: usize, rules: Rules) -> Numbers {
+    fn numbers(founding: usize, rules: ProtocolVersion) -> Numbers {
         Numbers {
             network: Hash([7; 32]),
             founding,
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn from_rules_1_on_clusters_split_for_ever_and_javascript_reads_their_numbers() {
+    fn from_version_1_on_clusters_split_for_ever_and_javascript_reads_their_numbers() {
         let numbers = numbers(1, 1);
         let mut number = 0;
         for generation in 1..20_000 {

@@ -73,7 +73,7 @@ impl LocationClaim {
 /// The slots, of `n`, whose holders keep this peer's claim.
 pub fn replicas(network: Hash, peer: PeerId, n: u8) -> SlotSet {
     let mut slots = SlotSet::EMPTY;
-    for byte in Domain::Keepers.hash(&[&network.0, &peer.0]).0 {
+    for byte in Domain::Replicas.hash(&[&network.0, &peer.0]).0 {
         if slots.len() < REPLICAS {
             slots.insert(byte % n.max(1));
         }

@@ -81,7 +81,7 @@ const STEPS: [[u8; 10]; 4] = [
 ];
 
 /// The number of steps of a walk over `clusters` clusters on `h` cycles (`hamlet-lab bench walks` shows how evenly
-/// walks end). One cycle is a ring: over more than 16 clusters no walk of bearable length ends evenly spread there.
+/// walks end). One cycle is a ring: over more than 16 clusters no walk of practical length ends evenly spread there.
 pub fn length(clusters: usize, h: u8) -> u8 {
     if clusters <= 1 {
         return 0;

@@ -50,7 +50,7 @@ pub struct Setup {
     pub signer: Box<dyn Signer>,
     /// Checks the signatures of others.
     pub verifier: Arc<dyn Verifier>,
-    /// Hashes shards and restores segments.
+    /// Hashes shards and decodes segments.
     pub work: Arc<dyn SegmentOps>,
     /// The first segment number that this peer has never used as a source. A number must never be signed twice, so the
     /// driver stores a bound before numbers are used, and starts from it after a crash.

@@ -7,7 +7,7 @@ use crate::{
     network::{
         admission::{Admission, Credential},
         genesis::{Founder, Genesis, Parameters, Publisher},
-        lineage::{RULES, Rules, TERMS},
+        lineage::{NEWEST_PROTOCOL, ProtocolVersion, TERMS},
         location::LocationClaim,
     },
 };
@@ -32,7 +32,7 @@ fn founder_under(
     authority: &SimulatedAuthority,
     number: u8,
     admission: Admission,
-    rules: Rules,
+    rules: ProtocolVersion,
 ) -> Peer {
     let genesis = Genesis {
         name: "open".to_owned(),
@@ -71,7 +71,7 @@ fn founder_under(
         papers: None,
         nonce: [0; 16],
         forgetful: false,
-        executes: RULES,
+        executes: NEWEST_PROTOCOL,
     };
     peer.agree(&start).unwrap();
     peer

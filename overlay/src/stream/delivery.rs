@@ -150,7 +150,7 @@ impl Stream {
             Some(forest) => rotation.shards(forest.supply()),
             None => regular,
         };
-        if !segment.restored() {
+        if !segment.is_decoded() {
             let early = shards.intersection(regular).iter();
             let early = early.map(|shard| (rotation.slot(shard), now));
             segment.arrivals.early.extend(early);
@@ -205,7 +205,7 @@ impl Stream {
             Some(at) => return self.state.wake_at(at),
             None => return,
         }
-        if segment.restored()
+        if segment.is_decoded()
             || segment.played
             || !self.state.watching
             || segment.rounds >= ROUNDS_MAX

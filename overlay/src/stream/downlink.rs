@@ -109,7 +109,7 @@ impl Stream {
             .window
             .get(&number)
             .filter(|_| self.state.watching);
-        let Some(segment) = segment.filter(|it| !it.restored() && !it.backlog) else {
+        let Some(segment) = segment.filter(|it| !it.is_decoded() && !it.backlog) else {
             return;
         };
         let lag = now.since(segment.expected_at);

@@ -44,7 +44,7 @@ pub struct Rotation {
     pub by: u8,
     /// Slots, and shards.
     pub n: u8,
-    /// Shards that restore the segment.
+    /// Shards needed to decode the segment.
     pub k: u8,
 }
 

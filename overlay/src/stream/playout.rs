@@ -180,9 +180,14 @@ impl Stream {
             segment.backlog |= number < newest;
             let (backlog, late_at) = (segment.backlog, segment.late_at.max(context.now));
             let begun_unwatched = segment.chase_at.is_none();
-            // A relay may hold enough shards already; then no other arrives that would make it restore the segment.
-            self.restore(context, number);
-            if self.state.window.get(&number).is_none_or(Segment::restored) {
+            // A relay may hold enough shards already; then no other arrives that would make it decode the segment.
+            self.decode(context, number);
+            if self
+                .state
+                .window
+                .get(&number)
+                .is_none_or(Segment::is_decoded)
+            {
                 continue;
             }
             if backlog {
@@ -197,7 +202,7 @@ impl Stream {
     /// Whether a short downlink has ended the group of pictures at or before this segment.
     fn is_cut_off(&self, context: &PeerContext, number: SegmentNumber) -> bool {
         self.state.downlink.is_short(context.now)
-            && match self.state.window.get(&number).filter(|it| it.restored()) {
+            && match self.state.window.get(&number).filter(|it| it.is_decoded()) {
                 Some(segment) => self.state.playout.discontinuity && !segment.is_keyframe(),
                 None => self.keyframe_after(number).is_some(),
             }
@@ -210,7 +215,7 @@ impl Stream {
             .window
             .range(cursor..)
             .map(|(_, segment)| segment);
-        later.find(|segment| segment.restored() && segment.is_keyframe())
+        later.find(|segment| segment.is_decoded() && segment.is_keyframe())
     }
 
     fn play_one(&mut self, context: &mut PeerContext, number: SegmentNumber) -> bool {
@@ -295,7 +300,7 @@ impl Stream {
             .state
             .window
             .values()
-            .filter(|it| it.played && !it.restored());
+            .filter(|it| it.played && !it.is_decoded());
         match missing.backlog
             || self.state.playout.discontinuity
             || skipped.count() as u64 > OUTAGE / 2

@@ -118,7 +118,7 @@ impl StreamState {
         }
     }
 
-    /// Looks at a segment again at this time, if it is not restored by then.
+    /// Looks at a segment again at this time, if it is not decoded by then.
     pub fn chase_at(&mut self, number: SegmentNumber, at: Time) {
         if let Some(segment) = self.window.get_mut(&number) {
             segment.chase_at = Some(at);

@@ -164,7 +164,7 @@ impl Stream {
         let overdue = overdue
             .filter(|it| !it.backlog && AGE.contains(&context.now.since(it.first_seen)))
             .map(|it| {
-                if it.restored() {
+                if it.is_decoded() {
                     k
                 } else {
                     it.have.len().min(k)

@@ -7,7 +7,7 @@ use crate::{
     network::{
         evidence::Evidence,
         genesis::Network,
-        lineage::{Lineage, RULES},
+        lineage::{Lineage, NEWEST_PROTOCOL},
         roster::Roster,
     },
 };
@@ -118,7 +118,7 @@ impl PeerDisk {
             papers,
             nonce: self.nonce.unwrap_or_default(),
             forgetful: self.nonce.is_some(),
-            executes: RULES,
+            executes: NEWEST_PROTOCOL,
         }
     }
 }

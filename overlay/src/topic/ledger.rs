@@ -41,7 +41,7 @@ pub struct Ledger {
     pub unix_ms: u64,
     /// What is known of each member.
     pub accounts: BTreeMap<PeerId, Account>,
-    /// Whether the cluster executes [rules 3](crate::network::lineage::RAISED_LIMITS): records may be large, tables drop
+    /// Whether the cluster executes [protocol version 3](crate::network::lineage::RAISED_LIMITS): records may be large, tables drop
     /// replaced values by chunks, and thousands of producers and groups are remembered.
     #[serde(skip)]
     pub has_raised_limits: bool,
@@ -74,7 +74,7 @@ pub struct Standing {
     /// The agreed state.
     pub ledger: Arc<Ledger>,
     /// The replica set: the members of the cluster's epoch.
-    pub keepers: ReplicaSet,
+    pub replicas: ReplicaSet,
     /// The members that were heard from recently.
     pub heard: Vec<PeerId>,
 }
@@ -82,7 +82,7 @@ pub struct Standing {
 impl Standing {
     /// Whether enough members are up to decide.
     pub fn has_quorum(&self) -> bool {
-        self.heard.len() + 1 >= self.keepers.model.quorum(self.keepers.members.len())
+        self.heard.len() + 1 >= self.replicas.model.quorum(self.replicas.members.len())
     }
 }
 

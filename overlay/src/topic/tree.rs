@@ -1,4 +1,4 @@
-//! A hash tree that only grows, shaped as in RFC 6962.
+//! A Merkle tree that only grows, shaped as in RFC 6962.
 
 use crate::base::hash::{Domain, Hash};
 use serde::{Deserialize, Serialize};

@@ -53,7 +53,7 @@ fn a_third_of_silent_peers_does_not_stop_it() {
     for (at, number, event) in &world.course.events {
         match event {
             Event::Skipped { .. } => println!("{at:?} {number} {event:?}"),
-            Event::Restored {
+            Event::Decoded {
                 segment,
                 after,
                 repaired,
@@ -101,20 +101,20 @@ fn a_cluster_with_too_few_relays_lives_on_its_neighbours() {
     world.run_for(Duration::from_millis(500));
     world.publish(60, 31_250);
     world.run_for(Duration::from_secs(3));
-    let mut restored = 0;
+    let mut decoded = 0;
     for (_, number, event) in &world.course.events {
-        if let Event::Restored { segment, after, .. } = event
+        if let Event::Decoded { segment, after, .. } = event
             && *segment >= 12
             && giving.contains(number)
         {
-            restored += 1;
+            decoded += 1;
             assert!(
                 *after < Duration::from_millis(600),
                 "peer {number} had segment {segment} after {after:?}"
             );
         }
     }
-    assert_eq!(restored, giving.len() * 48);
+    assert_eq!(decoded, giving.len() * 48);
 }
 
 #[test]

@@ -19,7 +19,7 @@ use hamlet_overlay::{
     network::{
         admission::{Admission, Credential},
         genesis::{Genesis, Parameters},
-        lineage::{RULES, Rules},
+        lineage::{NEWEST_PROTOCOL, ProtocolVersion},
         view::SegmentNumber,
     },
     peer::Peer,
@@ -41,8 +41,8 @@ pub struct Town {
     secrets: BTreeMap<PeerId, [u8; 32]>,
     /// Peers that want no place, and only watch.
     pub watchers: BTreeSet<PeerId>,
-    /// The newest rules that the programs of some execute, if those are others than this one's.
-    pub executes: BTreeMap<PeerId, Rules>,
+    /// The newest protocol version that the programs of some execute, if it differs from this one's.
+    pub executes: BTreeMap<PeerId, ProtocolVersion>,
 }
 
 /// What passes between peers, and what came of it.
@@ -184,9 +184,9 @@ impl Town {
         self.publish();
     }
 
-    /// The same under these rules.
+    /// The same under this protocol version.
     pub fn under(
-        rules: Rules,
+        rules: ProtocolVersion,
         clusters: u8,
         size: u8,
         admission: Admission,
@@ -333,7 +333,7 @@ impl Town {
         let disk = self.disks.entry(id).or_default();
         let evidence = disk.evidence.clone();
         let start = Start {
-            executes: self.executes.get(&id).copied().unwrap_or(RULES),
+            executes: self.executes.get(&id).copied().unwrap_or(NEWEST_PROTOCOL),
             ..self.disk_of(id).start(beacon, open.then_some(papers))
         };
         let setup = self.setup(id, Box::new(self.signer(id)), 0).unwrap();

@@ -12,7 +12,7 @@ use hamlet_overlay::{
 };
 
 #[test]
-fn older_rules_and_closed_networks_have_no_owner_and_only_closed_ones_take_newer_rules() {
+fn older_versions_and_closed_networks_have_no_owner_and_only_closed_ones_upgrade() {
     for (rules, admission) in [
         (0, Admission::Open),
         (1, Admission::Open),

@@ -18,7 +18,7 @@ use hamlet_overlay::{
     network::{
         admission::{Admission, Credential},
         genesis::{Genesis, Network, Parameters},
-        lineage::{Rules, TERMS},
+        lineage::{ProtocolVersion, TERMS},
         roster::{Roster, amendment::Amendment},
     },
     peer::Peer,
@@ -84,7 +84,7 @@ impl DerefMut for Show {
 
 impl Show {
     /// A network of this many founders, of which none runs yet. Clusters have at most eight members.
-    pub fn found(rules: Rules, admission: Admission, founders: u8) -> Show {
+    pub fn found(rules: ProtocolVersion, admission: Admission, founders: u8) -> Show {
         let parameters = Parameters {
             g_min: 3,
             k: 3,

@@ -6,10 +6,10 @@ use hamlet_overlay::base::hash::Hash;
 use serde::{Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
 
-/// The number of the layout in [`Key`], and the number once the store may hold batches that need rules 3. A program that
+/// The number of the layout in [`Key`], and the number once the store may hold batches that need protocol version 3. A program that
 /// cannot read those refuses the store.
 const FORMAT: u32 = 1;
-pub(crate) const FORMAT_OF_RULES_3: u32 = 3;
+pub(crate) const FORMAT_OF_PROTOCOL_3: u32 = 3;
 
 /// Why a store cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -154,7 +154,7 @@ pub(crate) fn value<T: DeserializeOwned>(bytes: &[u8]) -> Stored<T> {
 pub(crate) fn check_format(store: &dyn Read) -> Stored<u32> {
     match Key::Format.get(store)? {
         None => Ok(FORMAT),
-        Some(known @ (FORMAT | FORMAT_OF_RULES_3)) => Ok(known),
+        Some(known @ (FORMAT | FORMAT_OF_PROTOCOL_3)) => Ok(known),
         Some(other) => Err(StoreError::Format(other)),
     }
 }

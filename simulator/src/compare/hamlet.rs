@@ -33,7 +33,7 @@ pub(super) fn record(world: &World) -> Record {
     let mut record = Record::new(ledger.by_peer.len());
     record.sent = ledger.by_peer.iter().map(|sent| sent.total()).collect();
     for (segment, arrivals) in (0..).zip(&ledger.by_segment) {
-        for &(peer, micros) in &arrivals.restored {
+        for &(peer, micros) in &arrivals.decoded {
             record.decoded(peer, segment, Duration::from_micros(micros.into()));
         }
     }

@@ -10,7 +10,7 @@ use serde::Serialize;
 pub struct Period {
     /// When it began, in seconds after the first segment was cut.
     pub from_s: f64,
-    /// Segments cut in it that were restored within the deadline, over all receivers; `None` if none was cut.
+    /// Segments cut in it that were decoded within the deadline, over all receivers; `None` if none was cut.
     pub on_time_ratio: Option<f64>,
     /// The same over receivers that came at least 3 s before the cut, instead of 10 s.
     pub on_time_ratio_from_3s: Option<f64>,

@@ -61,7 +61,7 @@ pub struct PeerFigures {
     pub placed_s: Option<f64>,
     /// Segments owed to it.
     pub owed: usize,
-    /// The share of them that it restored on time.
+    /// The share of them that it decoded on time.
     pub on_time_ratio: f64,
     /// When the first was cut that it did not.
     pub first_late_s: f64,

@@ -50,7 +50,7 @@ pub struct Figures {
     pub h: u8,
     /// Shards of a segment.
     pub n: u8,
-    /// Shards that restore it.
+    /// Shards needed to decode it.
     pub k: u8,
     /// For how long the source published, in seconds.
     pub seconds: f64,
@@ -106,7 +106,7 @@ pub struct Figures {
     /// The share of (receiver, segment) pairs left out of all other figures but `on_time_ratio_from_3s`, since the receiver was away or had
     /// come (back) less than ten seconds before.
     pub absent_ratio: f64,
-    /// From the cut of a segment to its restoration.
+    /// From the cut of a segment until it is decoded.
     pub latency_ms: Latency,
     /// Refusals of honest peers, by kind.
     pub refused: BTreeMap<Refusal, u64>,
@@ -432,7 +432,7 @@ fn on_time_from_3s(segments: &[Share]) -> Option<f64> {
     (owed > 0).then(|| ratio(on_time, owed))
 }
 
-/// The share of the segments owed to it that the receiver restored on time who got fewest so.
+/// The lowest share of its segments that a receiver decoded on time.
 fn on_time_at_worst(segments: &[Share], receivers: &[usize]) -> f64 {
     let of = |&peer: &usize| {
         let owed = segments.iter().filter(|segment| segment.owes(peer));
@@ -448,9 +448,9 @@ fn on_time_at_worst(segments: &[Share], receivers: &[usize]) -> f64 {
 
 fn latency(segments: &[Share], owed: u64) -> Latency {
     let of = |segment: &Share| -> Vec<u32> {
-        let restored = segment.arrivals.restored.iter();
-        let restored = restored.filter(|&&(peer, _)| segment.owes(peer as usize));
-        restored.map(|&(_, micros)| micros).collect()
+        let decoded = segment.arrivals.decoded.iter();
+        let decoded = decoded.filter(|&&(peer, _)| segment.owes(peer as usize));
+        decoded.map(|&(_, micros)| micros).collect()
     };
     let mut micros: Vec<u32> = segments.iter().flat_map(of).collect();
     micros.sort_unstable();

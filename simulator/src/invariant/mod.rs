@@ -87,17 +87,17 @@ pub trait Invariant: Send {
 }
 
 /// Rules, by the kind of steps that they look at.
-pub struct Rules {
+pub struct Invariants {
     /// Each with its name.
     all: Vec<(&'static str, Box<dyn Invariant>)>,
     /// Per kind, the places of those among them.
     by_kind: [Vec<usize>; KINDS],
 }
 
-impl Rules {
+impl Invariants {
     /// All rules, for a world of this many peers in places that stay theirs.
-    pub fn all(peers: usize) -> Rules {
-        let mut rules = Rules::of_streams();
+    pub fn all(peers: usize) -> Invariants {
+        let mut rules = Invariants::of_streams();
         rules.add(
             "nobody sends a shard that it does not owe",
             &[Kind::Sent, Kind::Received],
@@ -107,8 +107,8 @@ impl Rules {
     }
 
     /// The rules for streams, whoever is in which cluster.
-    pub fn of_streams() -> Rules {
-        let mut rules = Rules {
+    pub fn of_streams() -> Invariants {
+        let mut rules = Invariants {
             all: Vec::new(),
             by_kind: Default::default(),
         };

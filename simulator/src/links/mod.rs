@@ -5,16 +5,16 @@ mod faults;
 mod geography;
 mod latency;
 mod loss;
+mod nat;
 mod rates;
-mod routers;
 
 pub use ends::{Ends, Offer, Silence};
 pub use faults::{Fault, LinkFault, Ways};
 pub use geography::Matrix;
 pub use latency::Latency;
 pub use loss::Loss;
+pub use nat::NatSettings;
 pub use rates::{Line, Rates};
-pub use routers::Routers;
 
 use crate::{
     random::{Purpose, Randomness},
@@ -27,7 +27,7 @@ use faults::{LinkFaults, Passage};
 use hamlet_overlay::base::time::Time;
 use latency::Latencies;
 use loss::Losses;
-use routers::Way;
+use nat::Way;
 use serde::{Deserialize, Serialize};
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -53,9 +53,12 @@ pub struct LinkSettings {
     /// The rates at which peers can receive.
     #[serde(deserialize_with = "spelled")]
     pub download: Rates,
-    /// The peers behind routers.
-    #[serde(deserialize_with = "spelled", skip_serializing_if = "Routers::is_none")]
-    pub routers: Routers,
+    /// The peers behind NAT.
+    #[serde(
+        deserialize_with = "spelled",
+        skip_serializing_if = "NatSettings::is_none"
+    )]
+    pub routers: NatSettings,
     /// Their temporary faults.
     pub faults: Vec<LinkFault>,
 }
@@ -73,7 +76,7 @@ impl Default for LinkSettings {
             upload: Rates::Unlimited,
             source_upload_bits_per_s: None,
             download: Rates::Unlimited,
-            routers: Routers::default(),
+            routers: NatSettings::default(),
             faults: Vec::new(),
         }
     }
@@ -113,7 +116,7 @@ pub struct Lines {
     access_micros: Vec<u64>,
     /// The most jitter of these.
     access_jitter_micros: Vec<u64>,
-    ways: routers::Ways,
+    ways: nat::Ways,
     jitter_micros: RangeInclusive<u64>,
     jitter: Randomness,
     losses: Losses,
@@ -141,7 +144,7 @@ impl Lines {
             latencies: Latencies::new(seed, &settings.latency),
             access_micros: Vec::new(),
             access_jitter_micros: Vec::new(),
-            ways: routers::Ways::new(cast, settings.routers),
+            ways: nat::Ways::new(cast, settings.routers),
             jitter_micros: 0..=jitter,
             jitter: Randomness::new(seed, Purpose::Jitter),
             losses: Losses::new(&settings.loss),
@@ -186,7 +189,7 @@ impl Lines {
             + Duration::from_micros(access(one) + self.jitter_micros.end() + access(other))
     }
 
-    /// The peer that forwards between two, if their routers keep them apart.
+    /// The peer that forwards between two, if their NATs keep them apart.
     pub(crate) fn relay(&self, one: u32, other: u32) -> Option<u32> {
         match self.ways.between(one, other) {
             Way::Relayed(relay) => Some(relay),
@@ -194,7 +197,7 @@ impl Lines {
         }
     }
 
-    /// How much longer their routers make a link take to come up.
+    /// How much longer their NATs make a link take to come up.
     pub(crate) fn detour(&self, one: u32, other: u32) -> Duration {
         self.ways.between(one, other).detour()
     }

@@ -112,8 +112,8 @@ impl Memo {
         (leaf, true)
     }
 
-    /// All shards of a segment of which `data` was restored, if they lead to the root that was signed. Then
-    /// whatever shards of it were verified, they restore to the same.
+    /// All shards of a segment of which `data` was decoded, if they lead to the root that was signed. Then
+    /// whatever shards of it were verified, they decode to the same.
     fn all_shards(&self, coder: &Coder, digest: &Digest, data: &[Bytes]) -> Option<Vec<Bytes>> {
         let length = digest.header().length as usize;
         let shards = coder.encode(&payload(data, length).concat());
@@ -218,7 +218,7 @@ impl SegmentOps for Memo {
         tree
     }
 
-    fn restore(
+    fn decode(
         &self,
         coder: &Coder,
         digest: &Digest,
@@ -230,7 +230,7 @@ impl SegmentOps for Memo {
         if let Some(all) = segments.get(signed.place(), |known| *known == signed) {
             return enough.then(|| all[..coder.k()].to_vec());
         }
-        let mut data = Compute.restore(coder, digest, shards)?;
+        let mut data = Compute.decode(coder, digest, shards)?;
         if let Some(all) = self.all_shards(coder, digest, &data) {
             data.clone_from_slice(&all[..coder.k()]);
             segments.put(signed.place(), signed, all);
@@ -306,9 +306,9 @@ mod tests {
                     .enumerate()
                     .map(|(shard, bytes)| (came >> shard & 1 == 1).then(|| bytes.clone()))
                     .collect();
-                let restored = memo.restore(&coder, &digest, &some);
-                prop_assert_eq!(&restored, &Compute.restore(&coder, &digest, &some));
-                if let Some(data) = restored {
+                let decoded = memo.decode(&coder, &digest, &some);
+                prop_assert_eq!(&decoded, &Compute.decode(&coder, &digest, &some));
+                if let Some(data) = decoded {
                     let parity = Compute.parity(&coder, &digest, &data);
                     prop_assert_eq!(memo.parity(&coder, &digest, &data), parity);
                 }

@@ -59,7 +59,7 @@ pub struct Settings {
     pub cycles: u8,
     /// The share of Byzantine peers.
     pub byzantine: f64,
-    /// The faults that clusters bear.
+    /// The faults that clusters tolerate.
     pub model: FaultModel,
     /// How long a lease lasts, in minutes; between half and all of it are left when it is given.
     pub lease_minutes: f64,

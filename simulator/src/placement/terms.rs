@@ -147,10 +147,10 @@ impl Model {
             ..Cluster::default()
         };
         let mut clusters: Vec<Cluster> = self.sizes().map(cluster).collect();
-        let (mut seats, count): (Vec<usize>, _) = ((0..self.peers).collect(), clusters.len());
+        let (mut places, count): (Vec<usize>, _) = ((0..self.peers).collect(), clusters.len());
         for _ in 0..self.byzantine {
-            let seat = below(random, seats.len());
-            let cluster = &mut clusters[seats.swap_remove(seat) % count];
+            let place = below(random, places.len());
+            let cluster = &mut clusters[places.swap_remove(place) % count];
             (cluster.honest, cluster.byzantine) = (cluster.honest - 1, cluster.byzantine + 1);
         }
         Term {

@@ -19,11 +19,13 @@ impl Placement {
         let takes = |next: &usize| {
             self.has_room(*next) && !self.is_captured(*next) && self.may_end(*next, captured)
         };
-        let bears = |next: &usize| {
+        let margin = |next: &usize| {
             let size = self.members[*next].len();
             self.settings.model.faults(size + 1) - self.byzantine[*next]
         };
-        around.filter(takes).min_by_key(|next| (bears(next), *next))
+        around
+            .filter(takes)
+            .min_by_key(|next| (margin(next), *next))
     }
 
     /// Where a walk of this peer ends.

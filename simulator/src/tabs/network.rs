@@ -80,9 +80,9 @@ impl Paths {
     }
 
     pub fn connects(&self, a: u64, b: u64) -> bool {
-        let drawn = Randomness::new(self.seed, Purpose::Routers).at([a.min(b), a.max(b)]);
+        let drawn = Randomness::new(self.seed, Purpose::Nat).at([a.min(b), a.max(b)]);
         let is_behind_symmetric_nat = |host| {
-            let drawn = Randomness::new(self.seed, Purpose::Routers).at([host, host]);
+            let drawn = Randomness::new(self.seed, Purpose::Nat).at([host, host]);
             self.symmetric_nat.strikes(drawn)
         };
         let are_apart = match self.office.get(&a).zip(self.office.get(&b)) {

@@ -55,7 +55,7 @@ pub struct Plan {
 }
 
 /// How long leaders wait after a commit: not at all, or longer than everything else takes.
-pub(super) fn pace(seed: u64) -> Duration {
+pub(super) fn block_interval(seed: u64) -> Duration {
     let mut dice = Dice::new(seed, 7);
     match dice.chance(500) {
         true => Duration::ZERO,
@@ -193,7 +193,7 @@ impl Plan {
                 }),
                 timeout_max: Duration::from_secs(3),
                 beat: Duration::from_millis(dice.within(300, 1000)),
-                pace: pace(seed),
+                block_interval: block_interval(seed),
                 ..Settings::default()
             },
         }

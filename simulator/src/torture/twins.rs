@@ -228,7 +228,7 @@ fn begin(scenario: &Scenario) -> World<Replica<Ledger>, Links> {
         delay: BOUND,
         timeout_max: Duration::from_secs(3),
         beat: Duration::from_secs(1),
-        pace: Duration::ZERO,
+        block_interval: Duration::ZERO,
         ..Settings::default()
     };
     let members: Vec<u8> = (0..scenario.members)

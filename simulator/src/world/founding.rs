@@ -18,7 +18,7 @@ use crate::{
     event::Event,
     figures::{Course, Health},
     ground_truth::Truth,
-    invariant::Rules,
+    invariant::Invariants,
     ledger::Ledger,
     links::{Lines, LinkSettings},
     machines, moves,
@@ -92,7 +92,7 @@ impl World {
         let collusion = Arc::new(Collusion::new(colluders.collect()));
 
         let each = peers.div_ceil(threads.clamp(1, peers));
-        let seats = Arc::new(seats(&cast));
+        let positions = Arc::new(positions(&cast));
         let keys = Arc::new(keys);
         let mut lines = Lines::new(&cast, &settings.links);
         if let Some(packets) = packets {
@@ -107,7 +107,14 @@ impl World {
             .step_by(each)
             .map(|first| {
                 let factory = PeerFactory::new(&settings, &keys, &sources);
-                region(&settings, options, factory, &lines, &seats, (first, peers))
+                region(
+                    &settings,
+                    options,
+                    factory,
+                    &lines,
+                    &positions,
+                    (first, peers),
+                )
             })
             .collect();
         let mut actors = Vec::with_capacity(peers);
@@ -121,7 +128,7 @@ impl World {
         may_contradict[0] |= settings.source.equivocates();
         let mut rotation_beacon = Hash::default();
         for (peer, (machine, absences)) in machines.into_iter().zip(plan).enumerate() {
-            let factory = &regions[seats[peer] as usize / each].factory;
+            let factory = &regions[positions[peer] as usize / each].factory;
             let start = || {
                 let state = factory.peer(&network, peer, Time::ZERO, 0);
                 state.ok_or(SettingsError::Founder)
@@ -175,9 +182,9 @@ impl World {
             actor.agreeing = settings.is_dynamic().then(|| Box::new(Agreeing::new(disk)));
             actors.push(actor);
         }
-        actors.sort_unstable_by_key(|actor| seats[actor.me as usize]);
-        for (seat, actor) in actors.into_iter().enumerate() {
-            regions[seat / each].actors.push(actor);
+        actors.sort_unstable_by_key(|actor| positions[actor.me as usize]);
+        for (position, actor) in actors.into_iter().enumerate() {
+            regions[position / each].actors.push(actor);
         }
         let directory = Directory::new(ids);
         let epochs = moves::plan(
@@ -219,7 +226,7 @@ impl World {
         }
         for (&source, first) in truth.sources.iter().zip(first_cuts) {
             let cuts = Event::Cuts { number: 0 };
-            let region = seats[source] as usize / each;
+            let region = positions[source] as usize / each;
             regions[region].enter(first, source, source as u32, cuts);
         }
         let mute = kinds
@@ -246,13 +253,13 @@ impl World {
     }
 }
 
-/// The region whose first seat this is, without its peers.
+/// The region whose first position this is, without its peers.
 fn region(
     settings: &Arc<Settings>,
     options: &Options,
     factory: PeerFactory,
     lines: &Arc<Lines>,
-    seats: &Arc<Vec<u32>>,
+    positions: &Arc<Vec<u32>>,
     (first, peers): (usize, usize),
 ) -> Region {
     Region {
@@ -260,7 +267,7 @@ fn region(
         packets: options.packets.clone(),
         wait: options.wait,
         adaptive_rate: options.adaptive_rate,
-        seats: seats.clone(),
+        positions: positions.clone(),
         first,
         actors: Vec::new(),
         calendar: Calendar::new(lines.shortest_micros()),
@@ -274,8 +281,8 @@ fn region(
         drawn_shards: 0,
         audit: Audit::default(),
         invariants: match settings.is_dynamic() {
-            true => Rules::of_streams(),
-            false => Rules::all(peers),
+            true => Invariants::of_streams(),
+            false => Invariants::all(peers),
         },
         violations: Vec::new(),
         violation_count: 0,
@@ -295,14 +302,14 @@ fn region(
 }
 
 /// Each peer's position in memory, so that the members of a founding cluster are adjacent.
-fn seats(cast: &Cast) -> Vec<u32> {
+fn positions(cast: &Cast) -> Vec<u32> {
     let mut order: Vec<usize> = (0..cast.clusters.len()).collect();
     order.sort_by_key(|&peer| cast.clusters[peer]);
-    let mut seats = vec![0; order.len()];
-    for (seat, peer) in (0..).zip(order) {
-        seats[peer] = seat;
+    let mut positions = vec![0; order.len()];
+    for (position, peer) in (0..).zip(order) {
+        positions[peer] = position;
     }
-    seats
+    positions
 }
 
 /// The peers in the order of their keys, and their clusters.

@@ -264,12 +264,12 @@ impl World {
     }
 
     fn region_of(&mut self, peer: usize) -> &mut Region {
-        let seat = self.regions[0].seats[peer] as usize;
-        self.region_at(seat)
+        let position = self.regions[0].positions[peer] as usize;
+        self.region_at(position)
     }
 
-    fn region_at(&mut self, seat: usize) -> &mut Region {
-        let after = |region: &Region| region.first <= seat;
+    fn region_at(&mut self, position: usize) -> &mut Region {
+        let after = |region: &Region| region.first <= position;
         let place = self.regions.partition_point(after).saturating_sub(1);
         &mut self.regions[place]
     }

@@ -199,7 +199,7 @@ impl World {
         for (segment, (cut, arrivals)) in
             segments.filter(|(_, (cut, _))| cut.at + Settings::DRAIN <= self.now)
         {
-            let latencies: BTreeMap<u32, u32> = arrivals.restored.iter().copied().collect();
+            let latencies: BTreeMap<u32, u32> = arrivals.decoded.iter().copied().collect();
             let viewers = (0..truth.directory.len())
                 .filter(|peer| truth.is_honest_receiver(*peer, cut.stream));
             let all = viewers.map(|peer| Delivery {

@@ -11,7 +11,7 @@ use crate::{
     consistency::Fact,
     event::Event,
     ground_truth::{Published, Truth},
-    invariant::{Rules, Step, Violation},
+    invariant::{Invariants, Step, Violation},
     ledger::Ledger,
     links::Lines,
     machines::{Disk, DiskFate},
@@ -89,10 +89,10 @@ pub(super) struct Region {
     pub adaptive_rate: bool,
     /// Each peer's position in memory. Members of a cluster are adjacent, since they touch the same data, and most messages
     /// then stay within a region.
-    pub seats: Arc<Vec<u32>>,
-    /// The first of its seats.
+    pub positions: Arc<Vec<u32>>,
+    /// The first of its positions.
     pub first: usize,
-    /// The peers in these seats.
+    /// The peers at these positions.
     pub actors: Vec<Actor>,
     pub lines: Arc<Lines>,
     pub calendar: Calendar<Occurrence>,
@@ -107,7 +107,7 @@ pub(super) struct Region {
     pub shards: u64,
     pub drawn_shards: u64,
     pub audit: Audit,
-    pub invariants: Rules,
+    pub invariants: Invariants,
     pub violations: Vec<Violation>,
     pub violation_count: u64,
     /// The facts that honest peers came to hold, when and by whom, since the world was told.
@@ -137,13 +137,13 @@ impl Region {
         self.actors.iter().map(|actor| actor.me as usize).collect()
     }
 
-    fn seat(&self, peer: usize) -> usize {
-        self.seats[peer] as usize
+    fn position(&self, peer: usize) -> usize {
+        self.positions[peer] as usize
     }
 
     /// Where one of its peers is among them.
     pub fn place(&self, peer: usize) -> usize {
-        self.seat(peer) - self.first
+        self.position(peer) - self.first
     }
 
     /// Lives through a window, or the part of it up to `until`.
@@ -187,13 +187,13 @@ impl Region {
     fn happen(&mut self, truth: &Truth, entry: Entry<Occurrence>) {
         let Entry {
             time,
-            to: seat,
+            to: position,
             from,
             event,
             ..
         } = entry;
         self.now = time;
-        let actor = &mut self.actors[seat as usize - self.first];
+        let actor = &mut self.actors[position as usize - self.first];
         let (to, peer) = (actor.me, actor.me as usize);
         let event = match event {
             Occurrence::Event(event) => event,
@@ -341,10 +341,10 @@ impl Region {
         let made = &mut self.actor(by).made;
         let number = *made;
         *made = made.wrapping_add(1);
-        let seat = self.seat(to as usize);
+        let position = self.position(to as usize);
         let entry = Entry {
             time: time.max(self.now),
-            to: seat as u32,
+            to: position as u32,
             from,
             number,
             event: event.into(),
@@ -353,7 +353,7 @@ impl Region {
         debug_assert!(to as usize == by || !within, "sooner than the lookahead");
         if to as usize == by && within {
             self.soon.push(entry);
-        } else if (self.first..self.first + self.actors.len()).contains(&seat) {
+        } else if (self.first..self.first + self.actors.len()).contains(&position) {
             self.calendar.enter(entry);
         } else {
             self.outbox.push(entry);

@@ -190,7 +190,7 @@ fn who_falls_silent_all_at_once_takes_no_segment_along() {
 }
 
 #[test]
-fn ed25519_gives_the_same_picture() {
+fn ed25519_gives_the_same_figures() {
     let (_, figures) = run(Settings {
         signatures: Signatures::Ed25519,
         ..settings(3)

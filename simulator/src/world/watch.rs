@@ -35,7 +35,7 @@ impl Region {
                 stopped.or_insert(self.now);
                 self.check(truth, peer, Step::Stopped(stream));
             }
-            io::Event::Restored {
+            io::Event::Decoded {
                 stream,
                 segment,
                 repaired,
@@ -43,7 +43,7 @@ impl Region {
             } if truth.is_honest_receiver(peer, stream) => {
                 if let Some((place, published)) = truth.published(stream, segment) {
                     let after = self.now.since(published.at);
-                    self.ledger.restored(peer, place, after, repaired);
+                    self.ledger.decoded(peer, place, after, repaired);
                 }
             }
             _ => {}

@@ -116,7 +116,7 @@ pub const FLOODS: [Flood; 12] = [
         },
     ),
     of(
-        "orders, falsely signed",
+        "commands, falsely signed",
         From::ClusterMember,
         |scene, number| {
             let (network, elsewhere) = (scene.network.id(), scene.cluster + 1);

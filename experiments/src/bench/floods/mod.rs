@@ -112,7 +112,7 @@ fn measure(network: &Network, flood: &Flood, messages: u64) -> Result<Row, &'sta
     let is_cluster_member = |peer: &PeerId| own.place(*peer).is_some();
     let mut links = victim.links().into_iter();
     let (from, name) = match flood.from {
-        From::ClusterMember => (links.find(is_cluster_member), "fellow"),
+        From::ClusterMember => (links.find(is_cluster_member), "cluster member"),
         From::Neighbour => (links.find(|peer| !is_cluster_member(peer)), "neighbour"),
         From::Stranger => (Some(signer(STRANGER).id()), "stranger"),
     };

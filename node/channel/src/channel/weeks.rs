@@ -59,7 +59,7 @@ fn open(nodes: &Pair, options: Options) -> Channel {
 /// A file is replaced by way of a draft, which cannot be written where a folder stands.
 fn fill_disk(folder: &Folder, is_full: bool) {
     for file in [
-        folder.taken_back(),
+        folder.revoked_links(),
         folder.links(),
         folder.private_sources(),
         folder.channel(),

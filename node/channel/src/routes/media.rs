@@ -91,7 +91,7 @@ struct Chosen {
 /// Somebody with a ticket.
 struct Admitted {
     ticket: Ticket,
-    seat: Option<Viewer>,
+    session: Option<Viewer>,
 }
 
 impl Chosen {
@@ -101,8 +101,8 @@ impl Chosen {
 
     /// Counts what is sent to a viewer by link.
     fn charge(&self, streaming: &Streaming, bytes: usize) -> Result<(), Failure> {
-        let seat = self.admitted.as_ref().and_then(|admitted| admitted.seat);
-        if let Some(viewer) = seat {
+        let session = self.admitted.as_ref().and_then(|admitted| admitted.session);
+        if let Some(viewer) = session {
             streaming
                 .tickets()
                 .charge(viewer, bytes)
@@ -130,7 +130,7 @@ struct Choice {
 }
 
 impl Choice {
-    /// Checks the ticket, if there is one. A viewer needs a seat, unless it only asks about the stream.
+    /// Checks the ticket, if there is one. A viewer needs a session, unless it only asks about the stream.
     fn admit(&self, streaming: &Streaming, parts: &Parts) -> Result<Option<Admitted>, Refused> {
         let Some(ticket) = &self.ticket else {
             return Ok(None);
@@ -147,9 +147,9 @@ impl Choice {
             let numbered = Redirect::temporary(&format!("live.m3u8?{query}&player={player}"));
             return Err(Refused::with(numbered.into_response()));
         }
-        let mut seat = None;
+        let mut session = None;
         if path != "/live.json" {
-            // An answer without an end would keep no seat.
+            // An answer without an end would keep no session.
             let ends = self.after.is_some() || path.starts_with("/hls/");
             let viewer = self.player.filter(|_| ends);
             let viewer =
@@ -158,9 +158,9 @@ impl Choice {
             if from.is_some() {
                 tickets.note_freed_by_tabs(streaming.tabs().expect_player());
             }
-            seat = Some(tickets.seat_from(&ticket, viewer, from).map_err(refused)?);
+            session = Some(tickets.admit_from(&ticket, viewer, from).map_err(refused)?);
         }
-        Ok(Some(Admitted { ticket, seat }))
+        Ok(Some(Admitted { ticket, session }))
     }
 
     /// The same, but a player of HLS waits for a lower rate that is on its way. VLC and ffmpeg never ask again after a refusal.
@@ -472,8 +472,8 @@ async fn media(
             Failure::new(Kind::Refused, error)
         })?;
     let visit = (streaming.playback().visits(chosen.stream, chosen.player)).await?;
-    let seat = chosen.admitted.as_ref().and_then(|it| it.seat);
-    let pieces = match seat {
+    let session = chosen.admitted.as_ref().and_then(|it| it.session);
+    let pieces = match session {
         Some(viewer) => {
             let tickets = streaming.tickets().clone();
             let download = Download::begin(tickets, viewer, on_host.is_some(), parts, plays);

@@ -29,8 +29,8 @@ pub fn beside(others: Router, streaming: Arc<Streaming>) -> Router {
         .route("/api/v1/channel/addresses", get(channel::addresses))
         .route("/api/v1/shows", post(replay::change))
         .route("/api/v1/links", get(links::list).post(links::write))
-        .route("/api/v1/links/revoke", post(links::take_back))
-        .route("/api/v1/links/take-back", post(links::take_back))
+        .route("/api/v1/links/revoke", post(links::revoke_link))
+        .route("/api/v1/links/take-back", post(links::revoke_link))
         .route("/publish", post(publish::publish))
         .with_state(streaming.clone());
     others

@@ -113,7 +113,7 @@ pub(super) struct Request {
     delay_ms: u32,
     /// The lowest with video, unless the stream has this one.
     quality: Option<Quality>,
-    /// A tab that connects again under the same number keeps its seat.
+    /// A tab that connects again under the same number keeps its session.
     player: Option<u64>,
     /// The tab's [`VERSION`].
     #[serde(default)]
@@ -186,13 +186,13 @@ pub(super) async fn connect(
 }
 
 /// A place under the viewer limit, until this is dropped.
-struct Seat {
+struct Admission {
     tickets: Arc<Tickets>,
     viewer: Viewer,
     lost: oneshot::Receiver<()>,
 }
 
-impl Drop for Seat {
+impl Drop for Admission {
     fn drop(&mut self) {
         if self.lost.try_recv() == Err(TryRecvError::Empty) {
             self.tickets.release(self.viewer);
@@ -206,7 +206,7 @@ struct Session<'a> {
     tabs: Arc<Tabs>,
     sockets: Sockets<'a>,
     ticket: Ticket,
-    seat: Seat,
+    admission: Admission,
     from: Option<Visitor>,
     is_on_host: bool,
     /// Whether it was the streamer's own tab at the last check.
@@ -244,9 +244,9 @@ async fn serve(
         return Err(End::Refused(StatusCode::UPGRADE_REQUIRED, RELOAD.into()));
     }
     let number = request.player.or_else(|| getrandom::u64().ok());
-    let viewer = tickets.seat_tab(&ticket, number.ok_or(End::Closed)?, from)?;
+    let viewer = tickets.admit_tab(&ticket, number.ok_or(End::Closed)?, from)?;
     let lost = tickets.occupy(viewer);
-    let seat = Seat {
+    let admission = Admission {
         tickets,
         viewer,
         lost,
@@ -257,7 +257,7 @@ async fn serve(
         tabs: streaming.tabs().clone(),
         sockets: Sockets::new(socket),
         ticket,
-        seat,
+        admission,
         from,
         is_on_host,
         is_own: false,
@@ -379,8 +379,11 @@ impl Session<'_> {
 
     fn charge(&self, bytes: usize) -> Result<(), Refusal> {
         match self.is_own {
-            true => self.seat.tickets.charge_seat(self.seat.viewer, bytes),
-            false => self.seat.tickets.charge(self.seat.viewer, bytes),
+            true => self
+                .admission
+                .tickets
+                .charge_session(self.admission.viewer, bytes),
+            false => self.admission.tickets.charge(self.admission.viewer, bytes),
         }
     }
 
@@ -399,16 +402,16 @@ impl Session<'_> {
         if is_stuck || heard.elapsed() > TIMEOUT {
             return Err(End::Closed);
         }
-        let Seat {
+        let Admission {
             tickets, viewer, ..
-        } = &self.seat;
+        } = &self.admission;
         let condition = feed.member.condition();
         self.is_own = condition.is_own;
         tickets.check_again(&self.ticket)?;
         if condition.waits && tickets.is_overfull() {
             return Err(Refusal::Full.into());
         }
-        tickets.seat_tab(&self.ticket, viewer.1, self.from)?;
+        tickets.admit_tab(&self.ticket, viewer.1, self.from)?;
         let lags =
             std::mem::replace(&mut self.lagged_at, condition.lagged_at).zip(condition.lagged_at);
         if lags.is_some_and(|(before, last)| before < last && last < before + LAGS_WITHIN) {
@@ -454,7 +457,7 @@ impl Session<'_> {
 
     /// Sends as much as the sockets take, until the tab says something.
     fn poll_exchange(&mut self, cx: &mut Context, member: &Member) -> Poll<Result<Message, End>> {
-        if self.seat.lost.poll_unpin(cx).is_ready() {
+        if self.admission.lost.poll_unpin(cx).is_ready() {
             return Poll::Ready(Err(End::Closed));
         }
         while self.sockets.poll_ready(cx)?.is_ready()

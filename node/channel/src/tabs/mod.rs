@@ -198,7 +198,7 @@ impl Tabs {
         self.with(|it, now| it.hub.note_rate(now, bits_per_s, is_lowered));
     }
 
-    /// A player at a public address asks for a seat. Returns the upload that the streamer's tab no longer takes.
+    /// A player at a public address asks to be admitted. Returns the upload that the streamer's tab no longer takes.
     pub fn expect_player(&self) -> u64 {
         self.with(|it, now| it.hub.expect_player(now))
     }

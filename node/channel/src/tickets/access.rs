@@ -6,7 +6,7 @@
 //! * **memory first**: every change takes effect at once, and is [stored](super::files) afterwards.
 
 use super::{
-    Refusal, Tickets, USUAL_SEATS,
+    DEFAULT_VIEWER_LIMIT, Refusal, Tickets,
     files::File,
     links::{Link, Links},
     notices::Notice,
@@ -120,7 +120,7 @@ impl Tickets {
         let source = source.filter(|it| is_writer(*it, ticket));
         let access = &self.state().access;
         if access.notices.contains_key(&ticket.name()) {
-            return Err(Refusal::TakenBack.into());
+            return Err(Refusal::Revoked.into());
         }
         let is_listed = match source {
             Some(source) if source == self.me() => access.links.as_ref().is_none_or(|links| {
@@ -131,7 +131,7 @@ impl Tickets {
                 None => true,
             },
         };
-        is_listed.then_some(()).ok_or(Refusal::TakenBack.into())
+        is_listed.then_some(()).ok_or(Refusal::Revoked.into())
     }
 
     /// Whether this node is the source of a stream, and its channel is private.
@@ -167,17 +167,17 @@ impl Tickets {
             id,
             stream,
             until_unix_s: u32::MAX,
-            hosts: vec![Host::new(self.me(), USUAL_SEATS, site)],
+            hosts: vec![Host::new(self.me(), DEFAULT_VIEWER_LIMIT, site)],
         };
         Some(Ticket::sign(self.setup.network, &self.setup.signer, terms))
     }
 
-    /// Takes a ticket back for good, and tells the other nodes in it.
+    /// Revokes a ticket for good, and tells the other nodes in it.
     ///
     /// # Errors
     /// If it is none of this node's. Or if that cannot be stored; the ticket is revoked all the same, and [`Tickets::talk`] tries again.
     #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
-    pub fn take_back(&self, ticket: &Ticket) -> Result<(), Failure> {
+    pub fn revoke_and_save(&self, ticket: &Ticket) -> Result<(), Failure> {
         self.revoke(ticket)?;
         self.save()
     }
@@ -208,7 +208,7 @@ impl Tickets {
         Ok(())
     }
 
-    /// The web addresses of the nodes that may still take a ticket that was taken back.
+    /// The web addresses of the nodes that may still take a ticket that was revoked.
     pub fn unconfirmed(&self, ticket: &Ticket) -> Vec<String> {
         let notice = self
             .notice(ticket.name())

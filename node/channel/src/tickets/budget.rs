@@ -1,4 +1,4 @@
-//! Notices when viewers together take more than the upload limit, as they can if several share a seat.
+//! Notices when viewers together take more than the upload limit, as they can if several share a session.
 
 use std::{
     sync::{Mutex, PoisonError},

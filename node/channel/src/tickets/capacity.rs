@@ -31,7 +31,7 @@ const HELD_PLAYER_WAITS: Duration = Duration::from_millis(500);
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct Spare {
     /// How many tabs it takes in all if they relay.
-    pub(super) seats: u16,
+    pub(super) viewer_limit: u16,
     /// The upload that it has for more; 0 if it is full.
     pub bits_per_s: u64,
 }
@@ -143,19 +143,19 @@ impl Tickets {
         self.state().load.assumed_bits_per_s
     }
 
-    /// The uplink does not carry the players that were admitted since this time. The newest lose their seats, until the others fit.
+    /// The uplink does not carry the players that were admitted since this time. The newest lose their sessions, until the others fit.
     pub(crate) fn end_probe(&self, begun: Instant) {
         if let Some(room) = self.room_for_players(true).bits_per_s {
-            self.state().seats.withdraw_since(begun, room, false);
+            self.state().sessions.withdraw_since(begun, room, false);
         }
     }
 
-    /// Lends the [reserve](super::reserve) for peers, or takes it back. The newest borrowers then lose their seats, until the others fit.
+    /// Lends the [reserve](super::reserve) for peers, or takes it back. The newest borrowers then lose their sessions, until the others fit.
     pub(crate) fn note_peers(&self, has_peers: bool) {
         let may_lend = self.adapts() && !has_peers;
         let due = self.state().reserve.update(Instant::now(), may_lend);
         if let Some((begun, room)) = due.zip(self.room().bits_per_s) {
-            self.state().seats.withdraw_since(begun, room, true);
+            self.state().sessions.withdraw_since(begun, room, true);
         }
     }
 
@@ -164,12 +164,12 @@ impl Tickets {
         self.state().load.waits_until > Some(Instant::now())
     }
 
-    /// Whether it has no room for another tab. One that others can feed, or that a lower rate makes room for, needs only a seat.
+    /// Whether it has no room for another tab. One that others can feed, or that a lower rate makes room for, needs only room under the viewer limit.
     pub(crate) fn is_full(&self, stream: StreamNumber, tabs_relay: bool) -> bool {
-        let needs_only_seat = tabs_relay || self.state().load.makes_room;
+        let needs_no_upload = tabs_relay || self.state().load.makes_room;
         self.spare(stream)
-            .is_some_and(|spare| match needs_only_seat {
-                true => self.state().seats.count(Instant::now()) >= spare.seats.into(),
+            .is_some_and(|spare| match needs_no_upload {
+                true => self.state().sessions.count(Instant::now()) >= spare.viewer_limit.into(),
                 false => spare.bits_per_s == 0,
             })
     }
@@ -203,18 +203,18 @@ impl Tickets {
     /// The upload that live players are expected to take.
     pub(crate) fn planned_for_players(&self) -> u64 {
         let mut state = self.state();
-        state.seats.count(Instant::now());
-        state.seats.upload()
+        state.sessions.count(Instant::now());
+        state.sessions.upload()
     }
 
     /// How they fare, and the upload that is planned for those at public addresses.
     pub(crate) fn paths_of_players(&self) -> (Players, u64) {
-        self.state().seats.paths_of_players(Instant::now())
+        self.state().sessions.paths_of_players(Instant::now())
     }
 
     /// How many they are.
     pub fn players(&self) -> usize {
-        self.state().seats.players()
+        self.state().sessions.players()
     }
 
     /// The recent peak of a stream's own rate.
@@ -226,7 +226,7 @@ impl Tickets {
     pub(crate) fn note_lowered(&self, stream: StreamNumber, bits_per_s: Option<u64>) {
         let mut state = self.state();
         state.rates.lower(stream, bits_per_s);
-        state.seats.lower(stream, bits_per_s.unwrap_or(u64::MAX));
+        state.sessions.lower(stream, bits_per_s.unwrap_or(u64::MAX));
     }
 
     pub(crate) fn owed_to_peers(&self) -> u64 {
@@ -235,14 +235,14 @@ impl Tickets {
 
     /// Whether anybody watches from a public address.
     pub(crate) fn has_visitors(&self) -> bool {
-        self.state().seats.has_visitors()
+        self.state().sessions.has_visitors()
     }
 
     /// When a visitor's next bytes may be sent, if the uplink has a known limit.
     pub(crate) fn pace(&self, viewer: Viewer, bytes: usize, now: Instant) -> Option<Instant> {
         let mut state = self.state();
         let percent = state.load.pace_percent?;
-        let due = state.seats.pace(viewer, bytes, percent, now)?;
+        let due = state.sessions.pace(viewer, bytes, percent, now)?;
         Some(due).max(state.load.common_pace.take(bytes, now))
     }
 
@@ -259,10 +259,10 @@ impl Tickets {
         let mut state = self.state();
         let share = state.rates.share(stream, source.max_bits_per_s);
         let free =
-            u64::from(room.viewers?).saturating_sub(state.seats.count(Instant::now()) as u64);
+            u64::from(room.viewers?).saturating_sub(state.sessions.count(Instant::now()) as u64);
         let within_limit = room
             .bits_per_s
-            .map(|it| it.saturating_sub(state.seats.upload() + state.load.tabs_bits_per_s));
+            .map(|it| it.saturating_sub(state.sessions.upload() + state.load.tabs_bits_per_s));
         // A high viewer limit says nothing of the uplink.
         let is_known = within_limit.or(state.load.spare_bits_per_s).is_some();
         let free = if is_known {
@@ -275,7 +275,7 @@ impl Tickets {
             .flatten()
             .fold(free.saturating_mul(share.whole), u64::min);
         Some(Spare {
-            seats: room.seats(share.of_tab().planned),
+            viewer_limit: room.viewer_limit(share.of_tab().planned),
             bits_per_s: if bits_per_s < share.whole {
                 0
             } else {

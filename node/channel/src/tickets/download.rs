@@ -1,6 +1,6 @@
-//! A media segment of HLS on its way to a seated player.
+//! A media segment of HLS on its way to an admitted player.
 //!
-//! It goes out at the pace of the seat: at the full rate of the uplink it would delay the shards of others. A player that is about
+//! It goes out at the pace of the session: at the full rate of the uplink it would delay the shards of others. A player that is about
 //! to stall gets only the beginning of a segment that predates a step down of the bit rate, and so reaches the lower rate in seconds.
 
 use super::{Tickets, Viewer, progress::Progress};
@@ -91,7 +91,7 @@ impl Download {
 
     fn with<T>(&self, work: impl FnOnce(&mut Progress, Instant) -> T) -> Option<T> {
         let (mut state, now) = (self.tickets.state(), Instant::now());
-        Some(work(state.seats.keep(self.viewer, now)?, now))
+        Some(work(state.sessions.keep(self.viewer, now)?, now))
     }
 }
 

@@ -1,6 +1,6 @@
-//! The tickets of a node: it writes them, counts who watches by them, and takes them back.
+//! The tickets of a node: it writes them, counts who watches by them, and revokes them.
 //!
-//! A stream's source may name other nodes in its tickets, if these offer seats. Any other node signs for its own seats only.
+//! A stream's source may name other nodes in its tickets, if these offer to serve viewers. Any other node signs for itself only.
 //! Viewers reveal their IP addresses to these nodes, and may play unverified video from them, so no stranger is named unasked.
 
 mod access;
@@ -16,14 +16,14 @@ mod pace;
 mod progress;
 mod rates;
 mod reserve;
-mod seats;
+mod sessions;
 mod talk;
 
 pub(crate) use access::Denial;
 pub(crate) use capacity::Spare;
 pub use capacity::most_viewers;
 pub(crate) use download::Download;
-pub use seats::{Room, Viewer};
+pub use sessions::{Room, Viewer};
 
 use access::Access;
 use audience::Audience;
@@ -50,7 +50,7 @@ use hamlet_peer::{
 use links::Link;
 use rates::{Rates, Share};
 use reserve::Reserve;
-use seats::{Limit, Seats};
+use sessions::{Limit, Sessions};
 use std::{
     cmp::Reverse,
     collections::BTreeMap,
@@ -63,12 +63,12 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 /// The longest time that a ticket may last.
 pub(crate) const LONGEST: Duration = Duration::from_secs(366 * 86_400);
-/// The seats of a link at its own node, if nobody names a number.
-const USUAL_SEATS: u16 = 20;
+/// The viewer limit of a link at its own node, if nobody names a number.
+const DEFAULT_VIEWER_LIMIT: u16 = 20;
 
 /// What a node's tickets rest on.
 pub struct Setup {
-    /// The file that keeps which were taken back.
+    /// The file that keeps which were revoked.
     pub path: PathBuf,
     /// The network.
     pub network: Hash,
@@ -78,7 +78,7 @@ pub struct Setup {
     pub signer: Ed25519Signer,
     /// The node's web address, if it is known.
     pub site: Option<Origin>,
-    /// What viewers may take, before the upload for other peers is subtracted. With a number of viewers the node offers its seats to sources.
+    /// What viewers may take, before the upload for other peers is subtracted. With a number of viewers the node offers to serve that many for sources.
     pub room: Room,
 }
 
@@ -99,13 +99,13 @@ pub struct Tickets {
 #[derive(Default)]
 struct State {
     access: Access,
-    seats: Seats,
+    sessions: Sessions,
     /// Those who watch stored video. They get what the others leave.
-    replays: Seats,
+    replays: Sessions,
     audience: Audience,
     rates: Rates,
     reserve: Reserve,
-    /// Of linked nodes.
+    /// Of connected nodes.
     offers: BTreeMap<PeerId, Offer>,
     /// The nodes that the streamer has chosen to serve its channel.
     chosen: Vec<PeerId>,
@@ -120,11 +120,11 @@ struct State {
     listener: Option<mpsc::Sender<(PeerId, Vec<u8>)>>,
 }
 
-/// Seats at a node.
+/// A node's offer to serve viewers.
 #[derive(Clone)]
 struct Offer {
     site: Origin,
-    seats: u16,
+    viewer_limit: u16,
 }
 
 impl Offer {
@@ -138,18 +138,18 @@ impl Offer {
 pub struct Wanted {
     /// The stream that it shows.
     pub stream: StreamNumber,
-    /// How many may watch at once, at all nodes together; as many as there are seats, if `None`.
+    /// How many may watch at once, at all nodes together; as many as the viewer limits allow, if `None`.
     pub viewers: Option<u16>,
     /// How long it lasts.
     pub lasts: Duration,
     /// This node's web address, if it is not the usual one.
     pub site: Option<Origin>,
-    /// The other nodes that may stand in it; if `None`, all that offer seats, except strangers in a network that anybody may join.
+    /// The other nodes that may stand in it; if `None`, all that offer to serve viewers, except strangers in a network that anybody may join.
     pub with: Option<Vec<PeerId>>,
 }
 
 impl Wanted {
-    /// For as many viewers as there are seats at this node and those that offer theirs.
+    /// For as many viewers as this node and the offers of others allow.
     pub(crate) fn for_all(stream: StreamNumber, lasts: Duration) -> Wanted {
         Wanted {
             stream,
@@ -194,9 +194,9 @@ pub enum Refusal {
     /// Its time is over.
     #[error("this link has ended: ask whoever gave it to you for a new one")]
     Ended,
-    /// Its node has taken it back.
+    /// Its node has revoked it.
     #[error("this link was revoked by whoever gave it out")]
-    TakenBack,
+    Revoked,
     /// As many watch as may.
     #[error(
         "this link has reached its viewer limit, in total or for your IP address, or the node has no upload left; the video starts as soon as there is room"
@@ -293,7 +293,7 @@ impl Tickets {
     /// A new ticket.
     ///
     /// # Errors
-    /// If it would last too long, or there are fewer seats than are wanted.
+    /// If it would last too long, or the viewer limits allow fewer than are wanted.
     pub fn write(&self, wanted: Wanted) -> Result<Ticket, Failure> {
         let ticket = self.write_for(wanted, false)?;
         if self.is_private(ticket.terms.stream) {
@@ -324,20 +324,20 @@ impl Tickets {
             ));
         }
         let mut hosts = self.hosts(&wanted, relays)?;
-        let seats: u32 = hosts.iter().map(|host| u32::from(host.seats)).sum();
-        if seats < wanted.viewers.unwrap_or(1).into() {
+        let viewer_limit: u32 = hosts.iter().map(|host| u32::from(host.viewer_limit)).sum();
+        if viewer_limit < wanted.viewers.unwrap_or(1).into() {
             let text = format!(
-                "the viewer limits allow only {seats}; ask for fewer, or raise viewers and upload_limit in hamlet.toml"
+                "the viewer limits allow only {viewer_limit}; ask for fewer, or raise viewers and upload_limit in hamlet.toml"
             );
             return Err(Failure::new(Kind::Refused, text));
         }
         // Take what is not wanted from those that have most.
-        for _ in wanted.viewers.map_or(seats, u32::from)..seats {
-            if let Some(host) = hosts.iter_mut().max_by_key(|host| host.seats) {
-                host.seats -= 1;
+        for _ in wanted.viewers.map_or(viewer_limit, u32::from)..viewer_limit {
+            if let Some(host) = hosts.iter_mut().max_by_key(|host| host.viewer_limit) {
+                host.viewer_limit -= 1;
             }
         }
-        hosts.retain(|host| host.seats > 0 || host.is(self.me()));
+        hosts.retain(|host| host.viewer_limit > 0 || host.is(self.me()));
         let terms = Terms {
             id,
             stream: wanted.stream,
@@ -386,7 +386,7 @@ impl Tickets {
         Ticket::sign(self.setup.network, &self.setup.signer, terms)
     }
 
-    /// This node and those that may stand beside it in a ticket, with all their seats.
+    /// This node and those that may stand beside it in a ticket, each with its full viewer limit.
     fn hosts(&self, wanted: &Wanted, relays: bool) -> Result<Vec<Host>, Failure> {
         let site = wanted.site.as_ref().map_or_else(|| self.site(), Ok)?;
         let source = self.source(wanted.stream);
@@ -397,7 +397,7 @@ impl Tickets {
             .room
             .viewers
             .or(wanted.viewers)
-            .or(Some(USUAL_SEATS));
+            .or(Some(DEFAULT_VIEWER_LIMIT));
         let room = Room {
             viewers,
             ..self.room()
@@ -410,7 +410,7 @@ impl Tickets {
         let is_open = relays || self.adapts();
         let own = Host::new(
             self.me(),
-            room.seats(if is_open { share.of_tab() } else { share }.planned),
+            room.viewer_limit(if is_open { share.of_tab() } else { share }.planned),
             site.to_string(),
         );
         let mut offers = self.state().offers.clone();
@@ -434,16 +434,16 @@ impl Tickets {
                 .state()
                 .spares
                 .get(&node)
-                .map(|it| it.seats)
+                .map(|it| it.viewer_limit)
                 .filter(|_| relays);
             Host::new(
                 node,
-                relaying.unwrap_or(offer.seats),
+                relaying.unwrap_or(offer.viewer_limit),
                 offer.site.to_string(),
             )
         });
         let mut hosts: Vec<Host> = [own].into_iter().chain(others).collect();
-        hosts[1..].sort_by_key(|host| Reverse(host.seats));
+        hosts[1..].sort_by_key(|host| Reverse(host.viewer_limit));
         hosts.truncate(Ticket::HOSTS_MAX);
         Ok(hosts)
     }
@@ -457,7 +457,7 @@ impl Tickets {
         let share = self.state().rates.share(stream, source.max_bits_per_s);
         Some(Offer {
             site: self.setup.site.clone()?,
-            seats: room.viewers.map(|_| room.seats(share.planned))?,
+            viewer_limit: room.viewers.map(|_| room.viewer_limit(share.planned))?,
         })
     }
 
@@ -482,32 +482,32 @@ impl Tickets {
         self.state().sent_bytes
     }
 
-    /// Gives a player a seat, or lets it keep the one that it has.
-    pub fn seat(&self, ticket: &Ticket, player: u64) -> Result<Viewer, Refusal> {
-        self.seat_from(ticket, player, None)
+    /// Gives a player a session, or lets it keep the one that it has.
+    pub fn admit(&self, ticket: &Ticket, player: u64) -> Result<Viewer, Refusal> {
+        self.admit_from(ticket, player, None)
     }
 
     /// The same for one at a channel's port, whose tickets everybody gets: one address may take only its share.
-    pub(crate) fn seat_from(
+    pub(crate) fn admit_from(
         &self,
         ticket: &Ticket,
         player: u64,
         from: Option<Visitor>,
     ) -> Result<Viewer, Refusal> {
-        self.seat_as(ticket, player, from, false)
+        self.admit_as(ticket, player, from, false)
     }
 
-    /// The same for a tab. It may exceed its address's share while seats are free, and then yields first.
-    pub(crate) fn seat_tab(
+    /// The same for a tab. It may exceed its address's share while there is room, and then yields first.
+    pub(crate) fn admit_tab(
         &self,
         ticket: &Ticket,
         player: u64,
         from: Option<Visitor>,
     ) -> Result<Viewer, Refusal> {
-        self.seat_as(ticket, player, from, true)
+        self.admit_as(ticket, player, from, true)
     }
 
-    fn seat_as(
+    fn admit_as(
         &self,
         ticket: &Ticket,
         player: u64,
@@ -522,26 +522,32 @@ impl Tickets {
             Instant::now(),
         );
         let State {
-            seats, rates, load, ..
+            sessions,
+            rates,
+            load,
+            ..
         } = &mut *self.state();
         let mut share = rates.share(ticket.terms.stream, source.max_bits_per_s);
         if is_tab {
             (share, room.bits_per_s) = (share.of_tab(), None);
         }
-        let (from, most) = (from.map(|it| it.0), seats_of_address(host.seats, room));
-        while let Err(full) = seats.take(viewer, host.seats, share, room, now) {
+        let (from, most) = (
+            from.map(|it| it.0),
+            limit_of_address(host.viewer_limit, room),
+        );
+        while let Err(full) = sessions.take(viewer, host.viewer_limit, share, room, now) {
             let lacks_upload = room
                 .bits_per_s
-                .is_some_and(|it| seats.upload() + share.planned > it);
-            let limit = match seats.of_ticket(viewer) < host.seats.into() {
+                .is_some_and(|it| sessions.upload() + share.planned > it);
+            let limit = match sessions.of_ticket(viewer) < host.viewer_limit.into() {
                 true => Limit::Node,
                 false => Limit::Ticket,
             };
             let most = match limit {
-                Limit::Node => seats_of_address(u16::MAX, room),
+                Limit::Node => limit_of_address(u16::MAX, room),
                 Limit::Ticket => most,
             };
-            if !seats.evict_for(viewer, limit, from, most, lacks_upload, now) {
+            if !sessions.evict_for(viewer, limit, from, most, lacks_upload, now) {
                 if lacks_upload {
                     load.note_lack(now);
                 }
@@ -549,16 +555,16 @@ impl Tickets {
             }
         }
         if let Some(from) = from {
-            seats
+            sessions
                 .limit_address(viewer, from, if is_tab { usize::MAX } else { most }, room)
                 .inspect_err(|_| load.refused_at = Some(now))?;
         }
         Ok(viewer)
     }
 
-    /// Begins the one WebSocket of a seat. The result completes when the seat is lost, or another has it.
+    /// Begins the one WebSocket of a session. The result completes when the session ends, or another WebSocket has it.
     pub(crate) fn occupy(&self, viewer: Viewer) -> oneshot::Receiver<()> {
-        self.state().seats.occupy(viewer)
+        self.state().sessions.occupy(viewer)
     }
 
     /// Counts these bytes of stored video of this rate, if live viewers leave room for a player that takes them.
@@ -579,9 +585,9 @@ impl Tickets {
         );
         let state = &mut *self.state();
         let share = Share::of(bits_per_s, source.max_bits_per_s);
-        let most = seats_of_address(host.seats, room);
-        let (seats, room) = state.seats.left(viewer, host.seats, room, now);
-        state.replays.take_anew(viewer, seats, share, room, now)?;
+        let most = limit_of_address(host.viewer_limit, room);
+        let (left, room) = state.sessions.left(viewer, host.viewer_limit, room, now);
+        state.replays.take_anew(viewer, left, share, room, now)?;
         if let Some(Visitor(from)) = from {
             state.replays.limit_address(viewer, from, most, room)?;
         }
@@ -593,7 +599,7 @@ impl Tickets {
 
     /// How many watch here by links.
     pub fn viewers(&self) -> usize {
-        self.state().seats.count(Instant::now())
+        self.state().sessions.count(Instant::now())
     }
 
     /// Has these sources told how many watch their streams here.
@@ -608,25 +614,27 @@ impl Tickets {
 
     /// A viewer has left.
     pub fn release(&self, viewer: Viewer) {
-        self.state().seats.release(viewer, Instant::now());
+        self.state().sessions.release(viewer, Instant::now());
     }
 
     /// Counts what a viewer is about to be sent, unless it has had too much.
     pub fn charge(&self, viewer: Viewer, bytes: usize) -> Result<(), Refusal> {
         let State {
-            seats, sent_bytes, ..
+            sessions,
+            sent_bytes,
+            ..
         } = &mut *self.state();
-        seats.charge(viewer, bytes, Instant::now())?;
+        sessions.charge(viewer, bytes, Instant::now())?;
         *sent_bytes += bytes as u64;
         if self.budget.as_ref().is_some_and(|it| it.spend(bytes)) {
-            seats.surcharge(viewer, bytes);
+            sessions.surcharge(viewer, bytes);
         }
         Ok(())
     }
 
     /// The same for bytes that do not leave this host, and so are no upload.
-    pub(crate) fn charge_seat(&self, viewer: Viewer, bytes: usize) -> Result<(), Refusal> {
-        self.state().seats.charge(viewer, bytes, Instant::now())
+    pub(crate) fn charge_session(&self, viewer: Viewer, bytes: usize) -> Result<(), Refusal> {
+        self.state().sessions.charge(viewer, bytes, Instant::now())
     }
 
     fn me(&self) -> PeerId {
@@ -659,10 +667,10 @@ impl fmt::Debug for Tickets {
     }
 }
 
-/// How many of a ticket's seats one address may take.
-fn seats_of_address(seats: u16, room: Room) -> usize {
-    (seats.min(room.viewers.unwrap_or(seats)) / 4)
-        .max(USUAL_SEATS)
+/// How many of a ticket's viewers one address may have.
+fn limit_of_address(viewer_limit: u16, room: Room) -> usize {
+    (viewer_limit.min(room.viewers.unwrap_or(viewer_limit)) / 4)
+        .max(DEFAULT_VIEWER_LIMIT)
         .into()
 }
 

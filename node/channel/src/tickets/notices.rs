@@ -1,4 +1,4 @@
-//! Notices that take tickets back. Whoever wrote a ticket signs first, and every other node in it signs to confirm.
+//! Notices that revoke tickets. Whoever wrote a ticket signs first, and every other node in it signs to confirm.
 
 use data_encoding::BASE64URL_NOPAD;
 use hamlet_base::error::{Failure, Kind};
@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, fs, io, path::Path};
 
 const DOMAIN: &str = "hamlet v1 ticket taken back";
 
-/// A ticket that is taken back.
+/// A ticket that is revoked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notice {
     pub ticket: Ticket,

@@ -84,7 +84,7 @@ impl Progress {
 
     pub fn end(&mut self, now: Instant) {
         self.advance(now);
-        // A download can outlast the seat at which it began.
+        // A download can outlast the session at which it began.
         self.downloads = self.downloads.saturating_sub(1);
     }
 

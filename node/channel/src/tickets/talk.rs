@@ -1,12 +1,12 @@
 //! What nodes tell each other about tickets.
 //!
-//! * **offers** of seats, and numbers of viewers, go to the connected sources.
+//! * **offers** to serve viewers, and numbers of viewers, go to the connected sources.
 //! * **links**: a source answers each offer with the list of its private channel, and sends it again when it changes.
-//! * **notices** go to everybody until all nodes in their tickets have confirmed them. A node that offers seats gets all notices of the source
+//! * **notices** go to everybody until all nodes in their tickets have confirmed them. A node that offers to serve viewers gets all notices of the source
 //!   that have not expired, since a ticket may have named it at any time.
 
 use super::{
-    Offer, Tickets, USUAL_SEATS,
+    DEFAULT_VIEWER_LIMIT, Offer, Tickets,
     access::{Name, is_writer},
     notices::Notice,
     unix_s,
@@ -28,7 +28,7 @@ use tokio::{
     time::{MissedTickBehavior, interval},
 };
 
-/// How often to look for new links, and after how many looks seats and notices are told again.
+/// How often to look for new connections, and after how many looks offers and notices are told again.
 const LOOK: Duration = Duration::from_secs(1);
 const OFFER_EVERY: u64 = 5;
 const NOTICES_EVERY: u64 = 60;
@@ -42,7 +42,7 @@ const MAX_REPORT_BYTES: usize = 2048;
 pub(super) enum Message {
     Offer {
         site: String,
-        seats: u16,
+        viewer_limit: u16,
     },
     Notice(Notice),
     /// Only for a source that announces an audience.
@@ -59,7 +59,7 @@ pub(super) type Mail = Vec<(Vec<PeerId>, Message)>;
 /// What a node knows of the connected ones.
 #[derive(Default)]
 pub(super) struct Talk {
-    linked: Vec<PeerId>,
+    connected: Vec<PeerId>,
     looks: u64,
     /// Those who sent nonsense are not heard until the next look.
     muted: BTreeSet<PeerId>,
@@ -88,7 +88,7 @@ impl Tickets {
             .await
     }
 
-    /// Talks with linked nodes, follows the rates of the streams, and stores changes, until the peer stops.
+    /// Talks with connected nodes, follows the rates of the streams, and stores changes, until the peer stops.
     pub async fn talk(self: Arc<Self>, handle: PeerHandle) -> Result<(), Stopped> {
         tokio::select! {
             stopped = self.exchange(&handle) => stopped,
@@ -129,33 +129,33 @@ impl Tickets {
 
 impl Talk {
     /// Takes the connected nodes.
-    pub fn look(&mut self, tickets: &Tickets, linked: Vec<PeerId>) -> Mail {
-        let before = std::mem::replace(&mut self.linked, linked);
-        let linked = &self.linked;
+    pub fn look(&mut self, tickets: &Tickets, connected: Vec<PeerId>) -> Mail {
+        let before = std::mem::replace(&mut self.connected, connected);
+        let connected = &self.connected;
         self.looks += 1;
         self.muted.clear();
         let repeats = self.looks.is_multiple_of(NOTICES_EVERY);
-        self.told.retain(|node, _| linked.contains(node));
+        self.told.retain(|node, _| connected.contains(node));
 
         let unanswered = Vec::from_iter(std::mem::take(&mut self.unanswered));
         let mut mail = vec![self.links(tickets, unanswered)];
         let mut state = tickets.state();
-        state.offers.retain(|node, _| linked.contains(node));
-        state.spares.retain(|node, _| linked.contains(node));
-        state.audience.connected(linked);
+        state.offers.retain(|node, _| connected.contains(node));
+        state.spares.retain(|node, _| connected.contains(node));
+        state.audience.connected(connected);
         for (source, ids) in &mut state.access.private {
-            ids.take_if(|_| !linked.contains(source));
+            ids.take_if(|_| !connected.contains(source));
         }
         let audiences = state.audience.own.clone().into_iter();
         drop(state);
 
-        let audiences = audiences.filter(|(source, _)| linked.contains(source));
+        let audiences = audiences.filter(|(source, _)| connected.contains(source));
         mail.extend(audiences.map(|(source, viewers)| (vec![source], Message::Viewers(viewers))));
         let is_due = |it: &&PeerId| self.looks.is_multiple_of(OFFER_EVERY) || !before.contains(it);
-        for &source in linked.iter().filter(is_due) {
-            if let Some(Offer { site, seats }) = tickets.offer_to(source) {
+        for &source in connected.iter().filter(is_due) {
+            if let Some(Offer { site, viewer_limit }) = tickets.offer_to(source) {
                 let site = site.to_string();
-                mail.push((vec![source], Message::Offer { site, seats }));
+                mail.push((vec![source], Message::Offer { site, viewer_limit }));
             }
         }
         let notices = self.notices(tickets);
@@ -176,7 +176,7 @@ impl Talk {
 
     /// The list of links, for those of these nodes that are connected.
     fn links(&self, tickets: &Tickets, mut to: Vec<PeerId>) -> (Vec<PeerId>, Message) {
-        to.retain(|it| self.linked.contains(it));
+        to.retain(|it| self.connected.contains(it));
         (to, Message::Links(tickets.state().access.ids()))
     }
 
@@ -189,7 +189,7 @@ impl Talk {
             .map(|it| (it, !it.unconfirmed().is_empty()))
             .collect();
         let mut mail = Mail::new();
-        for &node in &self.linked {
+        for &node in &self.connected {
             let (offers, told) = (
                 state.offers.contains_key(&node),
                 self.told.entry(node).or_default(),
@@ -223,9 +223,12 @@ impl Talk {
     ) -> Result<Mail, wire::Malformed> {
         let mut mail = Mail::new();
         match wire::decode(body)? {
-            Message::Offer { site, seats } => {
+            Message::Offer { site, viewer_limit } => {
                 let site = Origin::with_path(&site).map_err(|_| wire::Malformed)?;
-                tickets.state().offers.insert(from, Offer { site, seats });
+                tickets
+                    .state()
+                    .offers
+                    .insert(from, Offer { site, viewer_limit });
                 self.unanswered.insert(from);
             }
             Message::Links(ids) if tickets.is_publisher(from) => tickets.hear_links(from, ids),
@@ -233,7 +236,7 @@ impl Talk {
             Message::Viewers(viewers) => {
                 // The source signs the sum.
                 let viewers = match tickets.is_stranger(from) {
-                    true => viewers.min(USUAL_SEATS),
+                    true => viewers.min(DEFAULT_VIEWER_LIMIT),
                     false => viewers,
                 };
                 tickets.state().audience.report(from, viewers);
@@ -251,7 +254,7 @@ impl Talk {
             // News goes on to everybody, and a sender who knows less is told the rest.
             Message::Notice(told) => {
                 let (known, is_news) = tickets.hear(&told).ok_or(wire::Malformed)?;
-                let others = self.linked.iter().copied();
+                let others = self.connected.iter().copied();
                 let mut to: Vec<PeerId> = others.filter(|it| is_news && *it != from).collect();
                 to.extend((known.unconfirmed().len() < told.unconfirmed().len()).then_some(from));
                 mail.push((to, Message::Notice(known)));

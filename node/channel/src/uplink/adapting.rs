@@ -44,12 +44,12 @@ impl Adapting {
         let own = tickets.own_rate(channel.stream());
         let (floor, of_tabs) = (adaptive.settings.floor_bits_per_s, tabs.supply());
         // Nobody's rate falls for a player that would not fit into an upload limit even so.
-        let (room, seated) = (tickets.room().bits_per_s, tickets.players());
+        let (room, admitted) = (tickets.room().bits_per_s, tickets.players());
         let would_fit =
-            room.is_none_or(|it| it / (of_tabs.audience() + seated + 1) as u64 >= floor);
+            room.is_none_or(|it| it / (of_tabs.audience() + admitted + 1) as u64 >= floor);
         let waiting = usize::from(tickets.players_wait() && would_fit);
-        let supply = of_tabs.and_players(seated, for_players, waiting);
-        let supply = match room.filter(|_| seated + waiting > 0 || tickets.has_visitors()) {
+        let supply = of_tabs.and_players(admitted, for_players, waiting);
+        let supply = match room.filter(|_| admitted + waiting > 0 || tickets.has_visitors()) {
             Some(room) => supply.within(room, for_players + tabs.summary().load_bits_per_s),
             None => supply,
         };

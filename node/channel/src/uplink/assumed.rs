@@ -151,8 +151,8 @@ mod tests {
         now: Instant,
         signs: Signs,
         uplink: u64,
-        /// When each player got its seat.
-        seats: Vec<Instant>,
+        /// When each player was admitted.
+        admitted: Vec<Instant>,
     }
 
     impl Show {
@@ -165,7 +165,7 @@ mod tests {
                     ..Signs::default()
                 },
                 uplink,
-                seats: Vec::new(),
+                admitted: Vec::new(),
             };
             show.run(0, 1);
             show
@@ -179,15 +179,15 @@ mod tests {
                 let failed = self.assumed.update(self.now, &self.signs);
                 let capacity = self.assumed.capacity(&self.signs);
                 let fit = capacity.map_or(players, |it| players.min(it / STREAM)) as usize;
-                while self.seats.len() > fit
-                    && failed.is_some_and(|begun| self.seats.last() >= Some(&begun))
+                while self.admitted.len() > fit
+                    && failed.is_some_and(|begun| self.admitted.last() >= Some(&begun))
                 {
-                    self.seats.pop();
+                    self.admitted.pop();
                 }
-                self.seats.resize(self.seats.len().max(fit), self.now);
-                let planned = self.seats.len() as u64 * STREAM;
+                self.admitted.resize(self.admitted.len().max(fit), self.now);
+                let planned = self.admitted.len() as u64 * STREAM;
                 self.signs.to_viewers = planned.min(self.uplink);
-                self.signs.is_needed = (self.seats.len() as u64) < players;
+                self.signs.is_needed = (self.admitted.len() as u64) < players;
                 self.signs.players_lag = planned > self.uplink;
                 overloaded += u64::from(self.signs.players_lag);
             }
@@ -203,20 +203,20 @@ mod tests {
             show.run(3, 60);
             assert_eq!(show.assumed.capacity(&show.signs), Some(8 * MBIT));
             show.run(20, seconds / 2);
-            assert!(show.seats.len() < 20);
+            assert!(show.admitted.len() < 20);
             show.run(20, seconds - seconds / 2);
-            assert_eq!(show.seats.len(), 20);
+            assert_eq!(show.admitted.len(), 20);
         }
     }
 
     #[test]
-    fn a_true_estimate_is_probed_ever_more_rarely_and_the_first_players_keep_their_seats() {
+    fn a_true_estimate_is_probed_ever_more_rarely_and_the_first_players_keep_their_sessions() {
         let mut show = Show::new(8 * MBIT);
         show.run(3, 10);
-        let first = show.seats.clone();
+        let first = show.admitted.clone();
         assert!(show.run(20, 600) <= 30);
         assert!(show.run(20, 3600) <= 45);
-        assert_eq!(show.seats, first);
+        assert_eq!(show.admitted, first);
     }
 
     #[test]
@@ -235,7 +235,7 @@ mod tests {
     fn a_queue_ends_a_probe_only_while_there_are_peers_to_see_it() {
         let mut show = Show::new(500 * MBIT);
         show.run(20, 3);
-        assert!(show.seats.len() > 3);
+        assert!(show.admitted.len() > 3);
         show.signs.congested = Some(0);
         show.signs.to_viewers = 8 * MBIT;
         assert!(show.assumed.update(show.now, &show.signs).is_none());

@@ -1,7 +1,7 @@
 //! One budget for the node's uplink. The [hub](hamlet_tabs::hub) of the tabs keeps it, and this tells it of all other traffic.
 //!
 //! The capacity is what the paths to tabs have shown or, until they show one, what is [`assumed`]. Peers come first, since
-//! they cannot wait. Players get seats from what peers and tabs leave, and keep them unless they got them in a probe that fails.
+//! they cannot wait. Players get sessions from what peers and tabs leave, and keep them unless they got them in a probe that fails.
 
 mod adapting;
 mod assumed;

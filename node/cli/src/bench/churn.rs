@@ -112,7 +112,7 @@ pub struct Figures {
     pub segments: u64,
     /// Segments that they missed.
     pub missing: u64,
-    /// The longest time that any of them was without a picture, in milliseconds.
+    /// The longest time that any of them was without video, in milliseconds.
     pub longest_stall_ms: u64,
     /// How many of them were without one for more than a second.
     pub stalled: usize,
@@ -137,7 +137,7 @@ impl Figures {
 }
 
 /// A process that runs a peer, and somebody who watches there. Both end when it is dropped.
-struct Seat {
+struct NodeProcess {
     folder: Folder,
     address: String,
     joined: bool,
@@ -153,7 +153,7 @@ struct Crowd {
     root: tempfile::TempDir,
     uri: StreamUri,
     original: Original,
-    seats: Vec<Seat>,
+    nodes: Vec<NodeProcess>,
     /// What honest peers had seen when they were killed, and when that was in milliseconds since 1970.
     killed: Vec<(View, u64)>,
     started: usize,
@@ -164,19 +164,19 @@ pub async fn measure(options: &Options) -> Result<Figures, Failure> {
     let mut crowd = Crowd::found(options).await?;
     crowd.wait_for_links().await?;
     info!(peers = options.peers, "all are linked; the video begins");
-    let source = Client::of(&crowd.seats[0].folder).await?;
+    let source = Client::of(&crowd.nodes[0].folder).await?;
     let clip = crowd.original.keep(source::clip());
     let mut publishing = JoinSet::new();
     publishing.spawn(async move { source.publish(clip, Format::Ts, None).await.map(drop) });
     let begin = Instant::now();
-    for seat in &crowd.seats {
-        *lock(&seat.view) = View::new(SETTLING);
+    for node in &crowd.nodes {
+        *lock(&node.view) = View::new(SETTLING);
     }
     sleep(SETTLING).await;
     crowd.come_and_go(options).await?;
     let on_time = crowd.on_time();
     let placed = crowd.wait_for_places().await;
-    let terms = Client::of(&crowd.seats[0].folder)
+    let terms = Client::of(&crowd.nodes[0].folder)
         .await?
         .cluster()
         .await?
@@ -232,7 +232,7 @@ impl Crowd {
             root,
             uri,
             original: Original::default(),
-            seats: Vec::new(),
+            nodes: Vec::new(),
             killed: Vec::new(),
             started: 0,
         };
@@ -247,7 +247,7 @@ impl Crowd {
                 (false, _) => (town.join(format!("peer-{number:0digits$}")), Vec::new()),
             };
             let address = format!("/ip4/127.0.0.1/udp/{}/quic-v1", port + number);
-            crowd.seat(
+            crowd.start_node(
                 Folder::at(folder),
                 address,
                 &contacts,
@@ -258,7 +258,7 @@ impl Crowd {
     }
 
     /// Starts a peer, which joins if there are contacts.
-    fn seat(
+    fn start_node(
         &mut self,
         folder: Folder,
         address: String,
@@ -299,7 +299,7 @@ impl Crowd {
             viewer.spawn(watch(folder.clone(), self.uri, original, view.clone()));
         }
         self.started += 1;
-        self.seats.push(Seat {
+        self.nodes.push(NodeProcess {
             folder,
             address,
             joined: !contacts.is_empty(),
@@ -313,8 +313,8 @@ impl Crowd {
 
     async fn wait_for_links(&self) -> Result<(), Failure> {
         let begun = Instant::now();
-        for seat in &self.seats {
-            while !is_linked(&seat.folder).await {
+        for node in &self.nodes {
+            while !is_linked(&node.folder).await {
                 if begun.elapsed() > TIMEOUT {
                     return Err(failed("its peers do not find each other"));
                 }
@@ -335,8 +335,8 @@ impl Crowd {
         for number in 0..options.kill {
             sleep_until(begin + every * u32::from(number)).await;
             // Each one in its turn, the oldest first, but never the source.
-            let place = 1 + usize::from(number) * 7 % (self.seats.len() - 1);
-            let mut gone = self.seats.remove(place);
+            let place = 1 + usize::from(number) * 7 % (self.nodes.len() - 1);
+            let mut gone = self.nodes.remove(place);
             // It ends at once, without a word.
             let at = unix_ms();
             gone.child.kill().await.map_err(failed)?;
@@ -364,14 +364,14 @@ impl Crowd {
     fn contacts(&self, options: &Options) -> Vec<String> {
         let (step, count) = match options.init {
             true => (0, 1),
-            false => (self.started * 5 % self.seats.len(), CONTACTS),
+            false => (self.started * 5 % self.nodes.len(), CONTACTS),
         };
-        let around = self.seats[step..].iter().chain(&self.seats[..step]);
-        let known = around.filter_map(|seat| {
+        let around = self.nodes[step..].iter().chain(&self.nodes[..step]);
+        let known = around.filter_map(|node| {
             let contact = Contact {
                 network: Some(self.uri.network),
-                peer: SecretKey::read(&seat.folder.key()).ok()?.id(),
-                address: seat.address.clone(),
+                peer: SecretKey::read(&node.folder.key()).ok()?.id(),
+                address: node.address.clone(),
             };
             Some(contact.to_string())
         });
@@ -382,18 +382,18 @@ impl Crowd {
     fn join(&mut self, options: &Options, mute: bool) -> Result<(), Failure> {
         let address = free_addresses(1, TransportKind::Quic)?.remove(0);
         let folder = self.root.path().join(format!("newcomer-{}", self.started));
-        self.seat(Folder::at(folder), address, &self.contacts(options), mute)
+        self.start_node(Folder::at(folder), address, &self.contacts(options), mute)
     }
 
     /// The honest peers that run, without the source.
-    fn viewers(&self) -> impl Iterator<Item = &Seat> {
-        self.seats[1..].iter().filter(|seat| !seat.mute)
+    fn viewers(&self) -> impl Iterator<Item = &NodeProcess> {
+        self.nodes[1..].iter().filter(|node| !node.mute)
     }
 
     /// The segments that were on time until now.
     fn on_time(&self) -> OnTime {
         let now = unix_ms();
-        let running = self.viewers().map(|seat| (lock(&seat.view).clone(), now));
+        let running = self.viewers().map(|node| (lock(&node.view).clone(), now));
         let views: Vec<(View, u64)> = self.killed.iter().cloned().chain(running).collect();
         let (mut all, cuts) = (OnTime::default(), lock(&self.original.0).cuts.clone());
         for (view, until) in views {
@@ -411,8 +411,8 @@ impl Crowd {
         let begun = Instant::now();
         loop {
             let mut placed = 0;
-            for seat in self.viewers() {
-                placed += usize::from(has_place(&seat.folder).await);
+            for node in self.viewers() {
+                placed += usize::from(has_place(&node.folder).await);
             }
             if placed == self.viewers().count() || begun.elapsed() > PLACING {
                 return placed;
@@ -430,21 +430,22 @@ impl Crowd {
         terms: u64,
     ) -> Figures {
         let now = Instant::now();
-        let views = self.viewers().map(|seat| (seat, lock(&seat.view)));
-        let views: Vec<(&Seat, View)> = views.map(|(seat, view)| (seat, view.clone())).collect();
+        let views = self.viewers().map(|node| (node, lock(&node.view)));
+        let views: Vec<(&NodeProcess, View)> =
+            views.map(|(node, view)| (node, view.clone())).collect();
         let stalls = views.iter().map(|(_, view)| view.longest_stall(now));
         let stalls: Vec<Duration> = stalls.collect();
-        for ((seat, view), stall) in views.iter().zip(&stalls) {
+        for ((node, view), stall) in views.iter().zip(&stalls) {
             if *stall > STALL || view.missing > 0 || !view.identical {
-                let folder = seat.folder.path().display();
-                warn!(%folder, joined = seat.joined, ?stall, view.missing, view.identical, "this one did not play on");
+                let folder = node.folder.path().display();
+                warn!(%folder, joined = node.joined, ?stall, view.missing, view.identical, "this one did not play on");
             }
         }
-        let joined = views.iter().filter(|(seat, _)| seat.joined);
+        let joined = views.iter().filter(|(node, _)| node.joined);
         let first = joined.filter_map(|(_, view)| view.first).max();
         Figures {
             peers: options.peers,
-            mute: self.seats.iter().filter(|seat| seat.mute).count(),
+            mute: self.nodes.iter().filter(|node| node.mute).count(),
             on_time,
             terms,
             killed: options.kill.into(),
@@ -595,9 +596,9 @@ struct View {
     pub missing: u64,
     /// Whether all bytes were as published.
     pub identical: bool,
-    /// The longest time without a picture, once it should get every segment.
+    /// The longest time without video, once it should get every segment.
     stall: Duration,
-    /// When the picture of the first segment was shown that counts, and its time; later after each stall.
+    /// When the first segment that counts was shown, and its time; later after each stall.
     clock: Option<(Instant, u64)>,
     last: Option<Head>,
 }
@@ -621,7 +622,7 @@ impl View {
         }
     }
 
-    /// The longest time without a picture until now.
+    /// The longest time without video until now.
     pub fn longest_stall(&self, now: Instant) -> Duration {
         let Some((head, (shown, at))) = self.last.zip(self.clock) else {
             return now.saturating_duration_since(self.settled);

@@ -13,14 +13,14 @@ use tracing::info;
 
 /// How long the stream runs before a page is opened.
 const MID_STREAM: Duration = Duration::from_secs(8);
-/// How long a page may take to its first picture.
-const PICTURE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a page may take to its first frame.
+const FIRST_FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 /// How near to its delay a player has to be to have settled, in milliseconds.
 const SETTLED_MS: f64 = 100.0;
 /// How long a player may take to settle.
 const SETTLING: Duration = Duration::from_secs(20);
-/// Notes when the first picture of any video in a page is there.
-const NOTE_FIRST_PICTURE: &str = "document.addEventListener('loadeddata', () => { window.firstPicture ??= performance.now(); }, true);";
+/// Notes when the first frame of any video in a page is there.
+const NOTE_FIRST_FRAME: &str = "document.addEventListener('loadeddata', () => { window.firstFrame ??= performance.now(); }, true);";
 
 /// The options.
 #[derive(Args, Clone, Debug)]
@@ -77,11 +77,11 @@ pub struct Figures {
 pub struct Run {
     /// The share of the peers that took and never gave.
     pub silent_ratio: f64,
-    /// From opening the page in mid-stream until its first picture is there, the median over the openings.
+    /// From opening the page in mid-stream until its first frame is there, the median over the openings.
     pub first_picture_ms: f64,
     /// The longest of them.
     pub first_picture_max_ms: f64,
-    /// From a picture's timestamp, by the source's clock, until it is shown, with the first of the delays.
+    /// From a frame's timestamp, by the source's clock, until it is shown, with the first of the delays.
     pub live_delay_ms: Option<f64>,
     /// The smallest of the delays with which nothing stalled or was jumped over, if there is one.
     pub smallest_delay_ms: Option<u32>,
@@ -96,9 +96,9 @@ pub struct Played {
     pub delay_ms: u32,
     /// How long it was played, in seconds.
     pub seconds: f64,
-    /// From a picture's timestamp until it is shown, the median.
+    /// From a frame's timestamp until it is shown, the median.
     pub live_delay_ms: Option<f64>,
-    /// How often pictures were missing.
+    /// How often frames were missing.
     pub stalls: u64,
     /// The same per minute.
     pub stalls_per_minute: f64,
@@ -106,9 +106,9 @@ pub struct Played {
     pub stalled_ms: u64,
     /// How often it went on at the edge or after a hole.
     pub jumps: u64,
-    /// Pictures decoded.
+    /// Frames decoded.
     pub frames: u64,
-    /// Pictures that came too late to be shown; a slow machine has them too.
+    /// Frames that came too late to be shown; a slow machine has them too.
     pub dropped_frames: u64,
 }
 
@@ -201,9 +201,9 @@ async fn watch(options: &Options, silent: f64, lines: &str) -> Result<Run, Failu
     let base = base(lines).ok_or_else(|| Failure::new(Kind::Failed, "it serves no players"))?;
     let mut browser = Browser::start(&options.chromium).await?;
     sleep(MID_STREAM).await;
-    let mut first_pictures = Vec::new();
+    let mut first_frames = Vec::new();
     for _ in 0..options.openings {
-        first_pictures.push(first_picture(&mut browser, &base).await?);
+        first_frames.push(first_frame(&mut browser, &base).await?);
         // Not always at the same place of a group of pictures.
         sleep(Duration::from_millis(370)).await;
     }
@@ -222,26 +222,24 @@ async fn watch(options: &Options, silent: f64, lines: &str) -> Result<Run, Failu
     let steady = delays.iter().filter(|played| played.is_steady());
     Ok(Run {
         silent_ratio: silent,
-        first_picture_ms: median(&mut first_pictures).unwrap_or(f64::NAN),
-        first_picture_max_ms: first_pictures.iter().copied().fold(0.0, f64::max),
+        first_picture_ms: median(&mut first_frames).unwrap_or(f64::NAN),
+        first_picture_max_ms: first_frames.iter().copied().fold(0.0, f64::max),
         live_delay_ms: delays.first().and_then(|played| played.live_delay_ms),
         smallest_delay_ms: steady.map(|played| played.delay_ms).min(),
         delays,
     })
 }
 
-async fn first_picture(browser: &mut Browser, base: &str) -> Result<f64, Failure> {
-    let page = browser
-        .open(&format!("{base}/"), NOTE_FIRST_PICTURE)
-        .await?;
+async fn first_frame(browser: &mut Browser, base: &str) -> Result<f64, Failure> {
+    let page = browser.open(&format!("{base}/"), NOTE_FIRST_FRAME).await?;
     let begun = tokio::time::Instant::now();
     loop {
-        let seen = browser.evaluate(&page, "window.firstPicture").await?;
+        let seen = browser.evaluate(&page, "window.firstFrame").await?;
         if let Some(ms) = seen.as_f64() {
             browser.close(&page).await?;
             return Ok(ms);
         }
-        if begun.elapsed() > PICTURE_TIMEOUT {
+        if begun.elapsed() > FIRST_FRAME_TIMEOUT {
             return Err(Failure::new(Kind::Failed, "the page shows no video"));
         }
         sleep(Duration::from_millis(50)).await;

@@ -8,7 +8,7 @@ use hamlet_base::{
     error::{Failure, Kind},
     os::disk,
 };
-use hamlet_channel::routes::links::{Changed, LinkRequest, TakeBack, TakenBack, Written};
+use hamlet_channel::routes::links::{Changed, LinkRequest, RevokeRequest, Revoked, Written};
 use hamlet_http::access::Access;
 use hamlet_peer::{
     config::{Rate, uri::StreamUri},
@@ -196,7 +196,7 @@ impl Client {
     }
 
     /// Revokes a link that the node has given out.
-    pub(crate) async fn revoke(&self, wish: &TakeBack) -> Result<Changed<TakenBack>, Failure> {
+    pub(crate) async fn revoke(&self, wish: &RevokeRequest) -> Result<Changed<Revoked>, Failure> {
         self.post("/api/v1/links/revoke", json(wish)).await
     }
 

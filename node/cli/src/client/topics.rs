@@ -27,8 +27,8 @@ const AGAIN: Duration = Duration::from_millis(200);
 pub struct RetryingClient {
     /// The node's data folder.
     pub folder: Folder,
-    /// The timeout: how long it keeps retrying.
-    pub patience: Duration,
+    /// How long it keeps retrying.
+    pub timeout: Duration,
 }
 
 /// Text as part of an address.
@@ -239,7 +239,7 @@ impl RetryingClient {
             match attempt().await {
                 Err(failure)
                     if matches!(failure.kind, Kind::Unreachable | Kind::Disk)
-                        && begun.elapsed() < self.patience =>
+                        && begun.elapsed() < self.timeout =>
                 {
                     if !std::mem::replace(&mut told, true) {
                         tracing::warn!("{failure}; trying again");

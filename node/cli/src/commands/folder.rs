@@ -61,7 +61,7 @@ impl FolderArguments {
         logs::begin(log, &self.config()?);
         Ok(RetryingClient {
             folder: self.folder(),
-            patience: timeout,
+            timeout,
         })
     }
 

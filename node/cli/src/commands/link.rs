@@ -11,7 +11,7 @@ use hamlet_base::{
     text::printable,
 };
 use hamlet_channel::routes::links::{
-    Changed, LinkRequest, NewLink, TakeBack, TakenBack, Written,
+    Changed, LinkRequest, NewLink, RevokeRequest, Revoked, Written,
     private::{Listed, Relaying},
 };
 use hamlet_overlay::base::identity::PeerId;
@@ -82,10 +82,12 @@ pub(super) const LASTS: &str = "3h";
 pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), Failure> {
     let node = arguments.node.connect(log).await?;
     if let Some(link) = &arguments.revoke {
-        let taken = node.revoke(&TakeBack { link: link.clone() }).await?;
-        arguments.node.write(&taken, || taken_back(&taken))?;
+        let revoked = node.revoke(&RevokeRequest { link: link.clone() }).await?;
+        arguments
+            .node
+            .write(&revoked, || describe_revocation(&revoked))?;
         let not_stored = |why| Err(Failure::new(Kind::Disk, why));
-        return taken.not_stored.map_or(Ok(()), not_stored);
+        return revoked.not_stored.map_or(Ok(()), not_stored);
     }
     if arguments.list {
         let links = node.links().await?;
@@ -207,10 +209,10 @@ fn table(links: &[Listed]) -> String {
     }
 }
 
-fn taken_back(taken: &Changed<TakenBack>) -> String {
-    let unconfirmed = &taken.answer.unconfirmed;
+fn describe_revocation(revoked: &Changed<Revoked>) -> String {
+    let unconfirmed = &revoked.answer.unconfirmed;
     match unconfirmed.is_empty() {
-        true if taken.not_stored.is_some() => "revoked, but not stored\n".to_owned(),
+        true if revoked.not_stored.is_some() => "revoked, but not stored\n".to_owned(),
         true => "revoked: nobody can watch through it any more\n".to_owned(),
         false => format!(
             "revoked, but these nodes have not confirmed, and are told when they return:\n{}\n",

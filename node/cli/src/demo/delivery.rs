@@ -17,7 +17,7 @@ use serde::Serialize;
 use std::{collections::BTreeMap, sync::Arc};
 use tokio::sync::{broadcast, mpsc};
 
-/// A segment is on time if it is restored this soon after the source cut it.
+/// A segment is on time if it is decoded this soon after the source cut it.
 pub const DEADLINE: Duration = Duration::from_millis(1_500);
 /// When a segment is counted: nothing more is expected of it then.
 const SETTLED: Duration = Duration::from_secs(12);
@@ -26,8 +26,8 @@ const SETTLING_IN: Duration = Duration::from_secs(10);
 
 /// An event at a receiver.
 pub enum Seen {
-    /// It restored a segment.
-    Restored(SegmentNumber, Time),
+    /// It decoded a segment.
+    Decoded(SegmentNumber, Time),
     /// It was given a segment, in order.
     Delivered(SegmentNumber, Hash),
     /// It became a member of a cluster.
@@ -53,7 +53,7 @@ pub async fn watch(
     loop {
         let next = tokio::select! {
             event = events.recv() => match event {
-                Ok((at, Event::Restored { segment, .. })) => Seen::Restored(segment, at),
+                Ok((at, Event::Decoded { segment, .. })) => Seen::Decoded(segment, at),
                 Ok((at, Event::Agreed(Agreed::Began(_)))) => Seen::Placed(at),
                 Ok(_) => continue,
                 Err(broadcast::error::RecvError::Lagged(missed)) => {
@@ -98,7 +98,7 @@ struct Published {
 
 #[derive(Default)]
 struct Arrival {
-    restored: Option<Time>,
+    decoded: Option<Time>,
     delivered: Option<Hash>,
 }
 
@@ -149,9 +149,9 @@ impl Delivery {
             return;
         };
         match seen {
-            Seen::Restored(segment, at) => {
+            Seen::Decoded(segment, at) => {
                 let arrival = receiver.arrivals.entry(segment).or_default();
-                arrival.restored.get_or_insert(at);
+                arrival.decoded.get_or_insert(at);
             }
             Seen::Delivered(segment, hash) => {
                 // In order, and only once.
@@ -181,7 +181,7 @@ impl Delivery {
                     receiver
                         .arrivals
                         .get(&published.segment)
-                        .is_some_and(|arrival| arrival.delivered.and(arrival.restored).is_some())
+                        .is_some_and(|arrival| arrival.delivered.and(arrival.decoded).is_some())
                 })
         })
     }
@@ -213,7 +213,7 @@ impl Delivery {
                 continue;
             }
             self.expected += 1;
-            let latency = arrival.restored.map(|at| at.since(cut));
+            let latency = arrival.decoded.map(|at| at.since(cut));
             self.latencies.add(latency);
             self.on_time += u64::from(latency.is_some_and(|latency| latency <= DEADLINE));
             self.delivered += u64::from(arrival.delivered.is_some());
@@ -226,7 +226,7 @@ impl Delivery {
         ratio(self.delivered, self.expected)
     }
 
-    /// The share of the expected segments that were restored on time.
+    /// The share of the expected segments that were decoded on time.
     pub fn on_time_ratio(&self) -> f64 {
         ratio(self.on_time, self.expected)
     }
@@ -258,7 +258,7 @@ impl Delivery {
         }
     }
 
-    /// The time from the cut of a segment until it was restored.
+    /// The time from the cut of a segment until it was decoded.
     pub fn latency(&self) -> Latency {
         self.latencies.latency()
     }
@@ -310,7 +310,7 @@ mod tests {
     }
 
     fn arrive(delivery: &mut Delivery, receiver: usize, segment: u64, after: u64) {
-        delivery.saw(receiver, Seen::Restored(segment, ms(250 * segment + after)));
+        delivery.saw(receiver, Seen::Decoded(segment, ms(250 * segment + after)));
         delivery.saw(receiver, Seen::Delivered(segment, payload(segment)));
     }
 
@@ -336,7 +336,7 @@ mod tests {
         let mut delivery = delivery(1, 4);
         arrive(&mut delivery, 0, 0, 20);
         arrive(&mut delivery, 0, 1, 1_501);
-        delivery.saw(0, Seen::Restored(2, ms(510)));
+        delivery.saw(0, Seen::Decoded(2, ms(510)));
         delivery.saw(0, Seen::Delivered(2, payload(9)));
         assert!(!delivery.is_complete());
         delivery.settle_all();
@@ -353,7 +353,7 @@ mod tests {
         let mut delivery = delivery(1, 1);
         delivery.saw(0, Seen::Delivered(0, payload(0)));
         assert!(!delivery.is_complete());
-        delivery.saw(0, Seen::Restored(0, ms(20)));
+        delivery.saw(0, Seen::Decoded(0, ms(20)));
         assert!(delivery.is_complete());
     }
 
@@ -389,7 +389,7 @@ mod tests {
         delivery.published(60, ms(15_000), payload(60));
         assert!(!delivery.is_complete());
         delivery.saw(early, Seen::Placed(ms(4_000)));
-        delivery.saw(early, Seen::Restored(60, ms(15_100)));
+        delivery.saw(early, Seen::Decoded(60, ms(15_100)));
         delivery.saw(early, Seen::Delivered(60, payload(60)));
         assert!(delivery.is_complete());
         delivery.settle_all();

@@ -101,7 +101,7 @@ pub fn found(
 
 /// Most members of a cluster in a growing network: so few that one can watch clusters split.
 const LARGEST: usize = 12;
-/// Fewest members: a smaller cluster could not bear a crash.
+/// Fewest members: a smaller cluster could not tolerate a crash.
 const SMALLEST: usize = 4;
 
 fn parameters(options: &Options) -> Parameters {
@@ -109,7 +109,7 @@ fn parameters(options: &Options) -> Parameters {
     if !options.moves() {
         return usual;
     }
-    // If peers are only replaced, clusters split at nearly twice their size, and are large enough to bear a death. There are enough slots for
+    // If peers are only replaced, clusters split at nearly twice their size, and are large enough to tolerate a crash. There are enough slots for
     // newcomers in every cluster.
     let founders = options.founders();
     let grows = options.most() > founders;

@@ -36,7 +36,7 @@ pub struct Summary {
     pub h: u8,
     /// Shards of a segment.
     pub n: u8,
-    /// Shards that restore a segment.
+    /// Shards needed to decode a segment.
     pub k: u8,
     /// How long the stream ran, in seconds.
     pub seconds: f64,
@@ -46,7 +46,7 @@ pub struct Summary {
     pub stream_bytes: u64,
     /// The share of the expected segments that honest receivers delivered in order.
     pub delivered_ratio: f64,
-    /// The share of the expected segments that they restored within 1.5 s of the cut.
+    /// The share of the expected segments that they decoded within 1.5 s of the cut.
     pub on_time_ratio: f64,
     /// Whether each of them delivered exactly what the source published.
     pub bytes_identical: bool,
@@ -66,7 +66,7 @@ pub struct Summary {
     pub pull_ratio: f64,
     /// Connections of an honest peer, on average.
     pub connections_per_peer: f64,
-    /// Milliseconds from the cut of a segment until it was restored.
+    /// Milliseconds from the cut of a segment until it was decoded.
     pub latency_ms: Latency,
     /// Processor time of the process while the stream ran, per peer and megabyte of the stream; includes reading and measuring.
     pub cpu_ms_per_peer_per_stream_mb: Option<f64>,

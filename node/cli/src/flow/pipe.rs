@@ -332,7 +332,7 @@ impl Run<'_> {
     /// Tells the node how the pipe does, for its page and for `hamlet flow show`.
     async fn tell(&self) -> ! {
         let node = RetryingClient {
-            patience: Duration::ZERO,
+            timeout: Duration::ZERO,
             ..self.node.clone()
         };
         let mut last = Instant::now();

@@ -10,7 +10,7 @@ use mp4_atom::{
     esds::{DecoderConfig, DecoderSpecific, EsDescriptor, SLConfig},
 };
 
-/// The number of the track with the pictures.
+/// The number of the video track.
 const VIDEO: u32 = 1;
 /// The number of the track with the sound.
 const AUDIO: u32 = 2;

@@ -6,7 +6,7 @@
 //! | module | what is in it |
 //! | --- | --- |
 //! | `units` | PES payloads out of packets |
-//! | `h264`, `aac` | pictures and frames of sound out of these, and what configures a decoder |
+//! | `h264`, `aac` | frames of video and sound out of these, and what configures a decoder |
 //! | `timeline` | one unbroken time, whatever the source's clock does |
 //! | `tracks` | the samples of video and audio, without holes or overlaps |
 //! | `still` | a frame that repeats the last one |
@@ -36,13 +36,13 @@ pub struct Init {
     pub bytes: Bytes,
     /// The codecs as browsers know them (RFC 6381).
     pub codecs: String,
-    /// The pictures, if there are any.
+    /// The video, if there is any.
     pub video: Option<Video>,
     /// The sound, if there is any.
     pub audio: Option<Audio>,
 }
 
-/// The format of the pictures.
+/// The format of the video.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Video {
     /// Width in pixels.

@@ -4,7 +4,7 @@ use super::{
     Audio, Fragment, Init, Video, aac,
     boxes::{self, Reference, Sample},
     timeline::{self, APART_MAX, JITTER, Timeline},
-    tracks::{DURATION_MAX, PictureTrack, SoundTrack},
+    tracks::{DURATION_MAX, SoundTrack, VideoTrack},
     units::Unit,
 };
 use crate::ts::{
@@ -16,7 +16,7 @@ use mpeg2ts_reader::StreamType;
 use std::sync::Arc;
 use tracing::debug;
 
-/// How long the first frame of sound is waited for, in 90 kHz ticks of the pictures; then they go on alone.
+/// How long the first frame of sound is waited for, in 90 kHz ticks of the video; then that goes on alone.
 const SOUND_WAIT: i64 = 3 * PTS_HZ as i64;
 /// The most that waits for its [`Init`], in bytes.
 const WAITING_BYTES_MAX: usize = 16 << 20;
@@ -25,7 +25,7 @@ const WAITING_BYTES_MAX: usize = 16 << 20;
 #[derive(Debug, Default)]
 pub struct Remuxer {
     tables: Tables,
-    pictures: Option<PictureTrack>,
+    video: Option<VideoTrack>,
     sound: Option<SoundTrack>,
     unsupported: Vec<String>,
     timeline: Timeline,
@@ -33,7 +33,7 @@ pub struct Remuxer {
     reference: Option<Reference>,
     number: u64,
     is_for_file: bool,
-    /// Whether parts of the pictures were missing within the last segment, or between it and the one before.
+    /// Whether parts of the video were missing within the last segment, or between it and the one before.
     pub broken: bool,
 }
 
@@ -45,19 +45,19 @@ impl Remuxer {
 
     /// The names of streams that cannot be played in a browser, and whether nothing is left without them.
     pub fn unsupported(&self) -> (&[String], bool) {
-        let nothing = self.pictures.is_none() && self.sound.is_none();
+        let nothing = self.video.is_none() && self.sound.is_none();
         (&self.unsupported, nothing && !self.unsupported.is_empty())
     }
 
-    /// Whether there are pictures, but browsers can begin with none of them.
+    /// Whether there is video, but browsers can begin with none of its frames.
     pub fn lacks_starts(&self) -> bool {
-        let pictures = self.pictures.as_ref();
-        pictures.is_some_and(|track| track.pictures.starts.are_missing())
+        let video = self.video.as_ref();
+        video.is_some_and(|track| track.pictures.starts.are_missing())
     }
 
-    /// Pictures per second, as they have come of late.
+    /// Frames per second, as they have come of late.
     pub fn fps(&self) -> Option<f64> {
-        let track = self.pictures.as_ref()?;
+        let track = self.video.as_ref()?;
         let config = track.config.as_ref()?;
         Some(match config.frames_per_1000_s {
             Some(frames) => f64::from(frames) / 1000.0,
@@ -98,7 +98,7 @@ impl Remuxer {
     /// Completes the last frame, which otherwise waits for the next one.
     pub(crate) fn flush(&mut self) -> Vec<Fragment> {
         let mut fragments = Vec::new();
-        if let Some(unit) = self.pictures.as_mut().and_then(|it| it.assembler.flush()) {
+        if let Some(unit) = self.video.as_mut().and_then(|it| it.assembler.flush()) {
             self.picture(&unit, &mut fragments);
         }
         self.cut(&mut fragments);
@@ -113,7 +113,7 @@ impl Remuxer {
 
     /// Goes on after a hole.
     fn skip(&mut self) {
-        if let Some(track) = &mut self.pictures {
+        if let Some(track) = &mut self.video {
             track.assembler.discard();
             track.wants_sync = true;
         }
@@ -127,11 +127,11 @@ impl Remuxer {
         if self.tables.contains(packet.pid()) {
             self.select(fragments);
         } else if self
-            .pictures
+            .video
             .as_ref()
             .is_some_and(|track| track.pid == packet.pid())
         {
-            self.picture_packet(packet, fragments);
+            self.video_packet(packet, fragments);
         } else if self
             .sound
             .as_ref()
@@ -144,11 +144,11 @@ impl Remuxer {
     /// Chooses the streams that are played, once the tables change.
     fn select(&mut self, fragments: &mut Vec<Fragment>) {
         let streams = self.tables.streams();
-        let pictures = streams.iter().find(|stream| stream.is_pictures());
-        let played = pictures
+        let video = streams.iter().find(|stream| stream.is_any_video());
+        let played = video
             .filter(|stream| stream.stream_type == StreamType::H264)
             .map(|stream| stream.pid);
-        let unseen = pictures.filter(|_| played.is_none());
+        let unseen = video.filter(|_| played.is_none());
         let sounds = || streams.iter().filter(|stream| stream.is_sound());
         let heard = sounds().find(|stream| stream.stream_type == StreamType::ADTS);
         let unheard = sounds().next().filter(|_| heard.is_none());
@@ -160,7 +160,7 @@ impl Remuxer {
         if played.is_none() && heard.is_none() && unsupported.is_empty() {
             unsupported.extend(streams.first().map(Elementary::name));
         }
-        let same = self.pictures.as_ref().map(|track| track.pid) == played
+        let same = self.video.as_ref().map(|track| track.pid) == played
             && self.sound.as_ref().map(|track| track.pid) == heard;
         if same && self.unsupported == unsupported {
             return;
@@ -170,21 +170,21 @@ impl Remuxer {
         }
         self.cut(fragments);
         self.unsupported = unsupported;
-        self.pictures = played.map(PictureTrack::new);
+        self.video = played.map(VideoTrack::new);
         self.sound = heard.map(SoundTrack::new);
         self.init = None;
     }
 
-    fn picture_packet(&mut self, packet: &Packet, fragments: &mut Vec<Fragment>) {
+    fn video_packet(&mut self, packet: &Packet, fragments: &mut Vec<Fragment>) {
         if self.is_for_file
             && self
-                .pictures
+                .video
                 .as_ref()
                 .is_some_and(|it| it.assembler.breaks_at(packet))
         {
             fragments.extend(self.flush());
         }
-        let Some(track) = &mut self.pictures else {
+        let Some(track) = &mut self.video else {
             return;
         };
         let unit = track.assembler.push(packet);
@@ -199,7 +199,7 @@ impl Remuxer {
     }
 
     fn picture(&mut self, unit: &Unit, fragments: &mut Vec<Fragment>) {
-        let Some(track) = &mut self.pictures else {
+        let Some(track) = &mut self.video else {
             return;
         };
         if let Some(time) = self.timeline.follow(unit.at.dts) {
@@ -213,7 +213,7 @@ impl Remuxer {
             self.cut(fragments);
             self.renew(fragments);
         }
-        let Some(track) = &mut self.pictures else {
+        let Some(track) = &mut self.video else {
             return;
         };
         let behind = if track.is_paused() { APART_MAX } else { JITTER };
@@ -232,13 +232,13 @@ impl Remuxer {
         let Some(track) = &mut self.sound else { return };
         for frame in track.frames.push(packet) {
             self.notice_pause(frame.at, fragments);
-            if self.pictures.as_ref().is_none_or(PictureTrack::is_paused) {
+            if self.video.as_ref().is_none_or(VideoTrack::is_paused) {
                 self.timeline.lead(frame.at, 0, JITTER);
             }
             let Some(time) = self.timeline.follow(frame.at) else {
                 continue;
             };
-            if let Some(track) = &mut self.pictures {
+            if let Some(track) = &mut self.video {
                 let coming = track.assembler.coming_at();
                 track.keep_up(time, coming.and_then(|at| self.timeline.follow(at.dts)));
             }
@@ -259,7 +259,7 @@ impl Remuxer {
 
     /// Lets the audio lead if the video is far behind a frame of it. The last video frame then waits for no other.
     fn notice_pause(&mut self, audio_at: u64, fragments: &mut Vec<Fragment>) {
-        let Some(track) = &mut self.pictures else {
+        let Some(track) = &mut self.video else {
             return;
         };
         let Some(coming) = track.assembler.coming_at() else {
@@ -280,7 +280,7 @@ impl Remuxer {
         };
         if let Some(unit) = unit {
             self.picture(&unit, fragments);
-            if let Some(track) = &mut self.pictures {
+            if let Some(track) = &mut self.video {
                 track.pause(!self.is_for_file);
             }
         }
@@ -288,7 +288,7 @@ impl Remuxer {
 
     /// Notes when the newest of the leading track came in at its source.
     fn refer(&mut self, unix_ms: u64) {
-        let media_time = match (&self.pictures, &self.sound) {
+        let media_time = match (&self.video, &self.sound) {
             (Some(track), _) if track.is_paused() => self.timeline.now(),
             (Some(track), _) => track
                 .assembler
@@ -308,31 +308,31 @@ impl Remuxer {
     /// Makes a fragment of what is ready, if it is known what a player needs before it.
     fn cut(&mut self, fragments: &mut Vec<Fragment>) {
         let waiting = |samples: &[Sample]| samples.iter().map(|s| s.payload.len()).sum::<usize>();
-        let pictures = self.pictures.as_mut().map(|track| &mut track.ready);
+        let video = self.video.as_mut().map(|track| &mut track.ready);
         let sound = self.sound.as_mut().map(|track| &mut track.ready);
         let Some(init) = &self.init else {
-            let bytes = pictures.as_ref().map_or(0, |ready| waiting(ready))
+            let bytes = video.as_ref().map_or(0, |ready| waiting(ready))
                 + sound.as_ref().map_or(0, |ready| waiting(ready));
             if bytes > WAITING_BYTES_MAX {
                 self.drop_waiting();
             }
             return;
         };
-        let pictures = pictures.map(std::mem::take).unwrap_or_default();
+        let video = video.map(std::mem::take).unwrap_or_default();
         let mut sound = sound.map(std::mem::take).unwrap_or_default();
         if init.audio.is_none() {
             sound.clear();
         }
-        if pictures.is_empty() && sound.is_empty() {
+        if video.is_empty() && sound.is_empty() {
             return;
         }
         let random_access = match init.video {
-            Some(_) => pictures.first().is_some_and(|first| first.sync),
+            Some(_) => video.first().is_some_and(|first| first.sync),
             None => true,
         };
         // Players count modulo 2^32 if at all.
         let sequence = self.number as u32;
-        match boxes::fragment(sequence, self.reference, &pictures, &sound) {
+        match boxes::fragment(sequence, self.reference, &video, &sound) {
             Ok(bytes) => {
                 fragments.push(Fragment {
                     number: self.number,
@@ -347,7 +347,7 @@ impl Remuxer {
     }
 
     fn drop_waiting(&mut self) {
-        if let Some(track) = &mut self.pictures {
+        if let Some(track) = &mut self.video {
             track.ready.clear();
             track.wants_sync = true;
         }
@@ -358,7 +358,7 @@ impl Remuxer {
 
     /// Says anew what a player needs, if that has changed.
     fn renew(&mut self, fragments: &mut Vec<Fragment>) {
-        let video = self.pictures.as_ref().map(|track| track.config.as_ref());
+        let video = self.video.as_ref().map(|track| track.config.as_ref());
         let Some(video) = video.map_or(Some(None), |config| config.map(Some)) else {
             return;
         };
@@ -585,7 +585,7 @@ mod tests {
     }
 
     #[test]
-    fn all_pictures_and_all_sound_of_the_clip_come_out_without_a_break() {
+    fn all_video_and_all_sound_of_the_clip_come_out_without_a_break() {
         let mut remuxer = Remuxer::default();
         let fragments = remux(&mut remuxer, &segments(CLIP));
         let init = remuxer.init().unwrap();
@@ -594,11 +594,11 @@ mod tests {
         assert_eq!((size.width, size.height), (1280, 720));
         assert_eq!(init.audio.unwrap().sample_rate, 48_000);
         assert_eq!(remuxer.fps(), Some(30.0));
-        let (pictures, sound) = (runs(&fragments, 1), runs(&fragments, 2));
-        assert!(unbroken(&pictures) && unbroken(&sound));
+        let (video, sound) = (runs(&fragments, 1), runs(&fragments, 2));
+        assert!(unbroken(&video) && unbroken(&sound));
         let count = |runs: &[(u64, u64, usize)]| runs.iter().map(|run| run.2).sum::<usize>();
         // The last picture is complete only once another one begins.
-        assert_eq!((count(&pictures), count(&sound)), (239, 375));
+        assert_eq!((count(&video), count(&sound)), (239, 375));
         assert_eq!(
             fragments
                 .iter()
@@ -633,14 +633,14 @@ mod tests {
             .collect();
         assert!(references.len() > 20);
         for two in references.windows(2) {
-            // Seconds by the source's clock, and ticks of the pictures.
+            // Seconds by the source's clock, and ticks of the video.
             let apart = (two[1].0 - two[0].0) as i64 * 90_000 - (two[1].1 - two[0].1) as i64;
             assert!(apart.abs() <= 100_000, "{references:?}");
         }
     }
 
     #[test]
-    fn after_a_hole_pictures_wait_for_a_key_frame_and_time_goes_on() {
+    fn after_a_hole_video_waits_for_a_key_frame_and_time_goes_on() {
         let segments = segments(CLIP);
         let mut remuxer = Remuxer::default();
         let before = remux(&mut remuxer, &segments[..10]);
@@ -670,8 +670,8 @@ mod tests {
         fragments.extend(remuxer.push(&segments[0], true));
         fragments.extend(remux(&mut remuxer, &segments[1..]));
         assert!(Arc::ptr_eq(remuxer.init().unwrap(), &init));
-        let pictures = runs(&fragments, 1);
-        assert!(unbroken(&pictures), "{pictures:?}");
+        let video = runs(&fragments, 1);
+        assert!(unbroken(&video), "{video:?}");
         // Only a little sound is lost where the two meet.
         let frames: usize = runs(&fragments, 2).iter().map(|run| run.2).sum();
         assert!(frames > 2 * 375 - 50, "{frames}");
@@ -708,7 +708,7 @@ mod tests {
     }
 
     #[test]
-    fn pictures_do_not_wait_for_sound_that_never_comes() {
+    fn video_does_not_wait_for_sound_that_never_comes() {
         let mut bytes = CLIP.to_vec();
         for packet in bytes.as_chunks_mut::<PACKET_BYTES>().0 {
             if Packet::new(*packet).unwrap().pid() == fixtures::AUDIO_PID {
@@ -718,12 +718,12 @@ mod tests {
         let mut remuxer = Remuxer::default();
         let fragments = remux(&mut remuxer, &segments(&bytes));
         assert_eq!(remuxer.init().unwrap().codecs, "avc1.640032");
-        let pictures: usize = runs(&fragments, 1).iter().map(|run| run.2).sum();
-        assert_eq!(pictures, 239);
+        let frames: usize = runs(&fragments, 1).iter().map(|run| run.2).sum();
+        assert_eq!(frames, 239);
     }
 
     #[test]
-    fn sound_that_pauses_is_silence_and_stops_no_picture() {
+    fn sound_that_pauses_is_silence_and_stops_no_video() {
         let mut bytes = CLIP.to_vec();
         let packets = bytes.as_chunks_mut::<PACKET_BYTES>().0;
         let pause = packets.len() / 4..packets.len() * 3 / 4;
@@ -735,12 +735,12 @@ mod tests {
         let mut remuxer = Remuxer::default();
         let fragments = remux(&mut remuxer, &segments(&bytes));
         assert_eq!(remuxer.init().unwrap().codecs, "avc1.640032,mp4a.40.2");
-        let (pictures, sound) = (runs(&fragments, 1), runs(&fragments, 2));
-        assert!(unbroken(&pictures));
+        let (video, sound) = (runs(&fragments, 1), runs(&fragments, 2));
+        assert!(unbroken(&video));
         let frames: usize = sound.iter().map(|run| run.2).sum();
         assert!((370..=380).contains(&frames), "{frames}");
         // A player never has to wait for it.
-        for (begin, lasts, _) in pictures {
+        for (begin, lasts, _) in video {
             let heard = sound.iter().map(|run| (run.0 + run.1) * 90 / 48);
             let heard = heard.filter(|&until| until <= begin + lasts + 90_000).max();
             assert!(heard.unwrap_or_default() + 100_000 > begin, "{begin}");

@@ -1,4 +1,4 @@
-//! One unbroken time for the pictures and the sound of a stream, whatever its source's clock does.
+//! One unbroken time for the video and the sound of a stream, whatever its source's clock does.
 //!
 //! 1. Timestamps count 33 bits at 90 kHz and wrap; differences are taken modulo 2^33.
 //! 2. The leading track says what the time is: the video, and the audio while there is no video. A step back that is no jitter,
@@ -16,7 +16,7 @@ const STEP_MAX: i64 = 10 * PTS_HZ as i64;
 pub const JITTER: i64 = PTS_HZ as i64 / 5;
 /// How far the two tracks may be apart, in 90 kHz ticks.
 pub const APART_MAX: i64 = 5 * PTS_HZ as i64;
-/// The beginning of a stream's time, in 90 kHz ticks: sound may be a little earlier than the first picture.
+/// The beginning of a stream's time, in 90 kHz ticks: sound may be a little earlier than the first frame.
 const BEGIN: i64 = APART_MAX;
 
 /// The time of a stream.

@@ -12,7 +12,7 @@ use crate::ts::packet::PTS_HZ;
 /// How far a frame of sound may be from where the one before ended and still follow it without a hole, in
 /// 90 kHz ticks: timestamps are rounded, to milliseconds by some sources.
 const SOUND_JITTER: i64 = 20 * PTS_HZ as i64 / 1000;
-/// How far sound may stay behind the pictures before it is taken for a pause, in 90 kHz ticks. Where it comes
+/// How far sound may stay behind the video before it is taken for a pause, in 90 kHz ticks. Where it comes
 /// later than that it is given more, up to the most.
 const PAUSE: i64 = PTS_HZ as i64;
 const PAUSE_MAX: i64 = 4 * PTS_HZ as i64;
@@ -28,7 +28,7 @@ const HOLD: i64 = PTS_HZ as i64 * 3 / 10;
 const DURATION_MIN: i64 = PTS_HZ as i64 / 1000;
 
 #[derive(Debug)]
-pub struct PictureTrack {
+pub struct VideoTrack {
     pub pid: u16,
     pub assembler: Assembler,
     pub pictures: h264::Pictures,
@@ -54,16 +54,16 @@ pub struct SoundTrack {
     pub config: Option<aac::Config>,
     /// The end of the last frame, in samples of the stream's own time.
     pub end: Option<i64>,
-    /// How long the pictures have been that came before the first frame, in 90 kHz ticks.
+    /// How much video came before the first frame, in 90 kHz ticks.
     pub silence: i64,
-    /// How far behind the pictures a pause begins, in 90 kHz ticks.
+    /// How far behind the video a pause begins, in 90 kHz ticks.
     pause: i64,
     pub ready: Vec<Sample>,
 }
 
-impl PictureTrack {
-    pub fn new(pid: u16) -> PictureTrack {
-        PictureTrack {
+impl VideoTrack {
+    pub fn new(pid: u16) -> VideoTrack {
+        VideoTrack {
             pid,
             assembler: Assembler::default(),
             pictures: h264::Pictures::default(),
@@ -198,7 +198,7 @@ impl SoundTrack {
         self.push(start, frame.samples, frame.payload);
     }
 
-    /// The pictures have come to this time. Players show none for which there is no sound, so where it pauses
+    /// The video has come to this time. Players show no frame for which there is no sound, so where it pauses
     /// it is silence.
     pub fn keep_up(&mut self, time: i64) {
         self.fill(time - self.pause);

@@ -3,7 +3,7 @@
 use crate::ts::packet::{Packet, Timestamps};
 use mpeg2ts_reader::pes::{PesContents, PesHeader, PtsDts};
 
-/// A PES payload that grows longer is given up: no picture of a live stream is so large.
+/// A PES payload that grows longer is given up: no frame of a live stream is so large.
 const UNIT_BYTES_MAX: usize = 8 << 20;
 
 /// The part of an elementary stream in one packet.

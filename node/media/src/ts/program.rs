@@ -21,7 +21,7 @@ const SECTION_MAX: usize = 1024;
 const HEADER: usize = 8;
 const CHECKSUM: usize = 4;
 
-/// The tables of the program that is played: the first one with pictures, or the first one if none has any.
+/// The tables of the program that is played: the first one with video, or the first one if none has any.
 ///
 /// Receivers record one program of many and leave the association table as it was, so a program is there only when its
 /// own table has come.
@@ -161,7 +161,7 @@ impl Tables {
         self.program()?.clock_pid
     }
 
-    /// The PID of the pictures, or, in a program without any, of its first stream.
+    /// The PID of the video, or, in a program without any, of its first stream.
     pub fn main_pid(&self) -> Option<u16> {
         Some(self.program()?.main?.0)
     }
@@ -173,7 +173,7 @@ impl Tables {
     }
 
     /// Whether a decoder can start with this packet, once it has the tables: a key frame begins, or, in a
-    /// program without pictures, anything does.
+    /// program without video, anything does.
     pub fn random_access(&self, packet: &Packet) -> bool {
         let Some((pid, stream_type)) = self.program().and_then(|program| program.main) else {
             return false;
@@ -217,25 +217,25 @@ impl Listed {
 }
 
 impl Elementary {
-    /// Whether it is pictures, as far as its type tells.
+    /// Whether it is video, as far as its type tells.
     pub fn is_video(&self) -> bool {
         is_video(self.stream_type)
     }
 
-    /// Whether it is pictures of any kind.
-    pub fn is_pictures(&self) -> bool {
+    /// Whether it is video of any kind.
+    pub fn is_any_video(&self) -> bool {
         self.is_video() || self.registration.as_ref() == Some(b"AV01")
     }
 
     /// Whether it is sound, as far as its type tells.
     pub fn is_sound(&self) -> bool {
-        !self.is_pictures() && self.sound_name().is_some()
+        !self.is_any_video() && self.sound_name().is_some()
     }
 
     /// The name of its codec, for people.
     pub fn name(&self) -> String {
         let known = match u8::from(self.stream_type) {
-            0x06 if self.is_pictures() => Some("AV1"),
+            0x06 if self.is_any_video() => Some("AV1"),
             0x01 => Some("MPEG-1 video"),
             0x02 => Some("MPEG-2 video"),
             0x10 => Some("MPEG-4 part 2 video"),
@@ -360,7 +360,7 @@ fn holds_key_frame(stream_type: StreamType, payload: &[u8]) -> bool {
     }
 }
 
-/// Whether streams of this type are pictures.
+/// Whether streams of this type are video.
 fn is_video(stream_type: StreamType) -> bool {
     // 0x10 MPEG-4 part 2, 0x33 H.266, 0xd1 Dirac, 0xea VC-1
     matches!(
@@ -486,7 +486,7 @@ mod tests {
     }
 
     #[test]
-    fn tables_tell_pictures_and_clock() {
+    fn tables_tell_video_and_clock() {
         let tables = known();
         assert_eq!(tables.clock_pid(), Some(fixtures::VIDEO_PID));
         assert_eq!(tables.pmt_pid(), Some(fixtures::PMT_PID));
@@ -534,7 +534,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_program_that_is_there_and_has_pictures_is_played() {
+    fn the_first_program_that_is_there_and_has_video_is_played() {
         let mut tables = Tables::default();
         tables.observe(&pat_of(&[1, 2, 3, 4]));
         assert!(tables.packets().is_none());

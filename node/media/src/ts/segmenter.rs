@@ -2,7 +2,7 @@
 //!
 //! 1. A segment is a run of whole packets. It is cut when [`Limits`] say so, by the stream's own clock.
 //! 2. Where a decoder can start, a segment that is nearly due is cut early, and in any case about once a second, so that
-//!    newcomers soon see their first picture.
+//!    newcomers soon see their first frame.
 //! 3. A segment that starts there begins with both tables. If they are the packets just before, the cut goes before them
 //!    and the stream stays as it is, to the byte; otherwise the last ones seen are repeated, and the continuity counters
 //!    of the tables move up accordingly.
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn pictures_that_all_stand_alone_do_not_make_tiny_segments() {
+    fn frames_that_all_stand_alone_do_not_make_tiny_segments() {
         let (_, pieces) = segments(100, 1, 1, LIMITS);
         assert!(pieces.len() <= 34, "{}", pieces.len());
         assert!(pieces.iter().all(|piece| piece.random_access));

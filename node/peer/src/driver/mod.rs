@@ -43,7 +43,7 @@ use hamlet_overlay::{
         admission::{Admission, Credential},
         evidence::Evidence,
         genesis::Network,
-        lineage::RULES,
+        lineage::NEWEST_PROTOCOL,
         roster::Roster,
         view::{SegmentNumber, View},
     },
@@ -497,7 +497,7 @@ fn start_of(content: &mut Content, config: &DriverConfig) -> cluster::Start {
         papers: None,
         nonce: content.nonce,
         forgetful: content.forgetful,
-        executes: RULES,
+        executes: NEWEST_PROTOCOL,
     }
 }
 

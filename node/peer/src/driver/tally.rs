@@ -1,4 +1,4 @@
-//! Counts how long a peer takes to restore segments, and notes when it last published or skipped one, and when it
+//! Counts how long a peer takes to decode segments, and notes when it last published or skipped one, and when it
 //! became a member.
 
 use crate::driver::PeerHandle;
@@ -10,7 +10,7 @@ use std::{
 };
 use tokio::sync::broadcast::error::RecvError;
 
-/// A segment restored later than this after the peer first heard of it is late.
+/// A segment decoded later than this after the peer first heard of it is late.
 pub const LATE: Duration = Duration::from_millis(1_500);
 /// The newest segments, over which the median is taken: 16 s of them, as a rule.
 const NEWEST: usize = 64;
@@ -38,7 +38,7 @@ impl Tally {
         hamlet_base::tasks::spawn_vital("the tally", async move {
             loop {
                 match events.recv().await {
-                    Ok((_, Event::Restored { stream, after, .. })) => filled.note(stream, after),
+                    Ok((_, Event::Decoded { stream, after, .. })) => filled.note(stream, after),
                     Ok((_, Event::Published { stream, .. })) => {
                         filled.lock().entry(stream).or_default().published = Some(Instant::now());
                     }
@@ -57,12 +57,12 @@ impl Tally {
         tally
     }
 
-    /// Segments of a stream that were restored late.
+    /// Segments of a stream that were decoded late.
     pub fn late(&self, stream: StreamNumber) -> u64 {
         self.lock().get(&stream).map_or(0, |counted| counted.late)
     }
 
-    /// The median of the time from hearing of a segment until it was restored, over the newest segments of
+    /// The median of the time from hearing of a segment until it was decoded, over the newest segments of
     /// a stream.
     pub fn median(&self, stream: StreamNumber) -> Option<Duration> {
         let mut newest: Vec<Duration> = self.lock().get(&stream)?.newest.iter().copied().collect();

@@ -192,7 +192,7 @@ fn refusal(error: AmendError, network: &Network) -> Failure {
              and remove members with `hamlet member remove`".to_owned()
         }
         AmendError::NoOwner => {
-            "this network has no owner, since its genesis has rules below 2; a publisher becomes its owner with \
+            "this network has no owner, since its genesis has a protocol version below 2; a publisher becomes its owner with \
              `hamlet network recover --rules 2` and a restart of its node".to_owned()
         }
         AmendError::NotTheOwner(_) => format!("{error}; run this command on that peer's folder"),

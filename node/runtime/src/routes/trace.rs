@@ -1,4 +1,4 @@
-//! Follows segments through the network: which shards peers sent and received, and when they restored the segment.
+//! Follows segments through the network: which shards peers sent and received, and when they decoded the segment.
 
 use crate::peer_numbers::{PeerNumber, PeerNumbers};
 use hamlet_overlay::{
@@ -44,7 +44,7 @@ pub struct Trace {
     pub slots: Vec<u8>,
     /// The shards that were sent.
     pub hops: Vec<Hop>,
-    /// The peers that restored it, and when.
+    /// The peers that decoded it, and when.
     pub restored: Vec<(PeerNumber, u64)>,
 }
 
@@ -84,7 +84,7 @@ impl Serialize for Hop {
 pub enum Seen {
     /// It sent or received a shard.
     Passed(ShardEvent),
-    /// It restored a segment, or published it.
+    /// It decoded a segment, or published it.
     Has(Time, StreamNumber, SegmentNumber),
 }
 
@@ -122,7 +122,7 @@ impl Watch {
                         Err(RecvError::Closed) => return,
                     },
                     event = events.recv() => match event {
-                        Ok((at, Event::Restored { stream, segment, .. } | Event::Published { stream, segment }))
+                        Ok((at, Event::Decoded { stream, segment, .. } | Event::Published { stream, segment }))
                             if segment.is_multiple_of(EVERY) => Seen::Has(at, stream, segment),
                         Ok(_) | Err(RecvError::Lagged(_)) => continue,
                         Err(RecvError::Closed) => return,

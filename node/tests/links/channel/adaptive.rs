@@ -90,9 +90,9 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
         .await;
 
     let (playlist, mut play, players) = three_players(&live);
-    let seated = tokio::time::timeout(Duration::from_secs(60), play.wait_for(|it| *it));
+    let admitted = tokio::time::timeout(Duration::from_secs(60), play.wait_for(|it| *it));
     assert!(
-        seated.await.is_ok_and(|it| it.is_ok()),
+        admitted.await.is_ok_and(|it| it.is_ok()),
         "players are refused"
     );
     viewer.until("video.videoHeight === 360").await;

@@ -173,7 +173,7 @@ fn sixty_viewers_at_six_nodes_are_counted() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs ffmpeg and Chromium"]
-async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_seat() {
+async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_session() {
     let mut live = Live::on(Host::this());
     let [plain, phone, radio] =
         ["plain.mp4", "phone.mp4", "radio.mp3"].map(|it| live.town.path(it).display().to_string());
@@ -192,8 +192,8 @@ async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_seat() {
 
     live.start(&[&phone, "--loop"]);
     let link = live.ask(&["link", "--viewers", "1"])["link"].take();
-    let seat = "sessionStorage.getItem('hamlet-player')";
-    let early = format!("window.kept = {seat}; {SMALL}");
+    let session = "sessionStorage.getItem('hamlet-player')";
+    let early = format!("window.kept = {session}; {SMALL}");
     let mut viewer = Viewer::open(link.as_str().unwrap(), &early).await;
     viewer
         .until("video.videoWidth === 90 && video.videoHeight === 160")
@@ -210,10 +210,13 @@ async fn a_phones_video_is_upright_an_mp3_plays_and_a_reload_keeps_its_seat() {
         first,
         "a reloaded page's first frame",
     );
-    // It has taken over the seat, and not waited until that was free.
-    let seats = format!("(dispatchEvent(new Event('pagehide')), [window.kept, {seat}])");
-    let seats = viewer.until(&seats).await;
-    assert!(seats[0].is_string() && seats[0] == seats[1], "{seats}");
+    // It has taken over the session, and not waited until that ended.
+    let sessions = format!("(dispatchEvent(new Event('pagehide')), [window.kept, {session}])");
+    let sessions = viewer.until(&sessions).await;
+    assert!(
+        sessions[0].is_string() && sessions[0] == sessions[1],
+        "{sessions}"
+    );
     viewer
         .until("(window.old = true, !location.reload())")
         .await;

@@ -177,7 +177,7 @@ impl Overview {
     /// Describes the topics of a node.
     pub fn of(view: &View) -> Overview {
         let topics = view
-            .shelves
+            .topic_logs
             .values()
             .map(|topic_log| Topic::of(view, topic_log))
             .collect();
@@ -188,7 +188,7 @@ impl Overview {
             };
         };
         let ledger = &standing.ledger;
-        let members = standing.keepers.members.iter().map(|&peer| Member {
+        let members = standing.replicas.members.iter().map(|&peer| Member {
             peer: peer.to_string(),
             behind_batches: ledger.sequence.saturating_sub(ledger.report_of(peer).holds),
             parting: ledger.is_parting(peer),
@@ -197,7 +197,7 @@ impl Overview {
             topics,
             writable: standing.has_quorum(),
             members: members.collect(),
-            votes_needed: standing.keepers.honest(),
+            votes_needed: standing.replicas.honest(),
             raised_limits: ledger.has_raised_limits,
         }
     }

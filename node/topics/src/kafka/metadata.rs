@@ -75,7 +75,7 @@ impl Broker {
         let all = || {
             let view = self.brokers.view(Code::LeaderNotAvailable);
             let view = view.inspect_err(|refused| call.log("", refused)).ok()?;
-            Some(view.shelves.keys().cloned().collect())
+            Some(view.topic_logs.keys().cloned().collect())
         };
         let mut topics = Vec::new();
         for name in request.topics.or_else(all)? {

@@ -312,7 +312,7 @@ async fn origin(
             .source
             .map(|source| {
                 let topic_log = view
-                    .shelves
+                    .topic_logs
                     .values()
                     .find(|topic_log| topic_log.id == source.topic);
                 json::Origin {

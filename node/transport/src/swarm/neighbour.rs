@@ -327,7 +327,7 @@ impl Neighbour {
     }
 
     /// It can be reached at these addresses from now on. If they are new, both sides have just learned where the other one
-    /// is: when they dial at once, each opens its own router for the other. Not too often, since anybody may name the address
+    /// is: when they dial at once, each opens its own NAT for the other. Not too often, since anybody may name the address
     /// of somebody else.
     pub fn move_to(&mut self, addresses: Vec<Multiaddr>) {
         let is_soon = self.moved.is_some_and(|at| at.elapsed() < LONGEST_PAUSE);

@@ -3,7 +3,7 @@
 //! libp2p-quic lacks two things: it opens its sockets itself, so nothing can count what they send, and it does not let us
 //! ask the other side for fewer acknowledgements, of which a relay causes many. On the wire this is libp2p's QUIC
 //! (`/quic-v1` with the libp2p TLS certificate): either end may be libp2p-quic. Dials leave from the listener's socket, so that a
-//! router which lets one out lets answers and other peers in. A connection lives on when the address of the side
+//! NAT which lets one out lets answers and other peers in. A connection lives on when the address of the side
 //! that dialled changes.
 
 use super::{
@@ -59,7 +59,7 @@ pub const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 /// How long a connection may take to be made. An address that only TCP reaches costs this much.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// What is assumed of a new connection's round trip. The first packet is sent again after three of them, and routers that let
+/// What is assumed of a new connection's round trip. The first packet is sent again after three of them, and NATs that let
 /// in only whom their hosts write to often drop the first one.
 const FIRST_ROUND_TRIP: Duration = Duration::from_millis(100);
 /// The length of connections' names, in bytes.
@@ -212,7 +212,7 @@ impl Quic {
         let server = QuicServerConfig::try_from(server).map_err(io::Error::other)?;
         let client = ClientConfig::new(Arc::new(client));
         let mut server = ServerConfig::with_crypto(Arc::new(server));
-        // A router that gives a peer another address ends no link that the peer has dialled.
+        // A NAT that gives a peer another address ends no link that the peer has dialled.
         server.migration(true);
         // Derived from the key, so that a peer that was restarted can tell others that their connections
         // with the one before are dead.

@@ -65,7 +65,7 @@ const REPORTS: usize = 64;
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How many streams for hole punching and relaying one peer may have open.
 const STREAMS_PER_PEER: usize = 160;
-/// How many peers have to be lost before a peer behind a router asks for its own address, how many it asks, and how often.
+/// How many peers have to be lost before a peer behind NAT asks for its own address, how many it asks, and how often.
 const LOST: usize = 2;
 const ASKED: usize = 3;
 const ASK_EVERY: Duration = Duration::from_secs(60);

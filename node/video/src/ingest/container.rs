@@ -15,7 +15,7 @@ pub enum Container {
     Mp4,
     /// Matroska.
     Matroska,
-    /// WebM, whose pictures never fit into MPEG-TS.
+    /// WebM, whose video never fits into MPEG-TS.
     WebM,
     /// Flash video.
     Flv,

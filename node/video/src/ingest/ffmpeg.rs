@@ -338,7 +338,7 @@ impl FrameRate {
 pub struct Job {
     /// Its input.
     pub origin: Origin,
-    /// Encodes pictures and sound anew, for browsers.
+    /// Encodes video and sound anew, for browsers.
     pub encoding: Option<Encoding>,
     /// The first timestamp of its output.
     pub from: Duration,
@@ -359,15 +359,15 @@ pub enum Origin {
     Bytes(Input),
 }
 
-/// How pictures and sound are encoded anew: H.264 with a key frame every second, and AAC.
+/// How video and sound are encoded anew: H.264 with a key frame every second, and AAC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Encoding {
-    /// The most for pictures and sound together, in bits per second.
+    /// The most for video and sound together, in bits per second.
     pub bits_per_s: u64,
 }
 
 impl Default for Encoding {
-    /// Good pictures of 1280 by 720.
+    /// Good video of 1280 by 720.
     fn default() -> Encoding {
         Encoding {
             bits_per_s: 3_000_000,
@@ -428,7 +428,7 @@ impl Job {
         if self.is_passed_on() {
             words.add("-map 0 -c copy -f data");
         } else {
-            // All pictures but covers, and every sound track.
+            // All video but covers, and every sound track.
             words.add("-map 0:V:0? -map 0:a?");
             match self.encoding {
                 Some(encoding) => encoding.add(&mut words, FrameRate::Constant),
@@ -465,9 +465,9 @@ impl Encoding {
     pub(super) fn add(self, words: &mut Words, frame_rate: FrameRate) {
         let sound = (self.bits_per_s / 16).clamp(32_000, 128_000);
         // Packet headers take their share, above all with sound.
-        let pictures = (self.bits_per_s.saturating_sub(2 * sound) / 100 * 85).max(50_000);
+        let video = (self.bits_per_s.saturating_sub(2 * sound) / 100 * 85).max(50_000);
         words.add(H264);
-        words.add(&format!("-maxrate {pictures} -bufsize {pictures}"));
+        words.add(&format!("-maxrate {video} -bufsize {video}"));
         // H.264 cannot have odd sizes.
         words.add(&format!(
             "-vf {},scale=trunc(iw/2)*2:trunc(ih/2)*2",
@@ -529,11 +529,11 @@ pub enum Complaint {
         "a publisher was refused: its stream key is not the one of the address (OBS: Settings, Stream, Stream key)"
     )]
     WrongKey,
-    /// The pictures come by enhanced RTMP, which is newer than this ffmpeg.
+    /// The video comes by enhanced RTMP, which is newer than this ffmpeg.
     #[error(
         "the encoder sends video that this ffmpeg cannot take by RTMP or from FLV, HEVC or AV1 as a rule, so there is none; have it send H.264, or send by SRT, or install ffmpeg 6.1 or a later one"
     )]
-    UnknownPictures,
+    UnknownVideo,
     /// A codec has no place in a transport stream.
     #[error("{0} cannot be carried in MPEG-TS, so nobody can play it; publish it with --transcode")]
     NotCarried(String),
@@ -547,12 +547,12 @@ impl Complaint {
             return Some(Complaint::WrongKey);
         }
         if line.contains("[flv @") && line.contains("Video codec (") {
-            return Some(Complaint::UnknownPictures);
+            return Some(Complaint::UnknownVideo);
         }
         let (before, _) = line.split_once(" is muxed as a private data stream")?;
         let (_, codec) = before.rsplit_once("codec ")?;
         let codec = codec.trim_end_matches(',');
-        // "none" are pictures that were unknown when they came.
+        // "none" is video that was unknown when it came.
         (codec != "none").then(|| Complaint::NotCarried(codec.to_uppercase()))
     }
 }
@@ -615,12 +615,12 @@ mod tests {
 
     #[test]
     fn encoded_streams_stay_within_the_rate() {
-        for (bits_per_s, pictures, sound) in [
+        for (bits_per_s, video, sound) in [
             (4_000_000, "-maxrate 3182400 ", "-b:a 128000 "),
             (400_000, "-maxrate 285600 ", "-b:a 32000 "),
         ] {
             let words = arguments("srt://:9000", Some(Encoding { bits_per_s }));
-            assert!(words.contains(pictures) && words.contains(sound), "{words}");
+            assert!(words.contains(video) && words.contains(sound), "{words}");
         }
     }
 
@@ -633,7 +633,7 @@ mod tests {
         );
         assert_eq!(
             of("[flv @ 0x55] Video codec (0) is not implemented. Update your FFmpeg"),
-            Some(Complaint::UnknownPictures)
+            Some(Complaint::UnknownVideo)
         );
         let private = "is muxed as a private data stream and may not be recognized upon reading.";
         assert_eq!(

@@ -126,7 +126,7 @@ impl Ladder {
     }
 
     fn output(&self, layout: &Layout) -> Words {
-        let has_video = layout.streams.iter().any(Elementary::is_pictures);
+        let has_video = layout.streams.iter().any(Elementary::is_any_video);
         let has_audio = layout.streams.iter().any(Elementary::is_sound) && !layout.is_mute;
         let mut words = Words::default();
         words.add(&format!("{AAC} {AUDIO_BITS_PER_S}"));

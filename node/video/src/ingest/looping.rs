@@ -2,7 +2,7 @@
 //!
 //! Every round is moved later by the length of the rounds before, and continuity counters go on counting.
 //! The length is measured while the first round plays: from the first to the last decoding time of the
-//! pictures (or of the sound, if there are none), and one frame more.
+//! video (or of the sound, if there is none), and one frame more.
 
 use super::Input;
 use bytes::{Bytes, BytesMut};
@@ -263,7 +263,7 @@ mod tests {
                 if let Some(Timestamps { dts, .. }) = packet.timestamps()
                     && let Some(last) = decoded.insert(pid, dts)
                 {
-                    // A picture lasts 3000 ticks; a PES packet of sound holds several frames of 1920.
+                    // A frame lasts 3000 ticks; a PES packet of sound holds several frames of 1920.
                     let step = (dts + PTS_WRAP - last) % PTS_WRAP;
                     let whole = if pid == fixtures::VIDEO_PID {
                         3000

@@ -87,7 +87,7 @@ use tracing::{error, info, warn};
 use trailers::Trailers;
 use transport_stream::Limits;
 
-/// The bundled clip: a test picture with a running clock and a pip every second, 8 s of MPEG-TS. How it
+/// The bundled clip: a test pattern with a running clock and a pip every second, 8 s of MPEG-TS. How it
 /// was made is in `assets/README.md`.
 pub const CLIP: &[u8] = include_bytes!("../../assets/clip.ts");
 

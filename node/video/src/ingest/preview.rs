@@ -92,7 +92,7 @@ impl Preview {
         if !unsupported.is_empty() {
             return Some(Err(Unplayable::Codecs(unsupported.join(" and "))));
         }
-        // The picture at the last place may still be coming in.
+        // The frame at the last place may still be coming in.
         let none = self.places > PLACES || (now > LONG && self.places > 1);
         match remuxer.init() {
             None => (none && now > SOUND_WAIT).then_some(Err(Unplayable::Begins)),

@@ -73,7 +73,7 @@ pub enum SourceError {
 pub struct Opening {
     /// The ffmpeg that reads other formats than MPEG-TS.
     pub ffmpeg: PathBuf,
-    /// Encodes pictures and sound anew, for browsers.
+    /// Encodes video and sound anew, for browsers.
     pub transcode: bool,
     /// How they are encoded, which is also done where it has to be: WebM's codecs do not fit into MPEG-TS.
     pub encoding: Encoding,

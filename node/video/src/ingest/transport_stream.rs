@@ -174,7 +174,7 @@ impl TransportStream {
     /// Warns if newcomers wait long for a point where a decoder can start.
     fn warn_of_rare_access(&mut self, packet: &Packet) {
         let (now, tables) = (self.program.elapsed(), self.program.tables());
-        let is_video = |it: &Elementary| it.pid == packet.pid() && it.is_pictures();
+        let is_video = |it: &Elementary| it.pid == packet.pid() && it.is_any_video();
         // No setting of the encoder helps against a pause of the video.
         if packet.starts_unit()
             && tables.streams().iter().any(is_video)
@@ -315,7 +315,7 @@ mod tests {
         assert_eq!(summary.unwrap().bytes, CLIP.len() as u64);
         assert_eq!(cuts.iter().filter(|cut| cut.random_access).count(), 8);
         assert!((28..=40).contains(&cuts.len()), "{}", cuts.len());
-        // Only the service description comes before the first picture.
+        // Only the service description comes before the first frame.
         assert!(cuts[1].random_access && cuts[0].payload.len() == PACKET_BYTES);
     }
 

@@ -49,7 +49,7 @@ struct Known {
     unsupported: Vec<String>,
     blind: bool,
     lacks_starts: bool,
-    /// The stream's rate in bits per second, if pictures are missing all the time and no segment is.
+    /// The stream's rate in bits per second, if frames are missing all the time and no segment is.
     broken_bits_per_s: Option<u64>,
     newest: Option<Newest>,
     ended: bool,
@@ -69,8 +69,8 @@ pub struct About {
     pub state: State,
     /// The codecs as browsers know them (RFC 6381).
     pub codecs: Option<String>,
-    /// The pictures.
-    pub video: Option<Pictures>,
+    /// The video.
+    pub video: Option<VideoFormat>,
     /// The sound.
     pub audio: Option<Audio>,
     /// How long after it was cut at the source the newest segment came here, by both clocks.
@@ -99,17 +99,17 @@ pub enum State {
     Ended,
 }
 
-/// The format of the pictures.
+/// The format of the video.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Pictures {
-    /// Their size.
+pub struct VideoFormat {
+    /// Its size.
     #[serde(flatten)]
     pub size: Video,
-    /// Pictures per second.
+    /// Frames per second.
     pub fps: Option<f64>,
 }
 
-/// A stream with pictures that browsers have no decoder for.
+/// A stream with video that browsers have no decoder for.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the stream is {0}, which browsers do not play here; {REMEDY}")]
 pub struct Unsupported(pub String);
@@ -239,7 +239,7 @@ impl Browser {
         About {
             state,
             codecs: init.map(|init| init.codecs.clone()),
-            video: init.and_then(|init| init.video).map(|size| Pictures {
+            video: init.and_then(|init| init.video).map(|size| VideoFormat {
                 size,
                 fps: known.fps,
             }),
@@ -432,7 +432,7 @@ const FULL: f64 = 0.75;
 
 /// Finds out whether a source drops parts of its stream because it exceeds the rate of its certificate.
 ///
-/// A publisher numbers only the segments that it gives out. So these are whole and in order, pictures are missing between
+/// A publisher numbers only the segments that it gives out. So these are whole and in order, frames are missing between
 /// them, and their rate is about what is allowed. This looks at the newest ones.
 #[derive(Debug, Default)]
 struct Excess(VecDeque<Seen>);
@@ -445,7 +445,7 @@ struct Seen {
 }
 
 impl Excess {
-    /// Takes note of a segment; it is `broken` if pictures are missing before or in it, though no segment is. Returns the
+    /// Takes note of a segment; it is `broken` if frames are missing before or in it, though no segment is. Returns the
     /// stream's rate in bits per second if that happens all the time.
     fn note(&mut self, cut_unix_ms: u64, bytes: usize, broken: bool) -> Option<u64> {
         self.0.push_back(Seen {
@@ -476,7 +476,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_is_told_while_pictures_are_missing_all_the_time() {
+    fn a_rate_is_told_while_frames_are_missing_all_the_time() {
         let mut excess = Excess::default();
         let note =
             |excess: &mut Excess, number: u64, broken| excess.note(number * 250, 100_000, broken);

@@ -38,13 +38,13 @@ use tokio::{
 
 /// The target duration, always the same: no media segment may last longer once rounded to seconds.
 const TARGET: Duration = Duration::from_secs(2);
-/// The longest media segment. Rounded it has to be [`TARGET`], whatever a last picture adds.
+/// The longest media segment. Rounded it has to be [`TARGET`], whatever a last frame adds.
 const MEDIA_MAX: Duration = Duration::from_millis(2_400);
 /// The shortest one that ends early so that the next begins with a key frame.
 const MEDIA_MIN: Duration = Duration::from_millis(900);
-/// How long the last picture lasts where no other one shows it.
-const PICTURE: u64 = PTS_HZ / 25;
-/// A longer step from one picture to the next, or one back, is a jump of the source's clock.
+/// How long the last frame lasts where no other one shows it.
+const FRAME: u64 = PTS_HZ / 25;
+/// A longer step from one frame to the next, or one back, is a jump of the source's clock.
 const STEP_MAX: u64 = 2 * PTS_HZ;
 /// How long a playlist is before the first player sees it.
 const BEGINNING: Duration = Duration::from_secs(6);
@@ -188,7 +188,7 @@ struct Filling {
     streams: Vec<Elementary>,
 }
 
-/// When the pictures of a piece are decoded, in 90 kHz ticks; of the sound, where there are no pictures.
+/// When the frames of a piece are decoded, in 90 kHz ticks; of the sound, where there is no video.
 #[derive(Clone, Copy, Debug)]
 struct Times {
     first: u64,
@@ -213,12 +213,12 @@ impl Times {
         }
     }
 
-    /// When the next picture is due.
+    /// When the next frame is due.
     fn end(self) -> u64 {
-        self.last + if self.step > 0 { self.step } else { PICTURE }
+        self.last + if self.step > 0 { self.step } else { FRAME }
     }
 
-    /// How long it is from the first picture until then.
+    /// How long it is from the first frame until then.
     fn until(self, end: u64) -> Duration {
         Duration::from_micros(ticks(self.first, end) * 1_000_000 / PTS_HZ)
     }
@@ -304,7 +304,7 @@ impl Window {
     }
 
     /// Ends a media segment where the next one begins, by the same clock; or, where none does, with its last
-    /// picture.
+    /// frame.
     fn complete(&mut self, filling: Filling, end: Option<u64>) {
         let sequence = *self.sequence.get_or_insert_with(|| {
             self.discontinuities = filling.number % NUMBER_WRAP;
@@ -314,7 +314,7 @@ impl Window {
         let lasts = filling.times.until(end.unwrap_or(filling.times.end()));
         self.media.push_back(Media {
             sequence,
-            // One of our segments alone may be a picture longer.
+            // One of our segments alone may be a frame longer.
             duration: lasts.min(MEDIA_MAX),
             came: filling.came,
             bytes: filling.bytes,
@@ -373,7 +373,7 @@ impl Window {
         Some(text)
     }
 
-    /// When the pictures that begin in a segment are decoded, and whether the clock jumps between them.
+    /// When the frames that begin in a segment are decoded, and whether the clock jumps between them.
     fn read(&mut self, segment: &Segment) -> (Option<Times>, bool) {
         let payload = segment.payload.concat();
         let (packets, _) = payload.as_chunks::<PACKET_BYTES>();
@@ -410,23 +410,18 @@ mod tests {
     use super::*;
     use hamlet_media::ts::{fixtures, packet::Timestamps};
 
-    /// A segment of a quarter second with two pictures.
+    /// A segment of a quarter second with two frames.
     fn played(number: u64, dts: u64, random_access: bool, gap: bool) -> Played {
         played_as(fixtures::pmt(0), number, dts, random_access, gap)
     }
 
     /// The same with another table of streams.
     fn played_as(pmt: Packet, number: u64, dts: u64, random_access: bool, gap: bool) -> Played {
-        let picture = |continuity, dts| {
+        let frame = |continuity, dts| {
             let at = Timestamps { pts: dts, dts };
             fixtures::video(continuity, None, at, random_access)
         };
-        let packets = [
-            fixtures::pat(0),
-            pmt,
-            picture(0, dts),
-            picture(1, dts + 11_250),
-        ];
+        let packets = [fixtures::pat(0), pmt, frame(0, dts), frame(1, dts + 11_250)];
         let payload: Vec<u8> = packets.iter().flat_map(|packet| *packet.bytes()).collect();
         let piece = Arc::new(Segment {
             stream: 0,

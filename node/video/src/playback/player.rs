@@ -1,7 +1,7 @@
 //! From the newest segments to players, of which each reads at its own pace.
 //!
 //! The newest pieces of a stream are kept within bounds. A reader that falls behind them goes on at the next piece with
-//! which a decoder can start, so a slow player costs nothing but its own picture. [`bytes`] makes a transport stream of
+//! which a decoder can start, so a slow player costs nothing but its own video. [`bytes`] makes a transport stream of
 //! segments again, and announces gaps.
 
 use super::wanted::Viewer;

@@ -8,10 +8,10 @@ use super::{ClusterState, Shared, versions::Versions};
 use crate::{
     base::{digest::Claim, hash::Hash, identity::PeerId, set::Set64, time::Duration, wire},
     cluster::{
+        block_interval,
         card::Card,
         command::{MAX_HEADS, Motion, Nonce},
         entry::{Act, Answer, Reason, Void},
-        pace,
     },
     network::{
         cycle::Change,
@@ -54,7 +54,7 @@ pub struct Context {
     pub changes: Vec<Change>,
     /// The clusters that this names: the number of each, and the number and id of one of its epochs.
     pub named: Vec<(u64, u64, Hash)>,
-    /// The rules that govern the epoch.
+    /// The protocol version of the epoch.
     #[serde(skip)]
     pub versions: Versions,
 }
@@ -73,7 +73,7 @@ impl Context {
         })
     }
 
-    /// Encodes the context for a config. Under rules 0 it has no versions.
+    /// Encodes the context for a config. Under protocol version 0 it has no versions.
     pub fn encode(&self, numbers: Numbers) -> Vec<u8> {
         match numbers.rules {
             0 => wire::encode(self),
@@ -425,7 +425,7 @@ impl ClusterState {
 /// neighbours to hear of it.
 fn lead(parameters: &Parameters) -> SegmentNumber {
     let decided = parameters.fault_model.bound().unwrap_or_default() * 4;
-    let lead = Duration::from_secs(2) + decided + pace(parameters);
+    let lead = Duration::from_secs(2) + decided + block_interval(parameters);
     1 + lead
         .as_millis()
         .div_ceil(parameters.segment().as_millis().max(1)) as SegmentNumber

@@ -59,7 +59,7 @@ use crate::{
         admission::Admitted,
         ends::Ends,
         genesis::{Parameters, Publisher},
-        lineage::{Numbers, Rules},
+        lineage::{Numbers, ProtocolVersion},
         position::Position,
         roster::Roster,
         view::First,
@@ -98,7 +98,7 @@ pub const MAX_ENTRIES: usize = 256;
 pub struct ClusterState {
     constants: Arc<Constants>,
     shared: Shared,
-    /// From rules 1 on, another part of it.
+    /// From protocol version 1 on, another part of it.
     upgrade: Upgrade,
     /// A third part, once members have said something about topics.
     ledger: Arc<Ledger>,
@@ -176,8 +176,8 @@ struct Shared {
 }
 
 impl ClusterState {
-    /// The rules that govern the epoch that this state belongs to.
-    pub fn rules(&self) -> Rules {
+    /// The protocol version of the epoch that this state belongs to.
+    pub fn rules(&self) -> ProtocolVersion {
         self.upgrade.rules()
     }
 
@@ -284,7 +284,7 @@ impl ClusterState {
         // A peer that lost its store repeats its report until an epoch names it. A report that came later would cost
         // another epoch.
         let one_epoch = matches!(
-            said.saying,
+            said.entry,
             LogEntry::EndEpoch { .. }
                 | LogEntry::Beacon(_)
                 | LogEntry::Given(_)
@@ -300,7 +300,7 @@ impl ClusterState {
             return Err(Void::Already);
         }
         let by = said.by;
-        match said.saying {
+        match said.entry {
             LogEntry::Note {
                 text,
                 written_unix_ms,

@@ -4,7 +4,7 @@ use super::{ClusterState, Shared};
 use crate::{
     base::identity::PeerId,
     cluster::command::{ClusterCommand, LogEntry},
-    network::lineage::Rules,
+    network::lineage::ProtocolVersion,
 };
 use hamlet_consensus::wire::decode_front;
 use serde::Deserialize;
@@ -34,7 +34,7 @@ enum LogEntryFront {
     Given,
     Lost,
     Weak,
-    Executes(Rules),
+    Executes(ProtocolVersion),
     Topics,
 }
 
@@ -122,7 +122,7 @@ impl ClusterState {
             ClusterCommand::Location(claim) => {
                 !self.awaits_location(claim.peer) && !self.is_news(claim)
             }
-            ClusterCommand::Said(said) => match &said.saying {
+            ClusterCommand::Said(said) => match &said.entry {
                 LogEntry::Key(key) => self.shared.keys.get(&said.by) == Some(&key.shown()),
                 _ => false,
             },

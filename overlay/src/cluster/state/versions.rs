@@ -1,9 +1,9 @@
-//! How clusters come to execute newer rules, from rules 1 on.
+//! How clusters come to execute newer protocol versions, from version 1 on.
 //!
 //! Members may run programs that know different rules, but all of a cluster have to execute
-//! its log alike. So each logs the newest rules that its program can execute. Every epoch has rules of one version, and
+//! its log alike. So each logs the newest protocol version that its program can execute. Every epoch has one version, and
 //! tells its neighbours the newest that a quorum of its members can execute. The next epoch uses the newest that a
-//! quorum can execute here and in all neighbouring clusters, and never older ones than before. A member whose program
+//! quorum can execute here and in all neighbouring clusters, and never an older one than before. A member whose program
 //! is too old stops, and counts as faulty until it is replaced.
 
 use super::ClusterState;
@@ -12,27 +12,27 @@ use crate::{
     cluster::entry::{Answer, Void},
     network::{
         cycle::Change,
-        lineage::{Numbers, Rules},
+        lineage::{Numbers, ProtocolVersion},
     },
 };
 use hamlet_consensus::{epoch::EpochConfig, wire::decode_front};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// An epoch's rules, and data that cluster numbers do not tell from rules 1 on.
+/// An epoch's protocol version, and data that cluster numbers do not tell from version 1 on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Versions {
-    /// The rules.
-    pub rules: Rules,
+    /// The protocol version.
+    pub rules: ProtocolVersion,
     /// The newest that a quorum of its members could execute.
-    pub executable: Rules,
+    pub executable: ProtocolVersion,
     /// How often this cluster has split, including the splits that led to it.
     pub generation: u32,
 }
 
 impl Versions {
     /// The versions of a founding cluster.
-    pub fn founding(rules: Rules) -> Versions {
+    pub fn founding(rules: ProtocolVersion) -> Versions {
         Versions {
             rules,
             executable: rules,
@@ -49,24 +49,24 @@ impl Versions {
     }
 }
 
-/// The cluster's progress in an upgrade: the part of its state that exists from rules 1 on.
+/// The cluster's progress in an upgrade: the part of its state that exists from protocol version 1 on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Upgrade {
     /// The epoch's versions.
     versions: Versions,
-    /// The newest rules of members that can execute newer ones than the epoch's.
-    executable: BTreeMap<PeerId, Rules>,
+    /// The newest protocol version of each member that can execute a newer one than the epoch's.
+    executable: BTreeMap<PeerId, ProtocolVersion>,
 }
 
 impl Upgrade {
-    pub fn founding(rules: Rules) -> Upgrade {
+    pub fn founding(rules: ProtocolVersion) -> Upgrade {
         Upgrade {
             versions: Versions::founding(rules),
             executable: BTreeMap::new(),
         }
     }
 
-    pub fn rules(&self) -> Rules {
+    pub fn rules(&self) -> ProtocolVersion {
         self.versions.rules
     }
 
@@ -79,14 +79,18 @@ impl Upgrade {
 }
 
 impl ClusterState {
-    /// The newest rules that a member said it can execute; the epoch's, if it said nothing.
-    pub fn executable_by(&self, member: PeerId) -> Rules {
+    /// The newest protocol version that a member said it can execute; the epoch's, if it said nothing.
+    pub fn executable_by(&self, member: PeerId) -> ProtocolVersion {
         let said = self.upgrade.executable.get(&member).copied();
         said.unwrap_or(self.upgrade.versions.rules)
     }
 
-    /// A member says which rules it can execute.
-    pub(super) fn take_executable(&mut self, by: PeerId, rules: Rules) -> Result<Answer, Void> {
+    /// A member says which protocol version it can execute.
+    pub(super) fn take_executable(
+        &mut self,
+        by: PeerId,
+        rules: ProtocolVersion,
+    ) -> Result<Answer, Void> {
         if rules <= self.executable_by(by) {
             return Err(Void::Already);
         }
@@ -97,7 +101,7 @@ impl ClusterState {
     /// The versions of the next epoch, given its members and changes.
     pub(super) fn next_versions(&self, members: &[PeerId], changes: &[Change]) -> Versions {
         let Upgrade { versions, .. } = &self.upgrade;
-        let mut executable: Vec<Rules> = members
+        let mut executable: Vec<ProtocolVersion> = members
             .iter()
             .map(|member| self.executable_by(*member))
             .collect();
@@ -115,13 +119,15 @@ impl ClusterState {
             .iter()
             .any(|change| matches!(change, Change::Splits(_)));
         Versions {
-            rules: around.fold(executable, Rules::min).max(versions.rules),
+            rules: around
+                .fold(executable, ProtocolVersion::min)
+                .max(versions.rules),
             executable,
             generation: self.shared.generation.saturating_add(splits.into()),
         }
     }
 
-    /// Whether the next epoch could be governed by newer rules, or tell neighbours that one could.
+    /// Whether the next epoch could be governed by a newer protocol version, or tell neighbours that one could.
     pub(super) fn has_new_versions(&self) -> bool {
         let Versions {
             rules, executable, ..

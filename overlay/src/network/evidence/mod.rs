@@ -20,7 +20,7 @@
 //! # What a Byzantine peer gains
 //!
 //! It loses a key by its own signature, for a term. Evidence against it costs each cluster one epoch and each peer
-//! three checks of signatures, once. Where anybody may join with any number of keys, barring one is worth nothing. A
+//! three checks of signatures, once. Where Sybil attacks are free, barring a key is worth nothing. A
 //! captured cluster can keep a barred member; no other cluster takes it in.
 
 pub mod pool;

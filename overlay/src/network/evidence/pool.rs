@@ -21,7 +21,7 @@ const MAX_PASSED: usize = 512;
 /// The most senders of false evidence that are remembered.
 const MAX_FALSE: usize = 1024;
 /// A link may bring this many new pieces at once, and then this many a second. Each costs checks of signatures, and
-/// where anybody may have any number of keys, nothing else bounds them.
+/// where Sybil attacks are free, nothing else bounds them.
 const AT_ONCE: u64 = 64;
 const PER_SECOND: u64 = 4;
 /// How long to wait before submitting a piece again, and how often to try.

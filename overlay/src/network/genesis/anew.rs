@@ -8,7 +8,7 @@ use super::{Founder, Genesis, MAX_FOLLOWED, Network};
 use crate::base::{hash::Hash, identity::PeerId};
 
 impl Network {
-    /// The genesis of a successor of this network, under rules 1 at least. It keeps the name, the parameters, the
+    /// The genesis of a successor of this network, under protocol version 1 at least. It keeps the name, the parameters, the
     /// admission rule and the publishers that are among the founders. It has an owner only if this network has.
     pub fn anew(&self, mut founders: Vec<Founder>, seed: Hash) -> Genesis {
         let old = self.genesis();

@@ -23,7 +23,7 @@ use crate::{
     },
     network::{
         admission::{Admission, Admitted},
-        lineage::{RULES, Rules},
+        lineage::{NEWEST_PROTOCOL, ProtocolVersion},
         slots::Cluster,
     },
 };
@@ -70,9 +70,9 @@ pub struct Genesis {
     /// is the last field, and not part of the hash if it is empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub follows: Vec<Hash>,
-    /// The rules that clusters execute at first. Networks from before there was a choice follow rules 0.
+    /// The protocol version that clusters execute at first. A genesis that names none has 0.
     #[serde(skip)]
-    pub rules: Rules,
+    pub rules: ProtocolVersion,
 }
 
 /// The reason why a genesis cannot define a network.
@@ -123,13 +123,13 @@ pub enum GenesisError {
     /// The admission rule is invalid.
     #[error("admission: {0}")]
     Admission(&'static str),
-    /// The program is too old for the network's rules.
+    /// The program is too old for the network's protocol version.
     #[error(
-        "rules: this network has protocol version {asked}, and this program knows versions up to {RULES}; install a newer Hamlet"
+        "rules: this network has protocol version {asked}, and this program knows versions up to {NEWEST_PROTOCOL}; install a newer Hamlet"
     )]
-    Rules {
-        /// The rules of the genesis.
-        asked: Rules,
+    ProtocolVersion {
+        /// The protocol version of the genesis.
+        asked: ProtocolVersion,
     },
     /// The genesis belongs to another network than expected.
     #[error(
@@ -220,8 +220,8 @@ impl Genesis {
     }
 
     fn check(&self) -> Result<(), GenesisError> {
-        if self.rules > RULES {
-            return Err(GenesisError::Rules { asked: self.rules });
+        if self.rules > NEWEST_PROTOCOL {
+            return Err(GenesisError::ProtocolVersion { asked: self.rules });
         }
         self.parameters.check()?;
         let bound = |what, len, limit| {

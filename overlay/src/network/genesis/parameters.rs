@@ -17,7 +17,7 @@ pub struct Parameters {
     pub h: u8,
     /// Slots of a cluster, and shards of a segment.
     pub n: u8,
-    /// Shards that restore a segment.
+    /// Shards needed to decode a segment.
     pub k: u8,
     /// The part of a stream that one segment holds, in milliseconds.
     pub segment_ms: u16,

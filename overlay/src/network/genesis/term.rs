@@ -27,7 +27,7 @@ impl Parameters {
 }
 
 impl Network {
-    /// The key that signs rosters: the first publisher of a genesis of rules 2 or later. A closed network has no owner,
+    /// The key that signs rosters: the first publisher of a genesis of protocol version 2 or later. A closed network has no owner,
     /// since a new term would lose the records of its topics.
     pub fn owner(&self) -> Option<PeerId> {
         let genesis = self.genesis();

@@ -24,8 +24,10 @@ pub enum Amendment {
 /// Why an amendment was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AmendError {
-    /// The network is closed, or its genesis has rules from before terms.
-    #[error("this network has no owner: it is closed, or its genesis has rules below 2")]
+    /// The network is closed, or its genesis has a protocol version without terms.
+    #[error(
+        "this network has no owner: it is closed, or its genesis has a protocol version below 2"
+    )]
     NoOwner,
     /// This peer is not the owner.
     #[error("only the network's owner can amend it, which is peer {0}")]

@@ -197,7 +197,7 @@ impl Columns {
                     slots,
                 },
             );
-            // The shard may have been restored meanwhile; the column still needs mending.
+            // The shard may have been decoded meanwhile; the column still needs mending.
             if !have.contains(shard) {
                 let shards = Set64::one(shard);
                 context.notify(

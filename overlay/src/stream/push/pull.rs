@@ -78,7 +78,7 @@ impl Push {
                 request.1 |= std::mem::take(&mut list_across);
             }
         }
-        // A peer may have to restore the segment before it can answer an early request.
+        // A peer may have to decode the segment before it can answer an early request.
         let overdue = now.max(late_at) + stream.answer.timeout();
         let Some(segment) = stream.window.get_mut(&number) else {
             return;

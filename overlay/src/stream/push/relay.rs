@@ -114,7 +114,7 @@ impl Push {
         let Some(segment) = stream.window.get(&number).filter(|segment| segment.awaited) else {
             return;
         };
-        let all = if segment.restored() {
+        let all = if segment.is_decoded() {
             ShardSet::below(stream.n)
         } else {
             segment.have

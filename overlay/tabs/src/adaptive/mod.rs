@@ -76,8 +76,8 @@ pub struct Supply {
 
 impl Supply {
     /// With players, which each take a whole stream from the node: those that have this upload together, and those that wait.
-    pub fn and_players(self, seated: usize, bits_per_s: u64, waiting: usize) -> Supply {
-        let players = (seated + waiting) as f64;
+    pub fn and_players(self, admitted: usize, bits_per_s: u64, waiting: usize) -> Supply {
+        let players = (admitted + waiting) as f64;
         Supply {
             budget: self.budget.map(|it| it + bits_per_s as f64),
             viewers: self.viewers + players,

@@ -112,7 +112,8 @@ impl<K: Copy + Ord> Hub<K> {
         tabs.sort_by(|(_, a, _), (_, b, _)| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
         let mut spare = self.budget.for_tabs().unwrap_or(f64::INFINITY) - load;
         let is_overloaded = self.budget.is_overloaded(load);
-        let evicts = is_overloaded && !(self.adapting.is_on_trial(now) && self.budget.bears(load));
+        let evicts =
+            is_overloaded && !(self.adapting.is_on_trial(now) && self.budget.tolerates(load));
         for (_, (_, cost), waits) in tabs.iter_mut().rev() {
             if !*waits && evicts && spare < 0.0 && *cost > 0.0 && served > 1 {
                 (*waits, spare, load, served) = (true, spare + *cost, load - *cost, served - 1);

@@ -8,7 +8,7 @@
 //! * **common lag**: [all viewers lag](super::lag) → what their paths carry, for a few seconds. The
 //!   [streamer's own tab](Hub::join_on_host) does not count.
 //!
-//! Neither seated players nor the last tab that is served ever wait. So an uplink that does not carry even these is reported as an overload.
+//! Neither admitted players nor the last tab that is served ever wait. So an uplink that does not carry even these is reported as an overload.
 
 use super::{
     Hub, STANDING, Session,
@@ -145,7 +145,7 @@ impl<K: Copy + Ord> Hub<K> {
         }
     }
 
-    /// A player at a public address asks for a seat. Returns the upload that this frees, since the streamer's tab no longer counts.
+    /// A player at a public address asks to be admitted. Returns the upload that this frees, since the streamer's tab no longer counts.
     pub fn expect_player(&mut self, now: Time) -> u64 {
         let before = self.budget.load;
         if !self.has_had_visitors {

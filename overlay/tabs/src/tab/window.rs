@@ -91,7 +91,7 @@ impl Assembly {
         let header = &self.claim.signed.header;
         let mut payload = Coder::new(stream.k, stream.n)
             .ok()?
-            .restore(&shards)?
+            .decode(&shards)?
             .concat();
         payload.truncate(header.length as usize);
         (Domain::Payload.hash_one(&payload) == header.payload).then(|| payload.into())

@@ -29,13 +29,13 @@ pub(super) struct Certifying {
 fn checkpoint(cx: &Context, tree: Tree) -> Stored<Option<Checkpoint>> {
     let topic_log = cx.topic_logs.get(&tree.topic);
     topic_log.map_or(Ok(None), |topic_log| {
-        topic_log.checkpoint(cx.store, &cx.standing.keepers, tree.size)
+        topic_log.checkpoint(cx.store, &cx.standing.replicas, tree.size)
     })
 }
 
 pub(super) fn on_sign(cx: &mut Context, from: PeerId, tree: Tree) -> Stored {
     if let Some(checkpoint) = checkpoint(cx, tree)? {
-        let signature = checkpoint.sign(cx.standing.keepers.network, cx.signer);
+        let signature = checkpoint.sign(cx.standing.replicas.network, cx.signer);
         cx.send([from], &Message::Signed(tree, signature));
     }
     Ok(())
@@ -43,7 +43,7 @@ pub(super) fn on_sign(cx: &mut Context, from: PeerId, tree: Tree) -> Stored {
 
 impl Certifying {
     pub fn on_signed(&mut self, cx: &Context, from: PeerId, tree: Tree, signature: Signature) {
-        let replicas = &cx.standing.keepers;
+        let replicas = &cx.standing.replicas;
         if let Some((
             Certified {
                 checkpoint,
@@ -59,7 +59,7 @@ impl Certifying {
     }
 
     pub fn act(&mut self, cx: &mut Context) -> Stored {
-        let replicas = &cx.standing.keepers;
+        let replicas = &cx.standing.replicas;
         if cx.now >= self.all_at {
             self.all_at = cx.now + EVERY;
             self.rounds.clear();
@@ -99,7 +99,7 @@ impl Certifying {
         let Some(topic_log) = cx.topic_logs.get(&topic) else {
             return Ok(());
         };
-        let (replicas, size) = (&cx.standing.keepers, topic_log.size());
+        let (replicas, size) = (&cx.standing.replicas, topic_log.size());
         let last = topic_log
             .certified
             .as_ref()

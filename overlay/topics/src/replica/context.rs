@@ -90,7 +90,7 @@ impl Context<'_> {
 
     /// The members that have not signed.
     pub fn others<T>(&self, signed: &BTreeMap<PeerId, T>) -> Vec<PeerId> {
-        let members = self.standing.keepers.members.iter().copied();
+        let members = self.standing.replicas.members.iter().copied();
         members
             .filter(|member| !signed.contains_key(member))
             .collect()

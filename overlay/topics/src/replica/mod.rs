@@ -16,7 +16,7 @@ pub use writing::Packed;
 
 use crate::{
     message::{Message, WINDOW},
-    store::{FORMAT_OF_RULES_3, Key, Store, StoreError, Stored, check_format},
+    store::{FORMAT_OF_PROTOCOL_3, Key, Store, StoreError, Stored, check_format},
     topic_log::TopicLog,
 };
 use bytes::Bytes;
@@ -168,8 +168,8 @@ impl TopicReplica {
                 self.sequence = standing.ledger.sequence;
                 Key::Sequence.put(store, &self.sequence)?;
             }
-            if standing.ledger.has_raised_limits && self.format != FORMAT_OF_RULES_3 {
-                self.format = FORMAT_OF_RULES_3;
+            if standing.ledger.has_raised_limits && self.format != FORMAT_OF_PROTOCOL_3 {
+                self.format = FORMAT_OF_PROTOCOL_3;
                 Key::Format.put(store, &self.format)?;
             }
             if standing.has_quorum() {
@@ -220,7 +220,7 @@ impl Parts {
             self.spent.clear();
         }
         for (from, body) in mail {
-            if !cx.standing.keepers.members.contains(&from)
+            if !cx.standing.replicas.members.contains(&from)
                 || self.spent.get(&from) > Some(&BUDGET_BYTES)
             {
                 continue;

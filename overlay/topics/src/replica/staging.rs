@@ -58,7 +58,7 @@ fn name(manifest: &Manifest) -> WriteName {
 
 /// Whether a write may still count.
 fn is_open(standing: &Standing, (writer, epoch, number): WriteName) -> bool {
-    (epoch, number) > (standing.keepers.epoch, standing.ledger.written_by(writer))
+    (epoch, number) > (standing.replicas.epoch, standing.ledger.written_by(writer))
 }
 
 impl Staging {
@@ -144,7 +144,7 @@ impl Staging {
     ) -> Stored {
         let is_due = manifest.writer == from
             && manifest.number <= cx.standing.ledger.written_by(from) + AHEAD
-            && manifest.epoch == cx.standing.keepers.epoch
+            && manifest.epoch == cx.standing.replicas.epoch
             && is_open(cx.standing, name(&manifest));
         if !is_due || manifest.batches.len() > MAX_CHANGES_BYTES / size_of::<Hash>() {
             return Ok(());
@@ -220,7 +220,7 @@ impl Staging {
                 });
                 let wanted: Vec<Hash> = fit.map(|(place, _)| *place).collect();
                 if missing.is_empty() {
-                    let attestation = cx.standing.keepers.attest(cx.signer, manifest, cx.report);
+                    let attestation = cx.standing.replicas.attest(cx.signer, manifest, cx.report);
                     cx.send([writer], &Message::Stored(manifest.number, attestation));
                 } else if !wanted.is_empty() {
                     asked.extend(&wanted);

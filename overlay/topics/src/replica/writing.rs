@@ -179,10 +179,10 @@ impl Writing {
             write, manifest, ..
         }) = &mut self.flight
             && write.number == number
-            && write.attestations.len() < cx.standing.keepers.quorum()
+            && write.attestations.len() < cx.standing.replicas.quorum()
             && cx
                 .standing
-                .keepers
+                .replicas
                 .is_attested(cx.verifier, manifest, from, &attestation)
         {
             write.attestations.insert(from, attestation);
@@ -224,7 +224,7 @@ impl Writing {
 
     /// Ends the write under way if it is decided, or can no longer count.
     fn land(&mut self, cx: &mut Context) {
-        let (ledger, epoch) = (&cx.standing.ledger, cx.standing.keepers.epoch);
+        let (ledger, epoch) = (&cx.standing.ledger, cx.standing.replicas.epoch);
         let is_over = |flight: &mut Flight| {
             flight.write.number <= ledger.written_by(cx.me) || flight.manifest.epoch != epoch
         };
@@ -265,7 +265,7 @@ impl Writing {
 
 impl Flight {
     fn begin(cx: &mut Context, staging: &mut Staging, requests: Vec<Request>) -> Stored<Flight> {
-        let replicas = &cx.standing.keepers;
+        let replicas = &cx.standing.replicas;
         let mut write = Write {
             number: cx.standing.ledger.written_by(cx.me) + 1,
             changes: requests
@@ -308,7 +308,7 @@ impl Flight {
         if cx.now > self.progressed + TIMEOUT {
             self.give_up(cx.outputs);
         }
-        let (replicas, write) = (&cx.standing.keepers, &mut self.write);
+        let (replicas, write) = (&cx.standing.replicas, &mut self.write);
         write
             .attestations
             .retain(|by, _| replicas.staying.contains(by) && !write.changes.is_empty());

@@ -24,7 +24,7 @@ pub struct Plan {
     pub clusters: u8,
     /// See there.
     pub size: u8,
-    /// Slots of a cluster, and shards that restore a segment.
+    /// Slots of a cluster, and shards needed to decode a segment.
     pub slots: (u8, u8),
     /// The most members that operators let a cluster have: where they are twice as many as at first it splits.
     pub members_max: u8,

@@ -1,6 +1,6 @@
 //! The events of one run, drawn from a seed.
 
-use crate::torture::{self, plan::pace};
+use crate::torture::{self, plan::block_interval};
 use hamlet_consensus::{
     Epoch, FaultModel, Model, Settings,
     test_kit::{CheapKeys, Dice},
@@ -150,7 +150,7 @@ impl Plan {
                 delay: Duration::from_millis(dice.within(10, 80)),
                 timeout_max: Duration::from_secs(3),
                 beat: Duration::from_millis(dice.within(200, 800)),
-                pace: pace(seed),
+                block_interval: block_interval(seed),
                 ..Settings::default()
             },
             adversaries,

@@ -67,7 +67,7 @@ pub fn twist(
         .next()
         .filter(|_| dice.chance(10))
     {
-        let (me, replicas) = (signer.id(), &standing.keepers);
+        let (me, replicas) = (signer.id(), &standing.replicas);
         let append = Append {
             topic: topic.clone(),
             items: vec![forged().0],

@@ -180,7 +180,7 @@ impl Cluster {
         let members = self
             .standing
             .iter()
-            .flat_map(|standing| &standing.keepers.members);
+            .flat_map(|standing| &standing.replicas.members);
         members
             .copied()
             .filter(|member| !self.adversaries.contains(member))
@@ -257,7 +257,7 @@ impl Cluster {
             let rank = |standing: &Option<Standing>, height| {
                 standing
                     .as_ref()
-                    .map(|it| (it.keepers.epoch, height, it.ledger.sequence))
+                    .map(|it| (it.replicas.epoch, height, it.ledger.sequence))
             };
             if rank(&standing, height) > rank(&self.standing, self.height) {
                 (self.standing, self.height) = (standing.clone(), height);

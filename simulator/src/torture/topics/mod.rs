@@ -27,7 +27,7 @@ const EPOCH_MS: u32 = 400;
 /// Runs a schedule.
 pub fn run(plan: &Plan) -> Outcome {
     let (mut cluster, mut oracle) = (
-        Cluster::new(plan.seed, plan.members, plan.liars, EPOCH_MS),
+        Cluster::new(plan.seed, plan.members, plan.adversaries, EPOCH_MS),
         Oracle::default(),
     );
     let violation = live(plan, &mut cluster, &mut oracle).err();

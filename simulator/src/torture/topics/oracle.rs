@@ -109,7 +109,7 @@ impl Oracle {
     /// What has not come to rest yet.
     pub fn unfinished(&self, cluster: &Cluster) -> Option<String> {
         let (standing, honest) = (cluster.standing.as_ref()?, cluster.honest());
-        if standing.ledger.recent() > 0 || standing.keepers.staying != standing.keepers.members {
+        if standing.ledger.recent() > 0 || standing.replicas.staying != standing.replicas.members {
             return Some("leaves do not settle, or members do not leave".to_owned());
         }
         let first = |id| {

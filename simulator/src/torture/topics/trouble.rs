@@ -25,7 +25,7 @@ pub struct Plan {
     /// The founders.
     pub members: u8,
     /// The number of Byzantine members.
-    pub liars: u64,
+    pub adversaries: u64,
     /// Whether disks are lost, one at a time.
     pub loses_disks: bool,
     /// How many founders are replaced by newcomers, to whom records come late.
@@ -51,7 +51,7 @@ impl Plan {
         Plan {
             seed,
             members,
-            liars: adversaries,
+            adversaries,
             loses_disks: adversaries < faults && replaced == 0,
             replaced,
             loss_permille: dice.pick(&[0, 0, 10, 60]).unwrap_or(0),

@@ -118,7 +118,7 @@ fn who_takes_leave_is_let_go_before_it_would_be_missed() {
 
 #[test]
 fn who_crashes_comes_back_with_its_disk_or_as_one_that_lost_it() {
-    // A cluster of five bears the loss of one member's disk.
+    // A cluster of five tolerates the loss of one member's disk.
     for (disk, struck) in [
         (DiskFate::Kept, 3),
         (DiskFate::Torn, 3),

@@ -5,7 +5,7 @@ use crate::world::World;
 use crate::{
     Figures,
     churn::{Churn, Sessions, State},
-    links::{Fault as LinkTrouble, LinkFault, LinkSettings, Loss, Rates, Routers, Ways},
+    links::{Fault as LinkTrouble, LinkFault, LinkSettings, Loss, NatSettings, Rates, Ways},
     machines::{DiskFate, Fault, MachineFault},
     settings::Settings,
     span::Span,
@@ -106,7 +106,7 @@ fn bursts_and_slow_lines_are_lived_through_or_felt() {
 
 #[test]
 fn nat_costs_a_closed_network_upload_and_nothing_else() {
-    let routers = Routers {
+    let routers = NatSettings {
         share: 0.7,
         own_ports: 0.5,
     };

@@ -145,7 +145,7 @@ fn issue(
         };
         let id = channel.ticket_id();
         let ticket = tickets.write_as(id, wanted, channel.relays)?;
-        if tickets.check_again(&ticket) != Err(Refusal::TakenBack.into()) {
+        if tickets.check_again(&ticket) != Err(Refusal::Revoked.into()) {
             let fragment = links::fragment(streaming, &ticket, channel.relays)?;
             return Ok((ticket, fragment));
         }

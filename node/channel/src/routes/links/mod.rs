@@ -21,11 +21,11 @@ use serde::{Deserialize, Serialize};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
 
-/// How long other nodes may take to confirm that a link is taken back.
+/// How long other nodes may take to confirm that a link is revoked.
 const CONFIRMING: Duration = Duration::from_secs(3);
 /// How long an answer waits for the disk.
 const STORING: Duration = Duration::from_secs(3);
-/// How long a node that has just started takes to hear of the seats of others.
+/// How long a node that has just started takes to hear the offers of others.
 const GATHERING: Duration = Duration::from_millis(2500);
 
 /// The choices for a new link.
@@ -34,13 +34,13 @@ pub struct NewLink {
     /// The key of the stream's source; not needed if there is only one stream.
     #[serde(default)]
     pub stream: Option<String>,
-    /// How many may watch at once; as many as there are seats, if it is missing.
+    /// How many may watch at once; as many as the viewer limits allow, if it is missing.
     pub viewers: Option<u16>,
     /// How long it lasts.
     pub seconds: u64,
     /// The node's web address, if it is not the usual one.
     pub site: Option<String>,
-    /// The keys of the other nodes that may show the stream; if it is missing, all that offer seats, except strangers.
+    /// The keys of the other nodes that may show the stream; if it is missing, all that offer to serve viewers, except strangers.
     pub with: Option<Vec<String>>,
 }
 
@@ -64,28 +64,28 @@ pub struct Written {
     /// When it ends, in seconds since 1970.
     pub until_unix_s: u32,
     /// The nodes that show its stream.
-    pub nodes: Vec<Seats>,
+    pub nodes: Vec<LinkNode>,
 }
 
 /// A node of a link.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Seats {
+pub struct LinkNode {
     /// Its web address.
     pub site: String,
     /// How many may watch there.
     pub seats: u16,
 }
 
-/// A link that was taken back.
+/// A link that was revoked.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct TakenBack {
+pub struct Revoked {
     /// The web addresses of its nodes that have not confirmed that.
     pub unconfirmed: Vec<String>,
 }
 
-/// A link to be taken back, or its ticket.
+/// A link to be revoked, or its ticket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct TakeBack {
+pub struct RevokeRequest {
     /// Either.
     pub link: String,
 }
@@ -190,9 +190,9 @@ pub(super) async fn write(
     // The first viewer need not wait for it.
     streaming.playback().browser(stream).await?;
     let hosts = &ticket.terms.hosts;
-    let nodes = hosts.iter().map(|host| Seats {
+    let nodes = hosts.iter().map(|host| LinkNode {
         site: host.site.clone(),
-        seats: host.seats,
+        seats: host.viewer_limit,
     });
     let answer = Written {
         link,
@@ -214,21 +214,18 @@ pub(super) async fn list(
     Ok(Json(private::list(&streaming)?))
 }
 
-pub(super) async fn take_back(
+pub(super) async fn revoke_link(
     State(streaming): State<Arc<Streaming>>,
     caller: Caller,
     body: Body,
-) -> Result<Json<Changed<TakenBack>>, Refused> {
+) -> Result<Json<Changed<Revoked>>, Refused> {
     caller.require_token("revoking a link")?;
-    let TakeBack { link } = read(body)?;
+    let RevokeRequest { link } = read(body)?;
     Ok(Json(revoke(&streaming, &link).await?))
 }
 
 /// Revokes a link, and waits a moment for its nodes to confirm. In a private channel a name revokes all links that have had it.
-pub(super) async fn revoke(
-    streaming: &Streaming,
-    text: &str,
-) -> Result<Changed<TakenBack>, Refused> {
+pub(super) async fn revoke(streaming: &Streaming, text: &str) -> Result<Changed<Revoked>, Refused> {
     let (tickets, begun) = (streaming.tickets(), Instant::now());
     let revoked = match (tickets.links(|it| it.tickets_named(text)), text.parse()) {
         (Ok(named), _) if !named.is_empty() => named,
@@ -251,7 +248,7 @@ pub(super) async fn revoke(
     while !unconfirmed().is_empty() && begun.elapsed() < CONFIRMING {
         sleep(CONFIRMING / 100).await;
     }
-    let answer = TakenBack {
+    let answer = Revoked {
         unconfirmed: unconfirmed(),
     };
     Ok(Changed { answer, not_stored })

@@ -8,11 +8,11 @@ async fn parts_sent(is_behind: bool, lowered: u64, after: usize) -> usize {
     let folder = TempDir::new().unwrap();
     let source = Arc::new(node(&folder, 0, Some(1)));
     let viewer = source
-        .seat(&source.write(wanted(None)).unwrap(), 0)
+        .admit(&source.write(wanted(None)).unwrap(), 0)
         .unwrap();
     if is_behind {
         let (mut state, now) = (source.state(), Instant::now());
-        let progress = state.seats.keep(viewer, now).unwrap();
+        let progress = state.sessions.keep(viewer, now).unwrap();
         progress.begin(now);
         (1..=3).for_each(|s| progress.count(now + Duration::from_secs(s), 0, Duration::ZERO));
     }

@@ -24,9 +24,10 @@ fn node(folder: &TempDir, number: u8, viewers: Option<u16>) -> Tickets {
     Tickets::open(setup).unwrap()
 }
 
-/// Three nodes, each of which has heard of the others' seats.
+/// Three nodes, each of which has heard of the others' offers.
 fn nodes(folder: &TempDir) -> [Tickets; 3] {
-    let nodes = [(0, 5), (1, 9), (2, 2)].map(|(number, seats)| node(folder, number, Some(seats)));
+    let nodes = [(0, 5), (1, 9), (2, 2)]
+        .map(|(number, viewer_limit)| node(folder, number, Some(viewer_limit)));
     for node in &nodes {
         let others = nodes.iter().filter(|other| other.me() != node.me());
         let offers = others.map(|other| (other.me(), other.offer_to(nodes[0].me()).unwrap()));
@@ -46,20 +47,25 @@ fn wanted(viewers: Option<u16>) -> Wanted {
 }
 
 #[test]
-fn only_the_source_gives_out_the_seats_of_others() {
+fn only_the_source_sends_viewers_to_others() {
     let folder = TempDir::new().unwrap();
     let [source, one, two] = nodes(&folder);
-    let seats = |node: &Tickets, wanted| {
+    let viewer_limit = |node: &Tickets, wanted| {
         let hosts = node.write(wanted).ok()?.terms.hosts;
-        Some(hosts.iter().map(|host| host.seats).collect::<Vec<_>>())
+        Some(
+            hosts
+                .iter()
+                .map(|host| host.viewer_limit)
+                .collect::<Vec<_>>(),
+        )
     };
-    assert_eq!(seats(&source, wanted(None)), Some(vec![5, 9, 2]));
-    assert_eq!(seats(&source, wanted(Some(10))), Some(vec![4, 4, 2]));
-    assert_eq!(seats(&source, wanted(Some(17))), None);
-    assert_eq!(seats(&one, wanted(None)), Some(vec![9]));
+    assert_eq!(viewer_limit(&source, wanted(None)), Some(vec![5, 9, 2]));
+    assert_eq!(viewer_limit(&source, wanted(Some(10))), Some(vec![4, 4, 2]));
+    assert_eq!(viewer_limit(&source, wanted(Some(17))), None);
+    assert_eq!(viewer_limit(&one, wanted(None)), Some(vec![9]));
     let (site, with) = ("https://0.example".parse().ok(), Some(vec![two.me()]));
     assert_eq!(
-        seats(
+        viewer_limit(
             &source,
             Wanted {
                 site,
@@ -69,7 +75,7 @@ fn only_the_source_gives_out_the_seats_of_others() {
         Some(vec![5])
     );
     assert_eq!(
-        seats(
+        viewer_limit(
             &source,
             Wanted {
                 with,
@@ -91,16 +97,16 @@ fn only_the_source_gives_out_the_seats_of_others() {
 }
 
 #[test]
-fn only_its_writer_takes_a_ticket_back_and_it_stays_so() {
+fn only_its_writer_revokes_a_ticket_and_it_stays_so() {
     let folder = TempDir::new().unwrap();
     let [source, one, two] = nodes(&folder);
     let ticket = source.write(wanted(None)).unwrap();
     let mut forged = Notice::new(ticket.clone());
     forged.sign(two.setup.network, &two.setup.signer);
-    assert!(two.take_back(&ticket).is_err() && one.hear(&forged).is_none());
+    assert!(two.revoke_and_save(&ticket).is_err() && one.hear(&forged).is_none());
     assert!(one.check(&ticket.to_string()).is_ok());
 
-    source.take_back(&ticket).unwrap();
+    source.revoke_and_save(&ticket).unwrap();
     let (confirmed, _) = one.hear(&source.notice(ticket.name()).unwrap()).unwrap();
     one.save().unwrap();
     assert!(source.hear(&confirmed).unwrap().1 && !source.hear(&confirmed).unwrap().1);
@@ -111,13 +117,10 @@ fn only_its_writer_takes_a_ticket_back_and_it_stays_so() {
     // A wrong clock deletes no notice.
     CLOCK_ERROR_S.set(86_400);
     let last = source.write(wanted(None)).unwrap();
-    source.take_back(&last).unwrap();
+    source.revoke_and_save(&last).unwrap();
     CLOCK_ERROR_S.set(0);
     for restarted in [0, 1].map(|number| node(&folder, number, Some(5))) {
-        assert_eq!(
-            restarted.check(&ticket.to_string()),
-            Err(Refusal::TakenBack)
-        );
+        assert_eq!(restarted.check(&ticket.to_string()), Err(Refusal::Revoked));
         assert_eq!(restarted.unconfirmed(&ticket), ["http://2.example"]);
     }
 }
@@ -130,15 +133,15 @@ fn players_get_what_tabs_and_peers_leave_and_tabs_are_left_to_the_hub() {
     let [players, tabs] =
         [false, true].map(|relays| source.write_for(wanted(None), relays).unwrap());
     assert_eq!(
-        [&players, &tabs].map(|it| it.terms.hosts[0].seats),
+        [&players, &tabs].map(|it| it.terms.hosts[0].viewer_limit),
         [5, 1000]
     );
     let at = |host: u64| Some(Visitor([192, 0, 2, host as u8].into()));
-    assert!((100..700).all(|player| source.seat_tab(&tabs, player, at(0)).is_ok()));
+    assert!((100..700).all(|player| source.admit_tab(&tabs, player, at(0)).is_ok()));
     source.note_uplink(Some(1_500), 2_000);
     assert_eq!(
         (1..9)
-            .filter(|it| source.seat_from(&tabs, *it, at(*it)).is_ok())
+            .filter(|it| source.admit_from(&tabs, *it, at(*it)).is_ok())
             .count(),
         1
     );
@@ -157,22 +160,22 @@ fn players_get_what_tabs_and_peers_leave_and_tabs_are_left_to_the_hub() {
     assert_eq!(times, [due, due + Duration::from_secs(1)]);
     assert_eq!(
         (10..19)
-            .filter(|it| source.seat(&tabs, *it).is_ok())
+            .filter(|it| source.admit(&tabs, *it).is_ok())
             .count(),
         2
     );
 }
 
 #[test]
-fn tabs_get_seats_even_if_the_upload_limit_leaves_players_nothing() {
+fn tabs_are_admitted_even_if_the_upload_limit_leaves_players_nothing() {
     let folder = TempDir::new().unwrap();
     let mut source = node(&folder, 0, Some(10));
     source.setup.room.bits_per_s = Some(1_400);
     source.state().rates.measure(0, 1_000);
     assert!(source.write_for(wanted(None), false).is_err());
     let ticket = source.write_for(wanted(None), true).unwrap();
-    assert!(source.seat_tab(&ticket, 0, None).is_ok() && !source.refuses_players());
-    assert!(source.seat(&ticket, 1).is_err() && source.refuses_players());
+    assert!(source.admit_tab(&ticket, 0, None).is_ok() && !source.refuses_players());
+    assert!(source.admit(&ticket, 1).is_err() && source.refuses_players());
 }
 
 #[test]
@@ -202,7 +205,7 @@ fn a_ticket_outlasts_the_removal_of_its_stream_but_not_its_revocation() {
     assert!(source.check(&ticket.to_string()).is_err());
     source.setup.publishers[0].max_bits_per_s = 1_000;
     assert!(source.check(&ticket.to_string()).is_ok());
-    source.take_back(&ticket).unwrap();
+    source.revoke_and_save(&ticket).unwrap();
     assert!(source.check(&ticket.to_string()).is_err());
 }
 
@@ -212,13 +215,13 @@ fn tabs_that_relay_fill_a_node_by_their_number_and_others_by_their_upload() {
     let source = node(&folder, 0, Some(3));
     let ticket = source.write_for(wanted(None), true).unwrap();
     let are_full = || [true, false].map(|tabs_relay| source.is_full(0, tabs_relay));
-    source.seat_tab(&ticket, 0, None).unwrap();
-    source.seat_tab(&ticket, 1, None).unwrap();
+    source.admit_tab(&ticket, 0, None).unwrap();
+    source.admit_tab(&ticket, 1, None).unwrap();
     assert_eq!(are_full(), [false, false]);
     source.note_load(2, Some(0));
     assert_eq!(are_full(), [false, true]);
     source.note_load(2, None);
-    source.seat_tab(&ticket, 2, None).unwrap();
+    source.admit_tab(&ticket, 2, None).unwrap();
     assert_eq!(are_full(), [true, true]);
 }
 
@@ -232,7 +235,7 @@ fn one_address_gets_a_third_of_the_upload_live_or_in_replay() {
         let admits = |player: u64, host| {
             let from = Some(Visitor([192, 0, 2, host].into()));
             match is_live {
-                true => source.seat_from(&ticket, player, from).is_ok(),
+                true => source.admit_from(&ticket, player, from).is_ok(),
                 false => source.admit_replay(&ticket, player, from, 0, 1_000).is_ok(),
             }
         };
@@ -250,7 +253,7 @@ fn over_the_upload_limit_a_viewer_gets_one_stream_at_most() {
         source.setup.publishers[0].max_bits_per_s = 20_000_000;
         source.budget = limit.map(Budget::new);
         let viewer = source
-            .seat(&source.write(wanted(None)).unwrap(), 1)
+            .admit(&source.write(wanted(None)).unwrap(), 1)
             .unwrap();
         (0..200)
             .filter(|_| source.charge(viewer, 125_000).is_ok())
@@ -269,14 +272,14 @@ fn at_a_full_node_an_address_beyond_its_share_yields_to_another_link() {
     let [staff, guests, single] =
         [None, None, Some(1)].map(|it| source.write_for(wanted(it), true).unwrap());
     let at = |host| Some(Visitor([192, 0, 2, host].into()));
-    let seat = |ticket, player, host| {
-        let viewer = source.seat_tab(ticket, player, at(host));
+    let admit = |ticket, player, host| {
+        let viewer = source.admit_tab(ticket, player, at(host));
         viewer.map(|it| source.occupy(it)).ok()
     };
-    let mut office: Vec<_> = (0..50).filter_map(|it| seat(&staff, it, 1)).collect();
+    let mut office: Vec<_> = (0..50).filter_map(|it| admit(&staff, it, 1)).collect();
     // A link that is at its own limit displaces nobody of another.
     let homes = [(&guests, 2), (&single, 3), (&single, 4)];
-    let homes = homes.map(|(ticket, host)| seat(ticket, host.into(), host));
+    let homes = homes.map(|(ticket, host)| admit(ticket, host.into(), host));
     assert_eq!(homes.map(|it| it.is_some()), [true, true, false]);
     let stays = office.iter_mut().map(|it| it.try_recv());
     let stays = stays.filter(|it| *it == Err(oneshot::error::TryRecvError::Empty));

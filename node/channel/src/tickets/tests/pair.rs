@@ -28,7 +28,7 @@ pub(crate) struct Pair {
 fn open(folder: &Folder, number: u8, diagnoses: &Diagnoses) -> Tickets {
     let signer = |number| Ed25519Signer::from_secret(&[number; 32]);
     let setup = Setup {
-        path: folder.taken_back(),
+        path: folder.revoked_links(),
         network: Hash([1; 32]),
         publishers: vec![Publisher {
             stream: signer(0).id(),
@@ -95,8 +95,8 @@ impl Pair {
     pub fn pass_second(&mut self) {
         let nodes = [&self.source, &self.friend];
         for first in [1, 0] {
-            let linked = Vec::from_iter(self.are_connected.then(|| nodes[1 - first].me()));
-            let mut mail = self.talks[first].look(nodes[first], linked);
+            let connected = Vec::from_iter(self.are_connected.then(|| nodes[1 - first].me()));
+            let mut mail = self.talks[first].look(nodes[first], connected);
             mail.extend(self.talks[first].announce(nodes[first]));
             let mut sent: VecDeque<_> = mail.into_iter().map(|it| (first, it)).collect();
             while let Some((from, (to, message))) = sent.pop_front() {

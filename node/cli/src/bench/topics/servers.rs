@@ -123,7 +123,7 @@ impl Servers {
     pub fn node(&self, server: u16) -> RetryingClient {
         RetryingClient {
             folder: Folder::at(self.folder.path().join(format!("town/peer-{server}"))),
-            patience: Duration::ZERO,
+            timeout: Duration::ZERO,
         }
     }
 

@@ -4,7 +4,7 @@ use crate::commands::folder::NodeArguments;
 use clap::Args;
 use hamlet_overlay::network::{
     genesis::Parameters,
-    lineage::{RULES, Rules},
+    lineage::{NEWEST_PROTOCOL, ProtocolVersion},
 };
 use hamlet_peer::{
     config::{
@@ -117,8 +117,8 @@ pub struct Recover {
     #[arg(long = "founder", value_name = "KEY@MULTIADDRESS", value_parser = parse_contact)]
     pub founders: Vec<Contact>,
     /// Move a working network to this protocol version; with 2 this node's publisher becomes its owner
-    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(Rules).range(1..=i64::from(RULES)))]
-    pub rules: Option<Rules>,
+    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(ProtocolVersion).range(1..=i64::from(NEWEST_PROTOCOL)))]
+    pub rules: Option<ProtocolVersion>,
     #[command(flatten)]
     pub node: NodeArguments,
 }

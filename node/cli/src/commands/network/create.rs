@@ -237,7 +237,7 @@ impl Init {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct MayFail {
     clusters: usize,
-    /// The members of the smallest cluster, which bears the least.
+    /// The members of the smallest cluster, which tolerates the fewest faults.
     members: usize,
     /// How many of them may lie.
     lying: usize,
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn clusters_bear_faults_wherever_there_are_enough_peers() {
+    fn clusters_tolerate_faults_wherever_there_are_enough_peers() {
         for (words, clusters, smallest) in [
             ("--peers 1", 1, 1),
             ("--peers 6", 1, 6),

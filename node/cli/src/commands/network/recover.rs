@@ -58,7 +58,7 @@ impl Recover {
         match self.rules {
             Some(rules) if rules <= old.genesis().rules => {
                 return Err(wrong(format!(
-                    "--rules: this network has rules {} already",
+                    "--rules: this network has protocol version {} already",
                     old.genesis().rules
                 )));
             }

@@ -223,7 +223,7 @@ impl Arguments {
                 cursor: self.cursor.clone(),
             };
             let once = RetryingClient {
-                patience: Duration::ZERO,
+                timeout: Duration::ZERO,
                 ..node.clone()
             };
             let done = match once.change(&change).await {

@@ -156,8 +156,8 @@ impl Folder {
         self.0.join("token")
     }
 
-    /// Which links to watch were taken back.
-    pub fn taken_back(&self) -> PathBuf {
+    /// Which links were revoked.
+    pub fn revoked_links(&self) -> PathBuf {
         self.0.join("taken-back")
     }
 

@@ -9,7 +9,7 @@ use hamlet_overlay::{
     network::{
         admission::Admission,
         genesis::{Founder, Genesis, GenesisError, Network, Parameters, Publisher},
-        lineage::Rules,
+        lineage::ProtocolVersion,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -47,9 +47,9 @@ struct File {
     network: Spanned<String>,
     name: Spanned<String>,
     seed: Spanned<String>,
-    /// Not there in the files of networks that follow rules 0, which older programs read as well.
+    /// Not there in the files of networks that follow protocol version 0, which older programs read as well.
     #[serde(default = "first_rules", skip_serializing_if = "are_first")]
-    rules: Spanned<Rules>,
+    rules: Spanned<ProtocolVersion>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     follows: Vec<Spanned<String>>,
     #[serde(default = "closed")]
@@ -61,11 +61,11 @@ struct File {
     founders: Vec<FounderTable>,
 }
 
-fn first_rules() -> Spanned<Rules> {
+fn first_rules() -> Spanned<ProtocolVersion> {
     Spanned::new(0..0, 0)
 }
 
-fn are_first(rules: &Spanned<Rules>) -> bool {
+fn are_first(rules: &Spanned<ProtocolVersion>) -> bool {
     *rules.get_ref() == 0
 }
 
@@ -226,7 +226,7 @@ fn place(file: &File, error: &GenesisError) -> usize {
         GenesisError::Publisher(key) => last(publishers, key),
         GenesisError::WrongNetwork { .. } => file.network.span().start,
         GenesisError::TooMany { what, .. } if what.contains("name") => file.name.span().start,
-        GenesisError::Rules { .. } => file.rules.span().start,
+        GenesisError::ProtocolVersion { .. } => file.rules.span().start,
         GenesisError::Admission(_) => file.admission.span().start,
         GenesisError::TooMany { .. } | GenesisError::NoFounders => 0,
         GenesisError::Parameters(_) | GenesisError::Sizes { .. } | GenesisError::Rates { .. } => {

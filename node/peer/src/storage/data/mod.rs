@@ -11,7 +11,7 @@
 //! | `started-NUMBER` | the last start that the journal has recorded |
 //! | `control.json` | where the running node is reached, and the token that writes need |
 //! | `token` | what requests over the network need, if there are any |
-//! | `taken-back.json` | the links to watch that were taken back before their end |
+//! | `taken-back.json` | the links that were revoked before they expired |
 //! | `channel.json` | the title and the keys of `hamlet live` |
 //! | `video/` | stored segments, for replays |
 //! | `lock` | held by the process that runs the peer |

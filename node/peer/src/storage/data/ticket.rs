@@ -45,16 +45,20 @@ pub struct Host {
     /// The beginning of its key: links have to be short.
     key: [u8; 10],
     /// How many may watch there at once.
-    pub seats: u16,
+    pub viewer_limit: u16,
     /// Its web address.
     pub site: String,
 }
 
 impl Host {
     /// The node with this key.
-    pub fn new(node: PeerId, seats: u16, site: String) -> Host {
+    pub fn new(node: PeerId, viewer_limit: u16, site: String) -> Host {
         let key = std::array::from_fn(|place| node.0[place]);
-        Host { key, seats, site }
+        Host {
+            key,
+            viewer_limit,
+            site,
+        }
     }
 
     /// Whether it is the node with this key.

@@ -53,8 +53,8 @@ impl Outside {
         Some(self.known.iter().map(Multiaddr::to_string).collect())
     }
 
-    /// Whether a router stands between this host and others.
-    pub fn is_behind_router(&self) -> bool {
+    /// Whether a NAT stands between this host and others.
+    pub fn is_behind_nat(&self) -> bool {
         let there = self.known.first().and_then(ip_socket);
         // Of a host without any way out nothing is known.
         there.is_some_and(|there| ip_towards(there).is_ok_and(|own| own != there.ip()))
@@ -74,7 +74,7 @@ impl Outside {
     }
 }
 
-/// Whether a peer at these addresses cannot dial this host: it would write to them from a private address, and a router in
+/// Whether a peer at these addresses cannot dial this host: it would write to them from a private address, and a NAT in
 /// between turns that into another one.
 pub fn is_hidden_from(addresses: &[Multiaddr]) -> bool {
     let mut there = addresses.iter().filter_map(ip_socket);
@@ -113,7 +113,7 @@ mod tests {
         assert_eq!(outside.hear(peer(2), at(4)), Some(vec![at(4).to_string()]));
         // One report is not enough: it may be Byzantine.
         assert_eq!(outside.hear(peer(3), at(9)), None);
-        // The router gives another port: the address is new once enough say so.
+        // The NAT gives another port: the address is new once enough say so.
         assert_eq!(outside.hear(peer(1), at(5)), None);
         assert_eq!(outside.hear(peer(2), at(5)), Some(vec![at(5).to_string()]));
         outside.forget(peer(2));

@@ -190,12 +190,12 @@ impl Task {
         }
     }
 
-    /// Several peers can neither be reached nor reach this one any more: the router in between may have another address, at
+    /// Several peers can neither be reached nor reach this one any more: the NAT in between may have another address, at
     /// which connections live on that this side has dialled. Only a new connection tells which one, so some are made anew.
     fn ask_for_address(&mut self) {
         let lost = self.neighbours.values().filter(|one| one.is_lost()).count();
         let is_soon = (self.asked_at).is_some_and(|at| at.elapsed() < ASK_EVERY);
-        if lost < LOST || is_soon || !self.outside.is_behind_router() {
+        if lost < LOST || is_soon || !self.outside.is_behind_nat() {
             return;
         }
         self.asked_at = Some(Instant::now());

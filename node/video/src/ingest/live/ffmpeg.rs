@@ -36,7 +36,7 @@ pub async fn listen(program: &Path, address: &Address) -> Result<Input, FfmpegEr
     listen_and_encode(program, address, None).await
 }
 
-/// Like [`listen`], with pictures and sound encoded anew if there is an `encoding`.
+/// Like [`listen`], with video and sound encoded anew if there is an `encoding`.
 pub async fn listen_and_encode(
     program: &Path,
     address: &Address,

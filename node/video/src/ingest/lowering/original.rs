@@ -87,7 +87,7 @@ impl Original {
     /// Returns whether that has changed.
     fn choose_video(&mut self) -> bool {
         let has_qualities = self.tables.transport_stream_id() == TRANSPORT_STREAM_ID;
-        let video = self.tables.streams().iter().find(|it| it.is_pictures());
+        let video = self.tables.streams().iter().find(|it| it.is_any_video());
         let video = video.filter(|it| it.stream_type == StreamType::H264 && !has_qualities);
         let pid = video.map(|it| it.pid);
         std::mem::replace(&mut self.video, pid) != pid

@@ -80,7 +80,7 @@ fn a_large_cluster_splits_in_two_that_know_each_other() {
 #[test]
 fn a_cluster_splits_only_if_it_needs_room_and_both_halves_are_large_enough() {
     let (_, next) = grown(2, 3);
-    assert_eq!(next.len(), 1, "three could bear no crash");
+    assert_eq!(next.len(), 1, "three could tolerate no crash");
     let mut closed = state_of(2, |genesis| genesis.parameters.g_min = 2);
     for number in 30..34 {
         let card = card(&closed, number);

@@ -1,11 +1,11 @@
 use super::*;
-use crate::network::lineage::Rules;
+use crate::network::lineage::ProtocolVersion;
 
-fn under(rules: Rules, clusters: u8) -> ClusterState {
+fn under(rules: ProtocolVersion, clusters: u8) -> ClusterState {
     state_of(clusters, |genesis| genesis.rules = rules)
 }
 
-fn executes(state: &mut ClusterState, by: u8, rules: Rules) -> Result<(), Void> {
+fn executes(state: &mut ClusterState, by: u8, rules: ProtocolVersion) -> Result<(), Void> {
     say(state, by, LogEntry::Executes(rules))
 }
 
@@ -17,7 +17,7 @@ fn next(state: &ClusterState) -> Versions {
 }
 
 #[test]
-fn rules_0_neither_read_nor_write_newer_fields() {
+fn version_0_neither_reads_nor_writes_newer_fields() {
     let mut state = under(0, 1);
     let command = said(&state, 1, LogEntry::Executes(2));
     let nonsense = Answer::Void(Hash::default(), Void::Nonsense);
@@ -31,7 +31,7 @@ fn rules_0_neither_read_nor_write_newer_fields() {
 }
 
 #[test]
-fn rules_rise_with_a_quorum_of_the_members_and_never_fall() {
+fn the_version_rises_with_a_quorum_of_the_members_and_never_falls() {
     let mut state = under(1, 1);
     for by in 1..=2 {
         assert_eq!(executes(&mut state, by, 3), Ok(()));
@@ -52,7 +52,7 @@ fn rules_rise_with_a_quorum_of_the_members_and_never_fall() {
         (state.rules(), state.executable_by(PeerId([1; 32]))),
         (2, 3)
     );
-    // The remaining members cannot execute these rules, but they stay.
+    // The remaining members cannot execute this version, but they stay.
     state.shared.leaving = [1, 2].map(|number| PeerId([number; 32])).into();
     assert_eq!((next(&state).rules, next(&state).executable), (2, 2));
 }
@@ -65,7 +65,7 @@ fn a_cluster_waits_for_its_neighbours() {
         let said = state.take_executable(*member, 2);
         assert_eq!(said, Ok(Answer::Noted));
     }
-    // It tells them first, and follows the rules that all can.
+    // It tells them first, and follows the version that all can.
     assert!(state.has_new_versions());
     assert_eq!((next(&state).rules, next(&state).executable), (1, 2));
 }

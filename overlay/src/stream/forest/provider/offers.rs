@@ -66,12 +66,12 @@ impl Provider {
             .rev()
             .take_while(|it| now < it.first_seen + STALE + shared.rate.interval());
         let recent = recent.filter(|it| {
-            it.first_seen >= self.since && (it.restored() || !it.arrivals.early.is_empty())
+            it.first_seen >= self.since && (it.is_decoded() || !it.arrivals.early.is_empty())
         });
         let best = recent.max_by_key(|it| {
             (
-                it.restored(),
-                if it.restored() {
+                it.is_decoded(),
+                if it.is_decoded() {
                     0
                 } else {
                     it.arrivals.early.len()

@@ -61,7 +61,7 @@ impl Receiver {
         let starves = held < shared.k
             && !shared.context.partners.is_guest
             && !shared.is_downlink_short
-            && recent.filter(|it| it.restored()).count() <= 1;
+            && recent.filter(|it| it.is_decoded()).count() <= 1;
         let timeout = jitter(TIMEOUT) + MORE_TIME * held.into() / shared.k.into();
         let look_at = now + jitter(LOOK_EVERY);
         self.admission = match self.admission {

@@ -5,7 +5,7 @@
 //!   deliver.
 //! * **number**: there are so many that the honest ones nearly always suffice for decoding, and fewer if the uplink is short.
 
-use super::{Roots, Seat, Shared, TRIAL};
+use super::{Root, Roots, Shared, TRIAL};
 use crate::{
     base::{hash::Domain, identity::PeerId, time::Duration},
     context::links::LinkId,
@@ -61,9 +61,9 @@ impl Roots {
         let wanted = self.wanted(shared);
         self.all.clear();
         while self.all.len() < wanted
-            && let Some(seat) = self.next_seat(shared)
+            && let Some(root) = self.next_root(shared)
         {
-            self.all.push(seat);
+            self.all.push(root);
         }
         for (slot, peer) in before.iter().enumerate().take(self.all.len()) {
             let is_elsewhere =
@@ -77,9 +77,9 @@ impl Roots {
         before
     }
 
-    pub(super) fn next_seat(&self, shared: &Shared) -> Option<Seat> {
+    pub(super) fn next_root(&self, shared: &Shared) -> Option<Root> {
         let link = *self.candidates(shared).first()?;
-        Some(Seat {
+        Some(Root {
             peer: shared.context.links.peer(link),
             since: shared.now(),
             reported: shared.now(),

@@ -40,7 +40,7 @@ const AT_ONCE: usize = 2;
 #[derive(Default)]
 pub(in crate::stream) struct Roots {
     /// By slot.
-    all: Vec<Seat>,
+    all: Vec<Root>,
     /// Counts the changes of these.
     serial: u32,
     repeat_at: Time,
@@ -51,7 +51,7 @@ pub(in crate::stream) struct Roots {
     published: Option<Time>,
 }
 
-struct Seat {
+struct Root {
     peer: PeerId,
     since: Time,
     reported: Time,
@@ -60,7 +60,7 @@ struct Seat {
     shortage: Option<(Time, bool)>,
 }
 
-impl Seat {
+impl Root {
     fn is_silent(&self, now: Time) -> bool {
         self.reported + TIMEOUT < now
     }
@@ -76,14 +76,14 @@ impl Roots {
     }
 
     pub fn on_report(&mut self, now: Time, from: PeerId, report: RootReport) {
-        for seat in self.all.iter_mut().filter(|it| it.peer == from) {
-            (seat.reported, seat.report) = (now, Some(report));
+        for root in self.all.iter_mut().filter(|it| it.peer == from) {
+            (root.reported, root.report) = (now, Some(report));
         }
     }
 
     pub fn on_shortage(&mut self, now: Time, from: PeerId, waits: bool) {
-        for seat in self.all.iter_mut().filter(|it| it.peer == from) {
-            seat.shortage = Some((now, waits));
+        for root in self.all.iter_mut().filter(|it| it.peer == from) {
+            root.shortage = Some((now, waits));
         }
     }
 
@@ -129,13 +129,13 @@ impl Roots {
         };
         // The trees rely on all roots, so only a segment that is far too large goes to fewer.
         let count = self.all.len().min((budget.saturating_mul(2)).max(k));
-        for (slot, seat) in (0..).zip(&self.all[..count]) {
-            let Some(link) = shared.context.links.find(seat.peer) else {
+        for (slot, root) in (0..).zip(&self.all[..count]) {
+            let Some(link) = shared.context.links.find(root.peer) else {
                 continue;
             };
             let shard = rotation.shard(slot);
             shared.send(number, shard, &[link], Class::Live);
-            if shared.links[link].delivered.is_none() && seat.since == now {
+            if shared.links[link].delivered.is_none() && root.since == now {
                 shared.links[link].tried = Some(now);
                 shared.request(link, number, ShardSet::one(shard), false);
             }
@@ -161,12 +161,12 @@ impl Roots {
             .filter(|it| it.since + GRACE <= now);
         self.replaced.extend(tested.map(|it| (it.peer, now)));
         for slot in open.into_iter().chain(self.all.len()..wanted) {
-            let Some(seat) = self.next_seat(shared) else {
+            let Some(root) = self.next_root(shared) else {
                 break;
             };
             match self.all.get_mut(slot) {
-                Some(old) => *old = seat,
-                None => self.all.push(seat),
+                Some(old) => *old = root,
+                None => self.all.push(root),
             }
         }
         if self.peers().ne(before.iter().copied()) {
@@ -183,15 +183,15 @@ impl Roots {
     /// The slots whose roots have to go.
     fn failed(&self, shared: &Shared) -> Vec<usize> {
         let now = shared.now();
-        let link = |seat: &Seat| {
+        let link = |root: &Root| {
             shared
                 .context
                 .links
-                .find(seat.peer)
+                .find(root.peer)
                 .filter(|it| shared.is_usable(*it))
         };
         let has_given =
-            |seat: &Seat| link(seat).is_some_and(|it| shared.links[it].delivered.is_some());
+            |root: &Root| link(root).is_some_and(|it| shared.links[it].delivered.is_some());
         let voters = self.all.iter().filter(|it| has_given(it));
         let reports: BTreeMap<PeerId, RootReport> = voters
             .filter_map(|it| Some((it.peer, it.report?)))
@@ -209,13 +209,13 @@ impl Roots {
             .filter(|it| it.served.len() >= shared.k / 2)
             .count();
         let (mut gone, mut accused) = (Vec::new(), Vec::new());
-        for (slot, seat) in self.all.iter().enumerate() {
+        for (slot, root) in self.all.iter().enumerate() {
             let (age, served, failed) = (
-                now.since(seat.since),
+                now.since(root.since),
                 votes(slot, |it| it.served),
                 votes(slot, |it| it.failed),
             );
-            if link(seat).is_none() || seat.is_silent(now) || age >= TIMEOUT && !has_given(seat) {
+            if link(root).is_none() || root.is_silent(now) || age >= TIMEOUT && !has_given(root) {
                 gone.push(slot);
             } else if age >= GRACE && failed > served.max(reports.len() / BYZANTINE_PART)
                 || age >= TRIAL && served == 0 && receivers * 2 > reports.len()
@@ -258,7 +258,7 @@ mod tests {
     #[test]
     fn only_most_roots_together_can_report_a_shortage() {
         let playing = |short: u8, waiting: u8, age: Duration| {
-            let seat = |number| Seat {
+            let root = |number| Root {
                 peer: PeerId([number; 32]),
                 since: Time::ZERO,
                 reported: Time::ZERO,
@@ -266,7 +266,7 @@ mod tests {
                 shortage: None,
             };
             let mut roots = Roots {
-                all: (0..20).map(seat).collect(),
+                all: (0..20).map(root).collect(),
                 ..Roots::default()
             };
             for number in (0..short).chain(20..40) {

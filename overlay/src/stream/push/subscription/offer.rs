@@ -67,7 +67,7 @@ impl Subscribers {
         let has_waited = |segment: &&Segment| segment.first_seen + UNDECODED <= context.now;
         let waited = stream.window.values().rfind(has_waited);
         let is_live = |first_seen: Time| context.now < first_seen + UNDECODED * 4;
-        if let Some(segment) = waited.filter(|one| !one.restored() && is_live(one.first_seen)) {
+        if let Some(segment) = waited.filter(|one| !one.is_decoded() && is_live(one.first_seen)) {
             self.offer(stream, members, providers, context, segment.number);
         }
     }

@@ -154,7 +154,7 @@ impl Subscribers {
         let most = stream.k + reserve_max(stream.k);
         wanted.slots = (wanted.slots.intersection(SlotSet::below(stream.n))).lowest(most);
         // It requests what it lacks of the segments that are over here.
-        let over = stream.window.values().rfind(|segment| segment.restored());
+        let over = stream.window.values().rfind(|segment| segment.is_decoded());
         let next = over.map_or(0, |segment| segment.number + 1);
         let known = self.all.get(&from);
         let fresh = Bucket::new(CHANGES_PER_S, CHANGES_PER_S);
@@ -513,7 +513,7 @@ impl Subscribers {
         let Some(segment) = stream.window.get(&number) else {
             return;
         };
-        let at_hand = match segment.restored() {
+        let at_hand = match segment.is_decoded() {
             true => ShardSet::below(stream.n),
             false => segment.have,
         };

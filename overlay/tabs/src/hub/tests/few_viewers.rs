@@ -82,7 +82,7 @@ impl Show {
         segments.map(|_| self.send_segment()).collect()
     }
 
-    fn seat(&mut self, paths: &[u64]) {
+    fn admit(&mut self, paths: &[u64]) {
         let player = |&path| Player {
             path,
             behind_s: 0.0,
@@ -109,13 +109,13 @@ impl Show {
     }
 
     fn send_segment(&mut self) -> u64 {
-        let seated = self.players.len();
-        let planned = 1000 * self.sent * seated as u64;
+        let admitted = self.players.len();
+        let planned = 1000 * self.sent * admitted as u64;
         let players = self.measure_players();
         let (now, world) = (at(self.world.now_ms), &mut self.world);
         world.hub.set_other_traffic(planned);
         world.hub.note_players(players, planned);
-        let supply = world.hub.supply(now).and_players(seated, planned, 0);
+        let supply = world.hub.supply(now).and_players(admitted, planned, 0);
         let chosen = (self.control).update(now, &supply, 1000 * OWN);
         self.chosen.push_back(chosen.map_or(OWN, |it| it / 1000));
         let rate = self.chosen.pop_front().unwrap();
@@ -214,7 +214,7 @@ fn one_slow_downlink_among_a_tab_and_players_lowers_nothing() {
                 show.run(5);
                 show.world.viewers[0].downlink = in_streams(downlink);
             }
-            show.seat(players);
+            show.admit(players);
             let lowest = show.run(30).into_iter().min();
             assert_eq!(lowest, Some(OWN), "{tab:?} beside {players:?}");
         }
@@ -227,7 +227,7 @@ fn the_rate_of_a_slow_single_viewer_returns_when_a_player_comes() {
     show.world.viewers[0].downlink = in_streams(3000);
     let before = show.run(30).pop();
     assert!(before < Some(OWN));
-    show.seat(&[30_000]);
+    show.admit(&[30_000]);
     let rates = show.run(35);
     assert!(rates.is_sorted() && rates.last() == Some(&OWN), "{rates:?}");
 }
@@ -237,7 +237,7 @@ fn a_brief_lag_of_a_tab_beside_a_slow_player_lowers_nothing() {
     for seed in SEEDS {
         let mut show = Show::new(seed);
         show.run(5);
-        show.seat(&[3000]);
+        show.admit(&[3000]);
         show.run(10);
         show.world.viewers[0].downlink = in_streams(3500);
         let mut rates: Vec<u64> = (0..3).map(|_| show.send_segment()).collect();
@@ -262,7 +262,7 @@ fn a_standing_queue_of_a_tab_counts_beside_a_slow_player_unless_the_tab_is_busy(
             // The queue has stopped growing by the time that the player comes.
             show.world.foreign_queue_ms = 300;
             show.run(3);
-            show.seat(players);
+            show.admit(players);
             for _ in 0..3 {
                 if is_busy {
                     show.world.hub.note_busy(at(show.world.now_ms), 0);
@@ -291,7 +291,7 @@ fn the_rate_fits_an_uplink_that_players_saturate_and_returns_with_it() {
                 show.run(5);
                 show.world.uplink = in_streams(share);
             }
-            show.seat(players);
+            show.admit(players);
             let shares = players.iter().copied().chain(tab);
             let fitting = shares.clone().sum::<u64>() / shares.count() as u64;
             let first = show.run(15).into_iter().find(|it| *it < OWN).unwrap_or(OWN);
@@ -315,7 +315,7 @@ fn the_rate_fits_an_uplink_that_players_saturate_and_returns_with_it() {
 #[test]
 fn players_that_are_all_behind_lower_the_rate_at_once_and_one_that_falters_does_not() {
     let mut show = Show::empty(0);
-    show.seat(&[1500, 30_000]);
+    show.admit(&[1500, 30_000]);
     show.run(10);
     show.players[1].path = 1500;
     let mut rates = show.run(1);
@@ -323,7 +323,7 @@ fn players_that_are_all_behind_lower_the_rate_at_once_and_one_that_falters_does_
     rates.extend(show.run(10));
     assert_eq!(rates.into_iter().min(), Some(OWN));
     // They are behind after 3.3 s, and the encoder takes a second.
-    show.seat(&[1500, 1500]);
+    show.admit(&[1500, 1500]);
     assert!(show.run(5).last() < Some(&1500));
 }
 
@@ -332,7 +332,7 @@ fn the_streamers_tab_does_not_hide_that_players_saturate_the_uplink() {
     let mut show = Show::empty(0);
     show.join_nearby(true, 0);
     show.run(5);
-    show.seat(&[4000, 4000, 4000]);
+    show.admit(&[4000, 4000, 4000]);
     assert!(show.run(15).last() < Some(&4000));
 }
 

@@ -7,19 +7,19 @@ use hamlet_overlay::{
     io::Input,
     network::{
         admission::Admission,
-        lineage::{RULES, Rules},
+        lineage::{NEWEST_PROTOCOL, ProtocolVersion},
     },
     peer::Peer,
 };
 
-/// The rules that members' clusters follow, as far as they take part.
-fn rules(town: &Town, members: &[PeerId]) -> Vec<Option<Rules>> {
+/// The protocol versions of members' clusters, as far as they take part.
+fn rules(town: &Town, members: &[PeerId]) -> Vec<Option<ProtocolVersion>> {
     let rules = |id: &PeerId| Some(town.peers[id].state()?.rules());
     members.iter().map(rules).collect()
 }
 
 /// Replaces the programs of some by newer ones, on the same disks.
-fn upgrade(town: &mut Town, members: &[PeerId], to: Rules) {
+fn upgrade(town: &mut Town, members: &[PeerId], to: ProtocolVersion) {
     for id in members {
         town.kill(*id);
         town.executes.insert(*id, to);
@@ -29,9 +29,9 @@ fn upgrade(town: &mut Town, members: &[PeerId], to: Rules) {
 }
 
 #[test]
-fn rules_rise_once_a_quorum_of_every_cluster_around_can_execute_them() {
-    const NEXT: Rules = RULES + 1;
-    let mut town = Town::under(RULES, 2, 4, Admission::Closed, |parameters| {
+fn the_version_rises_once_a_quorum_of_every_cluster_around_can_execute_it() {
+    const NEXT: ProtocolVersion = NEWEST_PROTOCOL + 1;
+    let mut town = Town::under(NEWEST_PROTOCOL, 2, 4, Admission::Closed, |parameters| {
         parameters.epoch_ms = 1_000;
     });
     let [here, there] = [0, 1].map(|number| town.cluster(number));
@@ -42,7 +42,7 @@ fn rules_rise_once_a_quorum_of_every_cluster_around_can_execute_them() {
     let all = [&here[..], &there].concat();
     assert_eq!(
         rules(&town, &all),
-        [Some(RULES); 8],
+        [Some(NEWEST_PROTOCOL); 8],
         "two of four are no quorum"
     );
     upgrade(&mut town, &there[2..3], NEXT);
@@ -60,18 +60,18 @@ fn rules_rise_once_a_quorum_of_every_cluster_around_can_execute_them() {
 
 #[test]
 fn a_member_that_was_away_follows_its_cluster_to_newer_rules() {
-    let mut town = Town::under(RULES, 1, 4, Admission::Closed, |parameters| {
+    let mut town = Town::under(NEWEST_PROTOCOL, 1, 4, Admission::Closed, |parameters| {
         parameters.epoch_ms = 1_000;
     });
     let members = town.cluster(0);
     town.kill(members[3]);
-    upgrade(&mut town, &members[..3], RULES + 1);
+    upgrade(&mut town, &members[..3], NEWEST_PROTOCOL + 1);
     town.run_for(seconds(20));
-    assert_eq!(rules(&town, &members[..3]), [Some(RULES + 1); 3]);
-    town.executes.insert(members[3], RULES + 1);
+    assert_eq!(rules(&town, &members[..3]), [Some(NEWEST_PROTOCOL + 1); 3]);
+    town.executes.insert(members[3], NEWEST_PROTOCOL + 1);
     town.start(members[3]);
     town.run_for(seconds(20));
-    assert_eq!(rules(&town, &members), [Some(RULES + 1); 4]);
+    assert_eq!(rules(&town, &members), [Some(NEWEST_PROTOCOL + 1); 4]);
 }
 
 /// A peer that is a member of a cluster which has split off, with those who are there.
@@ -146,7 +146,7 @@ fn clusters_split_for_ever_and_whoever_comes_finds_the_way() {
     assert!(follows < seconds(5), "{follows:?}");
 }
 
-/// What it takes after many more: `cargo test --release -p hamlet-overlay --test peers rules:: -- --ignored --nocapture`.
+/// What it takes after many more: `cargo test --release -p hamlet-overlay --test peers protocol_versions:: -- --ignored --nocapture`.
 #[test]
 #[ignore = "takes minutes, and prints figures"]
 fn joining_after_many_splits() {

@@ -1,7 +1,7 @@
-//! Peers behind routers, which let in only whom their hosts have written to.
+//! Peers behind NAT, which lets in only those that they have written to.
 //!
-//! Of two peers behind routers neither can dial the other. A third that both are linked with has them dial at one moment, and
-//! where a router gives every connection a port of its own, it forwards between them. A node's transport does the same.
+//! Of two peers behind NAT neither can dial the other. A third that both are linked with has them dial at one moment, and
+//! with a symmetric NAT it forwards between them. A node's transport does the same.
 
 use crate::{
     random::{Purpose, Randomness},
@@ -12,7 +12,7 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::{str::FromStr, time::Duration};
 
-/// The most peers that may be behind routers: somebody has to be reached.
+/// The most peers that may be behind NAT: somebody has to be reached.
 const SHARE_MAX: f64 = 0.95;
 /// How long a dial takes before a third peer is asked.
 const SLOW: Duration = Duration::from_millis(1500);
@@ -21,19 +21,19 @@ const PUNCHING: Duration = Duration::from_millis(1500);
 /// The draws for a peer that forwards; far more than are needed.
 const DRAWS: u64 = 1000;
 
-/// The routers of a world.
+/// The NATs of a world.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Routers {
+pub struct NatSettings {
     /// The share of peers behind one.
     pub share: f64,
-    /// The share of those whose router gives every connection a port of its own.
+    /// The share of those whose NAT is symmetric.
     pub own_ports: f64,
 }
 
-impl Default for Routers {
-    fn default() -> Routers {
-        Routers {
+impl Default for NatSettings {
+    fn default() -> NatSettings {
+        NatSettings {
             share: 0.0,
             own_ports: 0.1,
         }
@@ -41,18 +41,18 @@ impl Default for Routers {
 }
 
 /// The share of peers behind one.
-impl FromStr for Routers {
+impl FromStr for NatSettings {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<Routers, String> {
-        units::share(text).map(|share| Routers {
+    fn from_str(text: &str) -> Result<NatSettings, String> {
+        units::share(text).map(|share| NatSettings {
             share,
-            ..Routers::default()
+            ..NatSettings::default()
         })
     }
 }
 
-impl Routers {
+impl NatSettings {
     pub(super) fn check(&self, at: &str) -> Result<(), Wrong> {
         wrong::within(wrong::field(at, "share"), self.share, 0.0, SHARE_MAX)?;
         wrong::share(wrong::field(at, "own_ports"), self.own_ports)
@@ -86,10 +86,10 @@ impl Way {
     }
 }
 
-/// Who is behind which kind of router.
+/// Who is behind which kind of NAT.
 #[derive(Clone, Debug)]
 pub(super) struct Ways {
-    routers: Routers,
+    nat: NatSettings,
     dice: Randomness,
     peers: u64,
     sources: Vec<usize>,
@@ -99,10 +99,10 @@ pub(super) struct Ways {
 }
 
 impl Ways {
-    pub fn new(cast: &Cast, routers: Routers) -> Ways {
+    pub fn new(cast: &Cast, nat: NatSettings) -> Ways {
         let mut ways = Ways {
-            routers,
-            dice: Randomness::new(cast.seed, Purpose::Routers),
+            nat,
+            dice: Randomness::new(cast.seed, Purpose::Nat),
             peers: cast.clusters.len().max(1) as u64,
             sources: cast.sources.clone(),
             are_sources_open: false,
@@ -119,17 +119,17 @@ impl Ways {
 
     fn is_hidden(&self, peer: u64) -> bool {
         let is_open = self.are_sources_open && self.sources.contains(&(peer as usize));
-        !is_open && self.dice.unit([peer, 0]) < self.routers.share
+        !is_open && self.dice.unit([peer, 0]) < self.nat.share
     }
 
     fn has_own_ports(&self, peer: u64) -> bool {
-        self.dice.unit([peer, 1]) < self.routers.own_ports
+        self.dice.unit([peer, 1]) < self.nat.own_ports
     }
 
     /// The way between two peers, the same in both directions.
     pub fn between(&self, one: u32, other: u32) -> Way {
         let pair = [one.min(other), one.max(other)].map(u64::from);
-        if self.routers.is_none() || !pair.iter().all(|&peer| self.is_hidden(peer)) {
+        if self.nat.is_none() || !pair.iter().all(|&peer| self.is_hidden(peer)) {
             return Way::Open;
         }
         let [first, second] = pair;
@@ -162,7 +162,7 @@ mod tests {
         for seed in 0..100 {
             let ways = Ways::new(
                 &cast(seed, 4),
-                Routers {
+                NatSettings {
                     share: 0.95,
                     own_ports: 1.0,
                 },
@@ -189,11 +189,11 @@ mod tests {
 
     #[test]
     fn two_hidden_peers_need_a_third_one() {
-        let routers = Routers {
+        let nat = NatSettings {
             share: 0.7,
             own_ports: 0.2,
         };
-        let ways = Ways::new(&cast(3, 2_000), routers);
+        let ways = Ways::new(&cast(3, 2_000), nat);
         let mut counts = [0; 3];
         for one in 0..2_000 {
             for other in 0..one {
@@ -215,7 +215,7 @@ mod tests {
         for (place, expected) in [(0, 0.51), (1, 0.31), (2, 0.18)] {
             assert!((share(place) - expected).abs() < 0.06, "{counts:?}");
         }
-        let none = Ways::new(&cast(3, 400), Routers::default());
+        let none = Ways::new(&cast(3, 400), NatSettings::default());
         assert_eq!(none.between(1, 2), Way::Open);
     }
 }

@@ -14,9 +14,9 @@ use std::{
 };
 use tokio::sync::oneshot;
 
-/// How long a seat is kept for a viewer of whom nothing is heard.
+/// How long a session is kept for a viewer of whom nothing is heard.
 const KEPT: Duration = Duration::from_secs(10);
-/// A seat is idle if its viewer has no WebSocket, and has got nothing in this time.
+/// A session is idle if its viewer has no WebSocket, and has got nothing in this time.
 const IDLE_AFTER: Duration = Duration::from_secs(3);
 /// How much of the stream a viewer may take at once, as players do when they begin.
 const BURST: Duration = Duration::from_secs(20);
@@ -39,7 +39,7 @@ pub struct Room {
 
 impl Room {
     /// How many can watch a stream of this rate. Viewers for whom no upload is planned need none to be left.
-    pub fn seats(self, stream_bits_per_s: u64) -> u16 {
+    pub fn viewer_limit(self, stream_bits_per_s: u64) -> u16 {
         let carried = self
             .bits_per_s
             .and_then(|it| it.checked_div(stream_bits_per_s));
@@ -51,16 +51,16 @@ impl Room {
 /// The viewer limit that has been reached.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Limit {
-    /// Only a seat of the same ticket is of use.
+    /// Only a session of the same ticket is of use.
     Ticket,
     Node,
 }
 
-/// The seats that are taken.
+/// The sessions of viewers.
 #[derive(Default)]
-pub struct Seats(BTreeMap<Viewer, Seat>);
+pub struct Sessions(BTreeMap<Viewer, Session>);
 
-struct Seat {
+struct Session {
     since: Instant,
     kept_until: Instant,
     share: Share,
@@ -71,28 +71,28 @@ struct Seat {
     /// When its next bytes may be sent.
     paced_until: Instant,
     progress: Progress,
-    /// Where its viewer is, if the seats of that address are limited.
+    /// Where its viewer is, if the sessions of that address are limited.
     from: Option<IpAddr>,
     /// Dropping it ends the WebSocket of its viewer.
-    session: Option<oneshot::Sender<()>>,
+    socket: Option<oneshot::Sender<()>>,
 }
 
-impl Seats {
-    /// Gives a viewer one of its ticket's `seats`, or lets it keep the one that it has. If the stream's rate has risen by a
-    /// quarter, and the viewers exceed the upload by as much, some lose their seats, so that the others play on. At a full node, so do
-    /// those of an address that has more than its share. Less room alone costs nobody a seat.
+impl Sessions {
+    /// Gives a viewer a session within its ticket's `viewer_limit`, or lets it keep the one that it has. If the stream's rate has risen by a
+    /// quarter, and the viewers exceed the upload by as much, some lose their sessions, so that the others play on. At a full node, so do
+    /// those of an address that has more than its share. Less room alone ends no session.
     pub fn take(
         &mut self,
         viewer: Viewer,
-        seats: u16,
+        viewer_limit: u16,
         share: Share,
         room: Room,
         now: Instant,
     ) -> Result<(), Refusal> {
-        if let Some(seat) = self.0.get_mut(&viewer) {
-            seat.granted = seat.granted.min(share.planned);
-            let (has_risen, from) = (share.planned > and_a_quarter(seat.granted), seat.from);
-            (seat.kept_until, seat.share) = (now + KEPT, share);
+        if let Some(session) = self.0.get_mut(&viewer) {
+            session.granted = session.granted.min(share.planned);
+            let (has_risen, from) = (share.planned > and_a_quarter(session.granted), session.from);
+            (session.kept_until, session.share) = (now + KEPT, share);
             let Some(most) = room.bits_per_s.filter(|_| has_risen) else {
                 return Ok(());
             };
@@ -106,13 +106,13 @@ impl Seats {
             if self.upload() <= most {
                 self.0
                     .entry(viewer)
-                    .and_modify(|seat| seat.granted = share.planned);
+                    .and_modify(|session| session.granted = share.planned);
             }
             return Ok(());
         }
         let all = self.count(now);
         let upload = self.upload().saturating_add(share.planned);
-        if self.of_ticket(viewer) >= seats.into()
+        if self.of_ticket(viewer) >= viewer_limit.into()
             || room.viewers.is_some_and(|most| all >= most.into())
             || room.bits_per_s.is_some_and(|most| upload > most)
         {
@@ -120,7 +120,7 @@ impl Seats {
         }
         self.0.insert(
             viewer,
-            Seat {
+            Session {
                 since: now,
                 kept_until: now + KEPT,
                 share,
@@ -129,7 +129,7 @@ impl Seats {
                 paced_until: now,
                 progress: Progress::default(),
                 from: None,
-                session: None,
+                socket: None,
             },
         );
         Ok(())
@@ -137,18 +137,18 @@ impl Seats {
 
     /// Plans no more than this for the players of a stream, also for those that have paused or left, and so do not ask again.
     pub fn lower(&mut self, stream: StreamNumber, bits_per_s: u64) {
-        let seats = self.0.iter_mut().filter(|(((it, _), _), _)| *it == stream);
-        for (_, seat) in seats {
-            seat.share.planned = seat.share.planned.min(bits_per_s);
+        let sessions = self.0.iter_mut().filter(|(((it, _), _), _)| *it == stream);
+        for (_, session) in sessions {
+            session.share.planned = session.share.planned.min(bits_per_s);
         }
     }
 
-    /// How many seats the ticket of a viewer has taken.
+    /// How many sessions the ticket of a viewer has.
     pub fn of_ticket(&self, viewer: Viewer) -> usize {
         self.0.range((viewer.0, 0)..=(viewer.0, u64::MAX)).count()
     }
 
-    /// Frees a seat for a viewer that has found none: an idle one or, unless it `lacks_upload`, that of the newest tab at an address
+    /// Ends a session for a viewer that has found no room: an idle one or, unless it `lacks_upload`, that of the newest tab at an address
     /// with more than `most`. Returns whether it did. A viewer whose own address has that many evicts nobody.
     pub fn evict_for(
         &mut self,
@@ -165,17 +165,17 @@ impl Seats {
         }
         let count =
             |address: Option<IpAddr>| address.and_then(|it| counts.get(&it)).copied().unwrap_or(0);
-        let is_idle = |it: &Seat| {
-            it.session.is_none() && it.busy_until == it.since && it.since + IDLE_AFTER <= now
+        let is_idle = |it: &Session| {
+            it.socket.is_none() && it.busy_until == it.since && it.since + IDLE_AFTER <= now
         };
         let is_borrowed =
-            |it: &Seat| it.session.is_some() && count(it.from) > most && !lacks_upload;
-        let seats = self
+            |it: &Session| it.socket.is_some() && count(it.from) > most && !lacks_upload;
+        let sessions = self
             .0
             .iter()
             .filter(|(other, _)| limit == Limit::Node || other.0 == viewer.0)
             .filter(|(_, it)| is_idle(it) || is_borrowed(it));
-        let victim = seats
+        let victim = sessions
             .max_by_key(|(_, it)| (is_idle(it), it.since))
             .map(|(other, _)| *other);
         victim
@@ -183,11 +183,12 @@ impl Seats {
             .is_some_and(|it| self.0.remove(&it).is_some())
     }
 
-    /// Frees the newest seats that players have got since this time, until the rest fit this upload. Those at private addresses
+    /// Ends the newest sessions that players have got since this time, until the rest fit this upload. Those at private addresses
     /// lose theirs only to a hard limit.
     pub fn withdraw_since(&mut self, since: Instant, bits_per_s: u64, is_hard: bool) {
-        let is_on_trial =
-            |it: &Seat| it.since >= since && it.share.planned > 0 && (is_hard || it.from.is_some());
+        let is_on_trial = |it: &Session| {
+            it.since >= since && it.share.planned > 0 && (is_hard || it.from.is_some())
+        };
         while self.upload() > bits_per_s
             && let Some((&newest, _)) = (self.0.iter())
                 .filter(|(_, it)| is_on_trial(it))
@@ -202,11 +203,11 @@ impl Seats {
         self.0.values().filter(|it| it.share.planned > 0).count()
     }
 
-    /// Keeps the seat of a player whose download goes on: that can take longer than a seat is kept without a request.
+    /// Keeps the session of a player whose download goes on: that can take longer than a session is kept without a request.
     pub fn keep(&mut self, viewer: Viewer, now: Instant) -> Option<&mut Progress> {
-        let seat = self.0.get_mut(&viewer)?;
-        seat.kept_until = now + KEPT;
-        Some(&mut seat.progress)
+        let session = self.0.get_mut(&viewer)?;
+        session.kept_until = now + KEPT;
+        Some(&mut session.progress)
     }
 
     /// How the players fare, and the upload that is planned for those at public addresses.
@@ -229,19 +230,19 @@ impl Seats {
         percent: u64,
         now: Instant,
     ) -> Option<Instant> {
-        let seat = self.0.get_mut(&viewer).filter(|it| it.from.is_some())?;
-        let bits_per_s = (seat.share.whole.saturating_mul(percent) / 100).max(1);
+        let session = self.0.get_mut(&viewer).filter(|it| it.from.is_some())?;
+        let bits_per_s = (session.share.whole.saturating_mul(percent) / 100).max(1);
         let takes = Duration::from_micros(8_000_000 * bytes as u64 / bits_per_s);
-        let due = if now <= seat.paced_until + TIMER_SLACK {
-            seat.paced_until
+        let due = if now <= session.paced_until + TIMER_SLACK {
+            session.paced_until
         } else {
             now
         };
-        seat.paced_until = due + takes.min(LONGEST_PAUSE);
+        session.paced_until = due + takes.min(LONGEST_PAUSE);
         Some(due)
     }
 
-    /// Frees a viewer's new seat again if others at its address have this many, or their share of the upload.
+    /// Ends a viewer's new session again if others at its address have this many, or their share of the upload.
     pub fn limit_address(
         &mut self,
         viewer: Viewer,
@@ -252,7 +253,7 @@ impl Seats {
         if self
             .0
             .get(&viewer)
-            .is_some_and(|seat| seat.from == Some(from))
+            .is_some_and(|session| session.from == Some(from))
         {
             return Ok(());
         }
@@ -265,84 +266,96 @@ impl Seats {
         }
         self.0
             .entry(viewer)
-            .and_modify(|seat| seat.from = Some(from));
+            .and_modify(|session| session.from = Some(from));
         Ok(())
     }
 
-    /// Whether the others at a viewer's address take over a third of this upload. A household always gets two seats.
+    /// Whether the others at a viewer's address take over a third of this upload. A household always gets two sessions.
     fn has_share(&self, from: IpAddr, viewer: Viewer, upload: u64) -> bool {
-        let others = || self.others_at(from, viewer).map(|seat| seat.share.planned);
+        let others = || {
+            self.others_at(from, viewer)
+                .map(|session| session.share.planned)
+        };
         others().count() >= 2 && others().sum::<u64>() > upload / 3
     }
 
-    fn others_at(&self, from: IpAddr, viewer: Viewer) -> impl Iterator<Item = &Seat> {
-        let seats = self.0.iter();
-        seats.filter_map(move |(other, seat)| {
-            (*other != viewer && seat.from == Some(from)).then_some(seat)
+    fn others_at(&self, from: IpAddr, viewer: Viewer) -> impl Iterator<Item = &Session> {
+        let sessions = self.0.iter();
+        sessions.filter_map(move |(other, session)| {
+            (*other != viewer && session.from == Some(from)).then_some(session)
         })
     }
 
-    /// Begins the one session of a seat. The result completes when the seat is lost, or another session has it.
+    /// Begins the one WebSocket of a session. The result completes when the session ends, or another WebSocket has it.
     pub fn occupy(&mut self, viewer: Viewer) -> oneshot::Receiver<()> {
-        let (session, ended) = oneshot::channel();
+        let (socket, ended) = oneshot::channel();
         self.0
             .entry(viewer)
-            .and_modify(|seat| seat.session = Some(session));
+            .and_modify(|session| session.socket = Some(socket));
         ended
     }
 
-    /// What the others leave to a viewer: of its ticket's `seats`, and of the node.
-    pub fn left(&mut self, viewer: Viewer, seats: u16, room: Room, now: Instant) -> (u16, Room) {
+    /// What the others leave to a viewer: of its ticket's `viewer_limit`, and of the node.
+    pub fn left(
+        &mut self,
+        viewer: Viewer,
+        viewer_limit: u16,
+        room: Room,
+        now: Instant,
+    ) -> (u16, Room) {
         self.count(now);
         let others = || self.0.iter().filter(|(other, _)| **other != viewer);
         let less = |most: u16, taken: usize| most.saturating_sub(taken.min(most.into()) as u16);
-        let upload: u64 = others().map(|(_, seat)| seat.share.planned).sum();
+        let upload: u64 = others().map(|(_, session)| session.share.planned).sum();
         let room = Room {
             viewers: room.viewers.map(|most| less(most, others().count())),
             bits_per_s: room.bits_per_s.map(|most| most.saturating_sub(upload)),
         };
         let of_ticket = others().filter(|(other, _)| other.0 == viewer.0);
-        (less(seats, of_ticket.count()), room)
+        (less(viewer_limit, of_ticket.count()), room)
     }
 
-    /// Like [`Seats::take`], but a viewer loses the seat that it has as soon as there is no room for it.
+    /// Like [`Sessions::take`], but a viewer loses the session that it has as soon as there is no room for it.
     pub fn take_anew(
         &mut self,
         viewer: Viewer,
-        seats: u16,
+        viewer_limit: u16,
         share: Share,
         room: Room,
         now: Instant,
     ) -> Result<(), Refusal> {
-        let busy_until = self.0.remove(&viewer).map_or(now, |seat| seat.busy_until);
-        self.take(viewer, seats, share, room, now)?;
+        let busy_until = self
+            .0
+            .remove(&viewer)
+            .map_or(now, |session| session.busy_until);
+        self.take(viewer, viewer_limit, share, room, now)?;
         self.0
             .entry(viewer)
-            .and_modify(|seat| seat.busy_until = busy_until);
+            .and_modify(|session| session.busy_until = busy_until);
         Ok(())
     }
 
-    /// Frees a seat, once what its viewer has taken is paid for.
+    /// Ends a session, once what its viewer has taken is paid for.
     pub fn release(&mut self, viewer: Viewer, now: Instant) {
         self.0
             .entry(viewer)
-            .and_modify(|seat| seat.kept_until = now);
+            .and_modify(|session| session.kept_until = now);
     }
 
     /// Counts what a viewer is about to be sent, unless it has had too much: its requests may have waited side by side.
     pub fn charge(&mut self, viewer: Viewer, bytes: usize, now: Instant) -> Result<(), Refusal> {
-        let seat = self
+        let session = self
             .0
             .get_mut(&viewer)
-            .filter(|seat| seat.busy_until <= now + BURST);
-        let seat = seat.ok_or(Refusal::Shared)?;
-        seat.busy_until = seat.busy_until.max(now) + time_for(bytes, seat.share.allowed);
+            .filter(|session| session.busy_until <= now + BURST);
+        let session = session.ok_or(Refusal::Shared)?;
+        session.busy_until = session.busy_until.max(now) + time_for(bytes, session.share.allowed);
         Ok(())
     }
 
     /// Counts bytes that were just charged by the stream's own rate: the node is over its upload limit, and has nothing to spare.
     pub fn surcharge(&mut self, viewer: Viewer, bytes: usize) {
-        if let Some(Seat {
+        if let Some(Session {
             share, busy_until, ..
         }) = self.0.get_mut(&viewer)
         {
@@ -354,14 +367,14 @@ impl Seats {
 
     /// The upload that all of them are expected to take.
     pub fn upload(&self) -> u64 {
-        let each = self.0.values().map(|seat| seat.share.planned);
+        let each = self.0.values().map(|session| session.share.planned);
         each.fold(0, u64::saturating_add)
     }
 
-    /// How many are taken.
+    /// How many there are.
     pub fn count(&mut self, now: Instant) -> usize {
         self.0
-            .retain(|_, seat| now < seat.kept_until.max(seat.busy_until));
+            .retain(|_, session| now < session.kept_until.max(session.busy_until));
         self.0.len()
     }
 }
@@ -388,53 +401,57 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_probe_costs_only_the_newest_of_the_seats_that_it_gave() {
+    fn a_failed_probe_ends_only_the_newest_of_the_sessions_that_it_admitted() {
         for (upload, left) in [(5_000, 5), (3_500, 3), (0, 2)] {
-            let (mut seats, room, start) = (Seats::default(), Room::default(), Instant::now());
+            let (mut sessions, room, start) =
+                (Sessions::default(), Room::default(), Instant::now());
             for number in 0..5 {
                 let (viewer, from) = (((0, 0), number), IpAddr::from([203, 0, 113, number as u8]));
                 let now = start + Duration::from_secs(number);
-                seats.take(viewer, 20, share(1_000), room, now).unwrap();
-                seats.limit_address(viewer, from, 20, room).unwrap();
+                sessions.take(viewer, 20, share(1_000), room, now).unwrap();
+                sessions.limit_address(viewer, from, 20, room).unwrap();
             }
-            seats.withdraw_since(start + Duration::from_secs(2), upload, false);
-            assert!(seats.0.keys().map(|it| it.1).eq(0..left), "{upload}");
+            sessions.withdraw_since(start + Duration::from_secs(2), upload, false);
+            assert!(sessions.0.keys().map(|it| it.1).eq(0..left), "{upload}");
         }
     }
 
     #[test]
-    fn a_long_download_keeps_its_seat() {
-        let (mut seats, begun, viewer) = (Seats::default(), Instant::now(), ((0, 0), 0));
-        seats
+    fn a_long_download_keeps_its_session() {
+        let (mut sessions, begun, viewer) = (Sessions::default(), Instant::now(), ((0, 0), 0));
+        sessions
             .take(viewer, 1, share(1_000), Room::default(), begun)
             .unwrap();
-        seats.keep(viewer, begun + KEPT / 2);
-        assert_eq!([KEPT, 2 * KEPT].map(|it| seats.count(begun + it)), [1, 0]);
+        sessions.keep(viewer, begun + KEPT / 2);
+        assert_eq!(
+            [KEPT, 2 * KEPT].map(|it| sessions.count(begun + it)),
+            [1, 0]
+        );
     }
 
     #[test]
-    fn a_rising_rate_costs_seats() {
-        let (mut seats, now) = (Seats::default(), Instant::now());
+    fn a_rising_rate_ends_sessions() {
+        let (mut sessions, now) = (Sessions::default(), Instant::now());
         let room = Room {
             viewers: None,
             bits_per_s: Some(10_000),
         };
-        let mut seated = |rate| {
+        let mut admitted = |rate| {
             let take = |number: &u64| {
-                seats
+                sessions
                     .take(((0, 0), *number), 20, share(rate), room, now)
                     .is_ok()
             };
             (0..20).filter(take).count()
         };
-        assert_eq!([1_000, 1_200].map(&mut seated), [10, 10]);
-        seated(5_000);
-        assert_eq!(seated(5_000), 2);
+        assert_eq!([1_000, 1_200].map(&mut admitted), [10, 10]);
+        admitted(5_000);
+        assert_eq!(admitted(5_000), 2);
     }
 
     #[test]
-    fn a_player_keeps_its_seat_when_tabs_take_the_room_and_the_rate_only_varies() {
-        let (mut seats, now) = (Seats::default(), Instant::now());
+    fn a_player_keeps_its_session_when_tabs_take_the_room_and_the_rate_only_varies() {
+        let (mut sessions, now) = (Sessions::default(), Instant::now());
         let steps = [
             // A rise that has fitted is not held against it later.
             (200, 600),
@@ -449,7 +466,9 @@ mod tests {
                 viewers: None,
                 bits_per_s: Some(left),
             };
-            seats.take(((0, 0), 0), 20, share(rate), room, now).is_ok()
+            sessions
+                .take(((0, 0), 0), 20, share(rate), room, now)
+                .is_ok()
         });
         assert_eq!(plays, [true, true, true, true, true, false]);
     }
@@ -462,15 +481,15 @@ mod tests {
             (Some(4), None, 4),
             (Some(4), Some(2_500), 2),
         ] {
-            let (mut seats, room) = (
-                Seats::default(),
+            let (mut sessions, room) = (
+                Sessions::default(),
                 Room {
                     viewers,
                     bits_per_s,
                 },
             );
             let mut take = |number: u64, now| {
-                seats
+                sessions
                     .take(((0, number % 2), number), 3, share(1_000), room, now)
                     .is_ok()
             };
@@ -483,11 +502,11 @@ mod tests {
     }
 
     #[test]
-    fn a_seat_has_one_session_and_an_address_has_few_seats() {
-        let (mut seats, now) = (Seats::default(), Instant::now());
+    fn a_session_has_one_socket_and_an_address_has_few_sessions() {
+        let (mut sessions, now) = (Sessions::default(), Instant::now());
         let mut take = |number, host| {
-            seats.take(((0, 0), number), 20, share(1), Room::default(), now)?;
-            seats.limit_address(
+            sessions.take(((0, 0), number), 20, share(1), Room::default(), now)?;
+            sessions.limit_address(
                 ((0, 0), number),
                 [192, 0, 2, host].into(),
                 2,
@@ -497,8 +516,8 @@ mod tests {
         let taken = [(1, 1), (2, 1), (3, 1), (2, 1), (4, 2)]
             .map(|(number, host)| take(number, host).is_ok());
         assert_eq!(taken, [true, true, false, true, true]);
-        let sessions = [(); 2].map(|()| seats.occupy(((0, 0), 1)));
-        let errors = sessions.map(|mut it| it.try_recv().unwrap_err());
+        let sockets = [(); 2].map(|()| sessions.occupy(((0, 0), 1)));
+        let errors = sockets.map(|mut it| it.try_recv().unwrap_err());
         assert_eq!(
             errors,
             [
@@ -509,27 +528,27 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_came_before_the_show_leaves_room_and_keeps_two_seats() {
-        let (mut seats, now) = (Seats::default(), Instant::now());
+    fn an_address_that_came_before_the_show_leaves_room_and_keeps_two_sessions() {
+        let (mut sessions, now) = (Sessions::default(), Instant::now());
         let room = Room {
             viewers: None,
             bits_per_s: Some(20_000),
         };
-        let mut seated = |rate| {
+        let mut admitted = |rate| {
             let mut take = |viewer| {
-                seats.take(viewer, 20, share(rate), room, now)?;
-                seats.limit_address(viewer, [192, 0, 2, 1].into(), 20, room)
+                sessions.take(viewer, 20, share(rate), room, now)?;
+                sessions.limit_address(viewer, [192, 0, 2, 1].into(), 20, room)
             };
             (0..20)
                 .filter(|number| take(((0, 0), *number)).is_ok())
                 .count()
         };
-        assert_eq!([1_000, 4_000, 8_000].map(&mut seated), [7, 4, 2]);
+        assert_eq!([1_000, 4_000, 8_000].map(&mut admitted), [7, 4, 2]);
     }
 
     #[test]
-    fn idle_seats_yield_first_and_then_the_newest_beyond_the_share_of_an_address() {
-        let (mut seats, begun) = (Seats::default(), Instant::now());
+    fn idle_sessions_yield_first_and_then_the_newest_beyond_the_share_of_an_address() {
+        let (mut sessions, begun) = (Sessions::default(), Instant::now());
         let (viewer, address) = (
             |number| ((0, 0), number),
             |host| IpAddr::from([192, 0, 2, host]),
@@ -537,17 +556,17 @@ mod tests {
         // Four tabs of an office, a player, and one that only asks.
         for (number, host) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 2), (5, 3)] {
             let now = begun + Duration::from_millis(number);
-            seats
+            sessions
                 .take(viewer(number), 6, share(8), Room::default(), now)
                 .unwrap();
-            seats
+            sessions
                 .limit_address(viewer(number), address(host), 9, Room::default())
                 .unwrap();
         }
-        let _sessions = [0, 1, 2, 3].map(|it| seats.occupy(viewer(it)));
-        seats.charge(viewer(4), 1, begun).unwrap();
+        let _sockets = [0, 1, 2, 3].map(|it| sessions.occupy(viewer(it)));
+        sessions.charge(viewer(4), 1, begun).unwrap();
         let mut left_for = |host, lacks_upload| {
-            seats.evict_for(
+            sessions.evict_for(
                 viewer(9),
                 Limit::Ticket,
                 Some(address(host)),
@@ -555,7 +574,7 @@ mod tests {
                 lacks_upload,
                 begun + 2 * IDLE_AFTER,
             );
-            seats
+            sessions
                 .0
                 .keys()
                 .map(|it| it.1.to_string())
@@ -575,15 +594,16 @@ mod tests {
 
     #[test]
     fn a_replay_gives_way_to_a_live_viewer() {
-        let (mut live, mut replays, now) = (Seats::default(), Seats::default(), Instant::now());
+        let (mut live, mut replays, now) =
+            (Sessions::default(), Sessions::default(), Instant::now());
         let room = Room {
             viewers: None,
             bits_per_s: Some(2_000),
         };
-        let mut replay = |live: &mut Seats, number| {
-            let (seats, room) = live.left(((0, 0), number), 20, room, now);
+        let mut replay = |live: &mut Sessions, number| {
+            let (viewer_limit, room) = live.left(((0, 0), number), 20, room, now);
             replays
-                .take_anew(((0, 0), number), seats, share(1_000), room, now)
+                .take_anew(((0, 0), number), viewer_limit, share(1_000), room, now)
                 .is_ok()
         };
         assert_eq!(
@@ -598,15 +618,15 @@ mod tests {
     }
 
     #[test]
-    fn one_seat_does_not_serve_two() {
+    fn one_session_does_not_serve_two() {
         for (viewers, served) in [(1, true), (2, false)] {
-            let (mut seats, begun, viewer) = (Seats::default(), Instant::now(), ((0, 0), 0));
+            let (mut sessions, begun, viewer) = (Sessions::default(), Instant::now(), ((0, 0), 0));
             let always = (0..600).all(|second| {
                 let now = begun + Duration::from_secs(second);
-                seats
+                sessions
                     .take(viewer, 1, share(8_000), Room::default(), now)
                     .unwrap();
-                (0..viewers).all(|_| seats.charge(viewer, 1_000, now).is_ok())
+                (0..viewers).all(|_| sessions.charge(viewer, 1_000, now).is_ok())
             });
             assert_eq!(always, served);
         }
