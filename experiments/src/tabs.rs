@@ -127,32 +127,35 @@ impl Arguments {
             Named::StopTogether => Fault::StopTogether,
             Named::Complain => Fault::Complain,
         };
-        let mut audience = Audience::default();
-        audience.seed = seed;
-        audience.tabs = self.tabs.into();
-        audience.arrival = self.arrival;
-        audience.uplinks = match self.tab_uplinks {
-            NamedUplinks::Slow => Uplinks::Slow,
-            NamedUplinks::Home => Uplinks::Home,
-        };
-        (audience.office, audience.subnets) = (self.office.into(), self.subnets.into());
-        audience.nodes = self.nodes.into();
-        audience.bits_per_s = self.rate.bits_per_s;
-        audience.adapts = self.adaptive_rate;
-        audience.node_bits_per_s = self.uplink.bits_per_s;
-        audience.has_upload_limit = !self.no_upload_limit;
-        audience.crowd = self.crowd;
-        audience.phones = self.phones;
-        audience.byzantine = self.byzantine;
-        audience.faults = self.faults.iter().map(fault).collect();
-        audience.honest_phones = self.honest_phones;
-        audience.unreachable = self.unreachable;
-        audience.symmetric_nat = self.symmetric_nat;
-        audience.loss = self.loss;
-        audience.has_congestion_window = self.congestion_window;
-        (audience.keyframes, audience.background) = (self.keyframes, self.background);
-        audience.duration = self.seconds;
-        audience
+        Audience {
+            seed,
+            tabs: self.tabs.into(),
+            arrival: self.arrival,
+            uplinks: match self.tab_uplinks {
+                NamedUplinks::Slow => Uplinks::Slow,
+                NamedUplinks::Home => Uplinks::Home,
+            },
+            office: self.office.into(),
+            subnets: self.subnets.into(),
+            nodes: self.nodes.into(),
+            bits_per_s: self.rate.bits_per_s,
+            adapts: self.adaptive_rate,
+            node_bits_per_s: self.uplink.bits_per_s,
+            has_upload_limit: !self.no_upload_limit,
+            crowd: self.crowd,
+            phones: self.phones,
+            byzantine: self.byzantine,
+            faults: self.faults.iter().map(fault).collect(),
+            honest_phones: self.honest_phones,
+            unreachable: self.unreachable,
+            symmetric_nat: self.symmetric_nat,
+            loss: self.loss,
+            has_congestion_window: self.congestion_window,
+            keyframes: self.keyframes,
+            background: self.background,
+            duration: self.seconds,
+            ..Audience::default()
+        }
     }
 }
 

@@ -4,7 +4,7 @@ pub use hamlet_overlay::base::rate::{ParseRateError, Rate};
 
 use hamlet_overlay::base::duration;
 use serde::{
-    Deserialize, Deserializer, Serialize,
+    Deserialize, Deserializer,
     de::{self, MapAccess, Visitor, value::MapAccessDeserializer},
 };
 use std::{

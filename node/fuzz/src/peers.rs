@@ -325,35 +325,7 @@ pub fn message(bytes: &[u8]) {
         }
         Message::Evidence(proof) => evidence(&proof.encode()),
         // The bodies for agreement have targets of their own.
-        Message::Shard { .. }
-        | Message::Notices(_)
-        | Message::Agreement { .. }
-        | Message::Transfer
-        | Message::SubmitForMe
-        | Message::Visit { .. }
-        | Message::EpochAnnounce { .. }
-        | Message::EpochRequest { .. }
-        | Message::EpochProof
-        | Message::Walks { .. }
-        | Message::Batch
-        | Message::Location { .. }
-        | Message::Proofs(_)
-        | Message::Prove(_)
-        | Message::Lineage
-        | Message::Learning
-        | Message::Channel(_)
-        | Message::Addresses
-        | Message::Hello { .. }
-        | Message::FindPeers { .. }
-        | Message::Referral
-        | Message::Subscribe(_)
-        | Message::ShardOffer(_)
-        | Message::RollCall(_)
-        | Message::Answers { .. }
-        | Message::Term(_)
-        | Message::RosterRequest { .. }
-        | Message::Roster
-        | Message::Offer { .. } => {}
+        _ => {}
     }
 }
 

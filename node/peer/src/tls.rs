@@ -141,6 +141,7 @@ pub async fn handshake(
 
 /// A certificate and a client for tests.
 #[cfg(any(test, feature = "test-kit"))]
+#[allow(clippy::disallowed_methods)]
 pub mod test_kit {
     use super::*;
     use std::net::SocketAddr;

@@ -23,19 +23,11 @@ use rand_core::{Rng, SeedableRng};
 use std::{
     io,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
 };
 use tokio::{
     sync::{Notify, Semaphore, mpsc},
     time::{Instant, sleep_until},
 };
-
-/// The most frames that wait for one link.
-pub const MAX_FRAMES: usize = queue::MAX_FRAMES;
-/// The most bytes that wait for one link.
-pub const MAX_BYTES: usize = queue::MAX_BYTES;
-/// How long a frame may wait: after that, its segment is too late for live players.
-pub const MAX_WAIT: Duration = queue::MAX_WAIT;
 
 impl Queued for Parcel {
     fn class(&self) -> Class {
@@ -295,7 +287,7 @@ impl Inbox {
 }
 
 /// The length before every frame, in bytes.
-pub const LENGTH_BYTES: usize = 4;
+pub(crate) const LENGTH_BYTES: usize = 4;
 
 /// Small frames are read together; a large one goes past this buffer into its own memory.
 const READ_BUFFER_BYTES: usize = 4096;
@@ -353,7 +345,9 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use hamlet_congestion::queue::{MAX_BYTES, MAX_FRAMES, MAX_WAIT};
     use proptest::prelude::*;
+    use std::time::Duration;
 
     fn parcel(class: Class, segment: u64, len: usize) -> Parcel {
         Parcel {

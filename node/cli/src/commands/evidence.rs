@@ -124,7 +124,7 @@ fn read(path: &Path) -> Result<(Evidence, Option<Roster>), Failure> {
     let text = fs::read_to_string(path).map_err(|error| wrong(&error))?;
     let evidence = match serde_json::from_str::<Proof>(&text) {
         Ok(proof) => {
-            let roster = proof.roster.as_deref().and_then(bytes);
+            let roster = proof.roster.as_deref().and_then(from_hex);
             let roster = roster.and_then(|bytes| Roster::decode(&bytes).ok());
             proof.decode().map(|evidence| (evidence, roster))
         }

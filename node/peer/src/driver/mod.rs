@@ -99,7 +99,7 @@ impl Clock {
 }
 
 /// What a peer forwards at most between others that cannot reach each other, unless it is told otherwise.
-pub const RELAY_BITS_PER_S: u64 = 2_000_000;
+pub(crate) const RELAY_BITS_PER_S: u64 = 2_000_000;
 
 /// The configuration of a driver.
 #[derive(Clone)]

@@ -3,7 +3,7 @@
 use crate::storage::journal::Met;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
-    cluster::{Standing, entry::Entry, state::Bar},
+    cluster::{self, entry::Entry, state::Bar},
     context::report::Report,
     network::{
         cycle::Place,
@@ -101,7 +101,7 @@ pub struct LinkStatus {
 #[derive(Clone, Debug)]
 pub struct AgreementStatus {
     /// Its progress, if the peer takes part.
-    pub standing: Option<Standing>,
+    pub standing: Option<cluster::AgreementStatus>,
     /// The newest entries of the cluster's log, the oldest of them first.
     pub entries: Vec<Entry>,
     /// The evidence that the peer keeps.

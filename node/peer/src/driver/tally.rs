@@ -11,7 +11,7 @@ use std::{
 use tokio::sync::broadcast::error::RecvError;
 
 /// A segment decoded later than this after the peer first heard of it is late.
-pub const LATE: Duration = Duration::from_millis(1_500);
+pub(crate) const LATE: Duration = Duration::from_millis(1_500);
 /// The newest segments, over which the median is taken: 16 s of them, as a rule.
 const NEWEST: usize = 64;
 

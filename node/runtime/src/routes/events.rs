@@ -22,7 +22,7 @@ use tokio::{
 };
 
 /// How often a status is sent.
-pub const STATUS_EVERY: Duration = Duration::from_millis(500);
+pub(crate) const STATUS_EVERY: Duration = Duration::from_millis(500);
 /// Pages that may follow the events of one node at the same time.
 const READERS: usize = 32;
 /// How many events a slow page may be behind before it gets fewer.

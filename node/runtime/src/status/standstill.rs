@@ -3,7 +3,7 @@
 use hamlet_channel::streaming::Streaming;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},
-    cluster::{Part, Standing},
+    cluster::{self, Part},
     context::report::Report,
 };
 use hamlet_peer::driver::AgreementStatus;
@@ -74,7 +74,7 @@ pub(super) fn all(
         false => "",
     };
     // An owner counts its store as lost at every start, and its next roster ends that.
-    let waits = |standing: &Standing| standing.part == Part::Waiting;
+    let waits = |standing: &cluster::AgreementStatus| standing.part == Part::Waiting;
     let is_owner = streaming.handle().network().owner() == Some(streaming.handle().id());
     let is_usual =
         is_owner && agreement.failed.is_none() && agreement.standing.as_ref().is_some_and(waits);
@@ -156,7 +156,7 @@ pub(crate) fn members_up(status: &AgreementStatus, me: PeerId) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hamlet_overlay::{cluster::Standing, network::genesis::Model};
+    use hamlet_overlay::network::genesis::Model;
 
     fn status(heard_s: &[Option<u64>], part: Part) -> AgreementStatus {
         let at = |seconds: u64| Time::from_micros(seconds * 1_000_000);
@@ -164,7 +164,7 @@ mod tests {
         let members =
             members.map(|(key, heard)| (PeerId([key; 32]), heard.map(|ago| at(100 - ago))));
         AgreementStatus {
-            standing: Some(Standing {
+            standing: Some(cluster::AgreementStatus {
                 cluster: 0,
                 epoch: 0,
                 height: 0,

@@ -190,9 +190,9 @@ async fn exchange<T: Field>(
 }
 
 /// Whether another broker asks how well this one can lead.
-pub fn is_probe(call: &Call, request: &MetadataRequest) -> bool {
+pub(crate) fn is_probe(call: &Call, request: &MetadataRequest) -> bool {
     call.client == BROKER && request.topics.as_ref().is_some_and(Vec::is_empty)
 }
 
 /// The client id with which brokers ask each other.
-pub const BROKER: &str = "hamlet-broker";
+pub(crate) const BROKER: &str = "hamlet-broker";

@@ -112,12 +112,12 @@ impl From<Code> for Refused {
     }
 }
 
-pub fn no_transactions() -> Refused {
+pub(crate) fn no_transactions() -> Refused {
     Code::TransactionalIdAuthorizationFailed.because("Hamlet has no transactions")
 }
 
 /// Refuses every partition but the first.
-pub fn only(partition: i32) -> Result<(), Refused> {
+pub(crate) fn only(partition: i32) -> Result<(), Refused> {
     let refused = || Code::UnknownTopicOrPartition.because("a topic has one partition, number 0");
     (partition == 0).then_some(()).ok_or_else(refused)
 }

@@ -47,7 +47,7 @@ struct Read {
     batch: Vec<u8>,
 }
 
-pub async fn fetch(
+pub(crate) async fn fetch(
     broker: &Broker,
     call: &Call<'_>,
     known: &Known,
@@ -183,7 +183,7 @@ async fn read(
     }
 }
 
-pub async fn list_offsets(
+pub(crate) async fn list_offsets(
     broker: &Broker,
     call: &Call<'_>,
     request: ListOffsetsRequest,

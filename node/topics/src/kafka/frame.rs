@@ -34,7 +34,10 @@ pub async fn write(
 }
 
 /// Writes one frame of these parts.
-pub async fn write_bare(to: &mut (impl AsyncWrite + Unpin), parts: &[&[u8]]) -> io::Result<()> {
+pub(crate) async fn write_bare(
+    to: &mut (impl AsyncWrite + Unpin),
+    parts: &[&[u8]],
+) -> io::Result<()> {
     let length: usize = parts.iter().map(|part| part.len()).sum();
     let length = (length as u32).to_be_bytes();
     to.write_all(&[&[&length[..]], parts].concat().concat())

@@ -5,7 +5,7 @@ use super::wire::{Field, Reader, messages};
 use bytes::Bytes;
 
 /// The one mechanism of SASL that the gateway has.
-pub const MECHANISM: &str = "PLAIN";
+pub(crate) const MECHANISM: &str = "PLAIN";
 /// Says nothing on what a client may do.
 const OPERATIONS_OMITTED: i32 = i32::MIN;
 
@@ -69,7 +69,7 @@ impl Field for ApiVersionsRequest {
 
 /// The response to ApiVersions. Version 3 has the flexible encoding: it counts entries in one byte, from 1, and ends each
 /// part with no tagged fields.
-pub fn api_versions(error_code: i16, version: i16) -> Vec<u8> {
+pub(crate) fn api_versions(error_code: i16, version: i16) -> Vec<u8> {
     let tagged_fields: &[u8] = if version >= 3 { &[0] } else { &[] };
     let mut to = error_code.encode(version);
     match version {

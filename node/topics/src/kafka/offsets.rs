@@ -13,7 +13,7 @@ use std::{
 const LOADING: Code = Code::CoordinatorLoadInProgress;
 
 /// The longest metadata of a commit, as Kafka's `offset.metadata.max.bytes`.
-pub const METADATA_BYTES_MAX: usize = 4_096;
+pub(crate) const METADATA_BYTES_MAX: usize = 4_096;
 
 /// An offset, and the metadata that came with it.
 pub type Commit = (u64, String);

@@ -17,7 +17,10 @@ use tokio::time::{Instant, timeout_at};
 /// The timeout of a request that names none.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-pub fn init_producer(call: &Call, request: &InitProducerIdRequest) -> InitProducerIdResponse {
+pub(crate) fn init_producer(
+    call: &Call,
+    request: &InitProducerIdRequest,
+) -> InitProducerIdResponse {
     let id = match request.transactional_id.as_deref().unwrap_or_default() {
         "" => new_mark().map_err(|error| Code::UnknownServerError.because(error)),
         _ => Err(no_transactions()),

@@ -125,11 +125,11 @@ fn check(token: &Token, message: &[u8]) -> Result<(), Refused> {
     }
 }
 
-pub fn not_now() -> Refused {
+pub(crate) fn not_now() -> Refused {
     Code::IllegalSaslState.because(NOT_NOW)
 }
 
-pub fn handshake(call: &Call, chosen: &Result<(), Refused>) -> SaslHandshakeResponse {
+pub(crate) fn handshake(call: &Call, chosen: &Result<(), Refused>) -> SaslHandshakeResponse {
     SaslHandshakeResponse {
         error_code: call.code("", chosen),
         mechanisms: vec![MECHANISM.to_owned()],

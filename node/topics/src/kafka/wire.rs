@@ -47,7 +47,7 @@ impl Reader {
     }
 }
 
-pub fn put_varint(to: &mut Vec<u8>, number: i64) {
+pub(crate) fn put_varint(to: &mut Vec<u8>, number: i64) {
     let mut zigzag = (number << 1 ^ number >> 63) as u64;
     while zigzag >= 0x80 {
         to.push(zigzag as u8 | 0x80);
@@ -56,7 +56,7 @@ pub fn put_varint(to: &mut Vec<u8>, number: i64) {
     to.push(zigzag as u8);
 }
 
-pub fn put_var_bytes(to: &mut Vec<u8>, bytes: Option<&[u8]>) {
+pub(crate) fn put_var_bytes(to: &mut Vec<u8>, bytes: Option<&[u8]>) {
     put_varint(to, bytes.map_or(-1, |bytes| bytes.len() as i64));
     to.extend_from_slice(bytes.unwrap_or_default());
 }

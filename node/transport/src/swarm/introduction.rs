@@ -37,7 +37,7 @@ const AT_ONCE: usize = 128;
 const AGAIN: Duration = Duration::from_millis(50);
 
 /// Tells the genesis to everybody who asks, until the future is dropped.
-pub async fn tell_all(mut incoming: IncomingStreams, genesis: Arc<str>) {
+pub(crate) async fn tell_all(mut incoming: IncomingStreams, genesis: Arc<str>) {
     let mut telling = JoinSet::new();
     while let Some((_, mut stream)) = incoming.next().await {
         while telling.try_join_next().is_some() {}

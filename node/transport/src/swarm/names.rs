@@ -20,12 +20,12 @@ fn name(address: &Multiaddr) -> Option<Protocol<'_>> {
 }
 
 /// Whether one of these addresses has a name.
-pub fn are_there(addresses: &[Multiaddr]) -> bool {
+pub(crate) fn are_there(addresses: &[Multiaddr]) -> bool {
     addresses.iter().any(|address| name(address).is_some())
 }
 
 /// The same addresses with IP addresses for names; without those that nobody has.
-pub async fn look_up(addresses: Vec<Multiaddr>) -> Vec<Multiaddr> {
+pub(crate) async fn look_up(addresses: Vec<Multiaddr>) -> Vec<Multiaddr> {
     let mut found = Vec::new();
     for address in addresses {
         let (host, fits): (_, fn(&IpAddr) -> bool) = match name(&address) {

@@ -55,7 +55,7 @@ use std::{
 use tokio::time::timeout;
 
 /// A connection is dead after this time without anything received. Both sides send often enough.
-pub const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 /// How long a connection may take to be made. An address that only TCP reaches costs this much.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -194,7 +194,7 @@ pub struct Opened {
 
 /// Takes the streams that others open and hands them to `opened`, until the future is dropped. Each kind of them comes with
 /// its lane. It runs in a task of its own, because libp2p-stream drops a stream that nobody waits for.
-pub async fn take_all(incoming: Vec<(Lane, IncomingStreams)>, opened: mpsc::Sender<Opened>) {
+pub(crate) async fn take_all(incoming: Vec<(Lane, IncomingStreams)>, opened: mpsc::Sender<Opened>) {
     let incoming = incoming
         .into_iter()
         .map(|(lane, streams)| streams.map(move |stream| (lane, stream)));

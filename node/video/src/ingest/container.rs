@@ -68,12 +68,6 @@ impl fmt::Display for Container {
     }
 }
 
-/// Finds out which of these containers an input holds. Returns the whole input as well.
-pub async fn look(input: Input) -> (Option<Container>, Input) {
-    let (head, input) = head(input).await;
-    (Container::of(&head), input)
-}
-
 /// Whether these first bytes are those of MP3, AAC, FLAC or WAV.
 pub(super) fn is_audio(head: &[u8]) -> bool {
     matches!(
@@ -124,8 +118,8 @@ mod tests {
                 .chunks(3)
                 .map(|piece| Ok(Bytes::copy_from_slice(piece)));
             let pieces: Vec<_> = pieces.collect();
-            let (found, input) = look(Box::pin(stream::iter(pieces))).await;
-            assert_eq!(found, expected);
+            let (first, input) = head(Box::pin(stream::iter(pieces))).await;
+            assert_eq!(Container::of(&first), expected);
             let whole: Vec<Bytes> = input.try_collect().await.unwrap();
             assert_eq!(whole.concat(), bytes);
         }

@@ -24,7 +24,7 @@
 
 mod address;
 pub mod certificate;
-pub mod container;
+pub(crate) mod container;
 mod cut_clock;
 pub mod delivery;
 mod error_kinds;
@@ -362,9 +362,9 @@ impl Publisher {
         }
         let mut options = Options::new(format, rate, &self.parameters, allowed);
         let has_room = options.limits.bytes_max > 2 * trailers::MAX_BYTES;
-        let mut trailers = Some(&self.signer)
-            .filter(|_| format != Format::Bytes && has_room)
-            .and_then(|signer| Trailers::new(&self.handle.network(), signer));
+        let mut trailers = (format != Format::Bytes && has_room)
+            .then(|| Trailers::new(&self.handle.network(), &self.signer))
+            .flatten();
         if trailers.is_some() {
             options.limits.bytes_max -= trailers::MAX_BYTES;
         }

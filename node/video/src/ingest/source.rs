@@ -280,15 +280,6 @@ pub async fn file(path: &Path) -> io::Result<Input> {
     Ok(read(File::open(path).await?))
 }
 
-/// A transport stream in a file, again and again without a seam.
-///
-/// # Errors
-/// If the file cannot be opened; later, as an item, if it cannot be read or joined to itself.
-pub async fn looped_file(path: &Path) -> io::Result<Input> {
-    File::open(path).await?;
-    Ok(looping::looped(open_again(path)))
-}
-
 fn open_again(path: &Path) -> Opener {
     let path = path.to_owned();
     Arc::new(move || {
@@ -443,7 +434,7 @@ mod tests {
             .bytes()
             .repeat(50_000);
         std::fs::write(file.path(), timeless).unwrap();
-        let mut input = looped_file(file.path()).await.unwrap();
+        let mut input = looping::looped(open_again(file.path()));
         let error = input.next().await.unwrap().unwrap_err().to_string();
         assert!(error.contains("leave --loop out"), "{error}");
     }

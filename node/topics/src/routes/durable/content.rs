@@ -19,7 +19,7 @@ pub enum Content {
 }
 
 /// The content type of a topic.
-pub fn type_of(policy: &Policy) -> &str {
+pub(crate) fn type_of(policy: &Policy) -> &str {
     policy
         .content_type
         .as_deref()
@@ -27,7 +27,7 @@ pub fn type_of(policy: &Policy) -> &str {
 }
 
 /// A content type without what does not tell it from others.
-pub fn essence(content_type: &str) -> String {
+pub(crate) fn essence(content_type: &str) -> String {
     content_type
         .split(';')
         .next()

@@ -35,7 +35,7 @@ pub fn closes(headers: &HeaderMap) -> bool {
         .is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"true"))
 }
 
-pub fn life(headers: &HeaderMap) -> Result<Option<Life>, Refused> {
+pub(crate) fn life(headers: &HeaderMap) -> Result<Option<Life>, Refused> {
     match (
         number(headers, "stream-ttl")?,
         text(headers, "stream-expires-at")?,
@@ -76,7 +76,7 @@ pub fn producer(headers: &HeaderMap) -> Result<Option<Producer>, Refused> {
     }
 }
 
-pub fn set(headers: &mut HeaderMap, name: &'static str, value: impl ToString) {
+pub(crate) fn set(headers: &mut HeaderMap, name: &'static str, value: impl ToString) {
     if let Ok(value) = value.to_string().parse() {
         headers.insert(name, value);
     }

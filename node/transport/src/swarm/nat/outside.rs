@@ -76,7 +76,7 @@ impl Outside {
 
 /// Whether a peer at these addresses cannot dial this host: it would write to them from a private address, and a NAT in
 /// between turns that into another one.
-pub fn is_hidden_from(addresses: &[Multiaddr]) -> bool {
+pub(crate) fn is_hidden_from(addresses: &[Multiaddr]) -> bool {
     let mut there = addresses.iter().filter_map(ip_socket);
     there.any(|there| !is_private(there.ip()) && ip_towards(there).is_ok_and(is_private))
 }
