@@ -43,10 +43,8 @@ pub struct Reception {
     /// Whether the source is connected.
     pub source_connected: bool,
     /// Whether a forest carries the stream, and not the coded push.
-    #[serde(default)]
     pub forest: bool,
     /// Whether segments were missed after the last one that was delivered.
-    #[serde(default)]
     pub lacks_end: bool,
 }
 

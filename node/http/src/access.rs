@@ -210,7 +210,6 @@ impl fmt::Debug for Token {
 /// How commands reach a running node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Access {
-    /// Its address.
     pub address: SocketAddr,
     /// The token for changes.
     pub token: Token,

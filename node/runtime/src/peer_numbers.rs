@@ -29,7 +29,6 @@ impl PeerNumbers {
         }
     }
 
-    /// The network.
     pub fn network(&self) -> &Arc<Network> {
         &self.network
     }

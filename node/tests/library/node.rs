@@ -1,4 +1,4 @@
-//! The node as a library, with nothing but what its documentation shows; and the node of earlier releases.
+//! The node as a library, with nothing but what its documentation shows.
 
 use hamlet_node::{Builder, ErrorKind, Format, NewNetwork, NewTopic, Node, Rate, Record};
 use std::{net::TcpStream, time::Duration};

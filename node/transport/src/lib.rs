@@ -36,7 +36,6 @@ use tokio::sync::OwnedSemaphorePermit;
 /// A frame on its way to one or more peers.
 #[derive(Clone, Debug)]
 pub struct Parcel {
-    /// The frame.
     pub frame: Frame,
     /// Its priority, and how its bytes are counted.
     pub class: Class,
@@ -102,7 +101,6 @@ pub enum TransportEvent {
     Frame {
         /// The sender, whose key was checked when the connection was made.
         from: PeerId,
-        /// The frame.
         frame: Frame,
         /// A share of the memory for frames that wait for the driver, given back when it is dropped.
         room: OwnedSemaphorePermit,
@@ -159,7 +157,6 @@ pub enum TransportError {
     /// A listener could not be opened.
     #[error("cannot listen on {address}: {why}")]
     Listen {
-        /// The address.
         address: String,
         /// The system's error, and the remedy.
         why: String,

@@ -153,7 +153,6 @@ pub struct Writer {
     pub lane: Lane,
     /// Its limits.
     pub gates: Gates,
-    /// Its counters.
     pub counters: Arc<Counters>,
     /// Decides which frames get lost.
     pub seed: [u8; 32],
@@ -243,7 +242,6 @@ pub struct Inbox {
     pub events: mpsc::Sender<TransportEvent>,
     /// The memory for frames that wait for it, in bytes.
     pub room: Arc<Semaphore>,
-    /// Its counters.
     pub counters: Arc<Counters>,
 }
 

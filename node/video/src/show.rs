@@ -46,7 +46,7 @@ pub enum Source {
     Browser = 4,
 }
 
-/// Which source a channel's segment is from. It is a second entry of [`ABOUT_PID`]; earlier releases read only the last.
+/// Which source a channel's segment is from. It is a second entry of [`ABOUT_PID`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Origin {
     kind: u8,

@@ -107,7 +107,6 @@ pub struct ChannelStatus {
     pub title: String,
     pub live: bool,
     /// That of the last show, if there was one.
-    #[serde(default)]
     pub phase: Option<Phase>,
     /// When the last show stopped; `None` during a show and before the first.
     pub ended_unix_ms: Option<u64>,
@@ -116,10 +115,8 @@ pub struct ChannelStatus {
     /// Whether somebody on the Internet has connected to its page.
     pub reached_from_outside: bool,
     /// Whether the tabs of its page may relay to each other.
-    #[serde(default)]
     pub tabs_relay: bool,
     /// Whether it takes a link to watch.
-    #[serde(default)]
     pub private: bool,
 }
 

@@ -75,10 +75,8 @@ pub struct TabsStatus {
     /// The bytes that it did not have to send.
     pub saved_bytes: u64,
     /// Whether the node's uplink does not carry the stream to all of them.
-    #[serde(default)]
     pub uplink_is_short: bool,
     /// Those of them that wait, because nothing of the uplink is left.
-    #[serde(default)]
     pub waiting: usize,
     /// While the uplink is short, the rate of a stream that it would carry to all.
     pub fitting_bits_per_s: Option<u64>,

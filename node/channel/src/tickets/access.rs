@@ -173,16 +173,7 @@ impl Tickets {
     }
 
     /// Revokes a ticket for good, and tells the other nodes in it.
-    ///
-    /// # Errors
-    /// If it is none of this node's. Or if that cannot be stored; the ticket is revoked all the same, and [`Tickets::talk`] tries again.
-    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
-    pub fn revoke_and_save(&self, ticket: &Ticket) -> Result<(), Failure> {
-        self.revoke(ticket)?;
-        self.save()
-    }
-
-    /// The same without waiting for the disk. It fails only for another node's ticket.
+    /// That is stored by [`Tickets::save`]. It fails only for another node's ticket.
     pub fn revoke(&self, ticket: &Ticket) -> Result<(), Failure> {
         if !ticket.is_of(self.setup.network, self.me()) {
             let text = "another node gave this link out: revoke it there";

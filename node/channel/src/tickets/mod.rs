@@ -70,7 +70,6 @@ const DEFAULT_VIEWER_LIMIT: u16 = 20;
 pub struct Setup {
     /// The file that keeps which were revoked.
     pub path: PathBuf,
-    /// The network.
     pub network: Hash,
     /// The sources in its genesis.
     pub publishers: Vec<Publisher>,

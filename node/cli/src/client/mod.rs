@@ -1,4 +1,4 @@
-//! The client with which commands reach a running node.
+//! The client with which commands reach a running node. Every request fails if the node cannot be reached.
 
 mod topics;
 
@@ -8,7 +8,7 @@ use hamlet_base::{
     error::{Failure, Kind},
     os::disk,
 };
-use hamlet_channel::routes::links::{Changed, LinkRequest, RevokeRequest, Revoked, Written};
+use hamlet_channel::routes::links::{Changed, NewLink, RevokeRequest, Revoked, Written};
 use hamlet_http::access::Access;
 use hamlet_peer::{
     config::{Rate, uri::StreamUri},
@@ -95,9 +95,6 @@ impl Client {
     }
 
     /// The status of the node.
-    ///
-    /// # Errors
-    /// If it cannot be reached.
     pub async fn status(&self) -> Result<Status, Failure> {
         self.get("/api/v1/status").await
     }
@@ -119,17 +116,11 @@ impl Client {
     }
 
     /// The evidence that the node's peer has, newest first.
-    ///
-    /// # Errors
-    /// If the node cannot be reached.
     pub async fn evidence(&self) -> Result<Vec<Proof>, Failure> {
         self.get("/api/v1/evidence").await
     }
 
     /// The signed roster of the node's term, in hexadecimal; `None` in term 0.
-    ///
-    /// # Errors
-    /// If the node cannot be reached.
     pub async fn roster(&self) -> Result<Option<String>, Failure> {
         self.get("/api/v1/roster").await
     }
@@ -143,18 +134,12 @@ impl Client {
     }
 
     /// The peers that the node knows.
-    ///
-    /// # Errors
-    /// If the node cannot be reached.
     pub async fn peers(&self) -> Result<Vec<KnownPeer>, Failure> {
         self.get("/api/v1/peers").await
     }
 
     /// A link with which others watch a stream.
-    pub(crate) async fn issue_link(
-        &self,
-        request: &LinkRequest,
-    ) -> Result<Changed<Written>, Failure> {
+    pub(crate) async fn issue_link(&self, request: &NewLink) -> Result<Changed<Written>, Failure> {
         self.post("/api/v1/links", json(request)).await
     }
 
@@ -201,9 +186,6 @@ impl Client {
     }
 
     /// The learning tasks of the node's peer.
-    ///
-    /// # Errors
-    /// If the node cannot be reached.
     pub async fn learning(&self) -> Result<Vec<Progress>, Failure> {
         self.get("/api/v1/learning").await
     }

@@ -11,7 +11,7 @@ use hamlet_base::{
     text::printable,
 };
 use hamlet_channel::routes::links::{
-    Changed, LinkRequest, NewLink, RevokeRequest, Revoked, Written,
+    Changed, NewLink, RevokeRequest, Revoked, Written,
     private::{Listed, Relaying},
 };
 use hamlet_overlay::base::identity::PeerId;
@@ -95,15 +95,12 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     }
     let offer = &arguments.offer;
     let with = offer.with.iter().map(PeerId::to_string);
-    let wish = NewLink {
+    let request = NewLink {
         stream: offer.stream.map(|uri| uri.stream.to_string()),
         viewers: offer.viewers,
         seconds: offer.lasts.as_secs(),
         site: offer.at.as_ref().map(Origin::to_string),
         with: (offer.alone || !offer.with.is_empty()).then(|| with.collect()),
-    };
-    let request = LinkRequest {
-        wish,
         relaying: Relaying {
             server_only: offer.server_only,
             across_links: offer.across_links,
@@ -124,17 +121,10 @@ pub(super) async fn share(
     stream: StreamUri,
     lasts: Duration,
 ) -> Result<(), Failure> {
-    let wish = NewLink {
+    let request = NewLink {
         stream: Some(stream.stream.to_string()),
-        viewers: None,
         seconds: lasts.as_secs(),
-        site: None,
-        with: None,
-    };
-    let request = LinkRequest {
-        wish,
-        relaying: Relaying::default(),
-        name: None,
+        ..NewLink::default()
     };
     let link = give(node, request).await?.link;
     tell_playlist(&link);
@@ -151,7 +141,7 @@ fn tell_playlist(link: &str) {
 }
 
 /// Has a link written, and says who can open it.
-async fn give(node: &Client, request: LinkRequest) -> Result<Written, Failure> {
+async fn give(node: &Client, request: NewLink) -> Result<Written, Failure> {
     let Changed {
         answer: written,
         not_stored,

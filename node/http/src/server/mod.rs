@@ -183,7 +183,6 @@ impl Server {
         }
     }
 
-    /// Its address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }

@@ -173,7 +173,6 @@ pub enum StartError {
     NotAFounder {
         /// The peer of the key that was given.
         peer: PeerId,
-        /// The network.
         network: Hash,
     },
     /// There is no such cluster.

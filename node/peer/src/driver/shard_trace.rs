@@ -24,9 +24,7 @@ pub struct ShardEvent {
     pub at: Time,
     /// Its direction.
     pub way: Way,
-    /// The stream.
     pub stream: StreamNumber,
-    /// The segment.
     pub segment: SegmentNumber,
     /// The shard's number.
     pub shard: u8,

@@ -117,7 +117,6 @@ pub struct AgreementStatus {
 /// Evidence that a peer keeps.
 #[derive(Clone, Debug)]
 pub struct KnownEvidence {
-    /// The evidence.
     pub evidence: Arc<Evidence>,
     /// The peer that it is against.
     pub culprit: PeerId,

@@ -62,7 +62,6 @@ pub enum Change {
 pub struct Amended {
     /// Whether anything has changed.
     pub changed: bool,
-    /// The term.
     pub term: TermStatus,
     /// The streams that may be published.
     pub streams: Vec<Certified>,
@@ -73,7 +72,6 @@ pub struct Amended {
 /// A stream that may be published.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Certified {
-    /// Its URI.
     pub uri: String,
     /// Its highest rate, in bits per second.
     pub max_bits_per_s: u64,

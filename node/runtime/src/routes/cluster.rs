@@ -44,7 +44,6 @@ const FAREWELL: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClusterStatus {
     /// The number of the term, with which the numbers of clusters, epochs and log entries begin anew; 0 for that of the genesis.
-    #[serde(default)]
     pub term: u64,
     /// The number of the cluster.
     pub cluster: u64,

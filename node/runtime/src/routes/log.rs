@@ -30,7 +30,6 @@ pub enum What {
     Note {
         /// The member.
         by: String,
-        /// The text.
         text: String,
         /// When it was written, by its writer's clock, in milliseconds since 1970.
         written_unix_ms: u64,
@@ -72,15 +71,9 @@ pub enum What {
         epoch: u64,
     },
     /// A peer asked for a place.
-    Asked {
-        /// The peer.
-        peer: String,
-    },
+    Asked { peer: String },
     /// A peer's walk ended in this cluster.
-    Arrived {
-        /// The peer.
-        peer: String,
-    },
+    Arrived { peer: String },
     /// A member leaves with this epoch.
     Leaves {
         /// The member.

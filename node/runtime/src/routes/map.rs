@@ -22,22 +22,18 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct NetworkMap {
     /// Its identity, in hexadecimal.
     pub id: String,
-    /// Its name.
     pub name: String,
-    /// Its parameters.
     pub parameters: Parameters,
     /// The term shown; `None` if the network has no owner.
     pub term: Option<TermStatus>,
     /// The first eight digits of every peer's key.
     pub peers: Vec<String>,
-    /// Its clusters.
     pub clusters: Vec<ClusterMap>,
     /// The cycles, each a list of clusters in their order around it.
     pub cycles: Vec<Vec<u64>>,
     /// The estimated number of members in all clusters. Each cluster estimates it from its own size and how often it has split; this is the
     /// median of those asked.
     pub estimated_peers: Option<u64>,
-    /// The streams.
     pub streams: Vec<StreamMap>,
     /// The peer that was asked; `None` if all were.
     pub me: Option<PeerNumber>,
@@ -46,11 +42,9 @@ pub struct NetworkMap {
 /// A cluster.
 #[derive(Clone, Debug, Serialize)]
 pub struct ClusterMap {
-    /// Its number.
     pub number: u64,
     /// The epoch shown.
     pub epoch: u64,
-    /// Its members.
     pub members: Vec<PeerNumber>,
     /// The holder of each slot.
     pub slots: Vec<PeerNumber>,
@@ -63,7 +57,6 @@ pub struct StreamMap {
     pub uri: String,
     /// The key of its source, in hexadecimal.
     pub key: String,
-    /// Its source.
     pub source: PeerNumber,
 }
 

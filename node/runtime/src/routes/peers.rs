@@ -20,20 +20,16 @@ pub struct KnownPeer {
     /// Whether it is connected; `None` if no connection is needed.
     pub connected: Option<bool>,
     /// How the link was made, if it is connected.
-    #[serde(default)]
     pub route: Option<Route>,
     /// Its known addresses, as multiaddresses.
     pub addresses: Vec<String>,
     /// Messages from it that were rejected.
     pub refused: u64,
     /// Why it is a partner, if it is a connected one.
-    #[serde(default)]
     pub partner: Option<Partnership>,
     /// The shards of each segment that it sends as a parent.
-    #[serde(default)]
     pub parent_shards: usize,
     /// The shards of each segment that it gets as a child.
-    #[serde(default)]
     pub child_shards: usize,
 }
 

@@ -34,9 +34,7 @@ const WAITING: usize = 4096;
 /// The way of a segment. Times are in microseconds since it was first seen.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Trace {
-    /// The stream.
     pub stream: StreamNumber,
-    /// The segment.
     pub segment: SegmentNumber,
     /// Slot `t` relays shard `(t + rotation) mod n` of it.
     pub rotation: u8,
@@ -55,7 +53,6 @@ pub struct Hop {
     pub from: PeerNumber,
     /// The receiver.
     pub to: PeerNumber,
-    /// The shard.
     pub shard: u8,
     /// When it was queued, if known.
     pub sent_us: Option<u64>,

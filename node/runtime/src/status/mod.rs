@@ -37,10 +37,8 @@ use std::{collections::BTreeMap, time::Duration};
 pub struct Status {
     /// The version of the program, and after a `+` its commit.
     pub version: String,
-    /// The network.
     pub network: NetworkStatus,
     /// The term that the peer is in; `None` if the network has no owner.
-    #[serde(default)]
     pub term: Option<TermStatus>,
     /// The peer's key, in hexadecimal.
     pub peer: String,
@@ -53,13 +51,10 @@ pub struct Status {
     /// The addresses on which it listens for peers.
     pub listening: Vec<String>,
     /// The addresses at which others see this peer, if enough of them say the same.
-    #[serde(default)]
     pub seen_at: Vec<String>,
     /// The addresses that its router forwards to it, because it asked for that.
-    #[serde(default)]
     pub forwarded: Vec<String>,
     /// Whether others reach its port, and what its uplink carries.
-    #[serde(default)]
     pub connectivity: Connectivity,
     /// Links that the peer wants.
     pub links_wanted: usize,
@@ -78,18 +73,14 @@ pub struct Status {
     /// The streams of the network.
     pub streams: Vec<StreamStatus>,
     /// Things that are stuck, and why.
-    #[serde(default)]
     pub standstill: Vec<Standstill>,
     /// A warning if another process runs with this peer's key.
-    #[serde(default)]
     pub twin: Option<String>,
     /// A warning if peers of the network run another version of Hamlet, also if they only visit.
     pub other_version: Option<Diagnosis>,
     /// The address of the node's page.
-    #[serde(default)]
     pub page: String,
     /// The browser tabs that verify and relay streams here.
-    #[serde(default)]
     pub tabs: TabsStatus,
     /// The counters of the transport.
     pub transport: serde_json::Value,
@@ -112,7 +103,6 @@ pub struct Link {
     /// Whether it is there.
     pub connected: bool,
     /// How it was made, if it is there.
-    #[serde(default)]
     pub way: Option<Way>,
     /// Messages from the other peer that were rejected.
     pub refused: u64,
@@ -143,33 +133,26 @@ pub enum StreamState {
 pub struct NetworkStatus {
     /// Its identity, in hexadecimal.
     pub id: String,
-    /// Its name.
     pub name: String,
     /// The estimated number of members in all clusters.
     pub peers: usize,
     /// The estimated number of clusters.
     pub clusters: usize,
-    /// Its parameters.
     pub parameters: Parameters,
 }
 
 /// The status of a stream.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StreamStatus {
-    /// Its state.
     pub state: StreamState,
     /// The same for people, with what it is waiting for.
     pub says: String,
     /// Why it does not play here, or does not leave this node if it is published here.
-    #[serde(default)]
     pub diagnosis: Option<Diagnosis>,
     /// How this peer receives it, and what it gives.
-    #[serde(default)]
     pub reception: Reception,
-    /// Its URI.
     pub uri: String,
     /// Its address, with which others join and watch; `None` in a closed network.
-    #[serde(default)]
     pub address: Option<String>,
     /// The URL for players.
     pub player: String,

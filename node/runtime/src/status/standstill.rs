@@ -27,7 +27,6 @@ pub struct Standstill {
     /// Why, and what to do.
     pub why: String,
     /// Whether the owner's next term ends it, so that nobody has to act.
-    #[serde(default)]
     pub ends_with_term: bool,
 }
 

@@ -22,7 +22,6 @@ pub struct TermStatus {
     /// The number of keys that the owner has banned.
     pub banned: usize,
     /// These keys, in hexadecimal.
-    #[serde(default)]
     pub banned_keys: Vec<String>,
 }
 

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Change {
-    /// The appends.
     pub appends: Vec<Append>,
     /// The move.
     pub cursor: Option<Move>,
@@ -24,7 +23,6 @@ pub struct Change {
 pub struct Append {
     /// The topic's name.
     pub topic: String,
-    /// The records.
     pub records: Vec<Record>,
     /// With it, an append that is sent again counts once.
     pub producer: Option<Producer>,

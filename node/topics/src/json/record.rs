@@ -128,7 +128,6 @@ impl From<Record> for batch::Record {
 /// Records in the order of their offsets.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Page {
-    /// The records.
     pub records: Vec<Record>,
     /// The offset from which to go on.
     pub next: u64,
@@ -161,7 +160,6 @@ impl Page {
 /// The newest records of a table, in the order of their keys.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Keys {
-    /// The records.
     pub records: Vec<Record>,
     /// What to ask for as `page`, if there may be more.
     pub page: Option<String>,

@@ -102,7 +102,6 @@ impl TryFrom<Settings> for Policy {
 /// A topic at one member.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Topic {
-    /// Its name.
     pub name: String,
     /// What was fixed when it was created.
     pub settings: Settings,
@@ -161,11 +160,9 @@ pub struct Member {
 /// All topics of a cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Overview {
-    /// The topics.
     pub topics: Vec<Topic>,
     /// Whether enough members are up to append.
     pub writable: bool,
-    /// The members.
     pub members: Vec<Member>,
     /// How many of them have to vote to delete a topic.
     pub votes_needed: usize,

@@ -22,7 +22,6 @@ pub struct Report {
     pub from: String,
     /// The topic of its output.
     pub to: String,
-    /// Its cursor.
     pub cursor: String,
     /// Records that it took in the last second.
     pub in_per_s: u64,

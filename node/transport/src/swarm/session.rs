@@ -184,7 +184,6 @@ async fn welcome<S: AsyncRead + AsyncWrite + Unpin>(stream: &mut S) -> io::Resul
 pub struct Opened {
     /// The peer that opened it.
     pub peer: PeerId,
-    /// Its lane.
     pub lane: Lane,
     /// The number of its session.
     pub session: u64,

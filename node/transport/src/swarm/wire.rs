@@ -142,9 +142,7 @@ impl AsyncUdpSocket for CountingUdp {
 
 /// A TCP socket that counts.
 pub struct CountingTcp<S> {
-    /// The socket.
     pub socket: S,
-    /// Its counters.
     pub counters: Arc<Counters>,
 }
 

@@ -6,11 +6,9 @@ use std::{fmt, net::IpAddr, ops::RangeInclusive, str::FromStr};
 /// The address that a live source sends to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
-    /// Its protocol.
     pub protocol: Protocol,
     /// A name or an address of this host; empty for all of them.
     pub host: String,
-    /// The port.
     pub port: u16,
     /// The rest: the names of application and stream, and options.
     pub rest: String,

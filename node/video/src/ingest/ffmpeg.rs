@@ -39,7 +39,6 @@ pub enum FfmpegError {
     Missing {
         /// The reason why ffmpeg is needed.
         what: String,
-        /// The program.
         program: PathBuf,
         /// Why not.
         error: io::Error,
@@ -51,7 +50,6 @@ pub enum FfmpegError {
     Protocol {
         /// How the source sends.
         protocol: &'static str,
-        /// The program.
         program: PathBuf,
     },
     /// Nobody can listen there.

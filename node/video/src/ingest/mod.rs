@@ -176,15 +176,12 @@ pub struct Published {
     /// Segments that were dropped because the stream was over its highest bit rate.
     pub over_rate_segments: u64,
     /// Segments that were dropped because their numbers could not be kept on the disk.
-    #[serde(default)]
     pub unnumbered_segments: u64,
     /// The highest bit rate that the network allows this stream, in bits per second.
     pub max_bits_per_s: u64,
     /// Connected peers that have confirmed the last segment.
-    #[serde(default)]
     pub peers_with_end: u64,
     /// Connected peers that have missed the last segment, or have not answered within 15 s.
-    #[serde(default)]
     pub peers_without_end: u64,
 }
 

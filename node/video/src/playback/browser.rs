@@ -69,7 +69,6 @@ pub struct About {
     pub state: State,
     /// The codecs as browsers know them (RFC 6381).
     pub codecs: Option<String>,
-    /// The video.
     pub video: Option<VideoFormat>,
     /// The sound.
     pub audio: Option<Audio>,

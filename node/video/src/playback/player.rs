@@ -224,7 +224,6 @@ pub struct Player<T = Segment> {
 /// A piece as a player gets it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Played<T = Segment> {
-    /// The piece.
     pub piece: Arc<T>,
     /// Whether something is missing between the piece before and this one.
     pub gap: bool,

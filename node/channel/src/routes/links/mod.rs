@@ -29,7 +29,7 @@ const STORING: Duration = Duration::from_secs(3);
 const GATHERING: Duration = Duration::from_millis(2500);
 
 /// The choices for a new link.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct NewLink {
     /// The key of the stream's source; not needed if there is only one stream.
     #[serde(default)]
@@ -42,13 +42,6 @@ pub struct NewLink {
     pub site: Option<String>,
     /// The keys of the other nodes that may show the stream; if it is missing, all that offer to serve viewers, except strangers.
     pub with: Option<Vec<String>>,
-}
-
-/// A new link, and whom its tabs relay to.
-#[derive(Serialize, Deserialize)]
-pub struct LinkRequest {
-    #[serde(flatten)]
-    pub wish: NewLink,
     #[serde(flatten)]
     pub relaying: Relaying,
     /// For a private channel.
@@ -59,7 +52,6 @@ pub struct LinkRequest {
 /// A link that was given out.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Written {
-    /// The link.
     pub link: String,
     /// When it ends, in seconds since 1970.
     pub until_unix_s: u32,
@@ -150,11 +142,8 @@ pub(super) async fn write(
     body: Body,
 ) -> Result<Json<Changed<Written>>, Refused> {
     caller.require_token("giving out a link")?;
-    let LinkRequest {
-        wish,
-        relaying,
-        name,
-    } = read(body)?;
+    let wish: NewLink = read(body)?;
+    let (relaying, name) = (wish.relaying, wish.name);
     let network = streaming.handle().network();
     let key = wish.stream.map(|key| key.parse::<PeerId>()).transpose();
     let uri = key.map_err(bad_request)?.map(|stream| StreamUri {

@@ -103,10 +103,10 @@ fn only_its_writer_revokes_a_ticket_and_it_stays_so() {
     let ticket = source.write(wanted(None)).unwrap();
     let mut forged = Notice::new(ticket.clone());
     forged.sign(two.setup.network, &two.setup.signer);
-    assert!(two.revoke_and_save(&ticket).is_err() && one.hear(&forged).is_none());
+    assert!(two.revoke(&ticket).is_err() && one.hear(&forged).is_none());
     assert!(one.check(&ticket.to_string()).is_ok());
 
-    source.revoke_and_save(&ticket).unwrap();
+    source.revoke(&ticket).and_then(|()| source.save()).unwrap();
     let (confirmed, _) = one.hear(&source.notice(ticket.name()).unwrap()).unwrap();
     one.save().unwrap();
     assert!(source.hear(&confirmed).unwrap().1 && !source.hear(&confirmed).unwrap().1);
@@ -117,7 +117,7 @@ fn only_its_writer_revokes_a_ticket_and_it_stays_so() {
     // A wrong clock deletes no notice.
     CLOCK_ERROR_S.set(86_400);
     let last = source.write(wanted(None)).unwrap();
-    source.revoke_and_save(&last).unwrap();
+    source.revoke(&last).and_then(|()| source.save()).unwrap();
     CLOCK_ERROR_S.set(0);
     for restarted in [0, 1].map(|number| node(&folder, number, Some(5))) {
         assert_eq!(restarted.check(&ticket.to_string()), Err(Refusal::Revoked));
@@ -205,7 +205,7 @@ fn a_ticket_outlasts_the_removal_of_its_stream_but_not_its_revocation() {
     assert!(source.check(&ticket.to_string()).is_err());
     source.setup.publishers[0].max_bits_per_s = 1_000;
     assert!(source.check(&ticket.to_string()).is_ok());
-    source.revoke_and_save(&ticket).unwrap();
+    source.revoke(&ticket).and_then(|()| source.save()).unwrap();
     assert!(source.check(&ticket.to_string()).is_err());
 }
 

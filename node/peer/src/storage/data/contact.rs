@@ -14,7 +14,6 @@ use std::{fmt, str::FromStr};
 pub struct Contact {
     /// The network that it belongs to, if that was said.
     pub network: Option<Hash>,
-    /// The peer.
     pub peer: PeerId,
     /// Its address, a multiaddress.
     pub address: String,

@@ -68,7 +68,6 @@ impl Folder {
         Folder(path.into())
     }
 
-    /// Its path.
     pub fn path(&self) -> &Path {
         &self.0
     }
@@ -102,7 +101,6 @@ impl Folder {
         journal.unwrap_or_else(|| self.unused())
     }
 
-    /// The genesis.
     pub fn genesis(&self) -> PathBuf {
         self.0.join("genesis.toml")
     }

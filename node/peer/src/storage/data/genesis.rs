@@ -47,7 +47,7 @@ struct File {
     network: Spanned<String>,
     name: Spanned<String>,
     seed: Spanned<String>,
-    /// Not there in the files of networks that follow protocol version 0, which older programs read as well.
+    /// Not there in the files of networks that follow protocol version 0.
     #[serde(default = "first_rules", skip_serializing_if = "are_first")]
     rules: Spanned<ProtocolVersion>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -19,7 +19,6 @@ const BYTES: usize = 32 + 64;
 pub struct Invitation {
     /// The peer that invites.
     pub by: PeerId,
-    /// Its signature.
     pub signature: Signature,
 }
 

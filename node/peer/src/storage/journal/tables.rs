@@ -46,7 +46,6 @@ pub type Met = Vec<(PeerId, Vec<String>)>;
 /// The cluster where a peer has or looks for its place, once it has left its first one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Home {
-    /// The cluster.
     pub cluster: u64,
     /// The clusters that it left, and the newest epoch of each that it may have taken part in.
     pub left: BTreeMap<u64, u64>,

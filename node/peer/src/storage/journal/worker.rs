@@ -45,7 +45,6 @@ pub(crate) enum Done {
     Send {
         /// The receivers.
         to: Vec<PeerId>,
-        /// The frame.
         frame: Frame,
         /// How urgent it is.
         class: Class,
