@@ -26,7 +26,7 @@ test("each catalogue is listed, and served", () => {
     files.sort(),
     LANGUAGES.map((language) => `${language}.json`),
   );
-  const served = readFileSync(new URL("../../src/api/http/page.rs", FOLDER), "utf8");
+  const served = readFileSync(new URL("../src/lib.rs", FOLDER), "utf8");
   assert.deepEqual(
     files.filter((name) => !served.includes(`"/lang/${name}"`)),
     [],

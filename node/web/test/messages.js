@@ -16,21 +16,21 @@ const PLAYERS = [
 const REPLACED = /^(This browser cannot|Paused|The show has ended|The source is sending nothing|The node answered)/;
 /** The node's refusals that are errors of a type. */
 const TYPES = [
-  ["tickets/mod.rs", "enum Refusal"],
-  ["tickets/access.rs", "enum Denial"],
-  ["storage/data/ticket.rs", "A text that is no ticket"],
-  ["chat/room.rs", "enum Refusal"],
+  ["channel/src/tickets/mod.rs", "enum Refusal"],
+  ["channel/src/tickets/access.rs", "enum Denial"],
+  ["peer/src/storage/data/ticket.rs", "A text that is no ticket"],
+  ["channel/src/chat/room.rs", "enum Refusal"],
 ];
 /** Its other refusals, by their beginnings. */
 const SENTENCES = [
-  ["api/http/channel/gate.rs", "This channel is private"],
-  ["api/http/chat.rs", "Open the channel's own page"],
-  ["api/http/downloads.rs", "too many downloads"],
-  ["api/http/people.rs", "There is no page"],
-  ["api/http/plain.rs", "This channel is private"],
-  ["api/http/recordings.rs", "this recording is hidden"],
-  ["api/http/replay.rs", "the streamer's uplink is short"],
-  ["api/http/tabs.rs", "This page and the node"],
+  ["channel/src/routes/channel/gate.rs", "This channel is private"],
+  ["channel/src/routes/chat.rs", "Open the channel's own page"],
+  ["channel/src/routes/downloads.rs", "too many downloads"],
+  ["http/src/people.rs", "There is no page"],
+  ["http/src/plain.rs", "This channel is private"],
+  ["channel/src/routes/recordings.rs", "this recording is hidden"],
+  ["channel/src/routes/replay.rs", "the streamer's uplink is short"],
+  ["channel/src/routes/tabs.rs", "This page and the node"],
 ];
 
 const read = (/** @type {string} */ path) => readFileSync(new URL(path, WEB), "utf8");
@@ -61,12 +61,12 @@ export function foreignSentences() {
   const said = all(code, /"([A-Z][^"\n]* [^"\n]*\.)"|`([A-Z$][^`\n]* [^`\n]*\.)`/g).filter((it) => !REPLACED.test(it));
   const typed = TYPES.flatMap(([path, start]) =>
     all(
-      read(`../src/${path}`)
+      read(`../${path}`)
         .split(start)[1]
         .split(/^(?:\}|impl)/m)[0],
       /#\[error\(\s*"([^"]+)"/g,
     ),
   );
-  const others = SENTENCES.map(([path, start]) => start + read(`../src/${path}`).split(`"${start}`)[1].split('"')[0]);
+  const others = SENTENCES.map(([path, start]) => start + read(`../${path}`).split(`"${start}`)[1].split('"')[0]);
   return [...said.map((it) => it.replaceAll("${", "{")), ...typed, ...others].map(asSentence);
 }
