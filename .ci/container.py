@@ -256,8 +256,7 @@ def show(container: Container, until_stopped: ExitStack, site: str, stun_port: i
 
     # The first tab starts the STUN server.
     upgrade = "-H Connection:upgrade -H Upgrade:websocket -H Sec-WebSocket-Version:13 -H Sec-WebSocket-Key:" + "A" * 22
-    address = f"{site}/live.ws?version=4&ticket={ticket(site)}"
-    with beside("outside", f"curl --silent --insecure --http1.1 {upgrade}== '{address}'"):
+    with beside("outside", f"curl --silent --insecure --http1.1 {upgrade}== {site}/live.ws?ticket={ticket(site)}"):
         seen = wait("STUN", lambda: on("outside", f"python3 -c {shlex.quote(STUN)} {DOMAIN} {stun_port} 2>/dev/null"))
         assert seen.strip() == OUTSIDE
 

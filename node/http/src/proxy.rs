@@ -97,7 +97,7 @@ mod tests {
         ] {
             let headers = lines
                 .lines()
-                .map(|it| (FORWARDED_FOR, it.parse().unwrap()))
+                .map(|it| (FORWARDED_FOR, it.as_bytes().try_into().unwrap()))
                 .collect();
             assert_eq!(
                 proxies.client(peer.parse().unwrap(), &headers).to_string(),

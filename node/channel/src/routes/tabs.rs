@@ -115,9 +115,8 @@ pub(super) struct Request {
     quality: Option<Quality>,
     /// A tab that connects again under the same number keeps its session.
     player: Option<u64>,
-    /// The tab's [`VERSION`].
-    #[serde(default)]
-    version: u8,
+    /// The [`VERSION`] that the tab needs; whoever names none gets this node's.
+    version: Option<u8>,
     /// For an extra socket, the secret of its session and its number.
     session: Option<u64>,
     socket: Option<u8>,
@@ -239,8 +238,8 @@ async fn serve(
 ) -> Result<(), End> {
     let tickets = streaming.tickets().clone();
     let ticket = tickets.accept(&request.ticket)?;
-    if request.version != VERSION {
-        streaming.tabs().note_other_version(request.version);
+    if let Some(other) = request.version.filter(|it| *it != VERSION) {
+        streaming.tabs().note_other_version(other);
         return Err(End::Refused(StatusCode::UPGRADE_REQUIRED, RELOAD.into()));
     }
     let number = request.player.or_else(|| getrandom::u64().ok());

@@ -79,10 +79,7 @@ fn beside_a_visitor_one_tab_of_this_host_is_outside_the_upload_limit() {
     let link = live.ask(&["link"])["link"].take();
     let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
     let ticket = ticket.split_once('.').unwrap().0;
-    let address = format!(
-        "ws://{}/live.ws?version={VERSION}&ticket={ticket}",
-        live.at()
-    );
+    let address = format!("ws://{}/live.ws?ticket={ticket}", live.at());
     let (direct, proxied) = (("Accept", "*/*"), ("Via", "1.1 proxy"));
     let headers = [("X-Forwarded-For", "203.0.113.1"), proxied, direct, direct];
     let mut tabs = headers.map(|(name, value)| {
@@ -116,7 +113,7 @@ fn a_tab_of_another_version_is_told_to_reload_and_each_version_is_logged_once() 
     let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
     let ticket = ticket.split_once('.').unwrap().0;
     let [older, newer] = [VERSION - 1, VERSION + 1].map(|it| format!("&version={it}"));
-    for version in [&older, &older, "", &newer] {
+    for version in [&older, &older, &newer] {
         let address = format!("ws://{}/live.ws?ticket={ticket}{version}", live.at());
         let mut tab = tungstenite::connect(address).unwrap().0;
         let answer: Value = serde_json::from_slice(&tab.read().unwrap().into_data()).unwrap();
@@ -126,7 +123,7 @@ fn a_tab_of_another_version_is_told_to_reload_and_each_version_is_logged_once() 
     }
     let source = live.process.as_ref().unwrap();
     source.logs(&format!("its tab protocol is {}", VERSION + 1));
-    assert_eq!(source.log().matches("is told to reload").count(), 3);
+    assert_eq!(source.log().matches("is told to reload").count(), 2);
 }
 
 #[test]

@@ -77,7 +77,7 @@ pub fn producer(headers: &HeaderMap) -> Result<Option<Producer>, Refused> {
 }
 
 pub(crate) fn set(headers: &mut HeaderMap, name: &'static str, value: impl ToString) {
-    if let Ok(value) = value.to_string().parse() {
+    if let Ok(value) = value.to_string().into_bytes().try_into() {
         headers.insert(name, value);
     }
 }
