@@ -286,7 +286,7 @@ impl Stream {
             .keyframe_after(cursor)
             .filter(|_| self.state.playout.has_played);
         let until = keyframe.map_or(until, |next| {
-            until.min(next.first_seen + self.hold_up(segment))
+            until.min(next.first_seen + self.hold_up(cursor, segment))
         });
         if context.now < until {
             self.state.wake_at(until);
@@ -294,13 +294,10 @@ impl Stream {
         context.now >= until
     }
 
-    /// Live video counts for more than a newcomer's first segments, those after a gap, or the last ones before an outage.
-    fn hold_up(&self, missing: &Segment) -> Duration {
-        let skipped = self
-            .state
-            .window
-            .values()
-            .filter(|it| it.played && !it.is_decoded());
+    /// Live video counts for more than a newcomer's first segments, those after a gap, or any while most are skipped.
+    fn hold_up(&self, cursor: SegmentNumber, missing: &Segment) -> Duration {
+        let recent = self.state.window.range(cursor.saturating_sub(OUTAGE)..);
+        let skipped = recent.filter(|(_, it)| it.played && !it.is_decoded());
         match missing.backlog
             || self.state.playout.discontinuity
             || skipped.count() as u64 > OUTAGE / 2
