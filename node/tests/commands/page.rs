@@ -176,11 +176,12 @@ fn check_metrics(text: &str) {
 
 /// The dashboard and the alarms ask for nothing that a node does not count.
 fn check_dashboard(metrics: &str) {
+    const LOG_TARGET: &str = "hamlet_transport";
     let dashboard = include_str!("../../../docs/grafana.json");
     let asked: BTreeSet<&str> = [dashboard, REFERENCE]
         .into_iter()
         .flat_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_'))
-        .filter(|word| word.starts_with("hamlet_") && !word.starts_with("hamlet_node"))
+        .filter(|word| word.starts_with("hamlet_") && *word != LOG_TARGET)
         .collect();
     assert!(asked.len() > 10, "{asked:?}");
     let counted = |name: &&str| metrics.lines().any(|line| line.starts_with(*name));

@@ -197,7 +197,7 @@ fn records_expire_at_every_member_though_nobody_writes() {
 #[test]
 fn other_networks_say_why_they_have_no_topics() {
     // Only a stored network has protocol version 0.
-    let stored = Town::with(1, "");
+    let stored = Town::found(1, &[]);
     let path = stored.peer(0).join("genesis.toml");
     let mut old = genesis::read(&path).unwrap().genesis().clone();
     old.rules = 0;
