@@ -9,6 +9,8 @@ use std::collections::VecDeque;
 pub(super) const SERVE_EVERY: Duration = Duration::from_millis(25);
 /// The compressed files of a page with their TLS handshakes, and the part of them that one turn sends.
 pub(super) const PAGE_BYTES: u64 = 290_000;
+/// The text in which a node names its version and the quality to a new tab.
+pub(super) const GREETING_BYTES: u64 = 45;
 const PIECE_BYTES: u64 = 16 << 10;
 /// TCP keeps about this queue in the uplink.
 pub(super) const DOWNLOAD_QUEUE: Duration = Duration::from_millis(200);
