@@ -39,7 +39,8 @@ Exit codes:
      have the address
   5  the input is broken, or not in the expected format
   6  the node cannot be reached, or has stopped
-  7  the network refuses: not a publisher, not the owner, over the rate, or no such stream
+  7  the network refuses: not a publisher, not the owner, over the rate, no such stream, or a peer
+     runs another version
   8  the disk is full or failing; try again once there is space";
 
 impl Kind {

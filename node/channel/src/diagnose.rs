@@ -135,16 +135,16 @@ pub fn other_version(
 ) -> Option<Diagnosis> {
     let peers = status.transport.other_versions.iter();
     let peers = peers.filter(|it| matters(it));
-    let newer = peers.clone().filter(|it| it.is_newer).count();
-    let says = match (peers.count(), newer) {
-        (0, _) => return None,
-        (1, 0) => "a peer runs another version of Hamlet, an older one than this node".into(),
-        (1, _) => "a peer runs another version of Hamlet, a newer one than this node".into(),
-        (all, newer) => format!(
-            "{all} peers run another version of Hamlet, {} an older one than this node and {newer} a newer one",
-            all - newer
-        ),
+    let age = match peers.clone().any(|it| it.is_newer) {
+        true => "a newer",
+        false => "an older",
     };
+    let who = match peers.count() {
+        0 => return None,
+        1 => "a peer runs".to_owned(),
+        all => format!("{all} peers run"),
+    };
+    let says = format!("{who} another version of Hamlet, {age} one than this node");
     Reason::OtherVersion.because(says, UPGRADE)
 }
 

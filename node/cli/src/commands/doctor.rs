@@ -205,11 +205,10 @@ fn links(status: &Status) -> Finding {
     match (connected, wanted) {
         // Viewers come to a source, and leave it again.
         (0, 1..) if !(status.term.is_some() && status.streams.iter().any(|stream| stream.own)) => {
-            Finding::wrong(
-                "links",
-                found,
-                "check that other nodes run, and that nothing here blocks UDP and TCP towards them",
-            )
+            let usual =
+                "check that other nodes run, and that nothing here blocks UDP and TCP towards them";
+            let remedy = status.other_version.as_ref().map_or(usual, |it| &it.remedy);
+            Finding::wrong("links", found, remedy)
         }
         _ => Finding::fine("links", found),
     }
