@@ -154,7 +154,6 @@ impl Arguments {
             keyframes: self.keyframes,
             background: self.background,
             duration: self.seconds,
-            ..Audience::default()
         }
     }
 }
