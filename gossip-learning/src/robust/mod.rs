@@ -2,7 +2,7 @@
 //!
 //! A [`Rule`] makes one model of the own one and several received ones, of which at most `f` are
 //! assumed to be wrong in any way. The classic rules want more than 2f models (Bulyan 4f + 3); where
-//! fewer have come, `f` is taken as what their number allows. [`clip`] is the rule for two peers; [`judge`]
+//! fewer have come, `f` is taken as what their number allows. `clip` is the rule for two peers; [`judge`]
 //! says of one model whether it may be merged at all, [`Record`] of one link whether anything may that comes over it.
 //! Where all peers take rounds together, a panel weighs all models of a round by sketches of them.
 //!

@@ -3,7 +3,7 @@
 //! | module | what is in it |
 //! | --- | --- |
 //! | [`commands`] | the command line |
-//! | [`client`] | the HTTP client with which commands reach a running node |
+//! | `client` | the HTTP client with which commands reach a running node |
 //! | [`demo`] | a network in one process |
 //! | [`bench`](mod@bench) | benchmarks of what users see |
 //! | `flow` | pipes between topics |

@@ -188,7 +188,7 @@ impl Topic {
     ///
     /// # Errors
     /// If a record is too large or lacks the key that a table needs, the records have more than 8 MiB together, the topic was
-    /// deleted, or the cluster has no quorum. After an error of kind [`Unreachable`](crate::ErrorKind::Unreachable) they may still
+    /// deleted, or the cluster has no quorum. After an error of kind [`Unreachable`](Kind::Unreachable) they may still
     /// be appended.
     pub async fn append(
         &self,

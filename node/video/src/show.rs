@@ -1,6 +1,6 @@
 //! What a show is, for the page, the playlist and the archive alike.
 //!
-//! A show is **live** while its segments come, **interrupted** after [`SILENT`] without one, and **over** after [`OVER`]. A new one also
+//! A show is **live** while its segments come, **interrupted** after [`SILENT`] without one, and **over** after `OVER`. A new one also
 //! begins with another kind of source, with another codec, and when the source returns under another title.
 
 use hamlet_media::ts::{

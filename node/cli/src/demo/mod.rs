@@ -1,6 +1,6 @@
 //! `hamlet demo`: a network of real peers in this process, with a stream through it.
 //!
-//! Every peer is a [`Node`](crate::Node) with its own key, data folder, sockets and state machine, and they talk over libp2p connections on the loopback address. One
+//! Every peer is a [`Node`](hamlet_runtime::Node) with its own key, data folder, sockets and state machine, and they talk over libp2p connections on the loopback address. One
 //! publishes, and all others receive.
 //!
 //! | module | what is in it |

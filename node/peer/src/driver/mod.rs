@@ -1,4 +1,4 @@
-//! Runs a [`Peer`](hamlet_overlay::peer::Peer) over a transport.
+//! Runs a [`Peer`] over a transport.
 //!
 //! One task (`run`) owns the peer: it feeds it frames, wake-ups and requests with the time of a monotonic clock, and does
 //! what it asks for. It never waits for the network or for a reader: sending only queues, and readers of segments and events

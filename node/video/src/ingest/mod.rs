@@ -6,7 +6,7 @@
 //! | [`source`] | where bytes come from: standard input, a file, the bundled clip, once or in a loop |
 //! | [`live`] | sources that are sent here while they happen: UDP, RTMP, and SRT through ffmpeg |
 //! | [`certificate`] | how fast a key may publish |
-//! | [`container`] | other containers than MPEG-TS, which go through ffmpeg |
+//! | `container` | other containers than MPEG-TS, which go through ffmpeg |
 //! | [`ffmpeg`] | an ffmpeg that feeds us |
 //! | [`transport_stream`] | MPEG-TS at the pace of its own clock, cut where decoders can start |
 //! | [`raw`] | any bytes, at the pace at which they come |

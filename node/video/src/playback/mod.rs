@@ -5,7 +5,7 @@
 //! | `player` | the newest segments, and ordinary players: the transport stream as it was published |
 //! | `arrivals`, `expiry` | all of them: which segments are withdrawn, and when those of a finished show are |
 //! | `adaptive` | a source's own tabs, browsers and playlists: the video at a lower rate, while that is needed |
-//! | [`browser`], [`mp4`] | browsers: the same video and sound as fragmented MP4 |
+//! | [`browser`] | browsers: the same video and sound as fragmented MP4 |
 //! | `proven` | tabs that verify and relay: signed headers, and shards with their Merkle paths |
 //! | `qualities` | these and playlists: the qualities of a stream |
 //! | [`hls`], `master_playlist` | phones and television sets: a playlist of transport streams |

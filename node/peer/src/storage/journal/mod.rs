@@ -112,7 +112,7 @@ pub struct Journal {
 impl Journal {
     /// Opens the journal in this file, or begins one if there is none or the file is empty. If `unused` exists, the peer has
     /// never said anything, and the file is removed; otherwise the peer no longer knows what it said. Nor does it if the journal is a
-    /// copy, until that is [trusted](Journal::trust_copy).
+    /// copy, until that is trusted (`trust_copy`).
     pub fn open(path: &Path, unused: &Path) -> Result<Journal, JournalError> {
         let refused = |error: io::Error| failed(path, error.into());
         let mut journal = Journal {

@@ -106,7 +106,7 @@ impl PortMappings {
         self.first.clone()
     }
 
-    /// Deletes the mappings at the gateway, and returns within [`CLOSE_TIMEOUT`] whether it answers or not.
+    /// Deletes the mappings at the gateway, and returns within `CLOSE_TIMEOUT` whether it answers or not.
     pub async fn close(mut self) {
         // Fails if there are no ports, and so no task.
         let _ = self.stop.send(());
