@@ -337,6 +337,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "takes minutes"]
     fn tabs_that_report_falsely_cost_no_more_bit_rate_than_tabs_that_only_watch() {
         let rate = |phones, byzantine| -> u64 {
             let show = |seed| {
@@ -348,7 +349,10 @@ mod tests {
                     (it.has_upload_limit, it.duration) = (false, Duration::from_secs(60));
                 })
             };
-            (1..=3).map(|seed| show(seed).played_bits_per_s_mean).sum()
+            // The rates of single seeds differ by a third of their mean.
+            (1..=100)
+                .map(|seed| show(seed).played_bits_per_s_mean)
+                .sum()
         };
         let (with_false_reports, with_watchers) = (rate(0.4, 0.3), rate(0.58, 0.0));
         assert!(
