@@ -70,7 +70,7 @@ where
 /// Decodes UTF-8, UTF-16 with a byte order mark, and the code pages in which Excel saves CSV.
 ///
 /// # Errors
-/// [`TextError`] for bytes that are no text, and for text that is damaged.
+/// [`TextError`] for bytes that are no text, and for text that is damaged or of mixed encodings.
 pub fn decode(bytes: &[u8]) -> Result<Decoded<'_>, TextError> {
     let guess = str::from_utf8(bytes).is_err().then(|| {
         // chardetng takes a column of `£` or `µg` for Japanese. Words of other scripts have more such bytes in a row.
@@ -92,6 +92,14 @@ pub fn decode(bytes: &[u8]) -> Result<Decoded<'_>, TextError> {
             at,
             "a zero byte, so this is not text: save a spreadsheet as CSV, unpack an archive, save text as UTF-8",
         );
+    }
+    // Accents in UTF-8 beside those of a code page would turn into other letters.
+    if encoding == WINDOWS_1252 && bytes.utf8_chunks().any(|it| !it.valid().is_ascii()) {
+        let before = bytes.utf8_chunks().next().map_or("", |it| it.valid());
+        return Err(TextError {
+            line: 1 + before.matches('\n').count() as u64,
+            problem: "the file mixes UTF-8 with another encoding: save it as UTF-8",
+        });
     }
     if is_damaged && let Some(at) = text.find(char::REPLACEMENT_CHARACTER) {
         return wrong(at, "damaged text: save the file again, as UTF-8");
@@ -157,6 +165,8 @@ mod tests {
         assert!(problem(b"a\n\xff\0").starts_with("line 2: a zero byte"));
         assert!(problem(&utf16(TEXT, u16::to_le_bytes)).ends_with("save text as UTF-8"));
         assert!(problem(b"\xef\xbb\xbfa\n\n\xe9").starts_with("line 3: damaged text"));
+        let mixed = ["é\n\n".as_bytes(), b"\xe9"].concat();
+        assert!(problem(&mixed).starts_with("line 3: the file mixes UTF-8"));
         // A character cut in half.
         assert!(problem(b"\xff\xfea\0\n\0b").starts_with("line 2: damaged text"));
     }
