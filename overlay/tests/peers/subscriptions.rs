@@ -250,6 +250,9 @@ fn nobody_subscribes_whom_the_network_does_not_admit() {
     town.run_for(seconds(5));
     assert!(reception(&town, uninvited).source_connected);
     assert!(!town.course.played.contains_key(&uninvited));
+    // So it learns no addresses either, also in this network without an owner.
+    assert_eq!(town.network.owner(), None);
+    assert_eq!(town.peers[&town.source()].connected_peers(), []);
 }
 
 #[test]

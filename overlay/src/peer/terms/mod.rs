@@ -90,12 +90,9 @@ impl Peer {
     }
 
     /// Whether a linked peer has yet to show its invitation. Until then it learns no addresses, and applications do not hear of it.
-    /// That holds only in a network with an owner.
     pub(super) fn is_uninvited(&self, peer: PeerId) -> bool {
         let network = &self.context.view.founding;
-        matches!(network.admitted().policy, Admission::Invitation { .. })
-            && network.owner().is_some()
-            && !self.is_admitted(peer)
+        matches!(network.admitted().policy, Admission::Invitation { .. }) && !self.is_admitted(peer)
     }
 
     /// Takes part in roll calls from now on, if the network has an owner.
