@@ -70,6 +70,8 @@ pub enum Reason {
     NotRecording,
     /// The recording waits for the disk.
     SlowDisk,
+    /// A recording exceeds the upload limit.
+    SlowReplay,
     /// The disk takes no more segment numbers.
     NoNumbers,
     /// A file of the channel cannot be read.

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use hamlet_media::{
     flv::{Remuxer, Tag},
     rtmp::Session,
-    sps::Sps,
     ts::packet::{PACKET_BYTES, Packet},
+    ts::sps::Sps,
 };
 use rtmp_runtime::client::{ClientConfig, ClientSession};
 

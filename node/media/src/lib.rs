@@ -7,13 +7,15 @@
 //! | [`ts`] | reads MPEG-TS, which the network carries, and cuts it into segments |
 //! | [`mp4`] | remuxes segments to fragmented MP4, for browsers |
 //! | [`export`] | remuxes them to one seekable MP4 file |
-//! | [`sps`] | reads the size and rate that H.264 video declares |
+//! | [`encoding`] | takes it apart into frames for an encoder |
+//! | [`format`](mod@format) | finds the timestamps and formats that playlists name |
 
+pub mod encoding;
 pub mod export;
 pub mod flv;
+pub mod format;
 pub mod mp4;
 pub mod rtmp;
-pub mod sps;
 pub mod ts;
 
 #[cfg(test)]

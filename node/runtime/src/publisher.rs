@@ -2,7 +2,7 @@
 
 use hamlet_base::error::{Failure as Error, Kind};
 use hamlet_peer::{config::Rate, driver::Stopped};
-use hamlet_video::ingest::{self, Format, Input, Published, ffmpeg::Encoding, source};
+use hamlet_video::ingest::{self, Format, Input, Published, source};
 use std::{
     path::Path,
     sync::{Arc, Weak},
@@ -25,19 +25,11 @@ pub struct Publisher(pub(crate) Weak<ingest::Publisher>);
 
 impl Publisher {
     /// Publishes a source as `hamlet publish` names it: a video file, or an address to listen on for an encoder (`udp://`, `srt://`
-    /// or `rtmp://`). SRT, RTMP and containers other than MPEG-TS need ffmpeg. Any other file is for
+    /// or `rtmp://`). SRT, containers other than MPEG-TS, and files that browsers cannot play need ffmpeg. Any other file is for
     /// [`publish_reader`](Publisher::publish_reader) with [`Format::Bytes`].
     pub async fn publish_source(&self, name: impl AsRef<Path>) -> Result<Published, Error> {
         let allowed = self.allowed_rate(None).await?;
-        let opening = source::Opening {
-            ffmpeg: source::FFMPEG.into(),
-            transcode: false,
-            encoding: allowed.map_or_else(Encoding::default, |rate| Encoding {
-                bits_per_s: rate.bits_per_s,
-            }),
-            repeat: false,
-        };
-        let (input, format) = opening.open(name.as_ref()).await?;
+        let (input, format) = source::open(name.as_ref(), source::FFMPEG.as_ref(), allowed).await?;
         self.publish_at(input, format, None).await
     }
 

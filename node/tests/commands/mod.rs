@@ -13,6 +13,6 @@ mod losses;
 mod members;
 mod outputs;
 mod page;
-mod playback;
+pub mod playback;
 mod processes;
 mod stored_shows;

@@ -323,7 +323,7 @@ async fn the_page_says_what_browsers_cannot_play_and_what_to_do() {
 }
 
 /// The player of playlists that pages use where the browser has none, from the registry of npm.
-fn hls_js() -> String {
+pub fn hls_js() -> String {
     let folder = npm_packages(&["hls.js@1.7.5"]);
     let script = folder.join("node_modules/hls.js/dist/hls.light.min.js");
     std::fs::read_to_string(script).unwrap()

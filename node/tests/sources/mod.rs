@@ -2,6 +2,7 @@
 
 mod encoder;
 mod film;
+mod lowering;
 mod rtmp;
 mod rtmp_client;
 mod stage;
@@ -292,7 +293,7 @@ fn a_stream_over_its_certificate_is_told_what_to_do() {
 
 #[test]
 #[ignore = "needs ffmpeg"]
-fn streams_that_browsers_cannot_play_are_reported_and_can_be_converted() {
+fn files_that_browsers_cannot_play_are_converted_or_refused_unless_their_format_is_named() {
     let ffmpeg = tool("ffmpeg");
     let stage = Stage::begin();
     let folder = stage.folder();
@@ -315,6 +316,16 @@ fn streams_that_browsers_cannot_play_are_reported_and_can_be_converted() {
         ),
         ("open.ts", open, "key frames that stand alone"),
         (
+            "deep.mp4",
+            "-c:v libx264 -preset ultrafast -pix_fmt yuv444p -c:a aac",
+            "",
+        ),
+        (
+            "camera.mov",
+            "-c:v libx264 -preset ultrafast -pix_fmt yuv420p -c:a pcm_s16le",
+            "",
+        ),
+        (
             "small.webm",
             "-c:v libvpx -deadline realtime -c:a libopus",
             "",
@@ -324,15 +335,17 @@ fn streams_that_browsers_cannot_play_are_reported_and_can_be_converted() {
         make(&ffmpeg, &format!("{VIDEO} {SOUND} -t 4 {codecs}"), &file);
         let file = file.to_str().unwrap();
         if !said.is_empty() {
-            let publisher = stage.publish(&[file]);
+            let publisher = stage.publish(&[file, "--format", "ts"]);
             publisher.logs(said);
             assert!(publisher.log().contains("--transcode"));
             stage.node.logs(said);
         }
-        // WebM has to be converted in any case.
-        let words = [file, "--transcode", "--loop"];
-        let words = &words[..if said.is_empty() { 1 } else { 3 }];
-        let mut publisher = stage.publish(words);
+        let mut refused = stage.publish(&[file, "--ffmpeg", "/nowhere/ffmpeg"]);
+        assert!(
+            !refused.wait().success() && refused.log().contains("install it"),
+            "{name}"
+        );
+        let mut publisher = stage.publish(&[file, "--loop"]);
         stage.wait_for_codecs("avc1", "mp4a", &mut publisher);
     }
 }
@@ -393,7 +406,7 @@ async fn sound_that_pauses_does_not_stop_the_video() {
         &format!("{talk} {VIDEO} -map 1 -map 0 -t 12 {X264}"),
         &file,
     );
-    let (input, format) = source::open(&file, &ffmpeg).await.unwrap();
+    let (input, format) = source::open(&file, &ffmpeg, None).await.unwrap();
     let options = ingest::Options::new(
         format,
         None,
@@ -442,4 +455,16 @@ fn a_file_that_is_cut_off_is_published_and_fails() {
         assert_eq!(publisher.log().contains("is cut off"), code == 5);
         assert!(stage.published() > 0);
     }
+}
+
+/// What publishers send to an address.
+async fn listen(ffmpeg: &str, url: &str, conversion: source::Conversion) -> ingest::Input {
+    let ffmpeg = ingest::ffmpeg::Ffmpeg::new(ffmpeg);
+    let opening = source::Opening {
+        transcoder: ingest::transcoder::Transcoder::new(ffmpeg, None, Default::default()),
+        conversion,
+        repeat: false,
+    };
+    let listening = opening.listen(url.parse().unwrap(), Default::default());
+    listening.await.unwrap()
 }

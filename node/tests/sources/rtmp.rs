@@ -4,10 +4,11 @@ use super::{
     address,
     encoder::{Encoder, SOUND, VIDEO, X264, make},
     film::Film,
+    listen,
     stage::Stage,
 };
 use crate::support::tools::tool;
-use hamlet_video::ingest::{ffmpeg::Encoding, live::ffmpeg::listen_and_encode};
+use hamlet_video::ingest::source::Conversion;
 use std::{
     io::{Read, Write},
     net::TcpStream,
@@ -16,11 +17,9 @@ use std::{
 };
 
 /// What comes of a film that is sent by RTMP, to a port that health checks and idle clients have visited first.
-async fn published(film: &Film, ffmpeg: &str, encoding: Option<Encoding>) -> Film {
+async fn published(film: &Film, ffmpeg: &str, conversion: Conversion) -> Film {
     let url = address("rtmp", "/live/key");
-    let mut input = listen_and_encode(ffmpeg.as_ref(), &url.parse().unwrap(), encoding)
-        .await
-        .unwrap();
+    let mut input = listen(ffmpeg, &url, conversion).await;
     let connect = |_| TcpStream::connect(url.split('/').nth(2).unwrap()).unwrap();
     for mut check in (0..10).map(connect) {
         check.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
@@ -43,7 +42,7 @@ async fn published(film: &Film, ffmpeg: &str, encoding: Option<Encoding>) -> Fil
 #[ignore = "needs ffmpeg"]
 async fn h264_and_aac_arrive_unchanged_without_ffmpeg() {
     let film = Film::made(&format!("{VIDEO} {SOUND} -t 3 {X264} -bf 2 -f flv"));
-    let got = published(&film, "/nowhere/ffmpeg", None).await;
+    let got = published(&film, "/nowhere/ffmpeg", Conversion::ForBrowsers).await;
     let [sent, got] = [film, got].map(|it| {
         let [video, audio] = ["v", "a"].map(|track| it.frames(track, "pts_time"));
         let ms: Vec<f64> = video
@@ -62,12 +61,12 @@ async fn h264_and_aac_arrive_unchanged_without_ffmpeg() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs ffmpeg"]
 async fn other_codecs_go_through_ffmpeg() {
-    for (codecs, encoding, audio) in [
-        ("-c:a mp3", None, "Audio: mp3"),
-        ("-c:v flv1", Some(Encoding::default()), "Audio: aac"),
+    for (codecs, conversion, audio) in [
+        ("-c:a mp3", Conversion::ForBrowsers, "Audio: mp3"),
+        ("-c:v flv1", Conversion::Always, "Audio: aac"),
     ] {
         let film = Film::made(&format!("{VIDEO} {SOUND} -t 3 {X264} {codecs} -f flv"));
-        let got = published(&film, "ffmpeg", encoding).await;
+        let got = published(&film, "ffmpeg", conversion).await;
         let described = got.read("-hide_banner");
         assert!(
             described.contains("Video: h264") && described.contains(audio),

@@ -8,7 +8,7 @@ use crate::support::{
     town::{Town, free_ports, run, wait},
 };
 use futures::StreamExt;
-use hamlet_video::ingest::{CLIP, live::ffmpeg::listen};
+use hamlet_video::ingest::{CLIP, source::Conversion};
 use std::{fs, io::Write, process::Command, time::Duration};
 use tokio::time::timeout;
 
@@ -87,7 +87,7 @@ async fn an_srt_passphrase_is_in_no_command_line_and_the_bytes_arrive_unchanged(
     let secret = format!("only-{}", std::process::id());
     let url = address("srt", &format!("?passphrase={secret}:a'b;c[d],e\\f"));
     let ffmpeg = tool("ffmpeg");
-    let mut input = listen(&ffmpeg, &url.parse().unwrap()).await.unwrap();
+    let mut input = super::listen("ffmpeg", &url, Conversion::ForBrowsers).await;
     for process in fs::read_dir("/proc").unwrap().flatten() {
         let words = fs::read(process.path().join("cmdline")).unwrap_or_default();
         assert!(!String::from_utf8_lossy(&words).contains(&secret));

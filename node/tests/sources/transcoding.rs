@@ -3,11 +3,12 @@
 use super::{
     encoder::{SOUND, VIDEO, X264},
     film::Film,
+    lowering::program,
     stage::Stage,
 };
-use crate::support::tools::{tool, write_script};
+use crate::support::tools::write_script;
 use futures::{StreamExt, stream};
-use hamlet_video::ingest::{ffmpeg::Encoding, live};
+use hamlet_video::ingest::{Format, ffmpeg::Ffmpeg, transcoder::Transcoder};
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -22,9 +23,9 @@ async fn transcoded(bytes: &[u8], ffmpeg: &Path) -> Film {
             sleep(Duration::from_millis(ms)).await;
             Ok(half.into())
         });
-    let address = "udp://127.0.0.1:1".parse().unwrap();
-    let output = live::ffmpeg::encode(ffmpeg, address, Box::pin(input), Encoding::default());
-    Film::recorded(&mut output.await.unwrap()).await
+    let transcoder = Transcoder::new(Ffmpeg::new(ffmpeg), None, Default::default());
+    transcoder.ffmpeg.probe("").await.unwrap();
+    Film::recorded(&mut transcoder.encode(Box::pin(input), Format::LiveTs)).await
 }
 
 fn sent(words: &str) -> Vec<u8> {
@@ -36,7 +37,10 @@ fn wrapped(folder: &Path, command: &str) -> PathBuf {
     let path = folder.join("ffmpeg");
     write_script(
         &path,
-        &format!("case $* in *libx264*) {command};; esac\nexec ffmpeg \"$@\""),
+        &format!(
+            "case $* in *force_key_frames*) {command};; esac\nexec {} \"$@\"",
+            program().display()
+        ),
     );
     path
 }
@@ -44,7 +48,7 @@ fn wrapped(folder: &Path, command: &str) -> PathBuf {
 #[tokio::test]
 #[ignore = "needs ffmpeg"]
 async fn a_stall_between_keyframes_costs_no_frame() {
-    let ffmpeg = tool("ffmpeg");
+    let ffmpeg = program();
     let got = transcoded(&sent(&format!("{VIDEO} -t 4 {X264} -g 999")), &ffmpeg).await;
     assert_eq!(got.frames("v", "width").len(), 120);
 }
@@ -52,7 +56,7 @@ async fn a_stall_between_keyframes_costs_no_frame() {
 #[tokio::test]
 #[ignore = "needs ffmpeg"]
 async fn a_turned_phone_and_late_audio_are_followed() {
-    let ffmpeg = tool("ffmpeg");
+    let ffmpeg = program();
     let parts = ["-an", "-an -s 180x320", "-s 180x320"]
         .map(|it| sent(&format!("{VIDEO} {SOUND} -t 1.5 {X264} {it}")));
     let got = transcoded(&parts.concat(), &ffmpeg).await;
@@ -66,7 +70,7 @@ async fn a_turned_phone_and_late_audio_are_followed() {
 #[tokio::test]
 #[ignore = "needs ffmpeg"]
 async fn slides_become_steady_video() {
-    let ffmpeg = tool("ffmpeg");
+    let ffmpeg = program();
     let got = transcoded(
         &sent(&format!("{VIDEO},fps=0.5 {SOUND} -t 10 {X264}")),
         &ffmpeg,
@@ -78,7 +82,7 @@ async fn slides_become_steady_video() {
 #[tokio::test]
 #[ignore = "needs ffmpeg"]
 async fn video_after_slides_gets_its_frame_rate_back_and_time_goes_on() {
-    let ffmpeg = tool("ffmpeg");
+    let ffmpeg = program();
     let source = "-f lavfi -i testsrc2=s=64x64:r=60,select='gt(t,3)+not(mod(n,60))'";
     let got = transcoded(&sent(&format!("{source} -t 9 {X264}")), &ffmpeg).await;
     let times = got.frames("v", "pts_time");
@@ -90,7 +94,7 @@ async fn video_after_slides_gets_its_frame_rate_back_and_time_goes_on() {
 #[tokio::test]
 #[ignore = "needs ffmpeg"]
 async fn video_does_not_wait_for_audio_that_is_only_announced() {
-    let ffmpeg = tool("ffmpeg");
+    let ffmpeg = program();
     let got = transcoded(
         &sent(&format!("{VIDEO} {SOUND} -t 4 {X264} -bsf:a noise=drop=1")),
         &ffmpeg,
@@ -101,10 +105,10 @@ async fn video_does_not_wait_for_audio_that_is_only_announced() {
 
 #[tokio::test]
 #[ignore = "needs ffmpeg"]
-async fn a_dead_ffmpeg_is_replaced_at_the_next_keyframe() {
+async fn a_dead_ffmpeg_is_replaced_at_once() {
     let folder = tempfile::tempdir().unwrap();
     let dies_once = wrapped(folder.path(), "mkdir \"$0.died\" && kill -9 $$");
-    let got = transcoded(&sent(&format!("{VIDEO} -t 7 {X264}")), &dies_once).await;
+    let got = transcoded(&sent(&format!("{VIDEO} -t 3 {X264} -g 999")), &dies_once).await;
     assert_eq!(got.frames("v", "width").len(), 3 * 30);
 }
 
@@ -133,7 +137,7 @@ fn only_a_slow_ffmpeg_is_reported(option: &str) {
             ffmpeg.to_str().unwrap(),
         ])
     });
-    slow.logs("transcoding is too slow");
+    slow.logs("ffmpeg is slower than the stream");
     stages[1].wait_for_video();
-    assert!(!fast.log().contains("too slow"), "{}", fast.log());
+    assert!(!fast.log().contains("slower"), "{}", fast.log());
 }

@@ -6,13 +6,11 @@
 
 use bytes::Bytes;
 use hamlet_consensus::wire;
-use hamlet_media::{
+use hamlet_media::ts::{
+    packet::{PACKET_BYTES, packets},
+    program::{PAT_PID, Tables},
     sps::Sps,
-    ts::{
-        packet::{PACKET_BYTES, Packet},
-        program::{PAT_PID, Tables},
-        trailer::{self, ABOUT_PID, QUALITY_PID},
-    },
+    trailer::{self, ABOUT_PID, QUALITY_PID},
 };
 use hamlet_overlay::{
     base::{
@@ -59,8 +57,7 @@ impl Program {
     /// Its packets in a payload, with an association table that lists it alone.
     pub fn rendition(&self, payload: &[u8]) -> Bytes {
         let mut rendition = Vec::with_capacity(payload.len());
-        let packets = payload.as_chunks().0.iter();
-        for packet in packets.filter_map(|bytes| Packet::new(*bytes)) {
+        for packet in packets(payload) {
             let pid = packet.pid();
             if pid == PAT_PID {
                 rendition.extend(self.association_table(packet.continuity()));
@@ -76,12 +73,7 @@ impl Program {
     /// What its video declares at the first keyframe in a payload.
     pub fn sps(&self, payload: &[u8]) -> Option<Sps> {
         let video = self.stream_pids[0].filter(|_| self.quality != AUDIO)?;
-        let packets = payload
-            .as_chunks()
-            .0
-            .iter()
-            .filter_map(|bytes| Packet::new(*bytes));
-        packets
+        packets(payload)
             .filter(|it| it.pid() == video)
             .find_map(|it| Sps::of(&it))
     }

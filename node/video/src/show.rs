@@ -4,7 +4,7 @@
 //! begins with another kind of source, with another codec, and when the source returns under another title.
 
 use hamlet_media::ts::{
-    packet::Packet,
+    packet::packets,
     program::{Elementary, Tables},
     trailer::{self, ABOUT_PID, About},
 };
@@ -84,8 +84,7 @@ pub struct Marks {
 impl Marks {
     pub fn of(payload: &[u8], has_keyframe: bool) -> Marks {
         let mut tables = Tables::default();
-        let packets = payload.as_chunks().0.iter().take_while(|_| has_keyframe);
-        for packet in packets.filter_map(|bytes| Packet::new(*bytes)) {
+        for packet in packets(payload).take_while(|_| has_keyframe) {
             tables.observe(&packet);
             if !tables.streams().is_empty() {
                 break;

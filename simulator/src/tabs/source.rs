@@ -26,7 +26,7 @@ const PAYLOAD_BYTES: [u64; 2] = [256, 80];
 const FINE: u64 = 24;
 /// The time from the choice of a rate until the first segment has it, and between the keyframes of such a rate.
 pub(crate) const ENCODER_START: Duration = Duration::from_millis(1750);
-const ENCODED_KEYFRAMES: Duration = Duration::from_secs(1);
+const ENCODED_KEYFRAMES: Duration = Duration::from_secs(2);
 /// What encoding anew adds to the latency.
 const ENCODING: Duration = Duration::from_millis(370);
 

@@ -6,6 +6,7 @@
 
 #[allow(clippy::disallowed_methods)]
 mod chunk;
+#[allow(clippy::disallowed_methods)]
 mod export;
 #[allow(clippy::disallowed_methods)]
 mod index;
@@ -22,9 +23,9 @@ pub(crate) mod tests;
 mod writer;
 
 pub use {
-    export::Mp4Export,
+    outline::{LONGEST_PART, Part},
     retention::Retention,
-    show::{Kept, Part},
+    show::Kept,
 };
 
 use bytes::Bytes;
@@ -217,6 +218,50 @@ impl Archive {
         shows.filter(|(kept, _)| kept.public || kept.until_over)
     }
 
+    fn show(&self, number: u64) -> Result<Show, Failure> {
+        let index = self.index();
+        Ok(index.shows[place(&index, number)?].clone())
+    }
+
+    fn offered_show(&self, number: u64) -> Option<Show> {
+        let index = self.index();
+        let (_, show) = self.offered_in(&index).find(|it| it.1.number == number)?;
+        Some(show.clone())
+    }
+
+    /// The parts of a show that viewers get, and whether more may follow. It blocks.
+    pub fn parts(&self, number: u64) -> Option<(Vec<Part>, Phase)> {
+        let (show, now) = (self.offered_show(number)?, self.machine.now());
+        let phase = match self.index().running(now) == Some(number) {
+            true if show.is_live(now) && self.is_recording() => Phase::Live,
+            true => Phase::Interrupted,
+            false => Phase::Over,
+        };
+        Some((show.parts(&self.folder), phase))
+    }
+
+    /// The part that begins with this segment, and its undamaged segments, if viewers get it. It blocks.
+    pub fn read_part(
+        &self,
+        number: u64,
+        first: SegmentNumber,
+    ) -> Option<(Part, Vec<(Claim, Bytes)>)> {
+        let show = self.offered_show(number)?;
+        let part = show
+            .parts(&self.folder)
+            .into_iter()
+            .find(|it| it.first == first)?;
+        let chunk = show.chunks.iter().rfind(|it| it.first <= first)?;
+        let mut reader = Reader::open(&chunk.path(&self.folder)).ok()?;
+        let segments = (0..reader.segments.len()).filter_map(|place| {
+            let segment = reader.segments[place].0.signed.header.segment;
+            (first..=part.last)
+                .contains(&segment)
+                .then(|| reader.read(place))?
+        });
+        Some((part, segments.collect()))
+    }
+
     /// The newest show that viewers get, unless another one may be live.
     pub fn kept(&self) -> Option<Kept> {
         let index = self.index();
@@ -276,7 +321,7 @@ impl Archive {
     }
 
     /// Passes on all segments of any show, and returns what is missing. It blocks.
-    pub fn read_show(
+    fn read_show(
         &self,
         number: u64,
         mut take: impl FnMut(Header, Bytes) -> Result<(), Failure>,
@@ -286,10 +331,7 @@ impl Archive {
             first,
             last_missing,
             ..
-        } = {
-            let index = self.index();
-            index.shows[place(&index, number)?].clone()
-        };
+        } = self.show(number)?;
         let (mut holes, mut last, mut last_stored) = (Vec::new(), None::<Header>, None);
         for path in chunks.iter().map(|it| it.path(&self.folder)) {
             let mut reader = Reader::open(&path).map_err(|error| match error.kind() {

@@ -3,14 +3,15 @@
 use super::{
     chunk::{Chunk, Reader},
     machine::Moment,
+    outline::{Outline, Part},
 };
 use hamlet_overlay::base::digest::{Header, SegmentNumber};
 use hamlet_video::show::{Marks, Phase};
 use serde::{Deserialize, Serialize};
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::VecDeque,
     path::Path,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -59,26 +60,8 @@ pub(super) struct Show {
     pub cut_unix_ms: u64,
     #[serde(skip)]
     pub came: Option<Instant>,
-    /// The parts of the chunks that a player has asked for, by their first segments.
     #[serde(skip)]
-    pub outline: Arc<Mutex<BTreeMap<SegmentNumber, Outlined>>>,
-}
-
-/// The segments of a chunk that are one media segment of HLS.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Part {
-    pub first: SegmentNumber,
-    pub last: SegmentNumber,
-    pub duration: Duration,
-    /// Whether the next part's timestamps do not continue its own.
-    pub jumps_after: bool,
-}
-
-#[derive(Debug)]
-pub(super) struct Outlined {
-    /// The length that the chunk had, and the first segment of the next one.
-    pub basis: (u64, Option<SegmentNumber>),
-    pub parts: Vec<Part>,
+    pub outline: Arc<Mutex<Outline>>,
 }
 
 /// What people are told of a show. Times are those of its source's clock.
@@ -221,6 +204,12 @@ impl Show {
         }
         (self.cut_unix_ms, self.chunks) = (self.to_unix_ms, chunks);
         header
+    }
+
+    /// Its media segments for a playlist. It blocks.
+    pub fn parts(&self, folder: &Path) -> Vec<Part> {
+        let mut outline = self.outline.lock().unwrap_or_else(PoisonError::into_inner);
+        outline.parts(folder, &self.chunks)
     }
 
     pub fn kept(&self, until_over: bool) -> Option<Kept> {

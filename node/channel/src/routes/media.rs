@@ -401,7 +401,13 @@ async fn playlist(
         chosen.stream,
         async |qualities: Vec<Offered>| {
             let playlist = match qualities.is_empty() || chosen.quality.is_some() {
-                true => chosen.hls(&streaming).await?.playlist(&query).await,
+                true => {
+                    chosen
+                        .hls(&streaming)
+                        .await?
+                        .playlist(chosen.player, &query)
+                        .await
+                }
                 false => master_playlist::of_qualities(&qualities, PLAYLIST_FILE, &query),
             };
             chosen.charge(&streaming, playlist.len()).map(|()| playlist)
@@ -432,6 +438,7 @@ pub(super) async fn playlist_for(
         let reception = streaming.handle().receptions().await?.remove(&stream);
         Ok(master_playlist::of_one(
             reception.map_or(0, |it| it.bits_per_s),
+            &streaming.playback().format(stream).await,
             PLAYLIST_FILE,
             &query,
         ))

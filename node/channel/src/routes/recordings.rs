@@ -1,10 +1,10 @@
 //! Recordings as HLS playlists (RFC 8216), under the rules of [`replay`]: only public shows, only with a ticket, and live video first.
 //!
-//! A playlist has what is stored when it is asked for, so that of a running show ends too.
+//! The playlist of a running show grows, as that of an event does.
 
 use super::{refusal::refused, replay};
 use crate::{
-    archive::{Archive, Kept, Part, Position},
+    archive::{Archive, Kept, LONGEST_PART, Part, Position},
     streaming::Streaming,
     tickets::{Refusal, Tickets},
 };
@@ -26,10 +26,12 @@ use hamlet_http::{
     guard::{RECORDING_PLAYLIST, RECORDINGS},
     visitor::Visitor,
 };
+use hamlet_media::{format::Format, ts::packet::SECOND};
 use hamlet_peer::storage::data::Ticket;
 use hamlet_video::{
     playback::{Offered, master_playlist},
     quality::{Quality, Rendition},
+    show::Phase,
 };
 use hamlet_web::gzip;
 use serde::Deserialize;
@@ -127,13 +129,13 @@ impl Reading<'_> {
         &self,
         read: impl Fn() -> F,
     ) -> Result<Vec<u8>, Refused> {
-        let (bits_per_s, deadline) = (self.show.bits_per_s, Instant::now() + TIMEOUT);
-        let admit = |bytes| {
-            self.tickets
-                .admit_replay(&self.ticket, self.player, self.from, bytes, bits_per_s)
-        };
+        let deadline = Instant::now() + TIMEOUT;
         loop {
-            replay::require_room(self.streaming, bits_per_s)?;
+            let bits_per_s = replay::require_room(self.streaming, self.show.bits_per_s)?;
+            let admit = |bytes| {
+                self.tickets
+                    .admit_replay(&self.ticket, self.player, self.from, bytes, bits_per_s)
+            };
             let admitted = match admit(0) {
                 Ok(()) => {
                     let bytes = read().await.ok_or_else(missing)?;
@@ -153,9 +155,11 @@ impl Reading<'_> {
         let stream = self.streaming.stream_for_tabs(self.ticket.terms.stream)?;
         let (archive, number, quality) = (self.archive.clone(), self.show.number, self.quality);
         blocking(move || {
-            let segments = archive.read_part(number, first)?.into_iter();
-            let payloads = segments.map(|it| replay::in_quality(stream, it, quality).2);
-            Some(payloads.collect::<Vec<_>>().concat())
+            let (part, segments) = archive.read_part(number, first)?;
+            let payloads = segments
+                .into_iter()
+                .map(|it| replay::in_quality(stream, it, quality).2);
+            Some(part.restamp(&payloads.collect::<Vec<_>>().concat()))
         })
         .await
     }
@@ -167,7 +171,7 @@ impl Reading<'_> {
         match self.quality {
             Some(quality) => query += &format!("&quality={quality}"),
             None => {
-                let qualities = blocking(move || qualities(&archive, &show)).await;
+                let (qualities, format) = blocking(move || beginning(&archive, &show)).await;
                 if !qualities.is_empty() {
                     return Some(master_playlist::of_qualities(
                         &qualities,
@@ -175,28 +179,30 @@ impl Reading<'_> {
                         &query,
                     ));
                 }
+                if is_new {
+                    return Some(master_playlist::of_one(
+                        self.show.bits_per_s,
+                        &format,
+                        RECORDING_PLAYLIST,
+                        &query,
+                    ));
+                }
             }
         }
-        if is_new {
-            return Some(master_playlist::of_one(
-                self.show.bits_per_s,
-                RECORDING_PLAYLIST,
-                &query,
-            ));
-        }
         let (archive, number) = (self.archive.clone(), self.show.number);
-        blocking(move || Some(media_playlist(&archive.parts(number)?, &query))).await
+        let (parts, phase) = blocking(move || archive.parts(number)).await?;
+        Some(media_playlist(&parts, phase, &query))
     }
 }
 
-/// The qualities with which a show begins, each with its share of the show's rate. It blocks.
+/// The qualities with which a show begins, each with its share of the show's rate, and its format. It blocks.
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-fn qualities(archive: &Archive, show: &Kept) -> Vec<Offered> {
+fn beginning(archive: &Archive, show: &Kept) -> (Vec<Offered>, Format) {
     let segments = archive.read(Position::At {
         unix_ms: show.from_unix_ms,
     });
     let Some((_, first)) = segments.first() else {
-        return Vec::new();
+        return Default::default();
     };
     let all: u64 = segments.iter().map(|it| it.1.len() as u64).sum();
     let offered = Rendition::all(first)
@@ -212,21 +218,34 @@ fn qualities(archive: &Archive, show: &Kept) -> Vec<Offered> {
                 sps: program.sps(first),
             }
         });
-    offered.collect()
+    (offered.collect(), Format::of(first))
 }
 
-fn media_playlist(parts: &[Part], query: &str) -> String {
-    let longest = parts.iter().map(|it| it.duration).max().unwrap_or_default();
+fn media_playlist(parts: &[Part], phase: Phase, query: &str) -> String {
+    // The last part of a live show is still growing.
+    let parts = &parts[..parts.len().saturating_sub((phase == Phase::Live).into())];
+    let Part { place, jumps, .. } = parts.first().copied().unwrap_or_default();
+    let longest = parts.iter().map(|it| it.lasts).max().unwrap_or_default();
+    // An event may not lose its beginning, as a show does that is longer than what is kept.
+    let (kind, longest) = match phase {
+        Phase::Over => ("#EXT-X-PLAYLIST-TYPE:VOD\n", longest),
+        _ if place > 0 => ("", LONGEST_PART),
+        _ => ("#EXT-X-PLAYLIST-TYPE:EVENT\n", LONGEST_PART),
+    };
     let mut text = format!(
-        "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-RECORDING_PLAYLIST-TYPE:VOD\n#EXT-X-TARGETDURATION:{}\n#EXT-X-MEDIA-SEQUENCE:0\n",
-        longest.as_secs() + 1
+        "#EXTM3U\n#EXT-X-VERSION:3\n{kind}#EXT-X-TARGETDURATION:{}\n#EXT-X-MEDIA-SEQUENCE:{place}\n#EXT-X-DISCONTINUITY-SEQUENCE:{jumps}\n#EXT-X-START:TIME-OFFSET=0\n",
+        (longest + SECOND - 1).max(SECOND) / SECOND
     );
     for (place, part) in parts.iter().enumerate() {
         if place > 0 && parts[place - 1].jumps_after {
             text += "#EXT-X-DISCONTINUITY\n";
         }
-        let seconds = part.duration.as_secs_f64();
+        let seconds = part.lasts as f64 / SECOND as f64;
         text += &format!("#EXTINF:{seconds:.3},\n{}.ts{query}\n", part.first);
     }
-    text + "#EXT-X-ENDLIST\n"
+    text + if phase == Phase::Live {
+        ""
+    } else {
+        "#EXT-X-ENDLIST\n"
+    }
 }

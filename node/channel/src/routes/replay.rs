@@ -13,6 +13,7 @@ use axum::{
 };
 use bytes::Bytes;
 use hamlet_base::{
+    diagnosis::{Diagnosis, Reason},
     error::{Failure, Kind},
     tasks::blocking,
 };
@@ -33,10 +34,15 @@ use hamlet_tabs::{
 };
 use hamlet_video::quality::{self, Quality, Rendition};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 /// The place where the next part begins.
 pub(super) const PLACE: HeaderName = HeaderName::from_static("x-hamlet-place");
+/// A replay is planned with no more than this share of the upload, in percent.
+const MOST_PERCENT: u64 = 75;
+/// How long the streamer is told that a replay was slow.
+const SLOW_FOR: Duration = Duration::from_secs(600);
+
 #[derive(Deserialize)]
 pub(super) struct Request {
     ticket: String,
@@ -79,7 +85,7 @@ pub(super) async fn read(
     let Some(bits_per_s) = show.map(|it| it.bits_per_s) else {
         return Ok((StatusCode::NO_CONTENT, [NO_STORE]).into_response());
     };
-    require_room(&streaming, bits_per_s)?;
+    let bits_per_s = require_room(&streaming, bits_per_s)?;
     let admit = |bytes| {
         tickets
             .admit_replay(
@@ -128,14 +134,32 @@ fn for_tabs(
     Some((stream, claim, payload))
 }
 
-/// Refuses a replay of this rate unless live video leaves that much of the uplink.
-pub(super) fn require_room(streaming: &Streaming, bits_per_s: u64) -> Result<(), Failure> {
+/// Returns the upload to plan for a recording of this rate, or refuses it unless live video leaves that much. One that exceeds the
+/// whole upload is sent slower than it plays.
+pub(super) fn require_room(streaming: &Streaming, own_bits_per_s: u64) -> Result<u64, Failure> {
+    let tickets = streaming.tickets();
+    let limits = tickets
+        .upload_limit()
+        .into_iter()
+        .chain(tickets.assumed_uplink());
+    let upload = limits.min().unwrap_or(u64::MAX);
+    if tickets.upload_limit().is_some_and(|it| it < own_bits_per_s) {
+        let says = format!(
+            "a recording has {} kbit/s, which is over the upload limit, so its replay stalls again and again",
+            own_bits_per_s / 1000
+        );
+        let remedy = "raise --upload-limit, or export the show and publish the file elsewhere";
+        streaming
+            .diagnoses()
+            .raise_for(SLOW_FOR, Diagnosis::new(Reason::SlowReplay, says, remedy));
+    }
+    let bits_per_s = own_bits_per_s.min(upload / 100 * MOST_PERCENT);
     let spare = streaming.tabs().spare_bits_per_s();
     if spare.is_some_and(|spare| spare < bits_per_s) {
         let why = "the streamer's uplink is short, and live video comes first; the replay goes on when there is room";
         return Err(Failure::new(Kind::Unreachable, why));
     }
-    Ok(())
+    Ok(bits_per_s)
 }
 
 /// A segment's rendition, if it has any: the best that is no better than `wanted`, or the lowest with video.

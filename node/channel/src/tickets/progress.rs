@@ -88,7 +88,7 @@ impl Progress {
         self.downloads = self.downloads.saturating_sub(1);
     }
 
-    pub fn is_behind(&self) -> bool {
+    fn is_behind(&self) -> bool {
         self.behind >= BEHIND
     }
 

@@ -72,11 +72,6 @@ impl Rates {
         self.0.get(&stream).copied().unwrap_or(ASSUMED)
     }
 
-    /// The rate at which viewers get it, if that is lower.
-    pub fn lowered(&self, stream: StreamNumber) -> Option<u64> {
-        Some(self.1.get(&stream)?.planned)
-    }
-
     /// Viewers get a stream at this rate from now on, or at its own.
     pub fn lower(&mut self, stream: StreamNumber, bits_per_s: Option<u64>) {
         let before = self.share(stream, u64::MAX);

@@ -31,7 +31,13 @@ impl Adapting {
         let carried = carried.filter(|_| 2 * nodes > others);
         let control = self.for_nodes.as_mut().zip(lowering.own_bits_per_s());
         let (now, sent) = (streaming.tabs().now(), lowering.lowered());
-        lowering.want(control.and_then(|(it, own)| it.update(now, carried, own, sent)));
+        let wanted = control.and_then(|(it, own)| it.update(now, carried, own, sent));
+        lowering.want(
+            wanted,
+            self.for_nodes
+                .as_ref()
+                .is_some_and(StreamRateControl::is_on_trial),
+        );
         Some(())
     }
 
@@ -63,7 +69,14 @@ impl Adapting {
         let can_lower =
             adapts && self.lowered != Some(floor) && adaptive.settings.lowering.unmet().is_none();
         tickets.note_adapting(adapts, can_lower && would_fit);
-        if adaptive.settings.lowering.want(wanted) && wanted.is_some() && lowered.is_none() {
+        let is_on_trial = self
+            .control
+            .as_ref()
+            .is_some_and(|it| it.is_on_trial(tabs.now()));
+        if adaptive.settings.lowering.want(wanted, is_on_trial)
+            && wanted.is_some()
+            && lowered.is_none()
+        {
             tabs.expect_lower_rate();
         }
         if std::mem::replace(&mut self.lowered, lowered) != lowered {

@@ -14,9 +14,9 @@ use hamlet_channel::tabs::TabsStatus;
 use hamlet_peer::config::LogSettings;
 use hamlet_runtime::status::{Halted, Status, StreamStatus};
 use hamlet_transport::require_files_for;
-use hamlet_video::ingest::ffmpeg;
+use hamlet_video::ingest::ffmpeg::{Ffmpeg, FfmpegError};
 use serde::Serialize;
-use std::{fmt::Write, path::Path, pin::pin, process::Command, time::Duration};
+use std::{fmt::Write, pin::pin, process::Command, time::Duration};
 use tokio::time::timeout;
 
 /// Links of a peer in a large network.
@@ -274,9 +274,10 @@ fn clock() -> Option<Finding> {
 }
 
 async fn ffmpeg() -> Finding {
-    let state = match ffmpeg::check(Path::new("ffmpeg"), "").await {
-        Ok(_) => "is in PATH, for",
-        Err(_) => "is missing; install it if you need",
+    let state = match Ffmpeg::new("ffmpeg").probe("").await {
+        Ok(encoder) => format!("is in PATH and encodes with {encoder}, for"),
+        Err(FfmpegError::Missing { .. }) => "is missing; install it if you need".to_owned(),
+        Err(error) => return complaint("ffmpeg", &error.to_string()),
     };
     Finding::fine(
         "ffmpeg",

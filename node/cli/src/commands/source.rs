@@ -9,9 +9,11 @@ use hamlet_base::{
 use hamlet_peer::config::Rate;
 use hamlet_video::ingest::{
     Format, Input, Summary,
-    ffmpeg::{CutOff, Encoding, FrameRate},
+    ffmpeg::{CutOff, Ffmpeg},
     ladder::Ladder,
-    source,
+    senders::senders,
+    source::{self, Conversion, Opening},
+    transcoder::Transcoder,
 };
 use std::{
     future::ready,
@@ -31,7 +33,7 @@ pub(super) struct SourceArguments {
     /// Publish the built-in test clip in a loop
     #[arg(long, conflicts_with_all = ["input", "repeat", "format"])]
     pub clip: bool,
-    /// Format of the input [default: ts; live-ts for an address]
+    /// Format of the input; a file then keeps codecs that browsers cannot play [default: ts; live-ts for an address]
     #[arg(long)]
     format: Option<Format>,
     /// Convert video and audio so that browsers can play them, within the peer's highest rate
@@ -60,15 +62,14 @@ impl SourceArguments {
         allowed: Option<Rate>,
         diagnoses: &Diagnoses,
     ) -> Result<(Input, Format), Failure> {
-        self.check(allowed).await?;
-        let (input, format) = self.open_as_it_is(allowed).await?;
-        Ok(match &self.qualities {
-            Some(ladder) => (
-                ladder.encode(&self.ffmpeg, input, format, diagnoses),
-                format,
-            ),
-            None => (input, format),
-        })
+        let qualities = self.qualities(allowed, diagnoses).await?;
+        let (input, format) = self.open_as_it_is(allowed, diagnoses).await?;
+        let input = match qualities {
+            Some(it) if format == Format::LiveTs => it.encode_each(senders(input)),
+            Some(it) => it.encode(input, format),
+            None => input,
+        };
+        Ok((input, format))
     }
 
     /// Fails if parts of the input were damaged. A live one may begin and end anywhere.
@@ -103,47 +104,42 @@ impl SourceArguments {
         self.clip || self.repeat
     }
 
-    /// Checks that the qualities can be encoded, and published at this rate.
-    pub(super) async fn check(&self, allowed: Option<Rate>) -> Result<(), Failure> {
+    /// The transcoder for the qualities, if any are wanted. Fails unless they can be encoded, and published at this rate.
+    pub(super) async fn qualities(
+        &self,
+        allowed: Option<Rate>,
+        diagnoses: &Diagnoses,
+    ) -> Result<Option<Transcoder>, Failure> {
         let Some(ladder) = &self.qualities else {
-            return Ok(());
+            return Ok(None);
         };
         if self.format == Some(Format::Bytes) {
             let text =
                 "--qualities needs video, which --format bytes is not; leave one of the two out";
             return Err(Failure::new(Kind::Input, text));
         }
-        ladder.check(&self.ffmpeg, allowed).await
-    }
-
-    /// The live stream of one sender in the qualities that are wanted.
-    pub(super) fn in_qualities(
-        &self,
-        input: Input,
-        frame_rate: FrameRate,
-        diagnoses: &Diagnoses,
-    ) -> Input {
-        match &self.qualities {
-            Some(ladder) => {
-                ladder.encode_one(&self.ffmpeg, input, Format::LiveTs, frame_rate, diagnoses)
-            }
-            None => input,
-        }
+        let transcoder = self.opening(allowed, diagnoses).transcoder;
+        Ok(Some(ladder.transcoder(transcoder, allowed).await?))
     }
 
     /// How the sources of a peer that may publish at this rate are opened.
-    pub(super) fn opening(&self, allowed: Option<Rate>, repeat: bool) -> source::Opening {
-        source::Opening {
-            ffmpeg: self.ffmpeg.clone(),
-            transcode: self.transcode && self.qualities.is_none(),
-            encoding: allowed.map_or_else(Encoding::default, |rate| Encoding {
-                bits_per_s: rate.bits_per_s,
-            }),
-            repeat,
+    pub(super) fn opening(&self, allowed: Option<Rate>, diagnoses: &Diagnoses) -> Opening {
+        Opening {
+            transcoder: Transcoder::new(Ffmpeg::new(&self.ffmpeg), allowed, diagnoses.clone()),
+            conversion: match self.transcode {
+                _ if self.qualities.is_some() || self.format.is_some() => Conversion::ForTransport,
+                true => Conversion::Always,
+                false => Conversion::ForBrowsers,
+            },
+            repeat: self.repeat,
         }
     }
 
-    async fn open_as_it_is(&self, allowed: Option<Rate>) -> Result<(Input, Format), Failure> {
+    async fn open_as_it_is(
+        &self,
+        allowed: Option<Rate>,
+        diagnoses: &Diagnoses,
+    ) -> Result<(Input, Format), Failure> {
         let Some(path) = &self.input else {
             return Ok((source::clip(), Format::Ts));
         };
@@ -163,7 +159,7 @@ impl SourceArguments {
         if self.format == Some(Format::Bytes) && (is_file || path.as_os_str() == "-") {
             return Ok((source::raw(path).await?, Format::Bytes));
         }
-        let (input, format) = self.opening(allowed, self.repeat).open(path).await?;
+        let (input, format) = self.opening(allowed, diagnoses).open(path).await?;
         Ok((self.until_cut(input), self.format.unwrap_or(format)))
     }
 

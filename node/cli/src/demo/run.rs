@@ -102,7 +102,7 @@ pub async fn run(
 async fn open(options: &Options) -> Result<(Input, Format), Failure> {
     match &options.input {
         None => Ok((source::clip(), Format::Ts)),
-        Some(path) => Ok(source::open(path, &options.ffmpeg).await?),
+        Some(path) => Ok(source::open(path, &options.ffmpeg, None).await?),
     }
 }
 

@@ -4,7 +4,7 @@ mod track;
 
 use crate::mp4::{Fragment, Init, Remuxer};
 use hamlet_overlay::io::Segment;
-use mp4_atom::{Any, Decode, Encode, Ftyp, Moov, Mvhd};
+use mp4_atom::{Any, Decode, Encode, Ftyp, Hdlr, Meta, Moov, Mvhd, Udta};
 use std::{collections::BTreeMap, sync::Arc};
 use track::{MOVIE_HZ, Track};
 
@@ -22,10 +22,17 @@ pub enum Error {
     Box(#[from] mp4_atom::Error),
 }
 
+/// The number of the track with a remuxer's audio.
+const AUDIO: u32 = 2;
+/// Seconds from 1904, where MP4 counts from, to 1970.
+const EPOCH_S: u64 = 2_082_844_800;
+
 /// A file that is being written. It keeps some bytes in memory for each frame.
 pub struct Mp4File {
-    remuxer: Remuxer,
-    init: Option<Arc<Init>>,
+    /// One for each audio track, and the head of its last fragment. The first has the video too.
+    remuxers: Vec<(Remuxer, Option<Arc<Init>>)>,
+    title: String,
+    unix_s: u64,
     tracks: BTreeMap<u32, Track>,
     /// The bytes that were handed out.
     length: u64,
@@ -33,40 +40,44 @@ pub struct Mp4File {
     box_start: u64,
 }
 
-impl Default for Mp4File {
-    fn default() -> Mp4File {
+impl Mp4File {
+    /// That of a show with this title, which began at this time.
+    pub fn new(title: String, unix_s: u64) -> Mp4File {
         Mp4File {
-            remuxer: Remuxer::for_file(),
-            init: None,
+            remuxers: vec![(Remuxer::for_file(), None)],
+            title,
+            unix_s,
             tracks: BTreeMap::new(),
             length: 0,
             box_start: 0,
         }
     }
-}
 
-impl Mp4File {
     /// Takes the next segment, and returns the bytes to append.
     ///
     /// # Errors
     /// If a track would be lost.
     pub fn push(&mut self, segment: &Segment) -> Result<Vec<u8>, Error> {
-        let mut fragments = if segment.discontinuity {
-            self.remuxer.flush()
-        } else {
-            Vec::new()
-        };
-        fragments.extend(self.remuxer.push(segment, segment.discontinuity));
-        match self.remuxer.unsupported() {
-            ([], _) => self.append(&fragments),
+        let (before, mut bytes) = (self.remuxers[0].0.sibling(0), Vec::new());
+        for place in 0.. {
+            if place == self.remuxers.len() {
+                if place >= self.remuxers[0].0.audio_tracks() {
+                    break;
+                }
+                self.remuxers.push((before.sibling(place), None));
+            }
+            let remuxer = &mut self.remuxers[place].0;
+            let mut fragments = match segment.discontinuity {
+                true => remuxer.flush(),
+                false => Vec::new(),
+            };
+            fragments.extend(remuxer.push(segment, segment.discontinuity));
+            bytes.extend(self.append(place, &fragments)?);
+        }
+        match self.remuxers[0].0.unsupported() {
+            ([], _) => Ok(bytes),
             (names, _) => Err(Error::Unsupported(names.join(" and "))),
         }
-    }
-
-    /// Whether the sample rate or the channels have changed. The file says so, but some players keep the first format.
-    #[must_use]
-    pub fn has_several_audio_formats(&self) -> bool {
-        self.tracks.values().any(Track::has_several_audio_formats)
     }
 
     /// Ends the present `mdat` box, so that a writer that cannot seek need not hold the whole file. Returns the bytes that replace
@@ -85,8 +96,11 @@ impl Mp4File {
     /// # Errors
     /// If there is nothing to play.
     pub fn finish(mut self) -> Result<(Vec<u8>, Vec<u8>), Error> {
-        let last = self.remuxer.flush();
-        let mut tail = self.append(&last)?;
+        let mut tail = Vec::new();
+        for place in 0..self.remuxers.len() {
+            let last = self.remuxers[place].0.flush();
+            tail.extend(self.append(place, &last)?);
+        }
         let head = self.head()?;
         let start = self
             .tracks
@@ -100,6 +114,8 @@ impl Mp4File {
             .filter_map(|it| it.finish(start))
             .collect();
         let mvhd = Mvhd {
+            creation_time: EPOCH_S + self.unix_s,
+            modification_time: EPOCH_S + self.unix_s,
             timescale: MOVIE_HZ,
             duration: trak.iter().map(|it| it.tkhd.duration).max().unwrap_or(0),
             rate: 1.into(),
@@ -110,6 +126,7 @@ impl Mp4File {
         Moov {
             mvhd,
             trak,
+            udta: (!self.title.is_empty()).then(|| title(&self.title)),
             ..Moov::default()
         }
         .encode(&mut tail)?;
@@ -131,14 +148,14 @@ impl Mp4File {
         Ok([&ftyp[..], b"\0\0\0\x01mdat", &size.to_be_bytes()].concat())
     }
 
-    fn append(&mut self, fragments: &[Fragment]) -> Result<Vec<u8>, Error> {
+    fn append(&mut self, place: usize, fragments: &[Fragment]) -> Result<Vec<u8>, Error> {
         let mut bytes = if self.length == self.box_start {
             self.head()?
         } else {
             Vec::new()
         };
         for fragment in fragments {
-            self.describe(&fragment.init)?;
+            self.describe(place, &fragment.init)?;
             let mut rest = &fragment.bytes[..];
             let moof = loop {
                 if let Any::Moof(moof) = Any::decode(&mut rest)? {
@@ -148,9 +165,13 @@ impl Mp4File {
             // After the header of `mdat`, the samples follow track by track.
             let mut samples = &rest[8..];
             for traf in &moof.traf {
-                if let Some(track) = self.tracks.get_mut(&traf.tfhd.track_id) {
+                let sizes = traf.trun.iter().flat_map(|it| &it.samples);
+                let length = sizes.map(|it| it.size.unwrap_or(0) as usize).sum::<usize>();
+                let mut own = samples.split_off(..length).unwrap_or_default();
+                let id = track_id(place, traf.tfhd.track_id);
+                if let Some(track) = id.and_then(|it| self.tracks.get_mut(&it)) {
                     track.begin_chunk(self.length + bytes.len() as u64, traf);
-                    track.copy(traf, &mut samples, &mut bytes);
+                    track.copy(traf, &mut own, &mut bytes);
                 }
             }
         }
@@ -158,17 +179,49 @@ impl Mp4File {
         Ok(bytes)
     }
 
-    fn describe(&mut self, init: &Arc<Init>) -> Result<(), Error> {
-        if self.init.replace(init.clone()).as_ref() != Some(init) {
-            let mut rest = &init.bytes[..];
-            Ftyp::decode(&mut rest)?;
-            for trak in Moov::decode(&mut rest)?.trak {
-                self.tracks
-                    .entry(trak.tkhd.track_id)
+    fn describe(&mut self, place: usize, init: &Arc<Init>) -> Result<(), Error> {
+        if self.remuxers[place].1.replace(init.clone()).as_ref() == Some(init) {
+            return Ok(());
+        }
+        let mut rest = &init.bytes[..];
+        Ftyp::decode(&mut rest)?;
+        for mut trak in Moov::decode(&mut rest)?.trak {
+            if let Some(id) = track_id(place, trak.tkhd.track_id) {
+                // Players offer the tracks of a group as a choice, and begin with the one that is enabled.
+                (trak.tkhd.alternate_group, trak.tkhd.enabled) =
+                    ((id >= AUDIO).into(), id <= AUDIO);
+                trak.tkhd.track_id = id;
+                let track = self.tracks.entry(id);
+                track
                     .or_insert_with(|| Track::new(trak.clone()))
                     .describe(&trak);
             }
         }
         Ok(())
+    }
+}
+
+/// The number in the file of a track of the remuxer at this place; `None` for video that the file has already.
+fn track_id(place: usize, id: u32) -> Option<u32> {
+    (place == 0 || id == AUDIO).then_some(id + place as u32)
+}
+
+/// A title in the metadata of iTunes. `mp4-atom` writes its own item for that under a name which no player reads.
+fn title(title: &str) -> Udta {
+    const UTF_8: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 0];
+    let atom =
+        |kind: &[u8], body: &[u8]| [&(8 + body.len() as u32).to_be_bytes(), kind, body].concat();
+    let item = atom(
+        b"\xa9nam",
+        &atom(b"data", &[&UTF_8, title.as_bytes()].concat()),
+    );
+    let hdlr = Hdlr {
+        handler: b"mdir".into(),
+        name: String::new(),
+    };
+    let items = vec![Any::Unknown(b"ilst".into(), item)];
+    Udta {
+        meta: Some(Meta { hdlr, items }),
+        ..Udta::default()
     }
 }

@@ -76,13 +76,6 @@ impl Track {
         }
     }
 
-    pub fn has_several_audio_formats(&self) -> bool {
-        matches!(
-            self.trak.mdia.minf.stbl.stsd.codecs[..],
-            [Codec::Mp4a(_), _, ..]
-        )
-    }
-
     /// Notes that the samples of a fragment begin at this byte of the file.
     pub fn begin_chunk(&mut self, offset: u64, traf: &Traf) {
         self.offsets.push(offset);

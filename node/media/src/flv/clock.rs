@@ -4,7 +4,12 @@
 //! * **jump**: a track's timestamps leave those of the stream → the track adopts the other one's offset if that has jumped
 //!   already. Otherwise it goes on where the stream is, which also joins tracks that count from different moments.
 
-use super::muxer::Track;
+/// Each is its PID.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Track {
+    Video = 0x100,
+    Audio = 0x101,
+}
 
 /// A longer step back is a jump. Times are in milliseconds.
 const JITTER: i64 = 1_000;

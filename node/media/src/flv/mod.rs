@@ -6,12 +6,15 @@
 mod aac;
 mod avc;
 mod clock;
-mod muxer;
 
-use crate::ts::packet::{PTS_HZ, PTS_WRAP, Timestamps};
+use crate::ts::{
+    muxer::Muxer,
+    packet::{SECOND, Timestamps, wrap},
+    program::Elementary,
+};
 use bytes::Bytes;
-use clock::Clock;
-use muxer::{Muxer, Track};
+use clock::{Clock, Track};
+use mpeg2ts_reader::StreamType;
 use std::time::Duration;
 
 /// What a file with audio and video has before its first tag.
@@ -24,6 +27,8 @@ const HEAD_BYTES: usize = 11;
 const TAIL_BYTES: usize = 4;
 /// The most frames that are kept for a [handover](Remuxer::handover).
 const RECENT: usize = 16;
+/// Frames are due this long after the clock, in 90 kHz ticks.
+const DELAY: i64 = SECOND / 5;
 
 /// One frame or configuration of a track, or metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,7 +127,6 @@ pub enum OtherCodec {
 }
 
 /// Makes MPEG-TS of one encoder's tags.
-#[derive(Default)]
 pub struct Remuxer {
     /// The time of the first frame in the output.
     start_ms: u32,
@@ -131,6 +135,13 @@ pub struct Remuxer {
     audio: Option<(aac::Config, Tag)>,
     recent: Vec<Tag>,
     muxer: Muxer,
+    has_begun: bool,
+}
+
+impl Default for Remuxer {
+    fn default() -> Remuxer {
+        Remuxer::new(Duration::ZERO)
+    }
 }
 
 impl Remuxer {
@@ -138,7 +149,12 @@ impl Remuxer {
     pub fn new(start: Duration) -> Remuxer {
         Remuxer {
             start_ms: start.as_millis() as u32,
-            ..Remuxer::default()
+            clock: Clock::default(),
+            video: None,
+            audio: None,
+            recent: Vec::new(),
+            muxer: Muxer::new(DELAY, 0),
+            has_begun: false,
         }
     }
 
@@ -151,13 +167,11 @@ impl Remuxer {
                     aac::Config::read(bytes).ok_or(OtherCodec::Audio)?,
                     tag.clone(),
                 ));
-                self.muxer.add(Track::Audio);
                 None
             }
             Content::AvcConfig(bytes) => {
                 if let Some(config) = avc::Config::read(bytes) {
                     self.video = Some((config, tag.clone()));
-                    self.muxer.add(Track::Video);
                 }
                 None
             }
@@ -185,7 +199,15 @@ impl Remuxer {
         }
         self.recent.push(tag.clone());
         let at = self.timestamps(track, tag.ms(), shown_after_ms);
-        Ok(self.muxer.write(track, at, is_keyframe, &frame))
+        // Players start anew when the program's table changes. So a new track is listed only at a keyframe.
+        if !std::mem::replace(&mut self.has_begun, true) || is_keyframe {
+            let video = self.video.iter().map(|_| (Track::Video, StreamType::H264));
+            let tracks = video.chain(self.audio.iter().map(|_| (Track::Audio, StreamType::ADTS)));
+            let streams = tracks.map(|(track, kind)| Elementary::new(track as u16, kind));
+            self.muxer.list(1, &[(1, streams.collect())]);
+        }
+        self.muxer.write(track as u16, at, is_keyframe, &frame);
+        Ok(self.muxer.take())
     }
 
     /// The beginning of an FLV file with which another program can go on: the configurations, and the last few frames.
@@ -205,7 +227,7 @@ impl Remuxer {
         // A frame that is decoded later is still shown in time, if it can be.
         let shown_after_ms = (shown_after_ms - moved as i32).max(shown_after_ms.min(0));
         // 2^32 ms are a multiple of 2^33 ticks, so both clocks wrap together.
-        let ticks = |ms: u32| u64::from(ms) * (PTS_HZ / 1_000) % PTS_WRAP;
+        let ticks = |ms: u32| wrap(i64::from(ms) * (SECOND / 1_000) + DELAY);
         Timestamps {
             pts: ticks(ms.wrapping_add_signed(shown_after_ms)),
             dts: ticks(ms),

@@ -5,7 +5,7 @@
 //! what the decoder is configured with.
 
 use super::{still::Still, units::Unit};
-use crate::ts::packet::Timestamps;
+use crate::ts::{packet::Timestamps, sps::nal_units};
 use h264_reader::{
     Context,
     nal::{
@@ -190,28 +190,6 @@ impl Pictures {
 fn pps_id(nal: &[u8]) -> Option<u32> {
     let mut bits = RefNal::new(nal, &[], true).rbsp_bits();
     bits.read_ue("pic_parameter_set_id").ok()
-}
-
-/// The NAL units of a byte stream (H.264, annex B), none of them empty.
-pub fn nal_units(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let starts = bytes
-        .windows(3)
-        .enumerate()
-        .filter(|(_, window)| *window == [0, 0, 1])
-        .map(|(at, _)| at);
-    let mut starts = starts.peekable();
-    std::iter::from_fn(move || {
-        let begin = starts.next()? + 3;
-        let end = starts.peek().copied().unwrap_or(bytes.len());
-        let unit = bytes.get(begin..end).unwrap_or_default();
-        // Zeros before the next start code belong to neither; a unit never ends with one.
-        let length = unit
-            .iter()
-            .rposition(|&byte| byte != 0)
-            .map_or(0, |last| last + 1);
-        Some(&unit[..length])
-    })
-    .filter(|unit| !unit.is_empty())
 }
 
 /// This many recovery points in a row with which no browser can begin are no accident.

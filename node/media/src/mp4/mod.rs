@@ -13,16 +13,15 @@
 //! | `boxes` | MP4 |
 //! | `remuxer` | segments in, fragments out |
 
-mod aac;
+pub mod aac;
 mod boxes;
-mod h264;
+pub(crate) mod h264;
 mod remuxer;
 mod still;
-mod timeline;
+pub(crate) mod timeline;
 mod tracks;
-mod units;
+pub(crate) mod units;
 
-pub(crate) use h264::nal_units;
 pub use remuxer::Remuxer;
 
 use bytes::Bytes;

@@ -3,12 +3,12 @@
 use super::{
     Audio, Fragment, Init, Video, aac,
     boxes::{self, Reference, Sample},
-    timeline::{self, APART_MAX, JITTER, Timeline},
+    timeline::{APART_MAX, JITTER, Timeline},
     tracks::{DURATION_MAX, SoundTrack, VideoTrack},
     units::Unit,
 };
 use crate::ts::{
-    packet::{PACKET_BYTES, PTS_HZ, Packet},
+    packet::{PTS_HZ, Packet, difference, packets},
     program::{Elementary, Tables},
 };
 use hamlet_overlay::io::Segment;
@@ -33,6 +33,8 @@ pub struct Remuxer {
     reference: Option<Reference>,
     number: u64,
     is_for_file: bool,
+    /// The place of its audio among the tracks with AAC.
+    audio_place: usize,
     /// Whether parts of the video were missing within the last segment, or between it and the one before.
     pub broken: bool,
 }
@@ -73,13 +75,8 @@ impl Remuxer {
         if gap {
             self.skip();
         }
-        let payload: Vec<u8> = segment.payload.concat();
-        // The source cut between packets, and what is not MPEG-TS has none.
-        let (packets, _) = payload.as_chunks::<PACKET_BYTES>();
-        for bytes in packets {
-            if let Some(packet) = Packet::new(*bytes) {
-                self.packet(&packet, &mut fragments);
-            }
+        for packet in packets(&segment.payload.concat()) {
+            self.packet(&packet, &mut fragments);
         }
         self.refer(segment.cut_unix_ms);
         self.cut(&mut fragments);
@@ -93,6 +90,24 @@ impl Remuxer {
             is_for_file: true,
             ..Remuxer::default()
         }
+    }
+
+    /// Another one for a file, which goes on from here on the same clock with the audio at this place.
+    pub(crate) fn sibling(&self, audio_place: usize) -> Remuxer {
+        Remuxer {
+            tables: self.tables.clone(),
+            timeline: self.timeline.clone(),
+            audio_place,
+            ..Remuxer::for_file()
+        }
+    }
+
+    /// How many tracks with AAC the stream has.
+    pub(crate) fn audio_tracks(&self) -> usize {
+        let streams = self.tables.streams().iter();
+        streams
+            .filter(|it| it.stream_type == StreamType::ADTS)
+            .count()
     }
 
     /// Completes the last frame, which otherwise waits for the next one.
@@ -150,7 +165,8 @@ impl Remuxer {
             .map(|stream| stream.pid);
         let unseen = video.filter(|_| played.is_none());
         let sounds = || streams.iter().filter(|stream| stream.is_sound());
-        let heard = sounds().find(|stream| stream.stream_type == StreamType::ADTS);
+        let mut heard = sounds().filter(|stream| stream.stream_type == StreamType::ADTS);
+        let heard = heard.nth(self.audio_place);
         let unheard = sounds().next().filter(|_| heard.is_none());
         // Nobody wants to hear what he cannot see.
         let heard = heard.filter(|_| unseen.is_none()).map(|stream| stream.pid);
@@ -269,7 +285,7 @@ impl Remuxer {
             }
             return;
         };
-        let unit = match timeline::difference(audio_at, coming.dts) {
+        let unit = match difference(audio_at, coming.dts) {
             // The audio has another clock.
             ahead if ahead > APART_MAX => None,
             ahead if ahead > DURATION_MAX => track.assembler.finish(),
@@ -412,6 +428,7 @@ struct Undecided;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ts::packet::PACKET_BYTES;
     use crate::{
         CLIP,
         ts::{

@@ -8,7 +8,7 @@
 //! 4. Timestamps of the other track count only if they are near the leading track's time: after a jump the two do not
 //!    change clocks with the same packet.
 
-use crate::ts::packet::{PTS_HZ, PTS_WRAP};
+use crate::ts::packet::{PTS_HZ, difference};
 
 /// A larger step forward, in 90 kHz ticks, is a new clock.
 const STEP_MAX: i64 = 10 * PTS_HZ as i64;
@@ -20,7 +20,7 @@ pub const APART_MAX: i64 = 5 * PTS_HZ as i64;
 const BEGIN: i64 = APART_MAX;
 
 /// The time of a stream.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Timeline {
     /// A source's timestamp, and the stream's own time for it.
     reference: Option<(u64, i64)>,
@@ -59,18 +59,10 @@ impl Timeline {
     }
 }
 
-/// From `from` to `to`, the short way round, in 90 kHz ticks.
-pub fn difference(to: u64, from: u64) -> i64 {
-    let forward = ((to + PTS_WRAP - from % PTS_WRAP) % PTS_WRAP) as i64;
-    match forward > PTS_WRAP as i64 / 2 {
-        true => forward - PTS_WRAP as i64,
-        false => forward,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ts::packet::PTS_WRAP;
 
     #[test]
     fn time_goes_on_over_the_wrap() {

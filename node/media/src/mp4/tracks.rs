@@ -4,10 +4,10 @@
 use super::{
     aac::{self, FRAME_SAMPLES},
     boxes::Sample,
-    h264, timeline,
+    h264,
     units::{Assembler, Unit},
 };
-use crate::ts::packet::PTS_HZ;
+use crate::ts::packet::{PTS_HZ, difference};
 
 /// How far a frame of sound may be from where the one before ended and still follow it without a hole, in
 /// 90 kHz ticks: timestamps are rounded, to milliseconds by some sources.
@@ -90,7 +90,7 @@ impl VideoTrack {
         }
         // It lasts until the next one is decoded.
         let next = self.assembler.coming_at();
-        let step = next.map(|next| timeline::difference(next.dts, unit.at.dts));
+        let step = next.map(|next| difference(next.dts, unit.at.dts));
         if let Some(step @ 1..=DURATION_MAX) = step {
             self.duration = step;
             return Some((picture, step));
@@ -101,7 +101,7 @@ impl VideoTrack {
     /// Adds a picture, which ends a pause. One that is stamped too early follows the last.
     pub fn add(&mut self, time: i64, duration: i64, picture: h264::Picture) {
         let start = self.end.map_or(time, |end| time.max(end));
-        let offset = timeline::difference(picture.at.pts, picture.at.dts);
+        let offset = difference(picture.at.pts, picture.at.dts);
         self.pause = None;
         self.push(
             start,

@@ -18,6 +18,8 @@ pub const NULL_PID: u16 = 0x1fff;
 pub const PCR_HZ: u64 = 27_000_000;
 /// Ticks per second of the 90 kHz clock that a PTS and a DTS count.
 pub const PTS_HZ: u64 = 90_000;
+/// The same as a signed length of time.
+pub const SECOND: i64 = PTS_HZ as i64;
 /// PTS, DTS and the base of a PCR wrap here: 33 bits.
 pub const PTS_WRAP: u64 = 1 << 33;
 /// A PCR in 27 MHz ticks wraps here.
@@ -28,6 +30,26 @@ const SYNC_BYTE: u8 = 0x47;
 const FLAGS: usize = 5;
 /// The place of a PCR, if there is one.
 const PCR: usize = 6;
+
+/// From `from` to `to`, the short way round, in 90 kHz ticks.
+pub fn difference(to: u64, from: u64) -> i64 {
+    let forward = ((to + PTS_WRAP - from % PTS_WRAP) % PTS_WRAP) as i64;
+    match forward > PTS_WRAP as i64 / 2 {
+        true => forward - PTS_WRAP as i64,
+        false => forward,
+    }
+}
+
+/// The timestamp of a time in 90 kHz ticks.
+pub fn wrap(ticks: i64) -> u64 {
+    ticks.rem_euclid(PTS_WRAP as i64) as u64
+}
+
+/// The packets of a segment.
+pub fn packets(payload: &[u8]) -> impl Iterator<Item = Packet> {
+    let all = payload.as_chunks().0.iter();
+    all.filter_map(|bytes| Packet::new(*bytes))
+}
 
 /// A packet: 188 bytes that begin with the sync byte.
 #[derive(Clone, PartialEq, Eq)]
@@ -95,7 +117,7 @@ impl Packet {
         self.reader().payload_unit_start_indicator()
     }
 
-    /// Its lane.
+    /// What follows its header and adaptation field.
     pub fn payload(&self) -> Option<&[u8]> {
         self.reader().payload()
     }

@@ -217,6 +217,15 @@ impl Listed {
 }
 
 impl Elementary {
+    /// One of this type, without a registration.
+    pub fn new(pid: u16, stream_type: StreamType) -> Elementary {
+        Elementary {
+            pid,
+            stream_type,
+            registration: None,
+        }
+    }
+
     /// Whether it is video, as far as its type tells.
     pub fn is_video(&self) -> bool {
         is_video(self.stream_type)

@@ -2,7 +2,7 @@
 //!
 //! 1. A segment is a run of whole packets. It is cut when [`Limits`] say so, by the stream's own clock.
 //! 2. Where a decoder can start, a segment that is nearly due is cut early, and in any case about once a second, so that
-//!    newcomers soon see their first frame.
+//!    newcomers soon see their first frame. It is always cut where the video changes its format.
 //! 3. A segment that starts there begins with both tables. If they are the packets just before, the cut goes before them
 //!    and the stream stays as it is, to the byte; otherwise the last ones seen are repeated, and the continuity counters
 //!    of the tables move up accordingly.
@@ -11,6 +11,7 @@
 use super::{
     packet::{PACKET_BYTES, Packet},
     program::{PAT_PID, Tables},
+    sps::Sps,
 };
 use bytes::{Bytes, BytesMut};
 use std::time::Duration;
@@ -36,6 +37,7 @@ pub struct Segmenter {
     began: Duration,
     /// The stream's time at which a decoder could last start.
     accessible: Option<Duration>,
+    sps: Option<Sps>,
     /// The packets of the two tables at the end of what is pending.
     run: Run,
     pat: Counter,
@@ -84,6 +86,7 @@ impl Segmenter {
             random_access: false,
             began: Duration::ZERO,
             accessible: None,
+            sps: None,
             run: Run::default(),
             pat: Counter::default(),
             pmt: Counter::default(),
@@ -100,7 +103,9 @@ impl Segmenter {
         let elapsed = now.saturating_sub(self.began);
         let table = tables.contains(packet.pid());
         let access = tables.random_access(&packet);
-        let piece = if access && self.cuts_for_access(now, elapsed) {
+        let sps = access.then(|| Sps::of(&packet)).flatten();
+        let changes = sps.is_some() && std::mem::replace(&mut self.sps, sps) != sps;
+        let piece = if changes || access && self.cuts_for_access(now, elapsed) {
             self.cut_for_access(now, tables)
         } else if self.pending.len() + PACKET_BYTES > self.limits.bytes_max
             || (!table && !access && self.limits.due(elapsed, self.pending.len()))

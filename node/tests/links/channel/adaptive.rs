@@ -37,13 +37,13 @@ const PAUSES: &str = "window.seen = { longest: 0, last: 0, buffers: 0 };
         video.requestVideoFrameCallback(frame);
     })";
 /// It carries the film to one viewer, and that rate to four.
-const LIMIT: &str = "3.6Mbit";
+pub const LIMIT: &str = "3.6Mbit";
 const FITTING_BITS_PER_S: f64 = 900e3;
 /// What the log says at a step down.
 const LOWERED: &str = "since the upload is short";
 
 /// 2.5 Mbit/s of noise, which fills any rate, with reordered frames and a keyframe every 8 s.
-fn film(live: &Live) -> String {
+pub fn film(live: &Live) -> String {
     let film = live.town.path("film.ts").display().to_string();
     let words = format!(
         "-f lavfi -i testsrc2=s=160x120:r=20,noise=alls=60:allf=t,scale=512:384 -f lavfi -i sine -t 8 -c:v libx264 -preset ultrafast \
@@ -224,7 +224,7 @@ impl Player<'_> {
 
 #[test]
 #[ignore = "needs ffmpeg"]
-fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up_and_then_skips_the_former_rate() {
+fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up_and_still_gets_whole_segments() {
     let mut live = Live::on(Host::this());
     live.start(&[&film(&live), "--loop", "--trusted-proxy", "127.0.0.1"]);
     let link = live.ask(&["link"])["link"].take();
@@ -248,8 +248,7 @@ fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up_and_then_skips_the_fo
         is_lowered().then_some(path)
     });
     assert!(was_counted, "a long download counts as nobody watching");
-    let (whole, begun) = (fast.fetch(&former), slow.fetch(&former));
-    assert!(begun > 0 && begun < whole, "{begun} of {whole}");
+    assert_eq!(fast.fetch(&former), slow.fetch(&former));
 }
 
 #[test]
@@ -413,8 +412,8 @@ fn noisy_1080p_is_encoded_anew_on_one_core() {
     let (begun, before) = (now(), encoder_cpu_s(node));
     std::thread::sleep(Duration::from_secs(16));
     let cores = (encoder_cpu_s(node) - before) / (now() - begun);
-    let figure = format!("1080p30 to 1.2 Mbit/s takes {cores:.2} cores (at most 1)");
-    target(&since(begun), cores <= 1.0, figure);
+    let figure = format!("1080p30 to 1.2 Mbit/s takes {cores:.2} cores (at most 0.6)");
+    target(&since(begun), cores <= 0.6, figure);
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod claims;
 mod controls;
 mod crowd;
 mod guests;
+mod hls;
 mod home;
 mod mishaps;
 mod on_show;

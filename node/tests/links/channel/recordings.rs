@@ -365,3 +365,47 @@ async fn a_recording_that_is_hidden_while_it_plays_says_so() {
     );
     viewer.until(REPLAYS).await;
 }
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn a_running_show_is_an_event_that_grows_while_its_video_rests_and_replays_under_a_low_limit() {
+    let live = Live::new(&["--keep-shows", "1", "--upload-limit", "100kbit"]);
+    let sources = "-re -f lavfi -i testsrc2=s=64x36:d=6 -re -f lavfi -i anoisesrc";
+    let codecs = "-c:v libx264 -tune zerolatency -g 25 -c:a aac -b:a 160k -max_interleave_delta 1";
+    let mut obs = live.town.start(
+        "obs",
+        live.encoder(&format!("{sources} -t 22 {codecs} -f flv {}", live.rtmp())),
+    );
+    let master = wait("the recording", || {
+        Some(get(&live, "1/index.m3u8")).filter(|it| it.0 == 200)
+    })
+    .1;
+    assert!(
+        master.contains("RESOLUTION=64x36") && master.contains(",mp4a.40.2\""),
+        "{master}"
+    );
+    let playlist = || get(&live, &addresses(&master)[0]).1;
+    let first = wait("a part", || {
+        Some(playlist()).filter(|it| it.contains("#EXTINF"))
+    });
+    assert!(
+        first.contains("PLAYLIST-TYPE:EVENT") && !first.contains("ENDLIST"),
+        "{first}"
+    );
+    assert!(obs.wait().success());
+    let last = wait("its end", || {
+        Some(playlist()).filter(|it| it.ends_with("#EXT-X-ENDLIST\n"))
+    });
+    let durations = last
+        .lines()
+        .filter_map(|it| it.strip_prefix("#EXTINF:")?.strip_suffix(','));
+    let seconds: f64 = durations.map(|it| it.parse::<f64>().unwrap()).sum();
+    assert!(
+        last.starts_with(&first)
+            && (seconds - 22.0).abs() < 0.5
+            && !last.contains("DISCONTINUITY\n"),
+        "{last}"
+    );
+    assert_eq!(get(&live, &addresses(&last)[0]).0, 200);
+    live.process.as_ref().unwrap().logs("over the upload limit");
+}

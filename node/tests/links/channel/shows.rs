@@ -141,16 +141,23 @@ fn an_export_has_every_frame_in_step_with_its_sound_after_a_crash_and_an_encoder
         "{frame} {error}"
     );
 
-    let warns = |name: &str| {
-        run(live
-            .town
-            .on(0, &["shows", "export", "1", "-o", &format!("{mp4}.{name}")]))
-        .2
-        .contains("sample rate")
-    };
-    assert!(!warns("same.mp4"));
+    // Players keep the first sample rate of a track.
     assert_eq!(run(encoder(&live, "128x72", 3, 44_100)).0, 0);
-    assert!(warns("changed.mp4"));
+    let changed = export_with_code(&live, "1", "changed.mp4", 1);
+    let mut ffprobe = Command::new(tool("ffprobe"));
+    ffprobe.args([
+        "-select_streams",
+        "a",
+        "-show_frames",
+        "-show_format",
+        "-v",
+        "debug",
+        &changed,
+    ]);
+    let (_, described, log) = run(ffprobe);
+    assert!(log.contains("48000 Hz") && !log.contains("44100"), "{log}");
+    assert!(described.contains("TAG:title=Friday") && described.contains("TAG:creation_time=20"));
+    assert!(widths(&changed).len() > frames.len() + 50);
 
     live.stop();
     assert!(
@@ -161,4 +168,21 @@ fn an_export_has_every_frame_in_step_with_its_sound_after_a_crash_and_an_encoder
     let codes = ["remove", "unpin", "remove", "remove"]
         .map(|it| run(live.town.on(0, &["shows", it, "1"])).0);
     assert_eq!(codes, [5, 0, 0, 5]);
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn an_export_has_every_audio_track() {
+    let mut live = Live::new(&[]);
+    let film = live.town.path("film.ts").display().to_string();
+    let sources = "-f lavfi -i testsrc2=s=64x36 -f lavfi -i sine=440 -f lavfi -i sine=880";
+    let words = format!("{sources} -t 4 -map 0 -map 1 -map 2 -c:v libx264 -g 25 -c:a aac {film}");
+    assert_eq!(run(live.encoder(&words)).0, 0);
+    live.start(&["--keep-shows", "1", &film]);
+    live.process.as_ref().unwrap().logs("has ended");
+    live.stop();
+    let hashes =
+        |file: &str| run(live.encoder(&format!("-i {file} -map 0:a -t 3 -f streamhash -"))).1;
+    let exported = hashes(&export(&live, "1", "show.mp4"));
+    assert_eq!((exported.lines().count(), exported), (2, hashes(&film)));
 }

@@ -1,16 +1,19 @@
 //! Playing a transport stream again from its beginning as if it had never ended.
 //!
 //! Every round is moved later by the length of the rounds before, and continuity counters go on counting.
-//! The length is measured while the first round plays: from the first to the last decoding time of the
-//! video (or of the sound, if there is none), and one frame more.
+//! A round lasts as long as its longest track, so that no timestamp goes back.
 
 use super::Input;
 use bytes::{Bytes, BytesMut};
 use futures::{TryStreamExt, future::BoxFuture, stream};
-use hamlet_media::ts::{
-    packet::{Framer, Item, PTS_HZ, PTS_WRAP, Packet, SplitHeader},
-    program::Tables,
+use hamlet_media::{
+    mp4::aac,
+    ts::{
+        packet::{Framer, Item, PTS_HZ, PTS_WRAP, Packet, SplitHeader},
+        program::Tables,
+    },
 };
+use mpeg2ts_reader::StreamType;
 use std::{collections::BTreeMap, io, sync::Arc};
 use tracing::debug;
 
@@ -28,15 +31,15 @@ pub struct Joiner {
     tables: Tables,
     /// How much later this round is, in 90 kHz ticks.
     delay: u64,
-    length: Length,
+    lengths: BTreeMap<u16, Length>,
     counters: BTreeMap<u16, Counter>,
 }
 
-/// How long a round is, in 90 kHz ticks.
+/// How long a track is, in 90 kHz ticks.
 #[derive(Default)]
 struct Length {
-    /// The PID that is measured.
-    pid: Option<u16>,
+    /// One PES packet may hold many frames of audio.
+    aac: aac::Frames,
     last: Option<u64>,
     sum: u64,
     /// The last step between two frames: how long the last frame stays.
@@ -88,27 +91,27 @@ impl Joiner {
     }
 
     fn measure(&mut self, packet: &Packet) {
-        let main = self.tables.main_pid();
-        if main.is_some() && self.length.pid != main {
-            self.length = Length {
-                pid: main,
-                ..Length::default()
-            };
-        }
-        if self.length.pid == Some(packet.pid())
-            && let Some(at) = packet.timestamps()
-        {
-            self.length.observe(at.dts);
-        }
+        let mut tracks = self
+            .tables
+            .streams()
+            .iter()
+            .filter(|it| it.is_any_video() || it.is_sound());
+        let Some(track) = tracks.find(|it| it.pid == packet.pid()) else {
+            return;
+        };
+        let length = self.lengths.entry(track.pid).or_default();
+        let times = match track.stream_type {
+            StreamType::ADTS => length.aac.push(packet).iter().map(|it| it.at).collect(),
+            _ => Vec::from_iter(packet.timestamps().map(|it| it.dts)),
+        };
+        times.into_iter().for_each(|it| length.observe(it));
     }
 
     /// Begins the next round.
     pub fn rewind(&mut self) -> Result<(), NoLength> {
-        let length = std::mem::take(&mut self.length);
-        if length.step == 0 {
-            return Err(NoLength);
-        }
-        self.delay = (self.delay + length.sum + length.step) % PTS_WRAP;
+        let lengths = std::mem::take(&mut self.lengths).into_values();
+        let longest = lengths.map(|it| it.sum + it.step).max();
+        self.delay = (self.delay + longest.filter(|it| *it > 0).ok_or(NoLength)?) % PTS_WRAP;
         for counter in self.counters.values_mut() {
             counter.seen = false;
         }
@@ -309,6 +312,25 @@ mod tests {
             }
             joiner.rewind().unwrap();
         }
+    }
+
+    #[test]
+    fn audio_that_is_longer_than_the_video_does_not_go_back() {
+        let mut clip = packets(crate::ingest::CLIP);
+        let last_keyframe = clip
+            .iter()
+            .rposition(|it| it.pid() == fixtures::VIDEO_PID && it.random_access());
+        let end = clip.split_off(last_keyframe.unwrap());
+        clip.extend(end.into_iter().filter(|it| it.pid() != fixtures::VIDEO_PID));
+        let (mut joiner, mut frames, mut times) =
+            (Joiner::default(), aac::Frames::default(), Vec::new());
+        for _ in 0..3 {
+            let passed = clip.iter().map(|it| joiner.pass(it.clone()).unwrap());
+            let audio = passed.filter(|it| it.pid() == fixtures::AUDIO_PID);
+            times.extend(audio.flat_map(|it| frames.push(&it)).map(|it| it.at));
+            joiner.rewind().unwrap();
+        }
+        assert!(times.len() > 1000 && times.windows(2).all(|it| it[0] + 1920 == it[1]));
     }
 
     #[test]

@@ -1,11 +1,14 @@
 //! The step between cutting and publishing in which the stream itself is lowered for nodes.
 
 use super::lowering::Lowering;
-use crate::show::{Marks, Succession};
+use crate::show::{Marks, OVER, Succession};
 use hamlet_media::ts::packet::PACKET_BYTES;
 use hamlet_overlay::io::{Cut, Segment};
 use std::sync::Arc;
-use tokio::{sync::mpsc, time::Instant};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, timeout},
+};
 
 /// Passes cuts on, none larger than `most_bytes`, until either side ends.
 pub(super) async fn pass(
@@ -14,21 +17,24 @@ pub(super) async fn pass(
     mut cuts: mpsc::Receiver<Cut>,
     lowered: mpsc::Sender<Cut>,
 ) -> Option<()> {
-    let (mut run, mut came) = (lowering.map(Lowering::begin), Instant::now());
-    let mut shows = Succession::default();
+    let (mut show, mut shows, mut came) = (None, Succession::default(), Instant::now());
     loop {
         // One that has waited in the queue waits no longer for ffmpeg.
         let has_waited = !cuts.is_empty();
-        let cut = cuts.recv().await?;
+        // A pipe may pause for longer than a show lasts.
+        let Ok(cut) = timeout(OVER, cuts.recv()).await else {
+            show = None;
+            continue;
+        };
+        let cut = cut?;
         came = if has_waited { came } else { Instant::now() };
-        let Some(run) = &mut run else {
+        let Some(lowering) = lowering else {
             lowered.send(cut).await.ok()?;
             continue;
         };
-        // A pipe may pause for longer than a show lasts.
         let marks = Marks::of(&cut.payload, cut.random_access);
         if shows.next(marks, cut.cut_unix_ms, Instant::now().into_std()) {
-            run.forget();
+            show = None;
         }
         let segment = Segment {
             stream: 0,
@@ -38,7 +44,8 @@ pub(super) async fn pass(
             discontinuity: false,
             cut_unix_ms: cut.cut_unix_ms,
         };
-        let segment = run.next(Arc::new(segment), came).await;
+        let show = show.get_or_insert_with(|| lowering.begin());
+        let segment = show.next(Arc::new(segment), came).await;
         // Frames that have waited for an ffmpeg leave together.
         let most_bytes = (most_bytes / PACKET_BYTES).max(1) * PACKET_BYTES;
         let parts = segment.payload.iter();

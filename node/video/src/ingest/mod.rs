@@ -7,14 +7,15 @@
 //! | [`live`] | sources that are sent here while they happen: UDP, RTMP, and SRT through ffmpeg |
 //! | [`certificate`] | how fast a key may publish |
 //! | `container` | other containers than MPEG-TS, which go through ffmpeg |
+//! | `conversion` | which tracks of a file have to be encoded anew |
 //! | [`ffmpeg`] | an ffmpeg that feeds us |
 //! | [`transport_stream`] | MPEG-TS at the pace of its own clock, cut where decoders can start |
 //! | [`raw`] | any bytes, at the pace at which they come |
 //! | `preview` | what browsers cannot play of a stream |
 //! | [`looping`] | how a stream's end is joined to its beginning |
-//! | `transcoder` | an ffmpeg that encodes MPEG-TS anew, and is restarted when it has to be |
-//! | `ladder` | a stream encoded in several qualities |
-//! | `lowering` | a stream's video at a lower rate, for nodes or for a source's own viewers |
+//! | `encoder` | one track encoded anew, by an ffmpeg that is restarted when it has to be |
+//! | [`transcoder`], [`ladder`] | a whole stream encoded anew, also in several qualities |
+//! | [`lowering`] | a stream at a lower rate, for nodes or for a source's own viewers |
 //! | `lowered` | the stream at a lower rate, while nodes cannot carry it |
 //! | `headroom` | a channel's certified rate, raised as its source needs |
 //! | `delivery` | the wait for peers before a source, and for their receipts after it |
@@ -25,8 +26,10 @@
 mod address;
 pub mod certificate;
 pub(crate) mod container;
+mod conversion;
 mod cut_clock;
 pub mod delivery;
+mod encoder;
 mod error_kinds;
 pub mod ffmpeg;
 mod headroom;
@@ -42,7 +45,7 @@ pub mod raw;
 pub mod senders;
 pub mod source;
 mod trailers;
-mod transcoder;
+pub mod transcoder;
 pub mod transport_stream;
 
 use crate::show::{Origin, Source};

@@ -30,6 +30,7 @@ pub struct Preview {
     /// Places that suit browsers.
     begins: usize,
     looked: Duration,
+    ignores_audio: bool,
 }
 
 /// A problem for browsers, with the remedy.
@@ -54,6 +55,18 @@ impl Preview {
             remuxer: Some(Remuxer::default()),
             ..Preview::default()
         }
+    }
+
+    /// One that examines only the video.
+    pub fn of_video() -> Preview {
+        Preview {
+            ignores_audio: true,
+            ..Preview::new()
+        }
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.remuxer.is_none()
     }
 
     /// Takes the stream's next packet, after `program` has. Returns the problem once there is one.
@@ -88,8 +101,8 @@ impl Preview {
             self.places = 0;
         }
         self.begins += begins;
-        let (unsupported, _) = remuxer.unsupported();
-        if !unsupported.is_empty() {
+        let (unsupported, is_blind) = remuxer.unsupported();
+        if is_blind || !unsupported.is_empty() && !self.ignores_audio {
             return Some(Err(Unplayable::Codecs(unsupported.join(" and "))));
         }
         // The frame at the last place may still be coming in.

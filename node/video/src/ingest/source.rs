@@ -1,13 +1,18 @@
 //! Opens sources, and sends them to a node at about the pace at which it plays them.
 
+pub use super::conversion::Conversion;
+
 use super::{
     CLIP, Format, Input,
     container::{self, Container},
-    ffmpeg::{self, Encoding, Feed, FfmpegError, Job, Origin},
-    live::{self, Address, AddressError, Encryption, Protocol, udp},
+    conversion::{self, Tracks},
+    encoder::check_limits,
+    ffmpeg::{Feed, Ffmpeg, FfmpegError, INTERLEAVE, Origin, PROBE_BRIEFLY},
+    live::{Address, AddressError, Encryption, Protocol, rtmp, srt, udp},
     looping::{self, Opener},
     preview::Preview,
-    transcoder::warn_if_slow,
+    senders::{logged, senders},
+    transcoder::Transcoder,
     transport_stream::Pace,
 };
 use bytes::{Bytes, BytesMut};
@@ -63,6 +68,9 @@ pub enum SourceError {
         /// Why not.
         error: io::Error,
     },
+    /// Its video would have to be encoded anew, and is beyond the limits of that.
+    #[error("{0}")]
+    TooLarge(String),
     /// There is no ffmpeg that takes it.
     #[error(transparent)]
     Ffmpeg(#[from] FfmpegError),
@@ -71,23 +79,23 @@ pub enum SourceError {
 /// How a source is opened.
 #[derive(Clone, Debug)]
 pub struct Opening {
-    /// The ffmpeg that reads other formats than MPEG-TS.
-    pub ffmpeg: PathBuf,
-    /// Encodes video and sound anew, for browsers.
-    pub transcode: bool,
-    /// How they are encoded, which is also done where it has to be: WebM's codecs do not fit into MPEG-TS.
-    pub encoding: Encoding,
+    /// How it is encoded anew, and when.
+    pub transcoder: Transcoder,
+    pub conversion: Conversion,
     /// Whether a file is played again and again.
     pub repeat: bool,
 }
 
 /// Opens a source by its name on the command line: `-` for standard input, an address for a live source, or a file.
 /// Returns its format as well, if it is MPEG-TS: a live source keeps its own pace.
-pub async fn open(name: &Path, ffmpeg: &Path) -> Result<(Input, Format), SourceError> {
+pub async fn open(
+    name: &Path,
+    ffmpeg: &Path,
+    allowed: Option<Rate>,
+) -> Result<(Input, Format), SourceError> {
     let opening = Opening {
-        ffmpeg: ffmpeg.to_owned(),
-        transcode: false,
-        encoding: Encoding::default(),
+        transcoder: Transcoder::new(Ffmpeg::new(ffmpeg), allowed, Diagnoses::default()),
+        conversion: Conversion::ForBrowsers,
         repeat: false,
     };
     opening.open(name).await
@@ -142,8 +150,7 @@ impl Opening {
             return Ok((input, Format::Ts));
         };
         Ok((
-            self.listen(address?, Encryption::default(), Diagnoses::default())
-                .await?,
+            self.listen(address?, Encryption::default()).await?,
             Format::LiveTs,
         ))
     }
@@ -153,105 +160,104 @@ impl Opening {
         &self,
         address: Address,
         encryption: Encryption,
-        diagnoses: Diagnoses,
     ) -> Result<Input, SourceError> {
         address.require_secret()?;
-        let encoding = self.transcode.then_some(self.encoding);
-        Ok(match address.protocol {
-            Protocol::Udp => {
-                let input = udp::listen(&address)
-                    .await
-                    .map_err(|error| SourceError::Listen {
-                        address: address.clone(),
-                        error,
-                    })?;
-                match self.transcode {
-                    true => {
-                        live::ffmpeg::encode_as_node(
-                            &self.ffmpeg,
-                            address,
-                            input,
-                            self.encoding,
-                            diagnoses,
-                        )
-                        .await?
-                    }
-                    false => input,
-                }
+        let (transcoder, transcodes) = (&self.transcoder, self.conversion == Conversion::Always);
+        if transcodes {
+            transcoder.ffmpeg.probe(TRANSCODE).await?;
+        }
+        let input = match address.protocol {
+            Protocol::Rtmp => {
+                return Ok(rtmp::listen(&address, transcoder, transcodes, encryption).await?);
             }
-            Protocol::Srt | Protocol::Rtmp => {
-                live::ffmpeg::listen_as_node(
-                    &self.ffmpeg,
-                    &address,
-                    encoding,
-                    encryption,
-                    diagnoses,
-                )
-                .await?
-            }
-        })
+            Protocol::Srt => srt::listen(&transcoder.ffmpeg, &address).await?,
+            Protocol::Udp => udp::listen(&address)
+                .await
+                .map_err(|error| SourceError::Listen {
+                    address: address.clone(),
+                    error,
+                })?,
+        };
+        if !transcodes {
+            return Ok(input);
+        }
+        let logged = senders(input).map(move |input| match address.protocol {
+            Protocol::Udp => logged(&address, input),
+            _ => input,
+        });
+        Ok(transcoder.encode_each(logged))
     }
 
     /// The transport stream in an input; `path` names the file that it is, if it can be opened again.
     async fn unpacked(&self, path: Option<&Path>, input: Input) -> Result<Input, SourceError> {
         let (head, input) = container::head(input).await;
         let (container, is_audio) = (Container::of(&head), container::is_audio(&head));
-        let is_rotated = match (container, path) {
-            (Some(Container::Mp4), Some(path)) => ffmpeg::is_rotated(&self.ffmpeg, path).await,
-            _ => false,
+        let name = container
+            .map(|it| it.to_string())
+            .or(is_audio.then(|| "an audio file".to_owned()));
+        let ffmpeg = &self.transcoder.ffmpeg;
+        if let Some(name) = &name {
+            ffmpeg.check(name).await?;
+        }
+        let mut tracks = match path {
+            Some(path) => {
+                Tracks::of_file(
+                    ffmpeg,
+                    path,
+                    raw(path).await?,
+                    name.is_some(),
+                    self.conversion,
+                )
+                .await
+            }
+            None => Tracks::default(),
         };
-        let transcode = self.transcode
-            || is_audio
-            || is_rotated
-            || matches!(container, Some(Container::WebM | Container::Ogg));
-        let what = match container {
-            _ if is_audio => "an audio file".to_owned(),
-            _ if is_rotated => "a video that has to be rotated".to_owned(),
-            Some(container) => container.to_string(),
-            None if transcode => TRANSCODE.to_owned(),
+        let is_foreign = is_audio || matches!(container, Some(Container::WebM | Container::Ogg));
+        if self.conversion == Conversion::Always || is_foreign && path.is_none() {
+            tracks.convert_all(name.as_deref().unwrap_or(TRANSCODE));
+        } else if let (Some(Container::Mp4), Some(path)) = (container, path)
+            && ffmpeg.is_rotated(path).await
+        {
+            tracks.unfit[0] = Some("a video that has to be rotated".to_owned());
+        }
+        let Some(what) = tracks.unfit.iter().flatten().next().or(name.as_ref()) else {
+            return Ok(match path {
+                Some(path) if self.repeat => looping::looped(open_again(path)),
+                _ => input,
+            });
+        };
+        let converts = tracks.unfit.each_ref().map(Option::is_some);
+        if converts[0] && !is_audio {
+            check_limits(&tracks.shape).map_err(SourceError::TooLarge)?;
+            ffmpeg.probe(what).await?;
+        }
+        let codecs = self.transcoder.options(converts, &tracks.shape);
+        let feed = match path {
+            Some(path) => {
+                let reading = if self.repeat { "-stream_loop -1" } else { "" };
+                Feed::start(ffmpeg, reading, Origin::File(path.to_owned()), &codecs)
+            }
+            None if name.is_none() => return Ok(self.transcoder.encode(input, Format::Ts)),
             None => {
-                return Ok(match path {
-                    Some(path) if self.repeat => looping::looped(open_again(path)),
-                    _ => input,
-                });
+                if container == Some(Container::Mp4) {
+                    warn!(
+                        "MP4 can be read from a pipe only if its index comes first; if nothing is published, name the file instead"
+                    );
+                }
+                Feed::start(
+                    ffmpeg,
+                    PROBE_BRIEFLY,
+                    Origin::Bytes(input),
+                    &format!("{codecs} {INTERLEAVE}"),
+                )
             }
         };
-        if container == Some(Container::Mp4) && path.is_none() {
-            warn!(
-                "MP4 can be read from a pipe only if its index comes first; if nothing is published, name the file instead"
-            );
-        }
-        let origin = match path {
-            Some(path) => Origin::File {
-                path: path.to_owned(),
-                repeat: self.repeat,
-            },
-            None => Origin::Bytes(input),
-        };
+        let output = feed.map_err(|error| ffmpeg.missing(what, error))?.input();
         info!("{what} is taken through ffmpeg");
-        self.converted(&what, origin, transcode).await
-    }
-
-    /// Converts it with ffmpeg.
-    async fn converted(
-        &self,
-        what: &str,
-        origin: Origin,
-        transcode: bool,
-    ) -> Result<Input, SourceError> {
-        ffmpeg::check(&self.ffmpeg, what).await?;
         // A pipe may be slow itself.
-        let is_judged = transcode && matches!(origin, Origin::File { .. });
-        let job = Job {
-            origin,
-            encoding: transcode.then_some(self.encoding),
-            from: Duration::ZERO,
-        };
-        let output = Feed::start(&self.ffmpeg, job)?.input();
-        Ok(if is_judged {
-            warn_if_slow(output)
-        } else {
-            output
+        Ok(match converts[0] && path.is_some() {
+            true => conversion::warn_if_slow(output, self.transcoder.diagnoses.clone()),
+            false => output,
         })
     }
 }

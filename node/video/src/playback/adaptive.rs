@@ -3,9 +3,10 @@
 //! Its segments have the numbers of the stream's. Peers, recordings and `/live.ts` never get them.
 
 use super::player::{Channel, Player, Window};
-use crate::ingest::lowering::Lowering;
+use crate::{ingest::lowering::Lowering, show::OVER};
 use hamlet_overlay::{base::identity::Ed25519Signer, io::Segment};
 use std::{fmt, sync::Arc, time::Duration};
+use tokio::time::timeout;
 
 /// How a source adapts its rate.
 pub struct Settings {
@@ -45,13 +46,19 @@ impl Adaptive {
     }
 
     async fn run(self: Arc<Self>, mut player: Player) {
-        let mut lowering = self.settings.lowering.begin();
-        while let Some(played) = player.next().await {
+        let mut show = None;
+        loop {
+            let Ok(played) = timeout(OVER, player.next()).await else {
+                show = None;
+                continue;
+            };
+            let Some(played) = played else { break };
             if player.is_anew() {
-                lowering.forget();
+                show = None;
                 self.segments.send_modify(Window::end_show);
             }
-            let segment = lowering.next(played.piece, played.came.into()).await;
+            let show = show.get_or_insert_with(|| self.settings.lowering.begin());
+            let segment = show.next(played.piece, played.came.into()).await;
             self.segments
                 .send_modify(|it| it.push(segment, played.came));
         }
@@ -62,72 +69,43 @@ impl Adaptive {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ingest::lowering::tests::{AUDIO, VIDEO, cut, noise};
-    use hamlet_media::ts::packet::Packet;
+    use crate::ingest::{CLIP, ffmpeg::Ffmpeg};
     use std::time::Instant;
 
-    fn packets(payload: &[u8]) -> impl Iterator<Item = Packet> {
-        let all = payload.as_chunks().0.iter();
-        all.filter_map(|it| Packet::new(*it))
-    }
-
-    #[tokio::test]
-    #[ignore = "needs ffmpeg"]
-    async fn audio_that_waits_for_ffmpeg_leaves_neither_in_the_next_show_nor_after_a_withdrawal() {
-        let ends: [fn(&mut Window<Segment>); 2] =
-            [Window::end_show, |it| it.withdraw(Instant::now())];
-        let film = noise(20).await;
-        for end in ends {
-            let lowering = Lowering::new("viewers", "ffmpeg".into(), Default::default());
+    #[tokio::test(start_paused = true)]
+    async fn the_work_on_a_show_ends_with_it_and_with_a_withdrawal() {
+        let ends: [fn(&mut Window<Segment>); 3] =
+            [Window::end_show, |it| it.withdraw(Instant::now()), |_| {}];
+        for (end, pause) in ends
+            .into_iter()
+            .zip([Duration::ZERO, Duration::ZERO, 2 * OVER])
+        {
+            let lowering = Lowering::new("viewers", Ffmpeg::new("ffmpeg"), Default::default());
             let settings = Settings {
                 lowering: lowering.clone(),
                 floor_bits_per_s: 0,
                 signer: Ed25519Signer::from_secret(&[1; 32]),
             };
             let stream = Channel::default();
-            let adaptive = Adaptive::begin(&stream, settings);
-            let (mut player, mut number) = (Player::after(&adaptive.segments, 0), 0);
-            // Returns the number of audio packets that go in, and of those that come out.
-            let mut pass = async |payload: Vec<u8>, random_access| {
-                let audio =
-                    |payload: &[u8]| packets(payload).filter(|it| it.pid() == AUDIO).count();
-                let sent = audio(&payload);
-                number += 1;
+            let mut player = Player::after(&Adaptive::begin(&stream, settings).segments, 0);
+            for (number, payload) in (1..).zip(CLIP.chunks(188 * 100).take(16)) {
+                if number == 16 {
+                    assert!(lowering.own_bits_per_s().is_some());
+                    stream.send_modify(end);
+                    tokio::time::sleep(pause).await;
+                }
                 let segment = Segment {
                     stream: 0,
                     number,
                     payload: vec![payload.into()],
-                    random_access,
+                    random_access: true,
                     discontinuity: false,
                     cut_unix_ms: 0,
                 };
                 stream.send_modify(|it| it.push(segment.into(), Instant::now()));
-                (
-                    sent,
-                    audio(&player.next().await.unwrap().piece.payload.concat()),
-                )
-            };
-            lowering.want(Some(550_000));
-            let mut cuts = cut(film.clone());
-            let mut first = cuts.recv().await.unwrap();
-            while !first.random_access {
-                first = cuts.recv().await.unwrap();
+                player.next().await.unwrap();
             }
-            pass(first.payload.to_vec(), true).await;
-            while adaptive.lowered().is_none() {
-                let cut = cuts.recv().await.unwrap();
-                pass(cut.payload.into(), cut.random_access).await;
-            }
-            // The screen stands still, and the speaker goes on.
-            for _ in 0..4 {
-                let cut = cuts.recv().await.unwrap();
-                let others = packets(&cut.payload).filter(|it| it.pid() != VIDEO);
-                pass(others.flat_map(|it| *it.bytes()).collect(), false).await;
-            }
-            stream.send_modify(end);
-            lowering.want(None);
-            let (sent, played) = pass(first.payload.into(), true).await;
-            assert_eq!(played, sent);
+            assert_eq!(lowering.own_bits_per_s(), None);
         }
     }
 }

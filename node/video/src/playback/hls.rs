@@ -3,13 +3,15 @@
 //! 1. A media segment holds whole segments of ours, as they were published, from one with which a decoder can
 //!    start up to another such one. Where these are farther apart than `TARGET` it ends between them, so that
 //!    none is longer (4.3.3.1).
-//! 2. It lasts as long as its own timestamps say. Where they jump, or the codecs change, a discontinuity
+//! 2. It lasts as long as its own timestamps say. Where they jump, or the format changes, a discontinuity
 //!    begins; the time that the source was away belongs to no media segment.
 //! 3. The first media segment has the number of the first of our segments in it, and each further one the next
 //!    number. None holds less than one of ours, so the numbers only grow, whenever and wherever a playlist is
 //!    begun anew: by a node that was restarted, or after a while in which nobody watched. The first is taken
 //!    modulo 2^31, so once in 25 days a new playlist begins lower.
 //! 4. Players begin three target durations before the end (6.3.3), so a playlist is as long before it is shown.
+//!    It begins with a keyframe, and names the last one up to there as its start. Chromium and ffmpeg begin three
+//!    media segments before the end whatever it names, so a new player's first playlist ends that soon after it.
 //! 5. All qualities share one playlist, and so its numbers (6.2.4). They are cut out of a media segment at the
 //!    first request.
 //! 6. The playlist ends when its show is over. The next show's playlist has nothing of this one.
@@ -20,9 +22,9 @@ use crate::{
     show::OVER,
 };
 use bytes::Bytes;
-use hamlet_media::ts::{
-    packet::{PACKET_BYTES, PTS_HZ, PTS_WRAP, Packet},
-    program::{Elementary, Tables},
+use hamlet_media::{
+    format::{LONGEST_STEP, Scanner},
+    ts::packet::{PTS_HZ, PTS_WRAP},
 };
 use hamlet_overlay::io::Segment;
 use std::{
@@ -40,20 +42,25 @@ use tokio::{
 const TARGET: Duration = Duration::from_secs(2);
 /// The longest media segment. Rounded it has to be [`TARGET`], whatever a last frame adds.
 const MEDIA_MAX: Duration = Duration::from_millis(2_400);
-/// The shortest one that ends early so that the next begins with a key frame.
+/// Keyframes that keep coming sooner than this do not each begin one.
 const MEDIA_MIN: Duration = Duration::from_millis(900);
 /// How long the last frame lasts where no other one shows it.
 const FRAME: u64 = PTS_HZ / 25;
-/// A longer step from one frame to the next, or one back, is a jump of the source's clock.
-const STEP_MAX: u64 = 2 * PTS_HZ;
 /// How long a playlist is before the first player sees it.
 const BEGINNING: Duration = Duration::from_secs(6);
 /// How long players wait for that: a source that has ended or pauses may never get there.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest playlist: a little more than players need, for slow ones.
+/// The length of a playlist: a little more than players need, for slow ones. It reaches back to a keyframe, up to the longest.
 const LISTED: Duration = Duration::from_secs(10);
-/// How much is kept: players may ask for everything in a playlist that has just been replaced (6.2.2).
-const KEPT: Duration = Duration::from_secs(24);
+const LONGEST_LISTED: Duration = Duration::from_secs(24);
+/// How much is kept beyond twice that: players may ask for everything in a playlist that has just been replaced (6.2.2).
+const KEPT: Duration = Duration::from_secs(4);
+
+/// Players begin this many media segments before the end, if they go by their number.
+const BEGINNING_SEGMENTS: usize = 3;
+/// The most players that are remembered, and for how long.
+const PLAYERS: usize = 4096;
+const REMEMBERED: Duration = Duration::from_secs(60);
 
 /// The most bytes kept, and the most in one media segment: a source need never send a key frame.
 const BYTES: usize = 48 << 20;
@@ -84,14 +91,15 @@ impl Hls {
 
     /// The playlist, once it is long enough to begin with or has been waited for; `query` follows the name of
     /// every media segment.
-    pub async fn playlist(&self, query: &str) -> String {
+    pub async fn playlist(&self, player: Option<u64>, query: &str) -> String {
+        let is_new = player.is_some_and(|it| self.window().is_new(it));
         let mut changes = self.changes.subscribe();
         let deadline = Instant::now() + TIMEOUT;
         loop {
             changes.mark_unchanged();
             let late = Instant::now() >= deadline;
             self.window().expire(Instant::now().into_std());
-            if let Some(playlist) = self.window().playlist(late, query) {
+            if let Some(playlist) = self.window().playlist(late, is_new, query) {
                 return playlist;
             }
             match late {
@@ -135,7 +143,9 @@ impl Hls {
 struct Window {
     media: VecDeque<Media>,
     filling: Option<Filling>,
-    tables: Tables,
+    scanner: Scanner,
+    /// Whether the format has changed since the last keyframe.
+    has_changed: bool,
     /// The number of the next media segment, once there was one.
     sequence: Option<u64>,
     /// Discontinuities before the oldest media segment that is kept.
@@ -147,6 +157,10 @@ struct Window {
     /// When the last segment came.
     came: Option<std::time::Instant>,
     has_ended: bool,
+    /// When the last keyframe is decoded, and whether that is soon after the one before.
+    keyframe: Option<(u64, bool)>,
+    /// When each player has last asked for the playlist.
+    players: BTreeMap<u64, Instant>,
 }
 
 #[derive(Debug)]
@@ -155,8 +169,8 @@ struct Media {
     /// When the first of our segments in it came.
     came: std::time::Instant,
     duration: Duration,
-    /// One part for each of our segments, so that a download can end between two.
     bytes: Vec<Bytes>,
+    begins_with_keyframe: bool,
     /// Whether clock, counters or codecs change before it.
     discontinuity: bool,
     /// Its qualities, once a player has asked for one.
@@ -184,11 +198,10 @@ struct Filling {
     came: std::time::Instant,
     bytes: Vec<Bytes>,
     times: Times,
-    /// The streams in its tables.
-    streams: Vec<Elementary>,
+    begins_with_keyframe: bool,
 }
 
-/// When the frames of a piece are decoded, in 90 kHz ticks; of the sound, where there is no video.
+/// When the frames of a piece are decoded, in 90 kHz ticks; of the sound, while there is no video.
 #[derive(Clone, Copy, Debug)]
 struct Times {
     first: u64,
@@ -200,7 +213,7 @@ struct Times {
 impl Times {
     /// Whether these come next by the same clock.
     fn lead_to(self, next: Times) -> bool {
-        ticks(self.last, next.first) <= STEP_MAX
+        ticks(self.last, next.first) <= LONGEST_STEP as u64
     }
 
     /// With those that come next.
@@ -220,8 +233,12 @@ impl Times {
 
     /// How long it is from the first frame until then.
     fn until(self, end: u64) -> Duration {
-        Duration::from_micros(ticks(self.first, end) * 1_000_000 / PTS_HZ)
+        duration(self.first, end)
     }
+}
+
+fn duration(from: u64, to: u64) -> Duration {
+    Duration::from_micros(ticks(from, to) * 1_000_000 / PTS_HZ)
 }
 
 /// From `from` to `to`, over the wrap if need be.
@@ -230,6 +247,25 @@ fn ticks(from: u64, to: u64) -> u64 {
 }
 
 impl Window {
+    /// A player asks for the playlist. Returns whether it does so for the first time.
+    fn is_new(&mut self, player: u64) -> bool {
+        if !self.players.contains_key(&player) {
+            self.players.retain(|_, at| at.elapsed() < REMEMBERED);
+            if self.players.len() == PLAYERS {
+                return false;
+            }
+        }
+        self.players.insert(player, Instant::now()).is_none()
+    }
+
+    /// A keyframe is decoded at this time. Returns whether it is the second in a row that comes soon.
+    fn note_keyframe(&mut self, at: u64) -> bool {
+        let is_soon = self
+            .keyframe
+            .is_some_and(|it| duration(it.0, at) < MEDIA_MIN);
+        self.keyframe.replace((at, is_soon)).is_some_and(|it| it.1) && is_soon
+    }
+
     /// Ends the playlist if its show has ended by this time.
     fn expire(&mut self, now: std::time::Instant) {
         if self.came.take_if(|came| now > *came + OVER).is_some() {
@@ -264,12 +300,15 @@ impl Window {
         }
         let starts = played.piece.random_access;
         let (times, mut jumps) = self.read(&played.piece);
-        let mut due = false;
+        let (mut due, has_changed) = (false, self.has_changed && starts);
+        self.has_changed &= !starts;
+        let is_frequent = times
+            .filter(|_| starts)
+            .is_some_and(|it| self.note_keyframe(it.first));
         if let Some(filling) = &self.filling {
             if let Some(next) = times {
-                let other = played.gap || filling.streams != self.tables.streams();
-                jumps = !filling.times.lead_to(next) || (starts && other);
-                due = (starts && filling.times.until(next.first) >= MEDIA_MIN)
+                jumps = !filling.times.lead_to(next) || starts && played.gap || has_changed;
+                due = (starts && (!is_frequent || filling.times.until(next.first) >= MEDIA_MIN))
                     || filling.times.until(next.end()) > MEDIA_MAX;
             } else {
                 jumps |= total(&filling.bytes) > BYTES;
@@ -297,7 +336,7 @@ impl Window {
                 came: played.came,
                 bytes: vec![player::pieces(played).concat().into()],
                 times,
-                streams: self.tables.streams().to_vec(),
+                begins_with_keyframe: starts,
             });
         }
         completes
@@ -318,10 +357,12 @@ impl Window {
             duration: lasts.min(MEDIA_MAX),
             came: filling.came,
             bytes: filling.bytes,
+            begins_with_keyframe: filling.begins_with_keyframe,
             renditions: None,
             discontinuity: std::mem::take(&mut self.discontinuity),
         });
-        while self.media.len() > 1 && (self.lasts(1) >= KEPT || self.bytes() > BYTES) {
+        let kept = 2 * self.lasts(self.keyframe(LISTED)) + KEPT;
+        while self.media.len() > 1 && (self.lasts(1) >= kept || self.bytes() > BYTES) {
             let old = self.media.pop_front();
             self.discontinuities += u64::from(old.is_some_and(|old| old.discontinuity));
         }
@@ -332,14 +373,25 @@ impl Window {
         self.media.range(from..).map(|media| media.duration).sum()
     }
 
+    /// The last media segment from which on they last this long: one that begins with a keyframe, if that is not too long ago.
+    fn keyframe(&self, lasts: Duration) -> usize {
+        let mut early = (0..self.media.len())
+            .rev()
+            .filter(|&it| self.lasts(it) >= lasts || it == 0);
+        let last = early.clone().next().unwrap_or_default();
+        let found = early.find(|&it| self.media[it].begins_with_keyframe);
+        found
+            .filter(|&it| self.lasts(it) <= LONGEST_LISTED)
+            .unwrap_or(last)
+    }
+
     fn bytes(&self) -> usize {
         self.media.iter().map(|media| total(&media.bytes)).sum()
     }
 
     /// The playlist, if it is long enough or the player has waited long (`late`).
-    fn playlist(&mut self, late: bool, query: &str) -> Option<String> {
-        let listed = (0..self.media.len()).rfind(|&from| self.lasts(from) >= LISTED);
-        let listed = listed.unwrap_or_default();
+    fn playlist(&mut self, late: bool, is_new: bool, query: &str) -> Option<String> {
+        let listed = self.keyframe(LISTED);
         // One that has ended says so even if all of it was withdrawn.
         let first = self.media.get(listed).map(|it| it.sequence);
         let first = first.or(self.sequence.filter(|_| self.has_ended))?;
@@ -355,7 +407,17 @@ impl Window {
             first,
             self.discontinuities + discontinuities as u64,
         );
-        for media in self.media.range(listed..) {
+        let start = self.keyframe(BEGINNING).max(listed);
+        let mut end = self.media.len();
+        if !self.has_ended && self.media.range(start..).any(|it| !it.begins_with_keyframe) {
+            if is_new {
+                end = end.min(start + BEGINNING_SEGMENTS);
+            }
+            // A little into it, since the durations before it are rounded.
+            let offset = (self.lasts(listed) - self.lasts(start)).as_secs_f64() + 0.05;
+            let _ = writeln!(text, "#EXT-X-START:TIME-OFFSET={offset:.3}");
+        }
+        for media in self.media.range(listed..end) {
             if media.discontinuity {
                 text.push_str("#EXT-X-DISCONTINUITY\n");
             }
@@ -375,20 +437,13 @@ impl Window {
 
     /// When the frames that begin in a segment are decoded, and whether the clock jumps between them.
     fn read(&mut self, segment: &Segment) -> (Option<Times>, bool) {
-        let payload = segment.payload.concat();
-        let (packets, _) = payload.as_chunks::<PACKET_BYTES>();
-        let mut times: Option<Times> = None;
-        for packet in packets.iter().filter_map(|bytes| Packet::new(*bytes)) {
-            self.tables.observe(&packet);
-            if self.tables.main_pid() != Some(packet.pid()) {
-                continue;
-            }
-            let Some(at) = packet.timestamps() else {
-                continue;
-            };
+        let (before, mut times) = (self.scanner.format.clone(), None::<Times>);
+        let stamps = self.scanner.read(&segment.payload.concat());
+        self.has_changed |= before.changes_to(&self.scanner.format);
+        for dts in stamps {
             let next = Times {
-                first: at.dts,
-                last: at.dts,
+                first: dts,
+                last: dts,
                 step: 0,
             };
             times = match times {
@@ -408,7 +463,10 @@ fn total(pieces: &[Bytes]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hamlet_media::ts::{fixtures, packet::Timestamps};
+    use hamlet_media::ts::{
+        fixtures,
+        packet::{Packet, Timestamps},
+    };
 
     /// A segment of a quarter second with two frames.
     fn played(number: u64, dts: u64, random_access: bool, gap: bool) -> Played {
@@ -467,26 +525,31 @@ mod tests {
 
     #[test]
     fn media_segments_go_from_key_frame_to_key_frame() {
-        let playlist = window(9).playlist(true, "?stream=7").unwrap();
+        let playlist = window(9).playlist(true, false, "?stream=7").unwrap();
         let expected = "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:0\n#EXT-X-DISCONTINUITY-SEQUENCE:0\n#EXTINF:1.000,\n0.ts?stream=7\n#EXTINF:1.000,\n1.ts?stream=7\n";
         assert_eq!(playlist, expected);
     }
 
     #[test]
     fn a_playlist_is_three_target_durations_long_before_it_is_shown() {
-        assert_eq!(window(4 * 6).playlist(false, ""), None);
+        assert_eq!(window(4 * 6).playlist(false, false, ""), None);
         let mut window = window(4 * 6 + 1);
-        assert_eq!(durations(&window.playlist(false, "").unwrap()), [1.0; 6]);
+        assert_eq!(
+            durations(&window.playlist(false, false, "").unwrap()),
+            [1.0; 6]
+        );
         // A player that has waited long gets what there is, and so do all after it.
         let mut short = self::window(5);
-        assert!(short.playlist(true, "").is_some() && short.playlist(false, "").is_some());
-        assert_eq!(self::window(4).playlist(true, ""), None);
+        assert!(
+            short.playlist(true, false, "").is_some() && short.playlist(false, false, "").is_some()
+        );
+        assert_eq!(self::window(4).playlist(true, false, ""), None);
     }
 
     #[test]
     fn old_media_segments_leave_the_list_before_they_are_gone() {
         let mut window = window(4 * 60 + 1);
-        let playlist = window.playlist(false, "").unwrap();
+        let playlist = window.playlist(false, false, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-MEDIA-SEQUENCE"), 50);
         assert_eq!(durations(&playlist), [1.0; 10]);
         assert_eq!(window.media[0].sequence, 36);
@@ -497,7 +560,7 @@ mod tests {
         for apart in 1..50 {
             let mut window = Window::default();
             fill(&mut window, 0..200, apart);
-            let playlist = window.playlist(false, "").unwrap();
+            let playlist = window.playlist(false, false, "").unwrap();
             assert_eq!(value(&playlist, "#EXT-X-TARGETDURATION"), 2);
             let durations = durations(&playlist);
             assert!(
@@ -509,12 +572,49 @@ mod tests {
     }
 
     #[test]
+    fn a_playlist_and_its_start_begin_at_keyframes_that_are_far_apart() {
+        let mut window = Window::default();
+        fill(&mut window, 0..40, 33);
+        for number in 40..200 {
+            fill(&mut window, number..number + 1, 33);
+            let playlist = window.playlist(false, false, "").unwrap();
+            let (durations, named) = (durations(&playlist), playlist.split_once("TIME-OFFSET="));
+            let all: f64 = durations.iter().sum();
+            let start = named.map_or(all - 6.0, |it| {
+                it.1.lines().next().unwrap().parse().unwrap()
+            });
+            let before =
+                (0..durations.len()).rfind(|it| durations[..*it].iter().sum::<f64>() <= start);
+            let first = value(&playlist, "#EXT-X-MEDIA-SEQUENCE");
+            let shortened = super::tests::durations(&window.playlist(false, true, "").unwrap());
+            let third_last = shortened.len().saturating_sub(3) as u64;
+            for sequence in [first, first + before.unwrap() as u64, first + third_last] {
+                let media = window.media.iter().find(|it| it.sequence == sequence);
+                assert!(
+                    media.unwrap().begins_with_keyframe && all - start > 5.9,
+                    "{playlist}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn an_early_keyframe_does_not_move_media_segments_off_the_later_ones() {
+        let mut window = Window::default();
+        for number in 0..60 {
+            let starts = number % 8 == if number < 17 { 0 } else { 2 };
+            window.push(&played(number, number * 22_500, starts, false));
+        }
+        assert!(window.media.len() > 6 && window.media.iter().all(|it| it.begins_with_keyframe));
+    }
+
+    #[test]
     fn numbers_never_go_back_when_the_playlist_is_begun_anew() {
         let mut last = 0;
         for begins in [0, 41, 400, 1_700_000_000_000] {
             let mut window = Window::default();
             fill(&mut window, begins..begins + 41, 4);
-            let playlist = window.playlist(false, "").unwrap();
+            let playlist = window.playlist(false, false, "").unwrap();
             let first = value(&playlist, "#EXT-X-MEDIA-SEQUENCE");
             assert!(first >= last, "{playlist}");
             last = window.media.back().unwrap().sequence;
@@ -530,13 +630,13 @@ mod tests {
         // The source begins again, first without a key frame.
         window.push(&played(129, 100, false, false));
         window.push(&played(130, 22_600, true, false));
-        let playlist = window.playlist(true, "").unwrap();
+        let playlist = window.playlist(true, false, "").unwrap();
         assert_eq!(durations(&playlist), [1.0, 1.0, 0.25]);
         assert_eq!(playlist.matches("#EXT-X-DISCONTINUITY\n").count(), 1);
         for number in 1..40 {
             window.push(&played(130 + number, 22_600 + number * 90_000, true, false));
         }
-        let playlist = window.playlist(false, "").unwrap();
+        let playlist = window.playlist(false, false, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-DISCONTINUITY-SEQUENCE"), 2);
     }
 
@@ -544,16 +644,21 @@ mod tests {
     fn a_playlist_ends_with_its_show_and_the_next_show_has_its_own() {
         let (mut window, now) = (window(10), std::time::Instant::now());
         window.expire(now + OVER / 2);
-        assert!(window.playlist(true, "").unwrap().ends_with("\n1.ts\n"));
+        assert!(
+            window
+                .playlist(true, false, "")
+                .unwrap()
+                .ends_with("\n1.ts\n")
+        );
         window.expire(now + OVER * 2);
         assert!(
             window
-                .playlist(false, "")
+                .playlist(false, false, "")
                 .unwrap()
                 .ends_with("\n2.ts\n#EXT-X-ENDLIST\n")
         );
         fill(&mut window, 12..17, 4);
-        let playlist = window.playlist(true, "").unwrap();
+        let playlist = window.playlist(true, false, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-MEDIA-SEQUENCE"), 3);
         assert!(playlist.ends_with("\n3.ts\n"));
     }
@@ -562,9 +667,9 @@ mod tests {
     fn what_is_withdrawn_is_neither_listed_nor_kept() {
         let (mut window, now) = (window(10), std::time::Instant::now());
         window.withdraw(now);
-        assert_eq!(window.playlist(true, ""), None);
+        assert_eq!(window.playlist(true, false, ""), None);
         window.expire(now + OVER * 2);
-        let playlist = window.playlist(true, "").unwrap();
+        let playlist = window.playlist(true, false, "").unwrap();
         assert!(
             playlist.ends_with("SEQUENCE:0\n#EXT-X-ENDLIST\n") && window.media.is_empty(),
             "{playlist}"
@@ -577,7 +682,7 @@ mod tests {
         let hevc = fixtures::pmt_of(0, 0x24, 0x0f);
         window.push(&played_as(hevc.clone(), 8, 8 * 22_500, true, false));
         window.push(&played_as(hevc, 12, 12 * 22_500, true, false));
-        let playlist = window.playlist(true, "").unwrap();
+        let playlist = window.playlist(true, false, "").unwrap();
         assert_eq!(
             playlist.matches("#EXT-X-DISCONTINUITY\n").count(),
             1,

@@ -33,7 +33,7 @@ use adaptive::Adaptive;
 use arrivals::Arrivals;
 use browser::Browser;
 use expiry::Expiry;
-use hamlet_media::ts::trailer::About;
+use hamlet_media::{format::Format, ts::trailer::About};
 use hamlet_overlay::{base::digest::SegmentNumber, io::Segment, network::view::StreamNumber};
 use hamlet_peer::driver::{PeerHandle, Stopped};
 use hamlet_tabs::stream::ADAPTIVE;
@@ -132,6 +132,7 @@ struct Show {
     succession: Succession,
     expiry: Expiry,
     qualities: Qualities,
+    format: Format,
     proven: BTreeMap<Option<Quality>, Channel<Proven>>,
 }
 
@@ -145,6 +146,9 @@ impl Show {
         match self.about {
             Some(_) => self.expiry.note(came, begins),
             None => self.expiry = Expiry::default(),
+        }
+        if segment.random_access {
+            self.format = Format::of(&payload);
         }
         let qualities = &mut self.qualities;
         qualities.note(segment.cut_unix_ms, &payload);
@@ -290,6 +294,14 @@ impl Playback {
         show.map_or_else(Default::default, |it| {
             (it.about.clone(), it.qualities.offered())
         })
+    }
+
+    /// The format of a received stream at its newest keyframe.
+    pub async fn format(&self, stream: StreamNumber) -> Format {
+        let streams = self.streams.lock().await;
+        streams
+            .get(&stream)
+            .map_or_else(Format::default, |it| it.show().format.clone())
     }
 
     /// This stream as a playlist. A player with a number counts as a viewer.

@@ -3,7 +3,7 @@
 use super::player::{Channel, Piece, Player, Window};
 use crate::quality::{self, Quality, Rendition};
 use futures::FutureExt;
-use hamlet_media::sps::Sps;
+use hamlet_media::ts::sps::Sps;
 use hamlet_overlay::io::Segment;
 use serde::Serialize;
 use std::{

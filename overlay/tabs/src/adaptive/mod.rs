@@ -188,9 +188,7 @@ impl RateControl {
             .within(expected.fitting(room))
             .filter(|it| (*it as f64) < present)
             .filter(|_| is_short && has_started || waits && is_settled);
-        let is_too_high = supply.queues
-            && has_started
-            && self.raised_at.is_some_and(|at| now < at + SHOWS_WITHIN);
+        let is_too_high = supply.queues && has_started && self.is_on_trial(now);
         let lower = lower.or(steps.within(present - 1.0).filter(|_| is_too_high));
         if lower.is_some() {
             if self.raised_at.take().is_some() {
@@ -218,6 +216,11 @@ impl RateControl {
             }
         }
         self.rate
+    }
+
+    /// Whether a step up is being tried. The stream has to fill its rate then.
+    pub fn is_on_trial(&self, now: Time) -> bool {
+        self.raised_at.is_some_and(|at| now < at + SHOWS_WITHIN)
     }
 
     fn change(&mut self, now: Time, rate: Option<u64>) {

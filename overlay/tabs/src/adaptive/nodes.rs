@@ -81,6 +81,11 @@ impl StreamRateControl {
         self.rate
     }
 
+    /// Whether a step up is being tried. The stream has to fill its rate then.
+    pub fn is_on_trial(&self) -> bool {
+        self.is_on_trial
+    }
+
     fn fall(&mut self, now: Time, steps: Steps, carried: f64) {
         self.short_at = now;
         let present = self.rate.map_or(steps.own, |it| it as f64);

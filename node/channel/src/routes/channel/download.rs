@@ -1,10 +1,7 @@
 //! Recordings as files. A browser cannot send a header with a download, so the admin page first gets a token for one request.
 
 use crate::{
-    archive::{Archive, Mp4Export},
-    channel::Pass,
-    routes::replay::stores_nothing,
-    streaming::Streaming,
+    archive::Archive, channel::Pass, routes::replay::stores_nothing, streaming::Streaming,
 };
 use axum::{
     Extension,
@@ -20,9 +17,9 @@ use hamlet_http::{
     answer::{NO_STORE, Refused, bad_request, with_status},
     visitor::Visitor,
 };
-use hamlet_media::export::Error;
+use hamlet_video::ingest::source::FFMPEG;
 use serde::Deserialize;
-use std::{io, sync::Arc};
+use std::{io, path::PathBuf, sync::Arc};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 /// An MP4 file is sent in `mdat` boxes of about this size, since each begins with its length.
@@ -34,9 +31,9 @@ pub(super) struct Request {
     token: String,
 }
 
-#[derive(Clone, Copy)]
 enum Container {
-    Mp4,
+    /// With the ffmpeg that may have to convert its audio.
+    Mp4(PathBuf),
     Ts,
 }
 
@@ -56,8 +53,10 @@ pub(super) async fn send(
     let archive = streaming
         .archive(channel.stream())
         .ok_or_else(stores_nothing)?;
+    let lowering = streaming.publisher().lowering();
+    let ffmpeg = lowering.map_or(FFMPEG.into(), |it| it.ffmpeg.program.clone());
     let ((first, mut rest), extension, media_type) =
-        match begin(&archive, number, Container::Mp4).await {
+        match begin(&archive, number, Container::Mp4(ffmpeg)).await {
             Ok(parts) => (parts, "mp4", "video/mp4"),
             Err(_) => (
                 begin(&archive, number, Container::Ts).await?,
@@ -110,7 +109,7 @@ async fn begin(
 ) -> Result<(Bytes, mpsc::Receiver<Result<Bytes, Failure>>), Failure> {
     let (archive, (parts, mut read)) = (archive.clone(), mpsc::channel(1));
     spawn_blocking(move || {
-        if let Err(failure) = write(&archive, number, container, &parts) {
+        if let Err(failure) = write(&archive, number, &container, &parts) {
             // The browser may be gone.
             let _ = parts.blocking_send(Err(failure));
         }
@@ -123,39 +122,34 @@ async fn begin(
 fn write(
     archive: &Archive,
     number: u64,
-    container: Container,
+    container: &Container,
     parts: &Parts,
 ) -> Result<(), Failure> {
     let send = |part: Bytes| {
         let sent = parts.blocking_send(Ok(part));
         sent.map_err(|_| Failure::new(Kind::Failed, "the browser has cancelled it"))
     };
-    if let Container::Ts = container {
-        let holes = archive.read_show(number, |_, payload| send(payload))?;
+    let Container::Mp4(ffmpeg) = container else {
+        let holes = archive.export_ts(number, |payload| send(payload.into()))?;
         holes.iter().for_each(|it| it.warn(number));
         return Ok(());
-    }
-    let unfit = |error: Error| {
-        let text = format!("show {number}: {error}; use `hamlet shows export {number} -o show.ts`");
-        Failure::new(Kind::Input, text)
     };
     let with_head = |mut part: Vec<u8>, head: Vec<u8>| {
         part[..head.len()].copy_from_slice(&head);
         send(part.into())
     };
-    let (mut mp4, mut part) = (Mp4Export::default(), Vec::new());
-    let holes = archive.read_show(number, |header, payload| {
-        part.extend(mp4.push(header, payload).map_err(unfit)?);
-        match part.len() < BOX_BYTES {
-            true => Ok(()),
-            false => with_head(
-                std::mem::take(&mut part),
-                mp4.file.end_box().map_err(unfit)?,
-            ),
+    let mut part = Vec::new();
+    let ([head, tail], holes) = archive.export_mp4(number, ffmpeg, |file, bytes| {
+        part.extend(bytes);
+        if part.len() < BOX_BYTES {
+            return Ok(());
         }
+        let head = file
+            .end_box()
+            .map_err(|error| Failure::new(Kind::Input, error))?;
+        with_head(std::mem::take(&mut part), head)
     })?;
     holes.iter().for_each(|it| it.warn(number));
-    let (head, tail) = mp4.file.finish().map_err(unfit)?;
     part.extend(tail);
     with_head(part, head)
 }

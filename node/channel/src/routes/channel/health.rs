@@ -36,7 +36,10 @@ pub async fn health(streaming: &Streaming, channel: &Channel) -> Result<Health, 
     Ok(Health {
         bits_per_s: own.or(encoder.map(|it| it.bits_per_s)).filter(|it| *it > 0),
         lowered_bits_per_s,
-        keyframe_interval_ms: encoder.and_then(|it| it.keyframe_interval_ms),
+        // Those of a stream that is lowered for nodes are not the encoder's.
+        keyframe_interval_ms: encoder
+            .filter(|_| for_nodes.is_none())
+            .and_then(|it| it.keyframe_interval_ms),
         upload_bits_per_s: to_viewers.zip(to_peers).map(|(one, other)| one + other),
         uplink_bits_per_s: (tickets.assumed_uplink().into_iter())
             .chain(tickets.upload_limit())

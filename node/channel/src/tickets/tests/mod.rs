@@ -1,4 +1,3 @@
-mod download;
 pub(crate) mod pair;
 
 use super::{notices::Notice, *};

@@ -57,7 +57,11 @@ use hamlet_runtime::{
 use hamlet_tabs::adaptive::FLOOR_BITS_PER_S;
 use hamlet_transport::swarm::explain;
 use hamlet_video::{
-    ingest::{live::Encryption, lowering::Lowering},
+    ingest::{
+        ffmpeg::{Ffmpeg, FfmpegError},
+        live::Encryption,
+        lowering::Lowering,
+    },
     playback::adaptive,
 };
 use host::Host;
@@ -477,7 +481,14 @@ impl Arguments {
         let (folder, streaming) = (self.folder.folder(), &node.parts().streaming);
         let stream = addresses::own_stream(streaming)?;
         if !self.source.has_qualities() {
-            let (ffmpeg, diagnoses) = (&self.source.ffmpeg, streaming.diagnoses());
+            let (ffmpeg, diagnoses) = (Ffmpeg::new(&self.source.ffmpeg), streaming.diagnoses());
+            let probed = ffmpeg.clone();
+            tokio::spawn(async move {
+                // A channel can do without ffmpeg until the rate has to be lowered.
+                if let Err(error @ FfmpegError::NoEncoder(_)) = probed.probe("").await {
+                    warn!("the bit rate cannot be lowered: {error}");
+                }
+            });
             let lowering = |viewers| Lowering::new(viewers, ffmpeg.clone(), diagnoses.clone());
             streaming.publisher().lower_by(lowering("nodes"));
             let settings = adaptive::Settings {

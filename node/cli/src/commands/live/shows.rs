@@ -15,7 +15,6 @@ use hamlet_runtime::running::Node;
 use hamlet_video::{
     ingest::{
         Format, SharedInput,
-        ffmpeg::{Encoding, FrameRate},
         live::{Address, Encryption, Protocol, recorder},
         senders::{REFUSED_FOR, senders},
     },
@@ -76,7 +75,7 @@ impl<'a> Shows<'a> {
         let (source, diagnoses) = (&arguments.source, node.parts().streaming.diagnoses());
         node.parts().streaming.publisher().raise_rate_as_needed();
         let allowed = node.publisher().allowed_rate(source.needed_rate()).await?;
-        source.check(allowed).await?;
+        let qualities = source.qualities(allowed, diagnoses).await?;
         let name = source.input.as_deref().and_then(Path::to_str);
         let named = name.and_then(Address::read).and_then(Result::ok);
         let mut first = None;
@@ -113,11 +112,8 @@ impl<'a> Shows<'a> {
                 " (--rtmp-port)",
             ),
         };
-        let opening = source.opening(allowed, false);
-        let (encoder, sent) = match opening
-            .listen(address.clone(), encryption, diagnoses.clone())
-            .await
-        {
+        let opening = source.opening(allowed, diagnoses);
+        let (encoder, sent) = match opening.listen(address.clone(), encryption).await {
             Ok(input) => (Some(address), senders(input).boxed()),
             Err(error) if first.is_none() => {
                 let failure = Failure::from(error);
@@ -131,34 +127,39 @@ impl<'a> Shows<'a> {
                 (None, stream::empty().boxed())
             }
         };
-        let live = move |input, from, frame_rate| Show {
-            input: source
-                .in_qualities(input, frame_rate, diagnoses)
-                .fuse()
-                .boxed()
-                .into(),
-            format: Format::LiveTs,
-            from,
+        let live = move |(input, from)| {
+            let input = match &qualities {
+                Some(transcoder) => transcoder.encode(input, Format::LiveTs),
+                None => input,
+            };
+            Show {
+                input: input.fuse().boxed().into(),
+                format: Format::LiveTs,
+                from,
+            }
         };
         let recorded = stream::poll_fn(move |context| recordings.poll_recv(context));
-        let recorded = recorded.filter_map(async move |Recording { input, is_h264 }| {
-            let encoding = (!is_h264).then(Encoding::default);
-            let converted = recorder::convert(&source.ffmpeg, input, encoding);
-            let refused = |error| {
-                Diagnosis::new(
-                    Reason::EncoderRefused,
-                    format!("a browser cannot publish without ffmpeg: {error}"),
-                    "install it, or name it with --ffmpeg",
-                )
-            };
-            converted
-                .map_err(|error| diagnoses.raise_for(REFUSED_FOR, refused(error)))
-                .ok()
-        });
-        let live = stream::select(
-            sent.map(move |input| live(input, Source::Encoder, FrameRate::Constant)),
-            recorded.map(move |input| live(input, Source::Browser, FrameRate::Variable)),
-        );
+        let recorded = recorded.map(move |it| (it, opening.transcoder.clone()));
+        let recorded =
+            recorded.filter_map(async move |(Recording { input, is_h264 }, transcoder)| {
+                if !is_h264 {
+                    // If that fails, so does the conversion, and says why.
+                    let _ = transcoder.ffmpeg.probe("a browser").await;
+                }
+                let converted = recorder::convert(&transcoder, input, is_h264);
+                let refused = |error| {
+                    Diagnosis::new(
+                        Reason::EncoderRefused,
+                        format!("a browser cannot publish without ffmpeg: {error}"),
+                        "install it, or name it with --ffmpeg",
+                    )
+                };
+                converted
+                    .map_err(|error| diagnoses.raise_for(REFUSED_FOR, refused(error)))
+                    .ok()
+            });
+        let sent = sent.map(|it| (it, Source::Encoder));
+        let live = stream::select(sent, recorded.map(|it| (it, Source::Browser))).map(live);
         let next = stream::iter(first)
             .chain(live)
             .chain(stream::pending())

@@ -5,8 +5,7 @@ use hamlet_base::{
     error::{Failure, Kind, kind_of},
     os::{disk, signals},
 };
-use hamlet_channel::archive::{Archive, Hole, Mp4Export};
-use hamlet_media::export::Error;
+use hamlet_channel::archive::{Archive, Hole};
 use std::{
     fs::{self, File},
     io::{self, Seek, Write},
@@ -14,12 +13,17 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::task::spawn_blocking;
-use tracing::{info, warn};
+use tracing::info;
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
 /// Leaves no file behind unless it has all that is stored. If the show has gaps, the file stays and the command fails.
-pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<(), Failure> {
+pub(super) async fn run(
+    archive: Archive,
+    number: u64,
+    path: PathBuf,
+    ffmpeg: PathBuf,
+) -> Result<(), Failure> {
     let refuse = |why| {
         Err(Failure::new(
             Kind::Input,
@@ -32,7 +36,7 @@ pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<
         .to_ascii_lowercase()
         .to_str()
     {
-        Some("mp4" | "m4v" | "m4a") => Some(Mp4Export::default()),
+        Some("mp4" | "m4v" | "m4a") => Some(ffmpeg),
         Some("ts") => None,
         _ => return refuse("the name has to end with .mp4 or .ts"),
     };
@@ -43,7 +47,7 @@ pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<
     let file = disk::create(&partial).map_err(|error| cannot_write(&path, &error))?;
     let name = path.clone();
     let written = tokio::select! {
-        written = spawn_blocking(move || write(&archive, number, mp4, file, &name)) => written.map_err(|error| Failure::new(Kind::Failed, error)).flatten(),
+        written = spawn_blocking(move || write(&archive, number, mp4.as_deref(), file, &name)) => written.map_err(|error| Failure::new(Kind::Failed, error)).flatten(),
         _ = interrupted => Err(Failure::new(Kind::Failed, "interrupted; no file was written")),
     };
     let renamed = written.and_then(|is_whole| {
@@ -60,49 +64,39 @@ pub(super) async fn run(archive: Archive, number: u64, path: PathBuf) -> Result<
     output::print(&format!("show {number} is in {}\n", path.display()))
 }
 
-/// Returns whether the file has the whole show. A beginning that a limit has deleted, or that was not to be recorded, is no loss.
+/// Writes MP4, for which an ffmpeg may be needed, or else MPEG-TS. Returns whether the file has the whole show.
+/// A beginning that a limit has deleted, or that was not to be recorded, is no loss.
 fn write(
     archive: &Archive,
     number: u64,
-    mut mp4: Option<Mp4Export>,
+    mp4: Option<&Path>,
     mut file: File,
     name: &Path,
 ) -> Result<bool, Failure> {
     let failed = |error| cannot_write(name, &error);
-    let unfit = |error: Error| {
-        Failure::new(
-            Kind::Input,
-            format!("show {number}: {error}; export it to a .ts file"),
-        )
-    };
     let show = archive.shows().into_iter().find(|it| it.number == number);
     let total = show.as_ref().map_or(1, |it| it.bytes);
     let (mut bytes, mut told) = (0, Instant::now());
-    let holes = archive.read_show(number, |header, payload| {
-        bytes += payload.len() as u64;
+    let mut append = |more: Vec<u8>| {
+        bytes += more.len() as u64;
         if told.elapsed() > PROGRESS_EVERY {
             info!("{} % exported", 100 * bytes / total.max(bytes));
             told = Instant::now();
         }
-        let Some(mp4) = &mut mp4 else {
-            return file.write_all(&payload).map_err(failed);
-        };
-        file.write_all(&mp4.push(header, payload).map_err(unfit)?)
-            .map_err(failed)
-    })?;
-    holes.iter().for_each(|it| it.warn(number));
-    if let Some(mp4) = mp4.map(|it| it.file) {
-        if mp4.has_several_audio_formats() {
-            warn!(
-                "the audio's sample rate or channels change within this show, and browsers play the rest at a wrong pitch; for them, convert the file with `ffmpeg -i FILE.mp4 -c:v copy converted.mp4`"
-            );
+        file.write_all(&more).map_err(failed)
+    };
+    let holes = match mp4 {
+        None => archive.export_ts(number, append)?,
+        Some(ffmpeg) => {
+            let ([head, tail], holes) = archive.export_mp4(number, ffmpeg, |_, it| append(it))?;
+            append(tail)?;
+            file.rewind()
+                .and_then(|()| file.write_all(&head))
+                .map_err(failed)?;
+            holes
         }
-        let (head, tail) = mp4.finish().map_err(unfit)?;
-        file.write_all(&tail)
-            .and_then(|()| file.rewind())
-            .and_then(|()| file.write_all(&head))
-            .map_err(failed)?;
-    }
+    };
+    holes.iter().for_each(|it| it.warn(number));
     file.sync_all().map_err(failed)?;
     let is_trimmed = show.is_some_and(|it| it.trimmed && it.missing_ms == 0);
     Ok(holes.iter().all(|it| is_trimmed && *it == Hole::Beginning))

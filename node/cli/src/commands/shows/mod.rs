@@ -58,6 +58,9 @@ enum Command {
         /// A new file: NAME.mp4, or NAME.ts for the stream as it was published
         #[arg(long, short, value_name = "FILE")]
         output: PathBuf,
+        /// The ffmpeg that converts audio for MP4, if that is not AAC in one format
+        #[arg(long, env = "HAMLET_FFMPEG", value_name = "PROGRAM", default_value = hamlet_video::ingest::source::FFMPEG)]
+        ffmpeg: PathBuf,
     },
     /// Keep a show whatever the limits are. This does not offer it
     Pin(Show),
@@ -96,11 +99,16 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
             return node.write(&shows, || table(&shows));
         }
         Some(_) if !path.exists() => return Err(Failure::new(Kind::Input, NONE)),
-        Some(Command::Export { show, output }) => {
+        Some(Command::Export {
+            show,
+            output,
+            ffmpeg,
+        }) => {
             return export::run(
                 Archive::open(path, Retention::default())?,
                 show.number,
                 output.clone(),
+                ffmpeg.clone(),
             )
             .await;
         }

@@ -4,11 +4,13 @@
 //! | --- | --- |
 //! | [`udp`] | MPEG-TS in datagrams |
 //! | `rtmp` | what OBS and other encoders send by RTMP |
-//! | [`ffmpeg`] | what they send by SRT, through an ffmpeg that listens |
+//! | `srt` | what they send by SRT, through an ffmpeg that listens |
+//! | [`recorder`] | what a browser sends |
 
-pub mod ffmpeg;
+mod port;
 pub mod recorder;
-mod rtmp;
+pub(super) mod rtmp;
+pub(super) mod srt;
 pub mod udp;
 
 pub use super::address::{Address, AddressError, Protocol};

@@ -2,26 +2,28 @@
 
 use crate::ingest::{
     Input,
-    ffmpeg::{AAC, Encoding, Feed, FrameRate, INTERLEAVE, Words},
+    ffmpeg::{Feed, INTERLEAVE, Origin, PROBE_BRIEFLY},
+    transcoder::Transcoder,
 };
-use std::{io, path::Path};
+use hamlet_media::encoding::Shape;
+use std::io;
 
-/// The transport stream of a recording. Its video is encoded anew if there is an `encoding`; browsers have no encoder for AAC.
-pub fn convert(ffmpeg: &Path, recording: Input, encoding: Option<Encoding>) -> io::Result<Input> {
-    let mut output = Words::default();
-    output.add("-map 0:V:0? -map 0:a:0?");
-    output.add(INTERLEAVE);
-    match encoding {
-        // Firefox names no frame rate, and the encoder would budget its bits for 1,000 frames a second.
-        Some(encoding) => encoding.add(&mut output, FrameRate::Variable),
-        None => output.add(&format!("-c:v copy {AAC} 96000")),
-    }
-    Ok(Feed::convert(
-        ffmpeg,
-        recording,
-        "matroska,webm,mov,mp4",
-        FrameRate::Variable,
-        output,
+/// The transport stream of a recording. Its video is encoded anew unless it is H.264; browsers have no encoder for AAC.
+pub fn convert(transcoder: &Transcoder, recording: Input, is_h264: bool) -> io::Result<Input> {
+    // Firefox names no frame rate, and the encoder would budget its bits for 1,000 frames a second.
+    let shape = Shape::progressive(30.0);
+    // Each frame thread holds a frame back, which may last seconds.
+    let reading =
+        format!("{PROBE_BRIEFLY} -thread_type slice -format_whitelist matroska,webm,mov,mp4");
+    let writing = format!(
+        "{} {INTERLEAVE}",
+        transcoder.options([!is_h264, true], &shape)
+    );
+    Ok(Feed::start(
+        &transcoder.ffmpeg,
+        &reading,
+        Origin::Bytes(recording),
+        &writing,
     )?
     .input())
 }
@@ -29,12 +31,14 @@ pub fn convert(ffmpeg: &Path, recording: Input, encoding: Option<Encoding>) -> i
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ingest::ffmpeg::Ffmpeg;
     use futures::{TryStreamExt, stream};
     use std::process::Command;
 
     async fn converted_bytes(recording: Vec<u8>) -> usize {
         let input = Box::pin(stream::iter([Ok(recording.into())]));
-        let output = convert("ffmpeg".as_ref(), input, Some(Encoding::default())).unwrap();
+        let transcoder = Transcoder::new(Ffmpeg::new("ffmpeg"), None, Default::default());
+        let output = convert(&transcoder, input, false).unwrap();
         output.try_collect::<Vec<_>>().await.unwrap().concat().len()
     }
 

@@ -1,30 +1,34 @@
-//! A stream with its video encoded anew at a lower rate, while that is wanted. Each segment stands for one of the stream's.
+//! A stream encoded anew at a lower rate, while that is wanted. Each segment stands for one of the stream's.
 //!
-//! * **change**: another rate is wanted → an ffmpeg catches up from the last keyframe, and takes over at a keyframe of its own.
-//! * **return**: the stream itself is wanted → it takes over at its next keyframe.
-//! * **failure**: ffmpeg is missing, ends or is too slow → the stream itself goes on, and a diagnosis says why.
+//! * **return**: the stream itself is wanted, or ffmpeg rests after failures → the stream takes over at its next keyframe.
+//! * **trial**: a higher rate is being tried → padding fills it, since still video would show nothing of the uplink.
 //!
 //! | module | what is in it |
 //! | --- | --- |
-//! | `original` | what is known of the stream's video, and its segments since the last keyframe |
-//! | `encoder` | an ffmpeg for one rate, and its frames |
-//! | `splicer` | which frames go into which segment |
-//! | `output` | a segment's packets, with unbroken continuity counters |
+//! | `plan` | the stream's own rates, and the settings for a lower one |
+//! | `splicer` | which packets and frames go into which segment |
 
-mod encoder;
-mod original;
-mod output;
+mod plan;
 mod splicer;
-#[cfg(test)]
-pub(crate) mod tests;
 
-use encoder::{Encoder, Failure};
-use hamlet_base::diagnosis::{Diagnoses, Diagnosis, Reason};
+use super::{
+    encoder::{Encoder, Purpose},
+    ffmpeg::Ffmpeg,
+    padding::Padding,
+};
+use hamlet_base::diagnosis::{Diagnoses, Raised};
+use hamlet_media::{
+    encoding::{Frame, Source},
+    ts::{
+        packet::{NULL_PID, PACKET_BYTES, Packet, SECOND, packets},
+        trailer,
+    },
+};
 use hamlet_overlay::io::Segment;
-use original::Original;
+use plan::Plan;
 use splicer::Splicer;
 use std::{
-    path::PathBuf,
+    collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -33,10 +37,6 @@ use tracing::info;
 
 /// A segment waits this long for ffmpeg. Frames that take longer go into the next.
 const ENCODING: Duration = Duration::from_millis(120);
-/// After a failure ffmpeg is not tried for this long.
-const REST: Duration = Duration::from_secs(60);
-/// The peak of the stream's own rate loses one part in this many with each segment, so that it outlasts a still scene.
-const PEAK_FADES: u64 = 200;
 
 /// In bits per second.
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ struct Rates {
     /// `None` stands for the stream itself.
     wanted: Option<u64>,
     sent: Option<u64>,
-    /// Whether ffmpeg rests after a failure.
+    is_on_trial: bool,
     has_failed: bool,
 }
 
@@ -54,13 +54,13 @@ struct Rates {
 pub struct Lowering {
     /// What messages call them.
     viewers: &'static str,
-    ffmpeg: PathBuf,
+    pub ffmpeg: Ffmpeg,
     diagnoses: Diagnoses,
     rates: Mutex<Rates>,
 }
 
 impl Lowering {
-    pub fn new(viewers: &'static str, ffmpeg: PathBuf, diagnoses: Diagnoses) -> Arc<Lowering> {
+    pub fn new(viewers: &'static str, ffmpeg: Ffmpeg, diagnoses: Diagnoses) -> Arc<Lowering> {
         Arc::new(Lowering {
             viewers,
             ffmpeg,
@@ -69,9 +69,11 @@ impl Lowering {
         })
     }
 
-    /// Asks for a rate in bits per second, or for the stream itself. Returns whether that is news.
-    pub fn want(&self, bits_per_s: Option<u64>) -> bool {
-        std::mem::replace(&mut self.rates().wanted, bits_per_s) != bits_per_s
+    /// Asks for a rate in bits per second, or for the stream itself, and says whether that is being tried. Returns whether the rate is news.
+    pub fn want(&self, bits_per_s: Option<u64>, is_on_trial: bool) -> bool {
+        let mut rates = self.rates();
+        rates.is_on_trial = is_on_trial;
+        std::mem::replace(&mut rates.wanted, bits_per_s) != bits_per_s
     }
 
     /// The rate of the newest segment, if that was encoded anew.
@@ -90,13 +92,16 @@ impl Lowering {
         self.rates().own
     }
 
-    /// Begins with a stream.
-    pub fn begin(self: &Arc<Self>) -> Run {
-        Run {
+    /// Begins with a show. Nothing of an earlier one leaves in its segments.
+    pub fn begin(self: &Arc<Self>) -> Show {
+        Show {
             lowering: self.clone(),
-            original: Original::default(),
+            source: Source::default(),
+            plan: Plan::default(),
+            encoders: BTreeMap::new(),
             splicer: Splicer::default(),
-            rests_until: Instant::now(),
+            padding: None,
+            refusal: None,
         }
     }
 
@@ -104,89 +109,171 @@ impl Lowering {
         self.rates.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn note(&self, own: Option<u64>, sent: Option<u64>) {
+    fn note(&self, own: Option<u64>, sent: Option<u64>, has_failed: bool) {
         let mut rates = self.rates();
-        rates.own = own.max(rates.own.map(|it| it - it / PEAK_FADES));
+        (rates.own, rates.has_failed) = (own, has_failed);
         let before = std::mem::replace(&mut rates.sent, sent);
-        if before != sent {
-            match sent {
-                Some(rate) if before.is_some_and(|it| it < rate) => info!(
-                    "{} get {} kbit/s now, since the upload has room for more",
-                    self.viewers,
-                    rate / 1000
-                ),
-                Some(rate) => info!(
-                    "{} get {} kbit/s now, since the upload is short",
-                    self.viewers,
-                    rate / 1000
-                ),
-                None => info!("{} get the encoder's own stream again", self.viewers),
+        let why = match before < sent && before.is_some() {
+            true => "has room for more",
+            false => "is short",
+        };
+        match sent {
+            _ if before == sent => {}
+            Some(rate) => info!(
+                "{} get {} kbit/s now, since the upload {why}",
+                self.viewers,
+                rate / 1000
+            ),
+            None => info!("{} get the encoder's own stream again", self.viewers),
+        }
+    }
+}
+
+/// The work on one show. Its ffmpegs end when this is dropped.
+pub struct Show {
+    lowering: Arc<Lowering>,
+    source: Source,
+    plan: Plan,
+    /// By the PIDs of their tracks.
+    encoders: BTreeMap<u16, Encoder>,
+    splicer: Splicer,
+    /// During a trial, with the rate that it fills.
+    padding: Option<(u64, Padding)>,
+    refusal: Option<Raised>,
+}
+
+impl Show {
+    /// The segment that stands for the stream's next one, which came at this time.
+    pub async fn next(&mut self, segment: Arc<Segment>, came: Instant) -> Arc<Segment> {
+        let (payload, before) = (segment.payload.concat(), self.source.now());
+        if packets(&payload).count() * PACKET_BYTES != payload.len() {
+            return segment;
+        }
+        let (trailer, body): (Vec<_>, Vec<_>) =
+            packets(&payload).partition(|it| trailer::entry(it.bytes()).is_some());
+        for packet in body {
+            self.take(packet);
+        }
+        let frames = self.source.flush(false);
+        self.feed(&frames);
+        self.steer();
+        if self.encoders.values().any(Encoder::is_running) {
+            sleep_until(came + ENCODING).await;
+        }
+        let video = Plan::video(&self.source);
+        for (&pid, encoder) in &mut self.encoders {
+            let frames = encoder.collect(&self.source).into_iter();
+            frames.for_each(|it| self.splicer.add(Frame { pid, ..it }, video == Some(pid)));
+            encoder.stop_unless_in_use();
+        }
+        let video = video.and_then(|it| self.encoders.get(&it));
+        // The rate stands while an ffmpeg is started again, so that viewers keep their places.
+        let sent = video
+            .filter(|it| it.is_in_use())
+            .and_then(|it| it.settings().map(plan::rate).or(self.lowering.lowered()));
+        let has_failed = video.is_some_and(Encoder::has_failed) || self.refusal.is_some();
+        self.lowering
+            .note(self.plan.own_bits_per_s(), sent, has_failed);
+        let Some((mut payload, random_access)) = self.splicer.cut(&self.source) else {
+            return segment;
+        };
+        self.pad(
+            &mut payload,
+            trailer.len(),
+            sent,
+            self.source.now() - before,
+        );
+        payload.extend(trailer.iter().flat_map(Packet::bytes));
+        Arc::new(Segment {
+            payload: vec![payload.into()],
+            random_access,
+            ..*segment
+        })
+    }
+
+    /// Takes a packet of the stream, and keeps it unless its track is replaced.
+    fn take(&mut self, packet: Packet) {
+        let (frames, begins) = self.source.push(&packet);
+        self.feed(&frames);
+        self.plan.count(&packet, &self.source);
+        let is_video = Plan::video(&self.source) == Some(packet.pid());
+        if let Some((frame, encoder)) = begins.as_ref().zip(self.encoders.get_mut(&packet.pid())) {
+            encoder.reach(frame.pts);
+            let returns = !encoder.is_wanted() || !encoder.is_running() && encoder.has_failed();
+            if returns && encoder.is_in_use() && (frame.is_keyframe || !is_video) {
+                encoder.end_at(frame.dts);
+            }
+        }
+        let is_replaced = match packet.pid() {
+            NULL_PID => self.encoders.values().any(Encoder::is_in_use),
+            pid => self.encoders.get(&pid).is_some_and(Encoder::is_in_use),
+        };
+        match is_replaced {
+            true => self.splicer.skip(),
+            false => self.splicer.keep(packet, begins, is_video),
+        }
+    }
+
+    fn feed(&mut self, frames: &[Frame]) {
+        for frame in frames {
+            if let Some(encoder) = self.encoders.get_mut(&frame.pid) {
+                encoder.feed(frame, &self.source);
             }
         }
     }
-}
 
-/// The work on one stream. Its ffmpeg ends when this is dropped.
-pub struct Run {
-    lowering: Arc<Lowering>,
-    original: Original,
-    splicer: Splicer,
-    rests_until: Instant,
-}
-
-impl Run {
-    /// Drops all video and audio that it holds, and ends its ffmpeg, so that no later segment has any of the earlier ones.
-    pub fn forget(&mut self) {
-        self.original.group.clear();
-        self.splicer.forget();
+    fn steer(&mut self) {
+        let (
+            wanted,
+            Lowering {
+                ffmpeg, diagnoses, ..
+            },
+        ) = (self.lowering.rates().wanted, &*self.lowering);
+        let tracks = self.plan.update(&self.source, wanted);
+        let is_refused =
+            wanted.is_some() && tracks.is_empty() && self.source.tracks().next().is_some();
+        let why = "only H.264 video in one quality is lowered; lower the encoder's bitrate, or pass --fixed-rate";
+        let raise = || diagnoses.raise(Purpose::Lowering.diagnosis(why));
+        self.refusal = is_refused.then(|| self.refusal.take().unwrap_or_else(raise));
+        self.encoders.retain(|pid, _| tracks.contains_key(pid));
+        for (pid, settings) in tracks {
+            let new = || Encoder::new(ffmpeg.clone(), pid, Purpose::Lowering, diagnoses.clone());
+            self.encoders
+                .entry(pid)
+                .or_insert_with(new)
+                .want(settings, &self.source);
+        }
     }
 
-    /// The segment that stands for the stream's next one, which came at this time.
-    pub async fn next(&mut self, segment: Arc<Segment>, came: Instant) -> Arc<Segment> {
-        let payload = match &segment.payload[..] {
-            [whole] => whole.clone(),
-            parts => parts.concat().into(),
-        };
-        if !self.original.follows_with(&payload, segment.random_access) {
-            self.splicer.stop();
-        }
-        let mut result = self.splicer.feed(&payload).and_then(|()| self.steer());
-        if self.splicer.is_encoding() {
-            sleep_until(came + ENCODING).await;
-            result = result.and_then(|()| self.splicer.collect(&self.original));
-        }
-        if let Err(failure) = result {
-            self.splicer.stop();
-            self.rests_until = Instant::now() + REST;
-            let says = format!(
-                "some viewers may have to wait, since the bit rate cannot be lowered for them: {failure}"
-            );
-            let diagnosis = Diagnosis::new(Reason::Transcoding, says, failure.remedy());
-            self.lowering.diagnoses.raise_for(REST, diagnosis);
-        }
-        let segment = self.splicer.cut(segment, &payload, &self.original);
-        let own = self.original.rates().filter(|_| self.original.is_settled());
-        let own = own.map(|it| it.bits_per_s as u64);
-        self.lowering.note(own, self.splicer.rate());
-        segment
-    }
-
-    fn steer(&mut self) -> Result<(), Failure> {
-        let wanted = {
-            let mut rates = self.lowering.rates();
-            rates.has_failed = Instant::now() < self.rests_until;
-            rates.wanted.filter(|_| !rates.has_failed)
-        };
-        if let Some(rate) = self.splicer.aim_at(wanted)
-            && let Some(encoder) = Encoder::start(&self.lowering.ffmpeg, rate, &self.original)?
-        {
-            self.splicer.prepare(encoder);
-        }
-        Ok(())
+    /// Fills a payload that lasts this long up to the rate that is tried. An empty one gets a packet in any case.
+    fn pad(
+        &mut self,
+        payload: &mut Vec<u8>,
+        trailer_packets: usize,
+        sent: Option<u64>,
+        lasts: i64,
+    ) {
+        let rates = self.lowering.rates();
+        let tried = sent.filter(|_| rates.is_on_trial && sent == rates.wanted);
+        let before = self.padding.take().filter(|it| Some(it.0) == tried);
+        self.padding = tried.map(|rate| before.unwrap_or_else(|| (rate, Padding::new(rate))));
+        let missing = self.padding.as_mut().map_or(0, |(_, padding)| {
+            (0..payload.len() / PACKET_BYTES + trailer_packets).for_each(|_| padding.count());
+            padding
+                .fill(Duration::from_secs_f64(
+                    lasts.clamp(0, 2 * SECOND) as f64 / SECOND as f64,
+                ))
+                .count()
+        });
+        payload.extend(
+            Packet::null()
+                .bytes()
+                .repeat(missing.max(payload.is_empty().into())),
+        );
     }
 }
 
-impl Drop for Run {
+impl Drop for Show {
     fn drop(&mut self) {
         let mut rates = self.lowering.rates();
         (rates.own, rates.sent, rates.has_failed) = (None, None, false);

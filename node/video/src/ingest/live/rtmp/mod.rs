@@ -3,26 +3,28 @@
 mod connection;
 mod server;
 
-use super::Address;
+use super::{
+    Address,
+    port::{host_and_port, once_free},
+};
 use crate::ingest::{
-    Input,
-    ffmpeg::{self, Encoding, Feed, Job, Origin},
+    Format, Input,
+    ffmpeg::{Feed, FfmpegError, INTERLEAVE, Origin, PROBE_BRIEFLY},
     senders::{self, logged},
-    transcoder,
+    transcoder::Transcoder,
 };
 use bytes::Bytes;
 use futures::{
     Stream, StreamExt, TryStreamExt,
     stream::{self, BoxStream},
 };
-use hamlet_base::diagnosis::Diagnoses;
-use hamlet_media::flv::{OtherCodec, Remuxer, Tag};
-use hamlet_peer::tls::Certificate;
-use std::{
-    io,
-    path::{Path, PathBuf},
-    time::Duration,
+use hamlet_base::os::sockets;
+use hamlet_media::{
+    encoding::Shape,
+    flv::{OtherCodec, Remuxer, Tag},
 };
+use hamlet_peer::tls::Certificate;
+use std::{io, time::Duration};
 use tokio::{
     net::TcpListener,
     sync::{mpsc, oneshot},
@@ -53,15 +55,23 @@ impl Encryption {
     }
 }
 
-/// The transport streams of those who publish at a listener's address, one after the other.
-pub(super) fn listen(
-    listener: TcpListener,
+/// The transport streams of those who publish at an address, one after the other. With a certificate, RTMPS has the same port.
+pub async fn listen(
     address: &Address,
-    ffmpeg: &Path,
-    encoding: Option<Encoding>,
+    transcoder: &Transcoder,
+    transcodes: bool,
     encryption: Encryption,
-    diagnoses: Diagnoses,
-) -> Input {
+) -> Result<Input, FfmpegError> {
+    let bind = || async {
+        match address.ip() {
+            Some(ip) => sockets::listen((ip, address.port).into()),
+            None => TcpListener::bind(host_and_port(address)).await,
+        }
+    };
+    let (listener, diagnoses) = (
+        once_free(address, bind).await?,
+        transcoder.diagnoses.clone(),
+    );
     let (address, key) = (address.clone(), address.secret().map(str::to_owned));
     if key.is_none() {
         warn!(
@@ -75,16 +85,14 @@ pub(super) fn listen(
         server::serve(listener, key, encryption, diagnoses.clone(), admitted),
     );
     let conversion = Conversion {
-        ffmpeg: ffmpeg.to_owned(),
-        encoding,
-        began: Instant::now(),
-        diagnoses: diagnoses.clone(),
+        transcoder: transcoder.clone(),
+        transcodes,
     };
     let publishers = stream::poll_fn(move |context| publishers.poll_recv(context));
-    senders::join(
+    Ok(senders::join(
         publishers.map(move |tags| logged(&address, conversion.clone().convert(tags))),
         diagnoses,
-    )
+    ))
 }
 
 /// A codec that needs ffmpeg, and the rest of its publisher's stream as FLV.
@@ -92,26 +100,17 @@ type Handover = (OtherCodec, Input);
 
 #[derive(Clone)]
 struct Conversion {
-    ffmpeg: PathBuf,
-    encoding: Option<Encoding>,
-    /// The timestamps of all publishers count from here.
-    began: Instant,
-    diagnoses: Diagnoses,
+    transcoder: Transcoder,
+    transcodes: bool,
 }
 
 impl Conversion {
     fn convert(self, tags: mpsc::Receiver<Tag>) -> Input {
         let (hand_over, handover) = oneshot::channel();
         let tags = stream::once(configs_first(tags)).flatten().boxed();
-        let mut remuxed = remux(tags, Remuxer::new(self.began.elapsed()), hand_over);
-        if let Some(encoding) = self.encoding {
-            remuxed = transcoder::encode(
-                &self.ffmpeg,
-                remuxed,
-                encoding,
-                self.began.elapsed(),
-                &self.diagnoses,
-            );
+        let mut remuxed = remux(tags, Remuxer::new(self.transcoder.elapsed()), hand_over);
+        if self.transcodes {
+            remuxed = self.transcoder.encode(remuxed, Format::LiveTs);
         }
         let handover = stream::once(handover).flat_map(stream::iter);
         let rest = handover.then(move |it| self.clone().through_ffmpeg(it));
@@ -119,20 +118,17 @@ impl Conversion {
     }
 
     async fn through_ffmpeg(self, (codec, flv): Handover) -> io::Result<Input> {
-        ffmpeg::check(&self.ffmpeg, &codec.to_string())
-            .await
-            .map_err(|error| {
-                io::Error::other(format!("{error}; or set the encoder to H.264 and AAC"))
-            })?;
+        let ffmpeg = &self.transcoder.ffmpeg;
+        ffmpeg.check(&codec.to_string()).await.map_err(|error| {
+            io::Error::other(format!("{error}; or set the encoder to H.264 and AAC"))
+        })?;
         info!("{codec} is taken through ffmpeg");
-        let job = Job {
-            origin: Origin::Bytes(flv),
-            encoding: self.encoding,
-            from: self.began.elapsed(),
-        };
-        Ok(Feed::start(&self.ffmpeg, job)
-            .map_err(io::Error::other)?
-            .input())
+        let codecs = self
+            .transcoder
+            .options([self.transcodes; 2], &Shape::default());
+        let from = self.transcoder.elapsed().as_secs_f64();
+        let writing = format!("{codecs} {INTERLEAVE} -output_ts_offset {from:.3}");
+        Ok(Feed::start(ffmpeg, PROBE_BRIEFLY, Origin::Bytes(flv), &writing)?.input())
     }
 }
 
