@@ -44,7 +44,7 @@ fn the_public_playlist_has_sizes_peak_rates_and_one_numbering() {
     let master = get(&live, 1, "hls/live.m3u8");
     assert_eq!(values(&master, "RESOLUTION="), ["320x180", "256x144"]);
     let peak: u64 = values(&master, "BANDWIDTH=")[0].parse().unwrap();
-    assert!((3_000_000..3_500_000).contains(&peak), "{master}");
+    assert!((2_800_000..3_200_000).contains(&peak), "{master}");
     let queries = values(&master, "live.m3u8");
     let playlist = |at: usize| get(&live, 1, &format!("hls/live.m3u8{}", queries[at]));
     let number = wait("the first segments to leave the playlist", || {

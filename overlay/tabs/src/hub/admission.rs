@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 const OFFICE: usize = 16;
 /// A newcomer's backlog may take the spare upload of this time.
 const BACKLOG_WITHIN: Duration = Duration::from_secs(2);
-/// At a lowered rate the next keyframe is a second away at most, so only one that has just passed is worth its upload.
+/// At a lowered rate the next keyframe is seldom over two seconds away, so only one that has just passed is worth its upload.
 const LOWERED_BACKLOG: Duration = Duration::from_millis(500);
 
 /// A tab is a newcomer for this long.

@@ -36,7 +36,7 @@ const HOME: f64 = 2e6;
 const UNTRIED: f64 = 1.5;
 /// How long a common lag has to last at a lowered rate, since one lost packet halves a reading.
 const LAG_LASTS: Duration = Duration::from_secs(1);
-/// A queue comes and goes with the keyframes, which a lowered rate has this often.
+/// A queue comes and goes with the keyframes, and so counts for this long.
 const QUEUE_LASTS: Duration = Duration::from_secs(1);
 /// The uplink is overloaded if it carries less than this share of one stream for this long. A pause of the line is shorter.
 const KEEPS_UP: f64 = 0.9;

@@ -46,7 +46,7 @@ pub(super) struct Run {
     pub from: Option<i64>,
     pub until: i64,
     pid: u16,
-    /// The time of its first frame, and how long after that its keyframes begin their rhythm, in seconds.
+    /// The time of its first frame, and the seconds between its first keyframes.
     start: i64,
     lead_s: f64,
     muxer: Muxer,

@@ -10,8 +10,11 @@ const MOST_FRAMES_PER_S: f64 = 125.0;
 pub(super) const ORIGIN_S: i64 = 1001;
 /// It gives its renditions the PIDs from this one on.
 pub(super) const FIRST_PID: u16 = 0x100;
-/// If it is to take over, it makes a keyframe this long after its start.
+/// If it is to take over, its first keyframes come this soon, and there are so many of these.
 const TAKEOVER_S: f64 = 0.85;
+const TAKEOVERS: f64 = 3.0;
+/// A keyframe is due this much early, so that rounding does not choose its frame.
+const EARLY_S: f64 = 0.002;
 /// What packets take beside the video: for tables and trailers, for each frame, and of all the rest.
 const TABLES_BITS_PER_S: f64 = 24_000.0;
 const FRAME_BITS: f64 = 8.0 * 130.0;
@@ -88,14 +91,13 @@ impl Settings {
         }
     }
 
-    /// The time from the first keyframe to the second, by whether its ffmpeg has to take over from another.
+    /// The time between the first keyframes, by whether its ffmpeg has to take over from another.
     pub(super) fn lead_s(&self, waits: bool) -> f64 {
-        // A frame that is due exactly then must not depend on rounding.
-        (if waits {
+        if waits {
             TAKEOVER_S
         } else {
             self.keyframes_s()
-        }) - 0.002
+        }
     }
 
     /// How long after the first keyframe the others are shown, in 90 kHz ticks.
@@ -105,7 +107,9 @@ impl Settings {
         lead_s: f64,
     ) -> Option<impl Iterator<Item = i64>> {
         let rate = self.frames_per_s(shape)?;
-        let seconds = (0_u32..).map(move |it| lead_s + f64::from(it) * self.keyframes_s());
+        let seconds = (1_u32..).map(f64::from).map(move |it| {
+            it.min(TAKEOVERS) * lead_s + (it - TAKEOVERS).max(0.0) * self.keyframes_s() - EARLY_S
+        });
         Some(seconds.map(move |it| ((it * rate).ceil() / rate * SECOND as f64) as i64))
     }
 
@@ -177,7 +181,7 @@ impl Settings {
             filters += "setparams=colorspace=bt709:color_primaries=bt709:color_trc=bt709,";
         }
         let mut options = format!(
-            "-c:v {} -pix_fmt yuv420p -bf 0 -g 600 -force_key_frames expr:gte(t,{lead_s}+(n_forced-1)*{})",
+            "-c:v {} -pix_fmt yuv420p -bf 0 -g 600 -force_key_frames expr:gte(t,min(n_forced,{TAKEOVERS})*{lead_s}+max(n_forced-{TAKEOVERS},0)*{}-{EARLY_S})",
             ffmpeg.h264(),
             self.keyframes_s()
         );
@@ -189,11 +193,13 @@ impl Settings {
             let packets = bits_per_s.saturating_sub(video.beside_bits_per_s) as f64;
             let overhead = TABLES_BITS_PER_S + FRAME_BITS * frames_per_s.unwrap_or(30.0);
             let rate = (PAYLOAD * (packets - overhead)).max(LEAST_BITS_PER_S) as u64;
+            // A keyframe can take most of the buffer, and needs less of it if there is one in each second.
+            let buffer = rate / (1 + u64::from(video.tuning == Tuning::Source));
             // H.264 cannot have odd sizes.
             let side = format!("min({height},trunc(min(iw,ih)/2)*2)");
             let scale = format!("scale='if(lt(iw,ih),{side},-2)':'if(lt(iw,ih),-2,{side})'");
             options += &format!(
-                " -map {track} -filter:v:{place} {filters}{scale} -b:v:{place} {rate} -maxrate:v:{place} {rate} -bufsize:v:{place} {rate}"
+                " -map {track} -filter:v:{place} {filters}{scale} -b:v:{place} {rate} -maxrate:v:{place} {rate} -bufsize:v:{place} {buffer}"
             );
         }
         options
