@@ -3,8 +3,8 @@
 //! The node's [hub](hamlet_tabs::hub) and the [tabs](hamlet_tabs::tab) are the real state machines. Messages wait in
 //! their sender's uplink and take 20 to 100 ms; a lost packet adds a round trip. Payloads are tiny, and take the time of real
 //! ones. A segment counts only if all since the last keyframe were played. The node also sends the page's files, a newcomer's backlog,
-//! the busiest chat that it allows, and heartbeats. Tabs leave without a word. Downlinks, processors and the congestion control of
-//! WebSockets are left out.
+//! the busiest chat that it allows, and heartbeats. Tabs leave without a word. Data channels have congestion windows, and some tabs
+//! slow downlinks. Processors and the congestion control of WebSockets are left out.
 
 mod network;
 mod node;
@@ -59,7 +59,7 @@ pub struct Audience {
     pub subnets: u64,
     /// The stream's rate.
     pub bits_per_s: u64,
-    /// Whether the node encodes it anew at a rate that fits. This takes a single node: others have only the stream itself.
+    /// Whether the node encodes it anew at a rate that fits. Several nodes do not, since the others have only the stream itself.
     pub adapts: bool,
     /// The time between its keyframes.
     pub keyframes: Duration,
@@ -67,6 +67,8 @@ pub struct Audience {
     pub nodes: usize,
     /// Each node's uplink.
     pub node_bits_per_s: u64,
+    /// The rates that these uplinks have from some time after the beginning of the measurement.
+    pub uplink_changes: Vec<(Duration, u64)>,
     /// Whether the node has an upload limit, of four fifths of its uplink. Otherwise it is told nothing of its uplink.
     pub has_upload_limit: bool,
     /// The share of the tabs that arrive as a flash crowd, in the first 10 s of the measurement.
@@ -85,8 +87,11 @@ pub struct Audience {
     pub unreachable: f64,
     /// The share of tabs behind a symmetric NAT, which connect with no tab outside their office.
     pub symmetric_nat: f64,
-    /// The share of packets that are lost.
-    pub loss: f64,
+    /// The share of tabs whose downlink has 0.8 to 7 Mbit/s. Their uplink has a quarter of that.
+    pub slow_downlinks: f64,
+    /// The share of packets that each path loses. By default a path adds what its two hosts lose: 0.05 % at the nodes and at four
+    /// fifths of the tabs, 0.5 % at 15 % of them, and 1.5 % at the rest.
+    pub loss: Option<f64>,
     /// Whether each data channel has a congestion window, which halves at a loss.
     pub has_congestion_window: bool,
     /// How long it is measured.
@@ -103,10 +108,11 @@ impl Default for Audience {
             office: 0,
             subnets: 1,
             bits_per_s: 2_500_000,
-            adapts: false,
+            adapts: true,
             keyframes: Duration::from_secs(2),
             nodes: 1,
             node_bits_per_s: 250_000_000,
+            uplink_changes: Vec::new(),
             has_upload_limit: true,
             crowd: 0.0,
             phones: 0.4,
@@ -116,8 +122,9 @@ impl Default for Audience {
             honest_phones: false,
             unreachable: 0.2,
             symmetric_nat: 0.0,
-            loss: 0.002,
-            has_congestion_window: false,
+            slow_downlinks: 0.1,
+            loss: None,
+            has_congestion_window: true,
             duration: Duration::from_secs(240),
         }
     }
@@ -137,6 +144,19 @@ pub struct Figures {
     pub within_3_s_ratio: f64,
     /// The mean rate of the segments that were played.
     pub played_bits_per_s_mean: u64,
+    /// These two for the tabs with slow downlinks, and for the others; `None` if there are no such tabs.
+    pub slow_within_3_s_ratio: Option<f64>,
+    /// See `slow_within_3_s_ratio`.
+    pub slow_bits_per_s_mean: Option<u64>,
+    /// See `slow_within_3_s_ratio`.
+    pub fast_within_3_s_ratio: Option<f64>,
+    /// See `slow_within_3_s_ratio`.
+    pub fast_bits_per_s_mean: Option<u64>,
+    /// How often the rate has changed.
+    pub rate_changes: usize,
+    /// The rate at the beginning of the measurement and after each change, with the seconds since that beginning.
+    #[serde(skip)]
+    pub rates: Vec<(f64, u64)>,
     /// The median time from the cut until a segment is played.
     pub latency_p50_ms: u64,
     /// Its 99th percentile.
@@ -156,6 +176,22 @@ pub struct Figures {
 }
 
 impl Audience {
+    /// The same at a fixed rate, on lines that hold back only uplinks, and that all lose 0.2 %.
+    #[must_use]
+    pub fn on_even_lines(self) -> Audience {
+        Audience {
+            adapts: false,
+            slow_downlinks: 0.0,
+            loss: Some(0.002),
+            has_congestion_window: false,
+            ..self
+        }
+    }
+
+    fn adapts(&self) -> bool {
+        self.adapts && self.nodes <= 1
+    }
+
     fn arrival(&self) -> Duration {
         let pages_s = 5 * 8 * node::PAGE_BYTES * self.tabs as u64 / self.node_bits_per_s.max(1);
         self.arrival
@@ -186,7 +222,7 @@ mod tests {
             tabs: 30,
             faults,
             duration: Duration::from_secs(30),
-            ..Audience::default()
+            ..Audience::default().on_even_lines()
         }
     }
 
@@ -299,13 +335,32 @@ mod tests {
     fn a_congestion_window_holds_data_channels_back_on_lossy_lines() {
         let [free, held] = [false, true].map(|has_window| {
             honest(|it| {
-                (it.bits_per_s, it.loss, it.has_congestion_window) = (6_000_000, 0.02, has_window)
+                (it.bits_per_s, it.loss, it.has_congestion_window) = (6_000_000, Some(0.02), has_window)
             })
         });
         assert!(
             held.from_peers_ratio < free.from_peers_ratio - 0.1,
             "{held:?} {free:?}"
         );
+    }
+
+    #[test]
+    fn a_slow_downlink_holds_back_only_its_own_tab() {
+        let figures = honest(|it| (it.slow_downlinks, it.bits_per_s, it.phones) = (0.4, 8_000_000, 1.0));
+        assert!(figures.slow_within_3_s_ratio.is_some_and(|it| it < 0.7), "{figures:?}");
+        assert!(figures.fast_within_3_s_ratio >= Some(0.999), "{figures:?}");
+    }
+
+    #[test]
+    fn the_rate_follows_an_uplink_that_falls() {
+        let figures = honest(|it| {
+            (it.tabs, it.phones, it.adapts, it.has_upload_limit) = (3, 1.0, true, false);
+            it.uplink_changes = vec![(Duration::from_secs(10), 4_000_000)];
+        });
+        let [(_, before), (at, after), ..] = figures.rates[..] else {
+            panic!("{figures:?}");
+        };
+        assert!(before == 2_500_000 && (10.0..20.0).contains(&at) && after <= 1_300_000, "{figures:?}");
     }
 
     #[test]

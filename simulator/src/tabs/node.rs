@@ -1,6 +1,6 @@
 //! A node: its hub, its uplink, and what it sends beside the hub's messages.
 
-use super::network::Uplink;
+use super::network::Link;
 use hamlet_overlay::base::time::{Duration, Time};
 use hamlet_tabs::{hub::Hub, planner::TabId};
 use std::collections::VecDeque;
@@ -22,7 +22,7 @@ const ALL_POLLS_BYTES: u64 = 60_000;
 
 pub(super) struct Node {
     pub hub: Hub<()>,
-    pub uplink: Uplink,
+    pub uplink: Link,
     /// The tabs that it takes for connected.
     pub tabs: u64,
     /// What it has last reported.
@@ -36,7 +36,7 @@ impl Node {
     pub fn new(bits_per_s: u64) -> Node {
         Node {
             hub: Hub::default(),
-            uplink: Uplink::new(bits_per_s),
+            uplink: Link::new(bits_per_s),
             tabs: 0,
             spare_bits_per_s: 0,
             pages: VecDeque::new(),

@@ -76,11 +76,11 @@ impl Source {
             parameters,
             authority: SimulatedAuthority::new([3; 32]),
             stream: Stream::new(NETWORK, SOURCE, parameters.k, parameters.n)
-                .in_quality(audience.adapts.then_some(ADAPTIVE)),
+                .in_quality(audience.adapts().then_some(ADAPTIVE)),
             coder: Coder::new(parameters.k, parameters.n).expect("the default code exists"),
             keyframe_every: (segments.round() as u64).max(1),
             bits_per_s: audience.bits_per_s,
-            scale: if audience.adapts { FINE } else { 1 },
+            scale: if audience.adapts() { FINE } else { 1 },
             wanted: (None, Time::ZERO),
             lowered: None,
             published: Vec::new(),

@@ -9,13 +9,31 @@ pub(super) const LATE_DEADLINE: Duration = Duration::from_secs(3);
 /// How often queues and the node's upload are sampled: out of step with segments.
 pub(super) const SAMPLE_EVERY: Duration = Duration::from_millis(1010);
 
+/// What some tabs have got.
+#[derive(Default)]
+pub(super) struct Delivery {
+    /// The segments that were cut while they watched or waited, and the latency and rate of those that they could show.
+    pub owed: u64,
+    pub shown: Vec<(Duration, u64)>,
+}
+
+impl Delivery {
+    fn within(&self, limit: Duration) -> Option<f64> {
+        let count = self.shown.iter().filter(|it| it.0 <= limit).count();
+        (self.owed > 0).then(|| count as f64 / self.owed as f64)
+    }
+
+    fn mean_bits_per_s(&self) -> Option<u64> {
+        let sum: u64 = self.shown.iter().map(|it| it.1).sum();
+        (self.owed > 0).then(|| sum / self.shown.len().max(1) as u64)
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Tally {
-    /// The segments that were cut while tabs watched or waited, and the latencies of those that they could show.
-    pub owed: u64,
-    pub latencies: Vec<Duration>,
-    /// The sum of the rates of those.
-    pub played_bits_per_s: u64,
+    fast: Delivery,
+    slow: Delivery,
+    rates: Vec<(f64, u64)>,
     /// The shards of such segments that the node has sent, and those that the tabs have played.
     pub shards_from_node: u64,
     pub shards_played: u64,
@@ -27,9 +45,26 @@ pub(super) struct Tally {
 }
 
 impl Tally {
+    /// That of the tabs with slow downlinks, or of the others.
+    pub fn of(&mut self, is_slow: bool) -> &mut Delivery {
+        if is_slow { &mut self.slow } else { &mut self.fast }
+    }
+
+    /// A segment has this rate, so long after the beginning of the measurement.
+    pub fn note_rate(&mut self, after: Duration, bits_per_s: u64) {
+        if self.rates.last().is_none_or(|it| it.1 != bits_per_s) {
+            self.rates.push((after.as_secs_f64(), bits_per_s));
+        }
+    }
+
     pub fn figures(mut self, audience: &Audience) -> Figures {
+        let all = Delivery {
+            owed: self.fast.owed + self.slow.owed,
+            shown: [&self.fast.shown[..], &self.slow.shown].concat(),
+        };
+        let mut latencies: Vec<Duration> = all.shown.iter().map(|it| it.0).collect();
         for all in [
-            &mut self.latencies,
+            &mut latencies,
             &mut self.queues,
             &mut self.first_frames,
         ] {
@@ -38,9 +73,6 @@ impl Tally {
         let percentile_ms = |all: &[Duration], percent: usize| {
             all.get(all.len() * percent / 100)
                 .map_or(0, |it| it.as_millis() as u64)
-        };
-        let within = |limit| {
-            self.latencies.partition_point(|it| *it <= limit) as f64 / self.owed.max(1) as f64
         };
         let stream_bytes = audience.bits_per_s as f64 / 8.0 * SAMPLE_EVERY.as_secs_f64();
         let streams = |sums: &[u64], hosts: usize| -> Vec<f64> {
@@ -56,11 +88,17 @@ impl Tally {
             from_peers_ratio: (1.0
                 - self.shards_from_node as f64 / self.shards_played.max(1) as f64)
                 .max(0.0),
-            on_time_ratio: within(DEADLINE),
-            within_3_s_ratio: within(LATE_DEADLINE),
-            played_bits_per_s_mean: self.played_bits_per_s / self.latencies.len().max(1) as u64,
-            latency_p50_ms: percentile_ms(&self.latencies, 50),
-            latency_p99_ms: percentile_ms(&self.latencies, 99),
+            on_time_ratio: all.within(DEADLINE).unwrap_or_default(),
+            within_3_s_ratio: all.within(LATE_DEADLINE).unwrap_or_default(),
+            played_bits_per_s_mean: all.mean_bits_per_s().unwrap_or_default(),
+            slow_within_3_s_ratio: self.slow.within(LATE_DEADLINE),
+            slow_bits_per_s_mean: self.slow.mean_bits_per_s(),
+            fast_within_3_s_ratio: self.fast.within(LATE_DEADLINE),
+            fast_bits_per_s_mean: self.fast.mean_bits_per_s(),
+            rate_changes: self.rates.len().saturating_sub(1),
+            rates: self.rates,
+            latency_p50_ms: percentile_ms(&latencies, 50),
+            latency_p99_ms: percentile_ms(&latencies, 99),
             first_frame_p95_ms: (!self.first_frames.is_empty())
                 .then(|| percentile_ms(&self.first_frames, 95)),
             node_upload_streams: mean(&uploads),

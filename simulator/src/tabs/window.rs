@@ -1,4 +1,6 @@
 //! The congestion window of a data channel: that of SCTP (RFC 9260, 7.2), without its timeouts.
+//!
+//! With a round trip of 120 ms, about as many stripes are on time as between two Chromiums. With one of 40 ms it carries 30 % too much.
 
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::VecDeque;
@@ -6,9 +8,6 @@ use std::collections::VecDeque;
 /// The window at first, and the least after a loss, in packets.
 const INITIAL: f64 = 10.0;
 const LEAST: f64 = 4.0;
-/// What it grows by in a round trip. The RFC allows a packet; with this much, stripes are late about as often as between two
-/// Chromiums on a line that loses 0.2 to 1 %.
-const GROWTH: f64 = 0.4;
 
 pub(super) struct Window {
     packets: f64,
@@ -47,7 +46,7 @@ impl Window {
         if self.in_flight.len() >= self.packets as usize && self.recovers_at <= self.sent_at {
             self.packets += match self.packets < self.threshold {
                 true => 0.5,
-                false => GROWTH / self.packets,
+                false => 1.0 / self.packets,
             };
         }
         while self.in_flight.len() >= self.packets as usize
@@ -80,7 +79,7 @@ mod tests {
                 window.send(Time::ZERO, round_trip, packet % lost_every == 0);
             }
             let each_trip = 100_000.0 / window.queue(Time::ZERO).div_duration_f64(round_trip);
-            let expected = (1.5 * GROWTH * f64::from(lost_every)).sqrt();
+            let expected = (1.5 * f64::from(lost_every)).sqrt();
             assert!(
                 (each_trip / expected - 1.0).abs() < 0.2,
                 "{each_trip} for {expected}"

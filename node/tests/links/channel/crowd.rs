@@ -439,9 +439,9 @@ async fn the_lab_predicts_the_upload_of_a_node_with_a_busy_chat() {
     let begun = now();
     let [stream, upload] = gather(PADDED, 200, [20, 60], 10, Duration::from_millis(100)).await;
     let (measured, real) = (since(begun), upload as f64 / stream as f64);
-    let mut lab = Audience::default();
+    let mut lab = Audience::default().on_even_lines();
     (lab.tabs, lab.bits_per_s, lab.duration) = (200, stream, Duration::from_secs(60));
-    (lab.byzantine, lab.unreachable, lab.loss) = (0.0, 0.0, 0.0);
+    (lab.byzantine, lab.unreachable, lab.loss) = (0.0, 0.0, Some(0.0));
     lab.has_upload_limit = false;
     let simulated = lab.run(|| false).node_upload_streams;
     target(
