@@ -145,9 +145,18 @@ enum NamedUplinks {
 }
 
 fn change(text: &str) -> Result<(f64, units::Rate), String> {
-    let (time, rate) = text.split_once('=').ok_or("write the second and the rate, as in 20=5Mbit")?;
-    let time = if time.trim() == "0" { Duration::ZERO } else { units::seconds(time)? };
-    Ok((time.as_secs_f64(), rate.parse::<units::Rate>().map_err(|it| it.to_string())?))
+    let (time, rate) = text
+        .split_once('=')
+        .ok_or("write the second and the rate, as in 20=5Mbit")?;
+    let time = if time.trim() == "0" {
+        Duration::ZERO
+    } else {
+        units::seconds(time)?
+    };
+    Ok((
+        time.as_secs_f64(),
+        rate.parse::<units::Rate>().map_err(|it| it.to_string())?,
+    ))
 }
 
 fn seconds<S: Serializer>(time: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
@@ -189,7 +198,11 @@ impl Arguments {
             bits_per_s: self.rate.bits_per_s,
             adapts: !self.fixed_rate,
             node_bits_per_s: self.uplink.bits_per_s,
-            uplink_changes: Vec::from_iter(self.uplink_changes.iter().map(|it| (Duration::from_secs_f64(it.0), it.1.bits_per_s))),
+            uplink_changes: Vec::from_iter(
+                self.uplink_changes
+                    .iter()
+                    .map(|it| (Duration::from_secs_f64(it.0), it.1.bits_per_s)),
+            ),
             has_upload_limit: !self.no_upload_limit,
             crowd: self.crowd,
             phones: self.phones,

@@ -81,6 +81,7 @@ const ASSETS: &[(&str, &str)] = assets!["":
     "/tab/hls-replay.js",
     "/tab/ladder.js",
     "/tab/load.js",
+    "/tab/parts.js",
     "/tab/qualities.js",
     "/tab/queue.js",
     "/tab/replay.js",

@@ -352,6 +352,9 @@ export class Feed {
       case "signal":
         this.#channels.signal(pair, bytes);
         break;
+      case "widen":
+        this.#channels.widen(pair);
+        break;
       case "close":
         this.#channels.close(pair);
         break;

@@ -21,6 +21,7 @@ export const Input = {
   quality: 12,
   chat: 13,
   phone: 14,
+  unsent: 15,
 };
 
 const OUTPUTS = /** @type {const} */ ([
@@ -37,6 +38,7 @@ const OUTPUTS = /** @type {const} */ ([
   "segment",
   "about",
   "chat",
+  "widen",
 ]);
 
 /**

@@ -335,7 +335,8 @@ mod tests {
     fn a_congestion_window_holds_data_channels_back_on_lossy_lines() {
         let [free, held] = [false, true].map(|has_window| {
             honest(|it| {
-                (it.bits_per_s, it.loss, it.has_congestion_window) = (6_000_000, Some(0.02), has_window)
+                (it.bits_per_s, it.loss, it.has_congestion_window) =
+                    (6_000_000, Some(0.02), has_window)
             })
         });
         assert!(
@@ -346,8 +347,12 @@ mod tests {
 
     #[test]
     fn a_slow_downlink_holds_back_only_its_own_tab() {
-        let figures = honest(|it| (it.slow_downlinks, it.bits_per_s, it.phones) = (0.4, 8_000_000, 1.0));
-        assert!(figures.slow_within_3_s_ratio.is_some_and(|it| it < 0.7), "{figures:?}");
+        let figures =
+            honest(|it| (it.slow_downlinks, it.bits_per_s, it.phones) = (0.4, 8_000_000, 1.0));
+        assert!(
+            figures.slow_within_3_s_ratio.is_some_and(|it| it < 0.7),
+            "{figures:?}"
+        );
         assert!(figures.fast_within_3_s_ratio >= Some(0.999), "{figures:?}");
     }
 
@@ -360,7 +365,10 @@ mod tests {
         let [(_, before), (at, after), ..] = figures.rates[..] else {
             panic!("{figures:?}");
         };
-        assert!(before == 2_500_000 && (10.0..20.0).contains(&at) && after <= 1_300_000, "{figures:?}");
+        assert!(
+            before == 2_500_000 && (10.0..20.0).contains(&at) && after <= 1_300_000,
+            "{figures:?}"
+        );
     }
 
     #[test]

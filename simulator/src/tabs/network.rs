@@ -1,6 +1,6 @@
 //! Links of hosts, and the paths between hosts.
 
-use super::{Audience, window::Window};
+use super::{Audience, window::Connections};
 use crate::random::{Chance, Purpose, Randomness};
 use hamlet_overlay::base::time::{Duration, Time};
 use std::{collections::BTreeMap, ops::RangeInclusive};
@@ -117,7 +117,9 @@ impl Paths {
     fn loss(&self, hosts: [u64; 2]) -> f64 {
         let of = |host| {
             let drawn = Randomness::new(self.seed, Purpose::LinkFault).within([host], &(0..=99));
-            let found = HOST_LOSSES.into_iter().find(|it| host == NODE || drawn < it.0);
+            let found = HOST_LOSSES
+                .into_iter()
+                .find(|it| host == NODE || drawn < it.0);
             found.map_or(0.0, |it| it.1)
         };
         self.loss.unwrap_or_else(|| hosts.map(of).iter().sum())
@@ -127,7 +129,8 @@ impl Paths {
     pub fn carry(&mut self, now: Time, uplink: &mut Link, [a, b]: [u64; 2], bytes: u64) -> Time {
         self.count([a, b], bytes);
         let drawn = Randomness::new(self.seed, Purpose::Loss).at([self.messages]);
-        let is_lost = Chance::new(self.loss([a, b]) * bytes.div_ceil(PACKET_BYTES) as f64).strikes(drawn);
+        let is_lost =
+            Chance::new(self.loss([a, b]) * bytes.div_ceil(PACKET_BYTES) as f64).strikes(drawn);
         uplink.send(now, bytes) + self.latency(a, b) * if is_lost { 3 } else { 1 }
     }
 
@@ -136,7 +139,7 @@ impl Paths {
         &mut self,
         now: Time,
         uplink: &mut Link,
-        window: &mut Window,
+        connections: &mut Connections,
         [a, b]: [u64; 2],
         bytes: u64,
     ) -> Time {
@@ -148,7 +151,7 @@ impl Paths {
         let loss = Chance::new(self.loss([a, b]));
         let packets = (0..bytes.div_ceil(PACKET_BYTES)).map(|packet| {
             let is_lost = loss.strikes(losses.at([self.messages, packet]));
-            window.send(now, latency * 2, is_lost)
+            connections.next(now).send(now, latency * 2, is_lost)
         });
         packets.fold(uplink.send(now, bytes), Time::max) + latency
     }

@@ -47,7 +47,11 @@ pub(super) struct Tally {
 impl Tally {
     /// That of the tabs with slow downlinks, or of the others.
     pub fn of(&mut self, is_slow: bool) -> &mut Delivery {
-        if is_slow { &mut self.slow } else { &mut self.fast }
+        if is_slow {
+            &mut self.slow
+        } else {
+            &mut self.fast
+        }
     }
 
     /// A segment has this rate, so long after the beginning of the measurement.
@@ -63,11 +67,7 @@ impl Tally {
             shown: [&self.fast.shown[..], &self.slow.shown].concat(),
         };
         let mut latencies: Vec<Duration> = all.shown.iter().map(|it| it.0).collect();
-        for all in [
-            &mut latencies,
-            &mut self.queues,
-            &mut self.first_frames,
-        ] {
+        for all in [&mut latencies, &mut self.queues, &mut self.first_frames] {
             all.sort_unstable();
         }
         let percentile_ms = |all: &[Duration], percent: usize| {

@@ -66,6 +66,48 @@ impl Window {
     }
 }
 
+/// The connections of a pair. Each takes an equal part of a message.
+pub(super) struct Connections {
+    /// Their windows, and from when each is open.
+    all: Vec<(Window, Time)>,
+    turn: usize,
+    /// When the last stripe was handed to them.
+    pub stripe_at: Time,
+}
+
+impl Default for Connections {
+    fn default() -> Connections {
+        Connections {
+            all: vec![Default::default()],
+            turn: 0,
+            stripe_at: Time::ZERO,
+        }
+    }
+}
+
+impl Connections {
+    /// Doubles them, from this time on.
+    pub fn widen(&mut self, at: Time) {
+        self.all
+            .resize_with(2 * self.all.len(), || (Window::default(), at));
+    }
+
+    /// How long the slowest has yet to send.
+    pub fn queue(&self, now: Time) -> Duration {
+        self.all
+            .iter()
+            .map(|it| it.0.queue(now))
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// The window of the next packet.
+    pub fn next(&mut self, now: Time) -> &mut Window {
+        self.turn = (self.turn + 1) % self.all.iter().take_while(|it| it.1 <= now).count();
+        &mut self.all[self.turn].0
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -40,6 +40,7 @@ enum Kind {
     About,
     /// A chat message that the source has signed.
     Chat,
+    Widen,
 }
 
 #[derive(Default)]
@@ -70,6 +71,7 @@ impl Module {
             Output::Open(pair, Role::Relay) => (Kind::OpenAsRelay, pair, none),
             Output::Open(pair, Role::Receiver) => (Kind::OpenAsReceiver, pair, none),
             Output::Signal(pair, text) => (Kind::Signal, pair, text.into()),
+            Output::Widen(pair) => (Kind::Widen, pair, none),
             Output::Close(pair) => (Kind::Close, pair, none),
             Output::InvalidNode => (Kind::InvalidNode, 0, none),
             Output::Play(segment) => return self.remux(&segment),
@@ -174,6 +176,7 @@ pub extern "C" fn handle(now_ms: f64, kind: u32, pair: u32) {
                 return module.outputs.extend(output);
             }
             14 => Input::Mode(Mode::Phone),
+            15 => Input::Unsent(pair),
             _ => Input::Wake,
         };
         if let Some(tab) = &mut module.tab {

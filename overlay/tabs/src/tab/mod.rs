@@ -85,6 +85,8 @@ pub enum Input {
     Opened(PairId),
     /// It has failed or closed.
     Closed(PairId),
+    /// A stripe has found bytes of the one before still unsent.
+    Unsent(PairId),
     /// Its send buffer is full.
     Congested(PairId),
     /// The viewer's choice.
@@ -102,6 +104,8 @@ pub enum Output {
     ToPeer(PairId, Bytes),
     /// Open a data channel.
     Open(PairId, Role),
+    /// Double the connections of a pair. Each has a congestion window of its own, and takes an equal part of a stripe.
+    Widen(PairId),
     /// WebRTC signalling from the other tab of a pair.
     Signal(PairId, String),
     /// Close a data channel.
@@ -221,8 +225,12 @@ impl Tab {
                 }
             }
             Input::Closed(id) => self.close(id, Reason::Unreachable),
+            Input::Unsent(id) => self.on_unsent(now, id),
             Input::Congested(id) => {
-                self.uplink.back_off(now, self.open_receivers());
+                // Without a queue it is only this pair that is slow.
+                if self.uplink.has_queue(now) {
+                    self.uplink.back_off(now, self.open_receivers());
+                }
                 self.close(id, Reason::Declined);
             }
             Input::Mode(mode) => self.mode = mode,
@@ -371,7 +379,7 @@ impl Tab {
         }
         self.window.begin(now, claim);
         self.timeout.decay();
-        self.speed.take_header(&header);
+        self.speed.take_header(&header, self.uplink.has_queue(now));
         self.earn_repair_credit(stream);
         if self.is_scarce() {
             self.request_unexpected(now, stream, header.segment);

@@ -8,7 +8,7 @@
 //!
 //! On a lossy path a stripe may also wait a round trip for its congestion window, which says nothing of the uplink. So a burst that
 //! takes about a round trip or longer gives only a lower bound. It lowers the limit only if it takes longer than the tab's share of
-//! the time.
+//! the time, and the uplink has a queue.
 
 use crate::{message::MAX_STREAMS, rate::Rate, stream::Stream};
 use hamlet_overlay::base::{digest::Header, time::Time};
@@ -89,7 +89,7 @@ impl Speed {
         samples
     }
 
-    pub fn take_header(&mut self, header: &Header) {
+    pub fn take_header(&mut self, header: &Header, has_queue: bool) {
         self.stream
             .measure(header.segment, header.cut_unix_ms, header.length as usize);
         if !self.stream.is_settled() {
@@ -105,7 +105,7 @@ impl Speed {
         let streams_by = |it: Sample| SHARE * it.rate / self.stream_peak.max(1.0);
         let given = self.streams.unwrap_or(1.0);
         let streams = given.min(streams_by(fast)).max(streams_by(median));
-        if median.is_lower_bound && (median.streams..given).contains(&streams) {
+        if median.is_lower_bound && streams < given && (median.streams <= streams || !has_queue) {
             return;
         }
         // With one receiver it goes on measuring.

@@ -21,6 +21,9 @@ const DRAINED_MS: i64 = 40;
 /// After backing off it takes one more receiver this often.
 const INCREASE_EVERY: Duration = Duration::from_secs(20);
 
+/// The uplink counts as having a queue for this long after a probe has waited.
+const QUEUE_LASTS: Duration = Duration::from_secs(2);
+
 const NO_CEILING: u8 = MAX_STREAMS * MAX_STRIPES;
 
 pub(super) struct Uplink {
@@ -33,6 +36,7 @@ pub(super) struct Uplink {
     delayed: u8,
     /// The recent peak of their wait, which fades.
     highest_ms: i64,
+    queues_until: Time,
 }
 
 impl Uplink {
@@ -44,11 +48,17 @@ impl Uplink {
             window_ends: Time::ZERO,
             delayed: 0,
             highest_ms: 0,
+            queues_until: Time::ZERO,
         }
     }
 
     pub fn capacity(&self) -> u8 {
         self.capacity
+    }
+
+    /// Whether probes have lately waited. Otherwise what holds a pair back is its own path.
+    pub fn has_queue(&self, now: Time) -> bool {
+        now < self.queues_until
     }
 
     /// Another node has another clock.
@@ -81,6 +91,9 @@ impl Uplink {
         } else {
             0
         };
+        if self.delayed >= PROBES[0] {
+            self.queues_until = now + QUEUE_LASTS;
+        }
         if self.delayed >= PROBES[usize::from(is_measured)] {
             self.highest_ms = self.highest_ms.max(queued_ms);
             if queued_ms > self.highest_ms - DRAINED_MS {
