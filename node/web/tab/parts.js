@@ -36,7 +36,8 @@ export class Joiner {
   take(bytes) {
     const [mark, number, place, count] = bytes;
     if (mark !== MARK) return bytes;
-    if (!(place < count && count <= MOST_PARTS) || bytes.length * count > MESSAGE_BYTES) throw new Error("invalid part");
+    if (!(place < count && count <= MOST_PARTS) || bytes.length * count > MESSAGE_BYTES)
+      throw new Error("invalid part");
     const parts = this.#messages.get(number) ?? Array(count).fill(null);
     if (parts.length !== count) throw new Error("invalid part");
     parts[place] = bytes.subarray(HEAD_BYTES);
