@@ -258,8 +258,13 @@ async fn audio_goes_on_while_the_screen_rests_and_its_last_frame_is_seen() {
     )
     .await;
     let audio = |bytes: Vec<u8>| of(&bytes, AUDIO).count();
-    // A keyframe moves the end of a segment.
-    assert!((1..pairs.len()).all(|it| audio(played(&pairs[..=it])) >= audio(own(&pairs[..it]))));
+    let rests = |it: &&[Pair]| of(&own(it), VIDEO).count() == 0;
+    assert!(pairs.chunks(1).filter(rests).count() >= 3);
+    // A keyframe moves the end of a segment. While one ffmpeg takes over from another, that of the next too.
+    for end in 2..pairs.len() {
+        let due = end - usize::from(pairs[end].1.random_access);
+        assert!(audio(played(&pairs[..=end])) >= audio(own(&pairs[..due])));
+    }
     let frames = Film::of(&played(&pairs))
         .read("-vf signalstats,metadata=print:key=lavfi.signalstats.YAVG -f null -");
     let white = frames

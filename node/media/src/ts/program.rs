@@ -1,6 +1,6 @@
 //! The program of a transport stream that is played: its tables, its clock, and the points where a decoder can start.
 
-use super::packet::{PCR_HZ, PCR_WRAP, Packet};
+use super::packet::{PCR_HZ, PCR_WRAP, PTS_HZ, Packet, difference};
 use mpeg2ts_reader::{
     StreamType,
     descriptor::CoreDescriptors,
@@ -378,11 +378,14 @@ fn is_video(stream_type: StreamType) -> bool {
     ) || matches!(u8::from(stream_type), 0x10 | 0x33 | 0xd1 | 0xea)
 }
 
-/// A larger step between two PCRs is a jump, not time that passed: they come every 100 ms at most
-/// (ISO/IEC 13818-1, 2.7.2).
-const STEP_MAX: u64 = 2 * PCR_HZ;
+/// The next PCR is due after this long (ISO/IEC 13818-1, 2.7.2). But ffmpeg writes them only with frames of video, of which slides have few.
+const PCR_DUE: u64 = PCR_HZ / 10;
+/// A larger step to a PCR is a jump, not time that passed. Players' timelines have the same limit.
+const STEP_MAX: u64 = 10 * PCR_HZ;
+/// A frame that is farther ahead of the clock has another one.
+const FRAME_STEP_MAX: u64 = 2 * PCR_HZ;
 
-/// The time from one PCR to the next.
+/// How the clock has moved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
     /// This much time has passed.
@@ -391,10 +394,12 @@ pub enum Step {
     Jump,
 }
 
-/// The time that has passed in a stream, by its PCRs.
+/// The time that has passed in a stream, by its PCRs, and by its frames while a PCR is overdue.
 #[derive(Clone, Debug, Default)]
 pub struct Clock {
     last: Option<u64>,
+    /// How far frames have moved it beyond the last PCR.
+    ahead_ticks: u64,
     elapsed_ticks: u64,
 }
 
@@ -406,14 +411,27 @@ impl Clock {
             .last
             .replace(pcr)
             .map(|last| (pcr + PCR_WRAP - last) % PCR_WRAP)
-            .filter(|&step| !discontinuity && step <= STEP_MAX);
-        match step {
-            None => Step::Jump,
-            Some(step) => {
-                self.elapsed_ticks += step;
-                Step::Passed(duration(step))
-            }
-        }
+            .filter(|&step| !discontinuity && step <= self.ahead_ticks + STEP_MAX);
+        let ahead = std::mem::take(&mut self.ahead_ticks);
+        let Some(step) = step else {
+            return Step::Jump;
+        };
+        self.ahead_ticks = ahead.saturating_sub(step);
+        self.pass(step.saturating_sub(ahead))
+    }
+
+    /// Takes a frame that is decoded this long after the one with the last PCR, in 27 MHz ticks.
+    fn follow(&mut self, ticks: u64) -> Option<Step> {
+        let step = ticks.saturating_sub(PCR_DUE + self.ahead_ticks);
+        (1..=FRAME_STEP_MAX).contains(&step).then(|| {
+            self.ahead_ticks += step;
+            self.pass(step)
+        })
+    }
+
+    fn pass(&mut self, ticks: u64) -> Step {
+        self.elapsed_ticks += ticks;
+        Step::Passed(duration(ticks))
     }
 
     /// Forgets the last PCR: the next one comes from another program's clock.
@@ -438,17 +456,20 @@ pub struct Program {
     tables: Tables,
     clock: Clock,
     clock_pid: Option<u16>,
+    /// When the frame that came with the last PCR is decoded.
+    clock_dts: Option<u64>,
 }
 
 impl Program {
-    /// Takes the stream's next packet; returns the step of time if it carries the program's clock.
+    /// Takes the stream's next packet; returns the step of time if it moves the program's clock.
     pub fn observe(&mut self, packet: &Packet) -> Option<Step> {
         self.tables.observe(packet);
-        let pcr = packet.pcr()?;
         let wanted = self.tables.clock_pid().or(self.clock_pid);
-        if wanted.is_some_and(|wanted| wanted != packet.pid()) {
-            return None;
-        }
+        let has_clock = wanted.is_none_or(|wanted| wanted == packet.pid());
+        let Some(pcr) = packet.pcr().filter(|_| has_clock) else {
+            return self.follow(packet);
+        };
+        self.clock_dts = packet.timestamps().map(|it| it.dts);
         if self.clock_pid.replace(packet.pid()) != Some(packet.pid()) {
             self.clock.restart();
         }
@@ -461,6 +482,15 @@ impl Program {
             );
         }
         Some(step)
+    }
+
+    /// Lets a frame of its video or audio move the clock.
+    fn follow(&mut self, packet: &Packet) -> Option<Step> {
+        let since = difference(packet.timestamps()?.dts, self.clock_dts?);
+        let mut streams = self.tables.streams().iter();
+        streams.find(|it| it.pid == packet.pid() && (it.is_any_video() || it.is_sound()))?;
+        self.clock
+            .follow(u64::try_from(since).ok()? * (PCR_HZ / PTS_HZ))
     }
 
     /// Its tables.
@@ -631,8 +661,8 @@ mod tests {
         let mut clock = Clock::default();
         clock.observe(100 * PCR_HZ, false);
         assert_eq!(clock.observe(99 * PCR_HZ, false), Step::Jump);
-        assert_eq!(clock.observe(103 * PCR_HZ, false), Step::Jump);
-        assert_eq!(clock.observe(103 * PCR_HZ + 1, true), Step::Jump);
+        assert_eq!(clock.observe(110 * PCR_HZ, false), Step::Jump);
+        assert_eq!(clock.observe(110 * PCR_HZ + 1, true), Step::Jump);
         assert_eq!(clock.elapsed(), Duration::ZERO);
     }
 

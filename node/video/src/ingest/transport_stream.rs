@@ -144,7 +144,11 @@ impl TransportStream {
                     .raise(Diagnosis::of(Reason::Unplayable, unplayable)),
             );
         }
-        if passed.is_some() {
+        if let Some(step) = passed {
+            // A slide must not wait for the next one.
+            if self.pace.is_some() && matches!(step, Step::Passed(it) if it > SEGMENT_MAX) {
+                self.flush().await?;
+            }
             if let Some(pace) = &mut self.pace {
                 pace.reach(self.program.elapsed()).await;
             }
