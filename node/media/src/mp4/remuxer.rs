@@ -20,6 +20,8 @@ use tracing::debug;
 const SOUND_WAIT: i64 = 3 * PTS_HZ as i64;
 /// The most that waits for its [`Init`], in bytes.
 const WAITING_BYTES_MAX: usize = 16 << 20;
+/// The most frames of audio that wait for a picture: five seconds at 96 kHz.
+const EARLY_FRAMES_MAX: usize = 470;
 
 /// Makes fragments of a stream's segments.
 #[derive(Debug, Default)]
@@ -134,6 +136,7 @@ impl Remuxer {
         }
         if let Some(track) = &mut self.sound {
             track.frames.discard();
+            track.early.clear();
         }
     }
 
@@ -218,6 +221,7 @@ impl Remuxer {
         let Some(track) = &mut self.video else {
             return;
         };
+        let early = self.sound.as_mut().map(|it| std::mem::take(&mut it.early));
         if let Some(time) = self.timeline.follow(unit.at.dts) {
             track.resume_at(time);
         }
@@ -237,6 +241,11 @@ impl Remuxer {
         track.add(time, duration, picture);
         if let Some(sound) = &mut self.sound {
             sound.silence += track.duration;
+        }
+        for frame in early.into_iter().flatten() {
+            self.sound_frame(frame, fragments);
+        }
+        if let Some(sound) = &mut self.sound {
             sound.keep_up(time);
         }
         if self.init.is_none() {
@@ -251,25 +260,40 @@ impl Remuxer {
             if self.video.as_ref().is_none_or(VideoTrack::is_paused) {
                 self.timeline.lead(frame.at, 0, JITTER);
             }
-            let Some(time) = self.timeline.follow(frame.at) else {
-                continue;
-            };
-            if let Some(track) = &mut self.video {
-                let coming = track.assembler.coming_at();
-                track.keep_up(time, coming.and_then(|at| self.timeline.follow(at.dts)));
+            self.sound_frame(frame, fragments);
+        }
+    }
+
+    fn sound_frame(&mut self, frame: aac::Frame, fragments: &mut Vec<Fragment>) {
+        let Some(time) = self.timeline.follow(frame.at) else {
+            return self.keep_for_picture(frame);
+        };
+        if let Some(track) = &mut self.video {
+            let coming = track.assembler.coming_at();
+            track.keep_up(time, coming.and_then(|at| self.timeline.follow(at.dts)));
+        }
+        let Some(track) = &mut self.sound else { return };
+        if track.config != Some(frame.config) {
+            track.config = Some(frame.config);
+            track.end = None;
+            if self.init.is_some() {
+                self.cut(fragments);
             }
-            let Some(track) = &mut self.sound else { return };
-            if track.config != Some(frame.config) {
-                track.config = Some(frame.config);
-                track.end = None;
-                if self.init.is_some() {
-                    self.cut(fragments);
-                }
-                self.renew(fragments);
-            }
-            if let Some(track) = &mut self.sound {
-                track.add(time, frame);
-            }
+            self.renew(fragments);
+        }
+        if let Some(track) = &mut self.sound {
+            track.add(time, frame);
+        }
+    }
+
+    /// Keeps audio that has the clock of the picture that is coming in. That is whole only when the next begins, seconds later for slides.
+    fn keep_for_picture(&mut self, frame: aac::Frame) {
+        let coming = self.video.as_ref().and_then(|it| it.assembler.coming_at());
+        if let Some((coming, track)) = coming.zip(self.sound.as_mut())
+            && difference(frame.at, coming.dts).abs() <= APART_MAX
+            && track.early.len() < EARLY_FRAMES_MAX
+        {
+            track.early.push(frame);
         }
     }
 

@@ -58,6 +58,8 @@ pub struct SoundTrack {
     pub silence: i64,
     /// How far behind the video a pause begins, in 90 kHz ticks.
     pause: i64,
+    /// Frames on a new clock, which the picture that is coming in has yet to set.
+    pub early: Vec<aac::Frame>,
     pub ready: Vec<Sample>,
 }
 
@@ -157,6 +159,10 @@ impl VideoTrack {
 
     fn push(&mut self, start: i64, duration: i64, offset: i64, sync: bool, payload: Vec<u8>) {
         let offset = offset.clamp(0, DURATION_MAX);
+        // A fragment has only durations, and so no holes.
+        if let Some(last) = self.ready.last_mut() {
+            last.duration = (start as u64 - last.time) as u32;
+        }
         self.end = Some(start + duration);
         self.shown = self.shown.max(start + offset + duration);
         self.ready.push(Sample {
@@ -178,6 +184,7 @@ impl SoundTrack {
             end: None,
             silence: 0,
             pause: PAUSE,
+            early: Vec::new(),
             ready: Vec::new(),
         }
     }
