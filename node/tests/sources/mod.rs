@@ -5,6 +5,7 @@ mod film;
 mod lowering;
 mod rtmp;
 mod rtmp_client;
+mod slides;
 mod stage;
 #[cfg(target_os = "linux")]
 mod strangers;

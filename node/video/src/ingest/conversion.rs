@@ -10,8 +10,9 @@ use futures::{StreamExt, stream};
 use hamlet_base::diagnosis::Diagnoses;
 use hamlet_media::{
     encoding::{Shape, Source},
+    format::LONGEST_STEP,
     ts::{
-        packet::{Framer, Item, Packet},
+        packet::{Framer, Item, Packet, SECOND, Timestamps, difference},
         program::{Elementary, Program},
     },
 };
@@ -21,6 +22,13 @@ use tokio::time::Instant;
 
 /// The most of a file that is examined, in bytes.
 const EXAMINED: usize = 64 << 20;
+/// The frames of video whose times are examined, unless they take longer than this.
+const TIMED_FRAMES: usize = 8;
+const TIMED: Duration = Duration::from_secs(120);
+/// The most frames that ffmpeg's decoder and filters hold back.
+const HELD_FRAMES: i64 = 20;
+/// How long ffmpeg lets one track wait for another by default, in 90 kHz ticks.
+const USUAL_WAIT: i64 = 10 * SECOND;
 /// ffmpeg's speed is judged over this much time, and a longer wait for it may be the reader's, who has paused.
 const JUDGED: Duration = Duration::from_secs(8);
 const LONGEST_WAIT: Duration = Duration::from_secs(2);
@@ -42,6 +50,8 @@ pub(super) struct Tracks {
     /// For its video and its audio, what has to be encoded anew, for people.
     pub unfit: [Option<String>; 2],
     pub shape: Shape,
+    /// The times of the first frames of its video.
+    times: Vec<Timestamps>,
 }
 
 impl Tracks {
@@ -68,7 +78,8 @@ impl Tracks {
         let (mut reader, mut source, mut preview) =
             (Reader::default(), Source::default(), Preview::of_video());
         let (mut is_playable, mut examined) = (true, 0);
-        while !preview.is_done()
+        let (mut times, mut is_timed) = (Vec::new(), false);
+        while !(preview.is_done() && is_timed)
             && examined < EXAMINED
             && let Some(Ok(bytes)) = input.next().await
         {
@@ -76,12 +87,19 @@ impl Tracks {
             reader.read(&bytes, |packet, program| {
                 source.push(packet);
                 is_playable &= preview.observe(packet, program).is_none();
+                let video = source.tracks().find(Elementary::is_any_video);
+                if video.is_some_and(|it| it.pid == packet.pid()) && times.len() < TIMED_FRAMES {
+                    times.extend(packet.timestamps());
+                }
+                is_timed =
+                    video.is_none() || times.len() == TIMED_FRAMES || program.elapsed() > TIMED;
             });
         }
         let streams = source.tables().streams();
         let video = streams.iter().find(|it| it.is_any_video());
         let mut tracks = Tracks {
             shape: video.map(|it| source.shape(it.pid)).unwrap_or_default(),
+            times,
             ..Tracks::default()
         };
         let is_unknown = |it: &Elementary| !it.is_any_video() && !it.is_sound();
@@ -100,8 +118,29 @@ impl Tracks {
                     .map(|it| format!("this file's {}, which browsers cannot play,", it.name()));
                 *unfit = unfit.take().or(named);
             }
+            // Players bridge long steps between frames only by audio, and only if the frames come in their order.
+            let is_late = |it: &Timestamps| difference(it.pts, it.dts) > LONGEST_STEP;
+            let is_mute = !streams.iter().any(Elementary::is_sound);
+            if tracks.times.iter().any(is_late) || is_mute && tracks.step() > LONGEST_STEP {
+                let slides = "a video with so few frames, which browsers cannot play,";
+                tracks.unfit[0].get_or_insert_with(|| slides.to_owned());
+            }
         }
         tracks
+    }
+
+    /// The median step from one frame of its video to the next, in 90 kHz ticks.
+    fn step(&self) -> i64 {
+        let pairs = self.times.array_windows();
+        let mut steps: Vec<_> = pairs.map(|[a, b]| difference(b.dts, a.dts)).collect();
+        steps.sort_unstable();
+        steps.get(steps.len() / 2).map_or(0, |it| 0.max(*it))
+    }
+
+    /// The option with which ffmpeg lets the audio wait for the frames that it holds back, which is long for slides.
+    pub fn interleaving(&self) -> String {
+        let wait = USUAL_WAIT.max(HELD_FRAMES * self.step());
+        format!("-max_interleave_delta {}", wait * 1_000_000 / SECOND)
     }
 
     pub fn convert_all(&mut self, what: &str) {

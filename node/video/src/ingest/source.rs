@@ -235,7 +235,8 @@ impl Opening {
         let feed = match path {
             Some(path) => {
                 let reading = if self.repeat { "-stream_loop -1" } else { "" };
-                Feed::start(ffmpeg, reading, Origin::File(path.to_owned()), &codecs)
+                let writing = format!("{codecs} {}", tracks.interleaving());
+                Feed::start(ffmpeg, reading, Origin::File(path.to_owned()), &writing)
             }
             None if name.is_none() => return Ok(self.transcoder.encode(input, Format::Ts)),
             None => {

@@ -270,10 +270,17 @@ impl Transcoding {
                 _ => i64::MAX,
             });
         }
-        self.waiting.sort_by_key(|it| (it.dts, it.pid));
+        // Players and recordings begin at a keyframe, so audio that begins just before the first one is written after it.
+        let keyframes = self.waiting.iter().filter(|it| it.is_keyframe);
+        let first = keyframes.map(|it| it.dts).min().filter(|_| !self.has_video);
+        let turn = |frame: &Frame| match first {
+            Some(first) if (first - TRACK_WAIT..first).contains(&frame.dts) => first,
+            _ => frame.dts,
+        };
+        self.waiting.sort_by_key(|it| (turn(it), it.pid));
         let due = self
             .waiting
-            .partition_point(|it| it.dts <= horizon.max(now - LONGEST_WAIT));
+            .partition_point(|it| turn(it) <= horizon.max(now - LONGEST_WAIT));
         for frame in self.waiting.drain(..due).collect::<Vec<_>>() {
             // Players start anew when the tables change. So a new track is listed only at a keyframe.
             if !self.has_video || frame.is_keyframe && frame.pid == VIDEO_PID {
