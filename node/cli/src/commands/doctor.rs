@@ -273,15 +273,20 @@ fn clock() -> Option<Finding> {
     }
 }
 
+/// The node does not tell which ffmpeg it uses.
 async fn ffmpeg() -> Finding {
     let state = match Ffmpeg::new("ffmpeg").probe("").await {
-        Ok(encoder) => format!("is in PATH and encodes with {encoder}, for"),
-        Err(FfmpegError::Missing { .. }) => "is missing; install it if you need".to_owned(),
+        Ok(encoder) => format!("the one in this shell's PATH encodes with {encoder}, for"),
+        Err(FfmpegError::Missing { .. }) => {
+            "none is in this shell's PATH; install it if you need".to_owned()
+        }
         Err(error) => return complaint("ffmpeg", &error.to_string()),
     };
     Finding::fine(
         "ffmpeg",
-        format!("{state} transcoding, a camera, SRT, or files other than MPEG-TS"),
+        format!(
+            "{state} transcoding, a camera, SRT, or files other than MPEG-TS. One that the node was given with --ffmpeg or HAMLET_FFMPEG is not checked"
+        ),
     )
 }
 

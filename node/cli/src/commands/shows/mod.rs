@@ -51,7 +51,7 @@ struct Show {
 enum Command {
     /// List them, which is the default
     List,
-    /// Write a show to a seekable file, without re-encoding
+    /// Write a show to a seekable file. Only audio that MP4 players cannot play is re-encoded
     Export {
         #[command(flatten)]
         show: Show,
