@@ -81,7 +81,9 @@ impl Availability {
             warnings.push("the first line, `0,1,2`, is read as a session: if it is a header, write peer,from_s,to_s".to_owned());
         }
         if layout.start.may_count_days(&rows) {
-            warnings.push("its times look like a spreadsheet's serial dates, and are read as seconds: name their unit, as in from_days or from_s".to_owned());
+            return Err(Error::new(
+                "its times may be seconds, or a spreadsheet's serial dates: name their unit, as in from_days or from_s",
+            ));
         }
 
         let names = names(&rows, layout.peer)?;
@@ -420,13 +422,11 @@ mod tests {
     #[test]
     fn serial_dates_need_their_unit() {
         let rows = "0,45352.5,45352.75\n1,45353,45353.125";
-        let said = |header| {
-            Availability::parse(&format!("{header}\n{rows}"))
-                .unwrap()
-                .warnings
-        };
-        assert!(said("peer,from,to").concat().contains("serial dates"));
-        assert!(said("peer,from_s,to_s").is_empty() && said("peer,from_days,to_days").is_empty());
+        let parse = |header| Availability::parse(&format!("{header}\n{rows}"));
+        assert!(parse("peer,from,to").is_err_and(|it| it.to_string().contains("serial dates")));
+        for header in ["peer,from_s,to_s", "peer,from_days,to_days"] {
+            assert!(parse(header).unwrap().warnings.is_empty());
+        }
         let sessions = vec![(0, 0.0, Some(21_600.0)), (1, 43_200.0, Some(54_000.0))];
         assert_eq!(read(rows, "peer=1 from_days=2 to_days=3"), Ok(sessions));
     }
