@@ -70,23 +70,17 @@ impl Course {
             let segments = segments.get(first..after)?;
             let owed = segments.iter().map(|segment| segment.owed.len() as u64);
             let owed: u64 = owed.sum();
-            let on_time = segments.iter().flat_map(|segment| {
-                let owed = segment.owed.iter();
-                owed.filter(|&&peer| segment.arrivals.on_time.contains(peer))
-            });
             let published = truth.all_published().iter();
             let published = published.filter(|published| (from..to).contains(&published.at));
             let bytes = published.map(|published| published.first.payload.len() as u64);
             let half = from + Period::LENGTH / 2;
-            let there = (0..truth.directory.len()).filter(|&peer| {
-                !truth.byzantine[peer]
-                    && (!settings.is_dynamic() || truth.was_there(peer, half, half))
-            });
+            let there = (0..truth.directory.len())
+                .filter(|&peer| !truth.byzantine[peer] && truth.was_there(peer, half, half));
             let seconds = Period::LENGTH.as_secs() as usize;
             let census = health.during(number * seconds..(number + 1) * seconds);
             Some(Period {
                 from_s: from.since(Period::begins(0)).as_secs_f64(),
-                on_time_ratio: (owed > 0).then(|| ratio(on_time.count() as u64, owed)),
+                on_time_ratio: on_time(segments),
                 on_time_ratio_from_3s: on_time_from_3s(segments),
                 latency_ms_p99: latency(segments, owed).p99,
                 upload_ratio_mean: ratio(sent[1] - sent[0], bytes.sum())
@@ -98,4 +92,19 @@ impl Course {
         };
         sent.filter_map(period).collect()
     }
+}
+
+/// The share on time of the segments that were cut after so many `periods`, if there are any of both.
+pub(super) fn on_time_after(periods: usize, segments: &[Share]) -> Option<f64> {
+    let first = segments.partition_point(|segment| segment.cut < Period::begins(periods));
+    on_time(&segments[first..]).filter(|_| periods > 0)
+}
+
+fn on_time(segments: &[Share]) -> Option<f64> {
+    let owed = segments.iter().flat_map(|segment| {
+        let owed = segment.owed.iter();
+        owed.map(|&peer| segment.arrivals.on_time.contains(peer))
+    });
+    let (all, on_time) = (owed.clone().count(), owed.filter(|is| *is).count());
+    (all > 0).then(|| ratio(on_time as u64, all as u64))
 }

@@ -66,7 +66,7 @@ pub struct Figures {
     pub on_time_ratio: f64,
     /// The same over segments cut from 3 s after a receiver came; `on_time_ratio` begins after 10 s.
     pub on_time_ratio_from_3s: f64,
-    /// The lowest `on_time_ratio` of a period of `course`; `None` if no period has one.
+    /// The lowest `on_time_ratio` of a period of `course`, or of the seconds after the last one; `None` if no period has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_time_ratio_worst_period: Option<f64>,
     /// Segments decoded after shards had to be asked for, over all receivers.
@@ -305,6 +305,7 @@ impl Account<'_> {
         let joins = joins.map(|placed| Joins::of(&self, placed, &presence, &segments, &receivers));
         let course = self.course.periods(truth, settings, &segments, self.health);
         let by_period = course.iter().filter_map(|period| period.on_time_ratio);
+        let by_period = by_period.chain(course::on_time_after(course.len(), &segments));
         let census = self.health.total();
 
         Figures {

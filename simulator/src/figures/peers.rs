@@ -26,7 +26,7 @@ pub(crate) struct Presence {
 }
 
 impl Presence {
-    /// Where membership is fixed a place counts as its peer, whether that is away or not.
+    /// Where membership is fixed a place keeps its connections, and counts for them while its peer is away. It gets no stream then.
     pub fn of(truth: &Truth, settings: &Settings, now: Time) -> Presence {
         let all = now.since(Time::ZERO).as_secs_f64();
         let of_time = |peer: usize| {
@@ -44,7 +44,7 @@ impl Presence {
             let seen = published
                 .clone()
                 .filter(|it| truth.was_there(peer, it.at, it.at));
-            match settings.is_dynamic() && all_bytes > 0 {
+            match all_bytes > 0 {
                 true => ratio(seen.map(bytes).sum(), all_bytes),
                 false => of_time(peer),
             }
