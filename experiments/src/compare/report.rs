@@ -1,6 +1,7 @@
 //! The comparison as one page: plots, a table for each world, and the models.
 
-use super::results::{Comparison, Entry, Figure, INTERRUPTED, Standings, VARIANTS};
+use super::results::{Comparison, Entry, Figure, INTERRUPTED, Standings, Tried, VARIANTS};
+use crate::scenario::conditions;
 use hamlet_report::{
     card, page,
     plot::{self, Curve, Key, Panel, Scale},
@@ -17,16 +18,47 @@ const METHOD: &str = "Every protocol has the same peers, links, uplinks, churn a
 const ONLY_BEST: &str = "All plots show each rival's best parameters for deadlines of 1.5 s and more. Its defaults can be faster \
     or upload less; the lines below each table say where they beat Hamlet.";
 
+const BOLD: &str = "Bold is the best of a column; of uploads and waits, among the rows that deliver within 1 % of the most.";
+const NEAR_DELIVERY: f64 = 0.01;
+
 /// The plot that stands for the comparison: losses and upload in the first world, by the share of Byzantine peers.
 pub fn summary(comparison: &Comparison) -> Html {
     let series = series(comparison).into_iter().next().unwrap_or_default();
-    let panels = [Figure::OnTime(1.5), Figure::UploadMean].map(|figure| by_share(&series, figure));
     let mark = if comparison.interrupted {
         "Interrupted. "
     } else {
         ""
     };
-    plot::svg(&panels, 2, &format!("{mark}{}", caption(&series)))
+    plot::svg(
+        &headline(&series),
+        2,
+        &format!("{mark}{}", caption(&series)),
+    )
+}
+
+fn headline(series: &[&Standings]) -> [Panel; 2] {
+    [Figure::OnTime(1.5), Figure::UploadMean].map(|figure| by_share(series, figure))
+}
+
+/// The protocols of a world by what they deliver on time, and what that world is like.
+fn result(world: &Standings) -> Html {
+    let on_time = Figure::OnTime(1.5);
+    let mut ranked: Vec<&Entry> = world.protocols.iter().collect();
+    let share = |entry: &Entry| entry.best.mean(on_time).unwrap_or(0.0);
+    ranked.sort_by(|a, b| share(b).total_cmp(&share(a)));
+    let each = ranked.iter().map(|entry| {
+        let [share, upload] = [on_time, Figure::UploadMean].map(|it| it.show(entry.best.mean(it)));
+        format!("{} {share} (upload {upload})", entry.title)
+    });
+    let conditions = conditions(world.scenario.as_deref().unwrap_or_default());
+    html! {
+        p {
+            b { (world.title()) ". " }
+            "Segments within 1.5 s: " (each.collect::<Vec<_>>().join(", ")) "."
+            br;
+            span.quiet { (world.size()) "; " (conditions.join("; ")) }
+        }
+    }
 }
 
 pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> String {
@@ -36,17 +68,18 @@ pub fn html(comparison: &Comparison, contenders: &[(usize, Contender)]) -> Strin
         @if comparison.interrupted {
             (card("Incomplete", html! { p { (INTERRUPTED) } }))
         }
+        (card("Result", html! { @for world in &comparison.worlds { (result(world)) } }))
         @if !comparison.warnings.is_empty() {
             (card("Warnings", html! { @for warning in &comparison.warnings { p { (warning) } } }))
         }
         @if series.first().is_some_and(|it| it.len() > 1) {
-            (card("Delivery and its cost", summary(comparison)))
+            (card("Delivery and its cost", plot::grid(&headline(&series[0]), &caption(&series[0]))))
         }
         @for series in series.iter().filter(|series| series.len() > 1) {
             @let panels = Vec::from_iter(Figure::all().map(|figure| by_share(series, figure)));
-            (card("By the share of Byzantine peers", plot::svg(&panels, 3, &caption(series))))
+            (card("By the share of Byzantine peers", plot::grid(&panels, &caption(series))))
         }
-        (card("By the deadline", html! { (plot::svg(&by_deadline, 3, "Lower is better.")) p { (ONLY_BEST) } }))
+        (card("By the deadline", html! { (plot::grid(&by_deadline, "Lower is better.")) p { (ONLY_BEST) } }))
         @for world in &comparison.worlds {
             (card(&world.title(), standings(world)))
         }
@@ -152,6 +185,17 @@ fn by_deadline(world: &Standings) -> Panel {
 /// A world's table with the best of each column in bold, and where a rival wins.
 fn standings(world: &Standings) -> Html {
     let rows = || world.protocols.iter().flat_map(Entry::rows);
+    let most = rows().map(|(_, it)| it.delivery()).fold(0.0, f64::max);
+    let competes = |variant: &Tried, figure: Figure| {
+        let delivers = variant.delivery() > 0.0 && variant.delivery() >= most - NEAR_DELIVERY;
+        variant.mean(figure).is_some_and(|value| {
+            if figure.is_delivery() {
+                value > 0.0
+            } else {
+                delivers
+            }
+        })
+    };
     html! {
         table {
             tr {
@@ -167,15 +211,15 @@ fn standings(world: &Standings) -> Html {
                     td.figure { (title) }
                     @for figure in Figure::all() {
                         @let value = variant.mean(figure);
-                        @let is_beaten = rows().any(|(_, other)| figure.beats(other.mean(figure), value));
-                        td.figure { @if is_beaten || value.is_none() { (figure.show(value)) } @else { b { (figure.show(value)) } } }
+                        @let is_beaten = rows().any(|(_, other)| competes(other, figure) && figure.beats(other.mean(figure), value));
+                        td.figure { @if is_beaten || !competes(variant, figure) { (figure.show(value)) } @else { b { (figure.show(value)) } } }
                     }
                     td.quiet { (variant.parameters) }
                 }
             }
         }
         p {
-            span.quiet { (world.size()) "; " (world.sample()) }
+            span.quiet { (world.size()) "; " (world.sample()) ". " (BOLD) }
             @for win in world.wins() { br; (win) }
         }
     }

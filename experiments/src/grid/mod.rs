@@ -1,11 +1,12 @@
 //! `hamlet-lab grid`: worlds under every combination of some options, over many seeds, as one table.
 
 pub(crate) mod kept;
+mod report;
 mod table;
 
 use crate::{
     Outcome, interrupt, json, parallel,
-    scenario::{Overrides, Scenario, read_options},
+    scenario::{Overrides, Scenario, conditions, read_options},
     simulate, trial,
     warning::warn,
 };
@@ -51,6 +52,9 @@ pub struct Arguments {
     /// table goes nowhere
     #[arg(long, value_name = "PATH")]
     json: Option<PathBuf>,
+    /// Where to write a page with the best row, plots and the table
+    #[arg(long, value_name = "PATH")]
+    report: Option<PathBuf>,
 }
 
 /// A world that belongs to the grid.
@@ -75,9 +79,13 @@ pub fn run(arguments: Arguments) -> Outcome {
         None => parallel::processors(),
     };
     let kept = fill(kept, &cases, threads)?;
+    let world = in_common(&cases);
     let rows = rows(&kept, cases)?;
     if arguments.json.as_deref() != Some(Path::new("-")) {
-        print!("{}", table::table(&arguments.vary, &rows));
+        println!("{}\n{world}", table::table(&arguments.vary, &rows));
+        if let Some(best) = table::best(&arguments.vary, &rows) {
+            println!("{best}");
+        }
     }
     if let Some(path) = &arguments.json {
         json::write(path, &to_json(&arguments.vary, &rows))?;
@@ -86,6 +94,12 @@ pub fn run(arguments: Arguments) -> Outcome {
         for doubt in simulate::doubts(&row.results) {
             warn(format!("row {}: {doubt}", row.values.join(" ")));
         }
+    }
+    if let Some(path) = &arguments.report {
+        let page = report::html(&arguments.vary, &rows, &world, interrupt::asked());
+        let written = std::fs::write(path, page);
+        written.map_err(|problem| format!("cannot write {}: {problem}", path.display()))?;
+        eprintln!("wrote the report to {}", path.display());
     }
     if interrupt::asked() {
         let again = match &arguments.keep {
@@ -100,6 +114,32 @@ pub fn run(arguments: Arguments) -> Outcome {
         true => ExitCode::FAILURE,
         false => ExitCode::SUCCESS,
     })
+}
+
+/// What all these worlds have in common, in words.
+fn in_common(cases: &[Case<Scenario>]) -> String {
+    let phrases = |Case { setting: world, .. }: &Case<Scenario>| {
+        let size = [
+            format!("{} peers", world.peers),
+            format!("{} s", world.seconds),
+            format!("{} Mbit/s", world.rate.bits_per_s as f64 / 1e6),
+            match world.byzantine().abs() {
+                0.0 => "all honest".to_owned(),
+                share => format!(
+                    "{} % Byzantine: {}",
+                    (share * 1e4).round() / 100.0,
+                    world.behavior()
+                ),
+            },
+        ];
+        let record = world.record(Path::new(".")).unwrap_or_default();
+        [size.to_vec(), conditions(&record)].concat()
+    };
+    let common = cases.iter().map(phrases).reduce(|mut common, other| {
+        common.retain(|phrase| other.contains(phrase));
+        common
+    });
+    format!("All rows have: {}.", common.unwrap_or_default().join("; "))
 }
 
 /// An option of `hamlet-lab simulate` and the values that it takes.

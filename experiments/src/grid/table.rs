@@ -30,6 +30,35 @@ const COLUMNS: [&str; 13] = [
 
 /// All rows as a table.
 pub fn table(varied: &[Vary], rows: &[Row]) -> String {
+    let (heads, cells) = cells(varied, rows);
+    markdown(&heads, cells)
+}
+
+/// The row that has most on time, and among equals the least upload, in a sentence.
+pub fn best(varied: &[Vary], rows: &[Row]) -> Option<String> {
+    let rank = |row: &Row| {
+        Some((
+            row.results["on_time_ratio"].as_f64()?,
+            -row.results["upload_ratio_mean"].as_f64()?,
+        ))
+    };
+    let ranked = rows.iter().rev().filter_map(|row| Some((rank(row)?, row)));
+    let (_, Row { values, results }) =
+        ranked.max_by(|(a, _), (b, _)| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)))?;
+    let options = varied
+        .iter()
+        .zip(values)
+        .map(|(vary, value)| format!("{} {value}", vary.option));
+    Some(format!(
+        "The best row is {}: {} on time, at an upload of {} times the stream.",
+        options.collect::<Vec<_>>().join(", "),
+        ratio(&results["on_time_ratio"]),
+        thousandths(&results["upload_ratio_mean"])
+    ))
+}
+
+/// The heads of the table, and the cells of each row.
+pub fn cells<'a>(varied: &'a [Vary], rows: &[Row]) -> (Vec<&'a str>, Vec<Vec<String>>) {
     let options = varied.iter().map(|vary| &vary.option[..]);
     let heads: Vec<&str> = options.chain(["seeds"]).chain(COLUMNS).collect();
     let row = |Row { values, results }: &Row| {
@@ -54,7 +83,7 @@ pub fn table(varied: &[Vary], rows: &[Row]) -> String {
         ];
         values.iter().cloned().chain(cells).collect()
     };
-    markdown(&heads, rows.iter().map(row))
+    (heads, rows.iter().map(row).collect())
 }
 
 /// The worst value of a figure, and its seed; with one seed, the value.

@@ -3,6 +3,7 @@
 //! [`Scenario::default`] holds for all that a scenario leaves out, and the command line wins over both. A scenario
 //! may also set everything that the command line can.
 
+mod conditions;
 pub mod custom;
 #[cfg(test)]
 mod documented;
@@ -12,6 +13,7 @@ mod print;
 mod read;
 mod record;
 
+pub(crate) use conditions::conditions;
 pub use overrides::{Overrides, read_options};
 pub use preset::list as presets;
 pub use record::record_with_seeds;

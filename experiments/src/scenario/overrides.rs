@@ -49,8 +49,8 @@ pub struct Overrides {
     #[arg(long)]
     rate: Option<Rate>,
     /// Lower that rate while the audience cannot carry it, as `hamlet live` does
-    #[arg(long)]
-    adaptive_rate: bool,
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    adaptive_rate: Option<bool>,
     /// The share of Byzantine peers; the source is not one of them [default: 0]
     #[arg(long, value_parser = units::share, value_name = "SHARE")]
     byzantine: Option<f64>,
@@ -137,8 +137,8 @@ pub struct Overrides {
     signer: Option<Signer>,
     /// Let every peer compute every hash and code itself, instead of once for all that hold the same bytes:
     /// slower, with the same results to the last event
-    #[arg(long)]
-    verify_all: bool,
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    verify_all: Option<bool>,
     /// The mechanism of the coded push that all peers lack
     #[cfg(feature = "ablation")]
     #[arg(long, value_name = "MECHANISM", value_parser = mechanism)]
@@ -215,7 +215,7 @@ impl Overrides {
         );
         scenario.network = self.network.or(scenario.network);
         scenario.membership = self.membership.or(scenario.membership);
-        scenario.adaptive_rate |= self.adaptive_rate;
+        set(&self.adaptive_rate, &mut scenario.adaptive_rate);
         set(&self.attack, &mut scenario.attack);
         scenario.link_model = self.link_model.or(scenario.link_model);
         scenario.rules = self.rules.or(scenario.rules);
@@ -225,7 +225,7 @@ impl Overrides {
         set(&self.seed.map(Seeds::one), &mut scenario.seeds);
         set(&self.seeds, &mut scenario.seeds);
         set(&self.signer, &mut scenario.signer);
-        scenario.verify_all |= self.verify_all;
+        set(&self.verify_all, &mut scenario.verify_all);
         #[cfg(feature = "ablation")]
         {
             scenario.without = self.without.or(scenario.without);

@@ -50,6 +50,9 @@ pub struct Arguments {
     /// Write the preset, or the defaults, as a scenario to begin with, and run nothing
     #[arg(long)]
     pub print: bool,
+    /// Write the percentage that is done to the standard error, a line each, for other programs
+    #[arg(long)]
+    pub(super) progress: bool,
 }
 
 impl Arguments {

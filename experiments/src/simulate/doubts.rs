@@ -33,16 +33,11 @@ pub fn doubts(summary: &Value) -> Vec<String> {
             "seed {seed} was interrupted after {seconds:.1} s of its stream, and its figures are of that time"
         ));
     }
-    let is_source_alone = |run: &Value| {
-        run["byzantine"]
-            .as_u64()
-            .is_some_and(|it| run["peers"] == it + 1)
-    };
     if runs
         .iter()
-        .any(|it| it["absent_ratio"] == 1.0 || is_source_alone(it))
+        .any(|run| run.get("on_time_ratio").is_some_and(Value::is_null))
     {
-        doubts.push("nothing is scored in a run, so it counts as 0 on time: no honest viewer was there from the start or for 10 s".to_owned());
+        doubts.push("nothing is scored in a run, so it has no figures of delivery: no honest viewer was there from the start or for 10 s".to_owned());
     }
     doubts
 }

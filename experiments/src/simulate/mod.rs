@@ -38,7 +38,12 @@ pub fn run(arguments: Arguments) -> Outcome {
     arguments.prepare_outputs()?;
     interrupt::listen()?;
     let keeps_records = arguments.report.is_some() || arguments.tables.is_some();
-    let mut runs = runner::run(&scenario, &learning, keeps_records, arguments.threads())?;
+    let mut runs = runner::run(
+        &scenario,
+        &learning,
+        (keeps_records, arguments.progress),
+        arguments.threads(),
+    )?;
     for run in &mut runs {
         run.scenario = scenario
             .with_seed(run.figures.seed)

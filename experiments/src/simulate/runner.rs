@@ -6,9 +6,10 @@ use crate::{
     scenario::{Scenario, custom},
 };
 use hamlet_simulator::{Settings, Time, settings::SettingsError};
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::{
     path::Path,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -50,11 +51,16 @@ impl Threads {
 pub fn run(
     scenario: &Scenario,
     learning: &Learning,
-    keeps_records: bool,
+    (keeps_records, tells_progress): (bool, bool),
     threads: usize,
 ) -> Result<Vec<Run>, SettingsError> {
     let seeds: Vec<u64> = scenario.seeds.iter().collect();
     let progress = progress_bar(scenario, seeds.len());
+    if tells_progress {
+        progress.set_draw_target(ProgressDrawTarget::hidden());
+        let progress = progress.clone();
+        thread::spawn(move || tell(&progress));
+    }
     let side_by_side = threads.min(seeds.len());
     let threads = Threads::each(threads / side_by_side, side_by_side);
     let runs = parallel::map_on(side_by_side, &seeds, |&seed| {
@@ -62,6 +68,18 @@ pub fn run(
     });
     progress.finish_and_clear();
     runs.into_iter().collect()
+}
+
+/// Writes each new percentage to the standard error, until the bar has finished.
+fn tell(progress: &ProgressBar) {
+    let mut told = None;
+    while !progress.is_finished() {
+        let percent = 100 * progress.position() / progress.length().unwrap_or(1).max(1);
+        if told.replace(percent) != Some(percent) {
+            eprintln!("progress: {percent} %");
+        }
+        thread::sleep(Duration::from_millis(100));
+    }
 }
 
 /// Runs the world of one seed, and shows how far it is. After Ctrl-C it ends early.
@@ -96,7 +114,13 @@ pub fn run_one(
     let violations = world.violations();
     let publishing = world.now().since(Time::ZERO + Settings::WARM_UP);
     let streamed = publishing.min(world.settings().publishing);
-    let figures = world.figures();
+    let mut figures = world.figures();
+    if figures.absent_ratio == 1.0 || figures.peers == figures.byzantine + 1 {
+        // Nothing was owed to anybody, so there is no share of it.
+        figures.delivered_ratio = f64::NAN;
+        figures.on_time_ratio = f64::NAN;
+        figures.on_time_ratio_worst_peer = f64::NAN;
+    }
     let behavior = scenario.behavior();
     let measured_churn_per_minute = world.departures_per_minute();
     let churn_per_minute = scenario

@@ -255,7 +255,7 @@ pub fn print(mut to: impl Write, runs: &[Run]) -> io::Result<()> {
     for (name, digits, higher_is_worse, value) in LINES {
         let values = runs
             .iter()
-            .filter_map(|run| Some((run.figures.seed, value(run)?)));
+            .filter_map(|run| Some((run.figures.seed, value(run).filter(|it| !it.is_nan())?)));
         let badness = |value: f64| if higher_is_worse { value } else { -value };
         let worst = values
             .clone()

@@ -95,6 +95,30 @@ impl Axis {
     }
 }
 
+/// The labels of ticks, with as many digits as it takes to state each.
+pub(crate) fn labels(ticks: &[f64]) -> Vec<String> {
+    let exact = |tick: &f64| {
+        let (short, is_near) = (label(*tick), |read: f64| {
+            (read - tick).abs() <= 1e-9 * tick.abs()
+        });
+        let long = (0..15).map(|decimals| format!("{tick:.decimals$}"));
+        let mut all = [short.clone()].into_iter().chain(long);
+        let states = |text: &String| read(text).is_some_and(is_near);
+        all.find(states).unwrap_or(short)
+    };
+    ticks.iter().map(exact).collect()
+}
+
+/// The number that a label stands for.
+fn read(label: &str) -> Option<f64> {
+    label
+        .replace('k', "e3")
+        .replace('M', "e6")
+        .replace('G', "e9")
+        .parse()
+        .ok()
+}
+
 /// A number as short as it can be said: 0.25, 1500, 2M; a dash for none.
 pub fn label(value: f64) -> String {
     if value.is_nan() {
@@ -112,7 +136,8 @@ pub fn label(value: f64) -> String {
         s if s >= 1.0 => 2,
         // Cosines differ where they come near one.
         s if s >= 0.99 => 5,
-        s if s >= 0.001 => 3,
+        s if s >= 0.01 => 3,
+        s if s >= 0.001 => 4,
         _ => return format!("{value:.1e}"),
     };
     let text = format!("{scaled:.decimals$}");
@@ -148,6 +173,21 @@ mod tests {
         }
         assert!(Axis::over([0.08, 0.45], true).ticks().len() >= 4);
         assert!(Axis::over([], true).place(0.0).is_none());
+    }
+
+    #[test]
+    fn no_two_ticks_have_one_label() {
+        for (low, high) in [
+            (0.0008, 0.003),
+            (0.0120, 0.0125),
+            (100.1, 100.9),
+            (2e4, 2.001e4),
+        ] {
+            let mut labels = labels(&Axis::over([low, high], true).ticks());
+            let count = labels.len();
+            labels.dedup();
+            assert!(count > 2 && labels.len() == count, "{labels:?}");
+        }
     }
 
     #[test]

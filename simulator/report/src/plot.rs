@@ -1,12 +1,12 @@
 //! Curves with their range over seeds, as SVG that needs no style sheet.
 
-use crate::axis::{Axis, label};
+use crate::axis::{Axis, label, labels};
 use maud::{Html, html};
 use std::{borrow::Cow, collections::BTreeMap};
 
 /// The width and height of a panel among others, and of one that has a card to itself.
 const PANEL: (f64, f64) = (380.0, 290.0);
-const CHART: (f64, f64) = (540.0, 300.0);
+const CHART: (f64, f64) = (460.0, 280.0);
 const LEGEND_HEIGHT: f64 = 56.0;
 /// The colours of curves (Okabe and Ito, and a brown). The first is that of text, so that it shows on a dark page too.
 pub const COLOURS: [&str; 8] = [
@@ -43,7 +43,7 @@ pub enum Scale {
     Linear(&'static str),
     /// Values from the least to the greatest, in this unit.
     Fitted(&'static str),
-    /// Positive values in this unit, logarithmically.
+    /// Values in this unit, logarithmically unless one of them is zero.
     Log(&'static str),
 }
 
@@ -53,8 +53,8 @@ pub enum Average {
     /// A marker at their mean, and a bar for their range.
     #[default]
     Mean,
-    /// A line through their median, and a band for their range. Only the last point has a marker.
-    Median,
+    /// A line through their mean, and a band for their range. Only the last point has a marker.
+    Band,
 }
 
 /// Curves on one pair of axes.
@@ -110,27 +110,41 @@ pub struct Curve {
     pub points: Vec<(f64, Vec<f64>)>,
 }
 
-/// The panels in rows of `columns`, above one legend and a caption. It can be a file of its own.
-pub fn svg(panels: &[Panel], columns: usize, caption: &str) -> Html {
-    let width = PANEL.0 * columns as f64;
-    let bottom = PANEL.1 * panels.len().div_ceil(columns) as f64;
+/// The panels as a part of a page, as many in a row as fit, above one legend and a caption.
+pub fn grid(panels: &[Panel], caption: &str) -> Html {
+    html! {
+        div.plots { @for panel in panels { (canvas(PANEL, &panel.title, panel.titled())) } }
+        p.legend { @for (key, marker) in keys(panels) { span { (key.symbol(marker)) (key.title) } } }
+        p.caption { (caption) }
+    }
+}
+
+/// The entries of the legend of these panels, each with its marker.
+fn keys(panels: &[Panel]) -> Vec<(&Key, &'static str)> {
     let curves = panels.iter().flat_map(|panel| &panel.curves);
     let curves = curves.map(|curve| (&curve.key, curve.key.marker()));
     let marks = panels.iter().flat_map(|panel| &panel.marks);
     let marks = marks.filter(|it| !it.xs.is_empty());
     let keys = curves.chain(marks.map(|it| (&it.key, "m-1-6h2v12h-2z")));
     let keys: BTreeMap<_, _> = keys.map(|it| (it.0.place, it)).collect();
+    keys.into_values().collect()
+}
+
+/// The same as one picture with so many `columns`, which can be a file of its own.
+pub fn svg(panels: &[Panel], columns: usize, caption: &str) -> Html {
+    let width = PANEL.0 * columns as f64;
+    let bottom = PANEL.1 * panels.len().div_ceil(columns) as f64;
+    let keys = keys(panels);
     let room = |key: &Key| 36.0 + 6.5 * key.title.len() as f64;
-    let mut x = (width - keys.values().map(|(key, _)| room(key)).sum::<f64>()) / 2.0 + 15.0;
-    let legend = keys.into_values().map(|(key, marker)| {
+    let mut x = (width - keys.iter().map(|(key, _)| room(key)).sum::<f64>()) / 2.0 + 15.0;
+    let legend = keys.into_iter().map(|(key, marker)| {
         x += room(key);
         (x - room(key), key, marker)
     });
     let body = html! {
         @for (at, panel) in panels.iter().enumerate() {
             g transform={ "translate(" (PANEL.0 * (at % columns) as f64) " " (PANEL.1 * (at / columns) as f64) ")" } {
-                text x=(PANEL.0 / 2.0 + 25.0) y="22" font-size="14" font-weight="600" { (panel.title) }
-                (panel.body(PANEL, 32.0))
+                (panel.titled())
             }
         }
         @for (x, key, marker) in legend {
@@ -157,26 +171,30 @@ impl Panel {
     pub fn card(&self) -> Html {
         let points = self.curves.iter().flat_map(|curve| &curve.points);
         let seeds = points.map(|(_, values)| values.len()).max();
-        let average = match self.average {
-            Average::Mean => "mean",
-            Average::Median => "median",
-        };
         let body = html! {
             (canvas(CHART, &self.title, self.body(CHART, 10.0)))
             p.legend {
                 @for curve in &self.curves {
                     span {
-                        svg viewBox="-6 -6 12 12" { path d={ "M0 0" (curve.key.marker()) } fill=(curve.key.colour()) {} }
+                        (curve.key.symbol(curve.key.marker()))
                         (curve.key.title)
-                        @if let Some((_, [_, last, _])) = curve.ranges(self.average).last() { " " b { (label(last)) } }
+                        @if let Some((_, [_, last, _])) = curve.ranges().last() { " " b { (label(last)) } }
                     }
                 }
                 @if let Some(seeds @ 2..) = seeds {
-                    span.quiet { (average) " and range of " (seeds) " seeds" }
+                    span.quiet { "mean and range of " (seeds) " seeds" }
                 }
             }
         };
         crate::card(&self.title, body)
+    }
+
+    /// Its title and its body, among other panels.
+    fn titled(&self) -> Html {
+        html! {
+            text x=(PANEL.0 / 2.0 + 25.0) y="22" font-size="14" font-weight="600" { (self.title) }
+            (self.body(PANEL, 32.0))
+        }
     }
 
     /// The vertical axis, and its label.
@@ -188,7 +206,10 @@ impl Panel {
             Scale::Loss => (Axis::over([NO_LOSS, 100.0], true), "segments missed (%)"),
             Scale::Linear(unit) => (Axis::over(values.chain([0.0, 1.0]), false), unit),
             Scale::Fitted(unit) => (Axis::over(values, false), unit),
-            Scale::Log(unit) => (Axis::over(values, true), unit),
+            Scale::Log(unit) => (
+                Axis::over(values.clone(), !values.into_iter().any(|it| it == 0.0)),
+                unit,
+            ),
         };
         (axis.with_room(), unit)
     }
@@ -219,17 +240,17 @@ impl Panel {
         let gap = match self.average {
             Average::Mean if self.x_names.is_empty() => 3.0,
             Average::Mean => 12.0,
-            Average::Median => 0.0,
+            Average::Band => 0.0,
         };
         html! {
             text x=(right.midpoint(left)) y=(bottom + 35.0) { (self.x_unit) }
             text transform={ "translate(16 " (top.midpoint(bottom)) ") rotate(-90)" } { (unit) }
             path d={ "M" (left) " " (top) "V" (bottom) "H" (right) } fill="none" stroke="#888" {}
-            @for tick in y_axis.ticks() {
+            @for (tick, text) in y_axis.ticks().into_iter().zip(labels(&y_axis.ticks())) {
                 @let y = to_y(tick).unwrap_or(bottom);
                 path d={ "M" (left) " " (y) "H" (right) } stroke="#888" opacity="0.22" {}
                 text x=(left - 6.0) y=(y) dy="4" text-anchor="end" {
-                    @if self.scale == Scale::Loss && tick < LEAST_LOSS { "none" } @else { (label(tick)) }
+                    @if self.scale == Scale::Loss && tick < LEAST_LOSS { "none" } @else { (text) }
                 }
             }
             @for (place, tick) in x_ticks.into_iter().enumerate() {
@@ -251,7 +272,7 @@ impl Panel {
                         title { (name) ": " (label(*value)) }
                     }
                     // Side by side, for levels that lie close together.
-                    text.level x=(left + 6.0 + 195.0 * place as f64) y=(y) dy="-4" text-anchor="start" { (name) " " (label(*value)) }
+                    text.level x=(left + 6.0 + 180.0 * place as f64) y=(y) dy="-4" text-anchor="start" { (name) " " (label(*value)) }
                 }
             }
         }
@@ -263,7 +284,7 @@ impl Panel {
         to_x: impl Fn(f64) -> f64,
         to_y: impl Fn(f64) -> Option<f64>,
     ) -> Html {
-        let ranges = curve.ranges(self.average);
+        let ranges = curve.ranges();
         let drawn = ranges.filter_map(|(x, [least, average, greatest])| {
             let y = to_y(average)?;
             let [low, high] = [least, greatest].map(|end| to_y(end).unwrap_or(y));
@@ -275,7 +296,7 @@ impl Panel {
         let highs = drawn.iter().map(|((x, _), _, high)| (*x, *high));
         let unmarked = match self.average {
             Average::Mean => 0,
-            Average::Median => drawn.len().saturating_sub(1),
+            Average::Band => drawn.len().saturating_sub(1),
         };
         let (colour, marker) = (curve.key.colour(), curve.key.marker());
         html! {
@@ -283,7 +304,7 @@ impl Panel {
                 title { (curve.key.title) }
                 @match self.average {
                     Average::Mean => path d={ @for ((x, _), low, high) in &drawn { "M" (x) " " (low) "V" (high) } } stroke=(colour) {},
-                    Average::Median => path d=(polyline(highs.chain(lows.rev()))) opacity="0.16" {},
+                    Average::Band => path d=(polyline(highs.chain(lows.rev()))) opacity="0.16" {},
                 }
                 @if self.x_names.is_empty() {
                     path d=(polyline(points())) fill="none" stroke=(colour) stroke-width="1.7" stroke-linejoin="round" {}
@@ -301,6 +322,11 @@ impl Key {
         Key { title, place }
     }
 
+    /// A marker in its colour, to stand in a line of text.
+    fn symbol(&self, marker: &str) -> Html {
+        html! { svg viewBox="-6 -6 12 12" { path d={ "M0 0" (marker) } fill=(self.colour()) {} } }
+    }
+
     fn colour(&self) -> &'static str {
         COLOURS[self.place % COLOURS.len()]
     }
@@ -311,17 +337,16 @@ impl Key {
 }
 
 impl Curve {
-    /// For each x that has values: the least, the average and the greatest.
-    fn ranges(&self, average: Average) -> impl Iterator<Item = (f64, [f64; 3])> {
-        self.points.iter().filter_map(move |(x, values)| {
+    /// For each x that has values: the least, the mean and the greatest.
+    fn ranges(&self) -> impl Iterator<Item = (f64, [f64; 3])> {
+        self.points.iter().filter_map(|(x, values)| {
             let mut values = Vec::from_iter(values.iter().copied().filter(|it| it.is_finite()));
             values.sort_unstable_by(f64::total_cmp);
             let (least, greatest, count) = (*values.first()?, *values.last()?, values.len());
-            let average = match average {
-                Average::Mean => values.iter().sum::<f64>() / count as f64,
-                Average::Median => values[(count - 1) / 2].midpoint(values[count / 2]),
-            };
-            Some((*x, [least, average, greatest]))
+            Some((
+                *x,
+                [least, values.iter().sum::<f64>() / count as f64, greatest],
+            ))
         })
     }
 }
@@ -360,7 +385,7 @@ mod tests {
 
     #[test]
     fn a_card_ends_with_the_last_average_of_finite_values() {
-        for (average, last, markers) in [(Average::Mean, 0.4, 2), (Average::Median, 0.2, 1)] {
+        for (average, last, markers) in [(Average::Mean, 0.4, 2), (Average::Band, 0.4, 1)] {
             let card = panel("error", average).card().into_string();
             let (plot, legend) = card.split_once("</svg>").unwrap();
             assert!(legend.contains(&format!("error <b>{last}</b>")), "{legend}");
@@ -368,6 +393,17 @@ mod tests {
             assert!(plot.contains(">error 0.08</text>"));
             assert!(!card.contains("NaN") && !card.contains("inf"));
         }
+    }
+
+    #[test]
+    fn a_curve_goes_on_at_zero() {
+        let mut panel = panel("error", Average::Band);
+        panel.curves[0].points = vec![(1.0, vec![0.5]), (2.0, vec![0.0]), (3.0, vec![0.0])];
+        let card = panel.card().into_string();
+        let line = card
+            .split("d=\"")
+            .find(|path| path.contains("stroke-width=\"1.7\""));
+        assert_eq!(line.map(|it| it.matches('L').count()), Some(2), "{card}");
     }
 
     #[test]

@@ -15,6 +15,9 @@ fn result(runs: &[Run]) -> String {
     let mean = |of: &dyn Fn(&Figures) -> f64| {
         runs.iter().map(|run| of(&run.figures)).sum::<f64>() / runs.len() as f64
     };
+    if mean(&|of| of.on_time_ratio).is_nan() {
+        return "Nothing is scored in a run, so there is no share of segments on time.".to_owned();
+    }
     // Rounded down, so that 100 % means all.
     let percent = |of: &dyn Fn(&Figures) -> f64| (mean(of) * 1e4 + 1e-6).floor() / 100.0;
     let latency = match mean(&|of| of.latency_ms.p50.unwrap_or(f64::INFINITY)) {
@@ -49,8 +52,8 @@ fn plots(records: &[&Records], seconds: f64, seed: u64) -> Html {
     let [histogram, tail] = panels::latency(records);
     let terms = "Latency is from the cut of a segment until it is decoded. Upload: the mean and the range of the peers with each uplink.";
     html! {
-        (card("Over the run", plot::svg(&panels::over_time(records, seconds), 3, &scoring)))
-        (card("Latency and upload", plot::svg(&[histogram, tail, panels::upload(records)], 3, terms)))
+        (card("Over the run", plot::grid(&panels::over_time(records, seconds), &scoring)))
+        (card("Latency and upload", plot::grid(&[histogram, tail, panels::upload(records)], terms)))
         (card(&format!("The clusters in the end, seed {seed}"), clusters::svg(records[0])))
     }
 }

@@ -302,7 +302,7 @@ fn charts(subject: &Subject<'_>) -> Vec<Panel> {
         x_unit: "round",
         log_x: true,
         scale,
-        average: Average::Median,
+        average: Average::Band,
         curves: (groups.iter())
             .flat_map(|group| curves.iter().map(|(name, of)| series(name, group, *of)))
             .filter(|(_, points)| !points.is_empty())
