@@ -220,10 +220,8 @@ impl Participant {
             limits: *limits,
             rows_most: (*step_rows).max(floor.rows_least),
             rows_least: floor.rows_least,
-            triangles_least: 1,
-            reach: 0,
         };
-        let mut peer = GossipPeer::new(terms, rows.clone(), seed).judging_by_fit(*lowest, *highest);
+        let mut peer = GossipPeer::new(terms, rows.clone(), [*lowest, *highest], seed);
         if floor.noise > 0.0 {
             peer = peer.blurring(Noise::of_length(floor.noise));
         }
@@ -305,8 +303,8 @@ impl Participant {
             self.curve.push(self.measure());
         }
         let mut models = Vec::new();
-        while let Some((to, message)) = self.learner.0.poll() {
-            if let (Message::Model { kind, age, weights }, Some(to)) = (message, drawn.get(&to)) {
+        while let Some((to, Message { kind, age, weights })) = self.learner.0.poll() {
+            if let Some(to) = drawn.get(&to) {
                 let model = Model {
                     task: self.task.name,
                     round,
@@ -341,7 +339,7 @@ impl Participant {
         }
         *last = Some(model.round);
         let waits = model.kind == Kind::Global && self.learner.0.verdicts().is_some();
-        let message = Message::Model {
+        let message = Message {
             kind: model.kind,
             age: model.age,
             weights: model.weights,

@@ -34,8 +34,8 @@ pub(super) struct Together<'a> {
 }
 
 impl Gather<'_> {
-    /// How received models are merged in a slot, if not one by one.
-    pub(super) fn of(settings: &Settings, kind: Kind) -> Option<Gather<'_>> {
+    /// How received models are merged in a slot, if not one by one. The peer owns `rows` rows.
+    pub(super) fn of(settings: &Settings, kind: Kind, rows: usize) -> Option<Gather<'_>> {
         match (&settings.defence, settings.sampling) {
             (Some(defence), _) => Some(match &defence.way {
                 Way::Together {
@@ -51,6 +51,7 @@ impl Gather<'_> {
                 Way::Jury => Gather::Jury(Asked {
                     repeated: !settings.sampling.needs_links(),
                     undoing: settings.learner.classifies(),
+                    step_rows: rows,
                 }),
             }),
             (None, Sampling::Pens { best, .. }) if kind == Kind::Local => Some(Gather::Best(best)),
@@ -184,6 +185,7 @@ mod tests {
         let asked = Asked {
             repeated: false,
             undoing: false,
+            step_rows: 1,
         };
         // Seen from zero, the level is nearly all that there is.
         let merged = |learned: [f32; 2]| {

@@ -422,7 +422,7 @@ impl Arena {
         } else if is_absurd {
             // It does not sit on the jury either: where half of them are such, they are as good as any.
             self.traffic.refused += 1;
-        } else if let Some(how) = Gather::of(&self.settings, kind) {
+        } else if let Some(how) = Gather::of(&self.settings, kind, rows.len()) {
             let room = (&mut desk.spare[..], &mut desk.scratch);
             if gather(how, plane, peer, (weights, age), room, own_loss) {
                 let slot = plane.slot(peer);

@@ -1,4 +1,4 @@
-//! Judging models by the own rows and by what others sent, where links say nothing about who is alike.
+//! Judging models by the own rows and by what others sent.
 //!
 //! - **Local models** merge with those that fit the own rows better than the global model does, and nearly as well as
 //!   the own one. Everybody's model is the one to beat: so models of other communities stay out, and those of the own one
@@ -113,7 +113,7 @@ impl Fit {
         from: PeerName,
         learner: &Learner,
         (weights, age): (&[f32], u32),
-        own: &[f32],
+        (own, step_rows): (&[f32], usize),
     ) -> Option<u32> {
         let difference = |from: &[f32], to: &[f32]| -> Vec<f32> {
             from.iter().zip(to).map(|(from, to)| from - to).collect()
@@ -145,6 +145,7 @@ impl Fit {
                 // The same few send again and again.
                 repeated: false,
                 undoing: learner.classifies(),
+                step_rows,
             };
             let own = own.iter().zip(&self.start).map(|(own, start)| own - start);
             let jury = others.map(|other| (&other.learned[..], other.age));

@@ -1,26 +1,14 @@
 //! One live peer: the protocol without a network under it.
 //!
 //! ```text
-//! peer.round()                       // the round's timer: models to a supported and to any link
+//! peer.round_with(round, partners)   // the round's timer: both models go to these linked peers
 //! peer.receive(from, message)        // a message from a linked peer, checked before it counts
 //! while let Some((to, message)) = peer.poll()
 //! ```
 //!
 //! Rules:
-//! - **Two models**: a peer keeps a local and a global model. The global one merges with models from any link, the
-//!   local one only with those from links that have support.
-//! - **Link support**: a link to `p` closes a triangle over `w` if `w` is linked to the peer as well and `w` itself has
-//!   named `p`. `p` cannot vouch for itself, and each receiver counts for itself.
-//! - **Naming links**: a peer names its links to its links in the round after they changed, and in every eighth, as
-//!   messages may be lost. So the gate follows a network whose clusters change.
-//! - **Reach of local models**: with its links a peer names the peers that it reaches over links with support. A peer
-//!   that reaches fewer than the task's `reach` also takes local models from its other links, if they fit its own rows
-//!   no worse than its own model does ([`Sampling::Triangles`](crate::sampler::Sampling::Triangles)): nothing else ties
-//!   communities of small cliques together. A Byzantine peer can name peers that do not exist, and so close the gate for its
-//!   neighbours, but not open it.
-//! - **No triangles**: where links say nothing about who is alike, as inside the overlay's clusters, a peer
-//!   [judges models by fit](GossipPeer::judging_by_fit) instead: local ones by its own rows, global ones by a jury of what
-//!   others sent.
+//! - **Two models**: a peer keeps a local and a global model. Links say nothing about who is alike, so it judges local
+//!   models by its own rows, and global ones by a jury of what others sent.
 //! - **Turns**: a peer learns from at most `rows_most` rows in a step, from the next ones each time.
 //! - **Too few rows**: a peer with fewer rows than the task's minimum merges and passes models on but does not learn,
 //!   since one step on one row reveals that row (see [`crate::privacy`]).
@@ -29,13 +17,11 @@
 
 mod council;
 mod fit;
-mod links;
 mod owner;
 
 #[cfg(test)]
 mod tests;
 
-pub use links::MAX_LINKS;
 pub use owner::{Answer, Request, Want, WrongAnswer};
 
 use crate::{
@@ -49,18 +35,14 @@ use crate::{
 };
 use council::Council;
 use fit::Fit;
-use links::Links;
 use owner::Owner;
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 /// A peer's name: the network's own, as a number.
 pub type PeerName = u64;
-
-/// Rounds after which a peer names its links again though they have not changed.
-const NAMED_EVERY: u32 = 8;
 
 /// The terms that all peers of a task agree on.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -75,32 +57,17 @@ pub struct Terms {
     pub rows_most: u32,
     /// The fewest rows that a peer learns from.
     pub rows_least: u32,
-    /// The triangles that a link needs for local models.
-    pub triangles_least: usize,
-    /// The peers that a peer should reach over such links: with fewer it tries local models of its other links. 0 turns
-    /// that off; at most [`MAX_LINKS`].
-    pub reach: usize,
 }
 
-/// A message between peers.
+/// A model on its way between peers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Message {
-    /// A model.
-    Model {
-        /// Which of the sender's two.
-        kind: Kind,
-        /// Its age.
-        age: u32,
-        /// Its parameters.
-        weights: Vec<f32>,
-    },
-    /// The links of the sender.
-    Links {
-        /// Its links, ascending.
-        links: Vec<PeerName>,
-        /// Peers that it reaches over links with support, and over how many.
-        reached: Vec<(PeerName, u8)>,
-    },
+pub struct Message {
+    /// Which of the sender's two.
+    pub kind: Kind,
+    /// Its age.
+    pub age: u32,
+    /// Its parameters.
+    pub weights: Vec<f32>,
 }
 
 /// The models of a peer, to go on from after a stop.
@@ -128,9 +95,9 @@ pub struct GossipPeer {
     rows: Rows,
     local: Memory,
     global: Memory,
-    links: Links,
-    /// Judges models, where triangles do not.
-    fit: Option<Fit>,
+    links: BTreeSet<PeerName>,
+    /// Judges models.
+    fit: Fit,
     /// Judges global models in its place, where only their owner can read them.
     council: Option<Council>,
     /// Takes the steps, where only the model's owner can.
@@ -148,8 +115,8 @@ pub struct GossipPeer {
 }
 
 impl GossipPeer {
-    /// A peer without links yet. `seed` is its own.
-    pub fn new(terms: Terms, rows: Rows, seed: u64) -> GossipPeer {
+    /// A peer without links yet. The task's labels lie between `lowest` and `highest`. `seed` is its own.
+    pub fn new(terms: Terms, rows: Rows, [lowest, highest]: [f32; 2], seed: u64) -> GossipPeer {
         let mut start = vec![0.0; terms.learner.parameters()];
         terms.learner.start(&mut start);
         let memory = Memory {
@@ -158,34 +125,27 @@ impl GossipPeer {
             last: start.clone(),
             last_age: [0],
         };
+        let (mut rng, is_foreign) = (
+            random::stream(seed, 1),
+            matches!(terms.learner, Learner::Foreign(_)),
+        );
         GossipPeer {
             rows,
             local: memory.clone(),
             global: memory,
-            links: Links::new(terms.triangles_least, terms.reach),
-            fit: None,
-            council: None,
-            owner: matches!(terms.learner, Learner::Foreign(_)).then(Owner::default),
+            links: BTreeSet::new(),
+            fit: Fit::new(Span::of(&[lowest, highest]), start.clone()),
+            council: is_foreign.then(|| Council::new(start.clone(), rng.next_u64())),
+            owner: is_foreign.then(Owner::default),
             noise: None,
             round: 0,
             merged_local: false,
             next_row: 0,
             spare: start,
-            rng: random::stream(seed, 1),
+            rng,
             outbox: VecDeque::new(),
             terms,
         }
-    }
-
-    /// The same peer, which judges models by fit and not by links. The task's labels lie between `lowest` and `highest`.
-    pub fn judging_by_fit(mut self, lowest: f32, highest: f32) -> GossipPeer {
-        let mut start = vec![0.0; self.spare.len()];
-        self.terms.learner.start(&mut start);
-        if self.owner.is_some() {
-            self.council = Some(Council::new(start.clone(), self.rng.next_u64()));
-        }
-        self.fit = Some(Fit::new(Span::of(&[lowest, highest]), start));
-        self
     }
 
     /// The same peer with noise on every step that it takes.
@@ -221,12 +181,10 @@ impl GossipPeer {
 
     /// Takes the peer's links as they are now.
     pub fn link(&mut self, links: impl IntoIterator<Item = PeerName>) {
-        self.links.replace(links.into_iter());
-        if let Some(fit) = &mut self.fit {
-            fit.keep(|sender| self.links.contains(sender));
-        }
+        self.links = links.into_iter().collect();
+        self.fit.keep(|sender| self.links.contains(&sender));
         if let Some(council) = &mut self.council {
-            council.keep(|sender| self.links.contains(sender));
+            council.keep(|sender| self.links.contains(&sender));
         }
     }
 
@@ -245,65 +203,37 @@ impl GossipPeer {
             let (own, age) = (self.local.newest.clone(), self.local.age[0]);
             self.learn(Kind::Local, &own, age);
         }
-        for &partner in partners {
-            if self.links.contains(partner) {
-                self.send(Some(partner), Kind::Local);
-                self.send(Some(partner), Kind::Global);
+        for &partner in partners
+            .iter()
+            .filter(|partner| self.links.contains(partner))
+        {
+            for (kind, memory) in [(Kind::Local, &self.local), (Kind::Global, &self.global)] {
+                let (age, weights) = (memory.age[0], memory.newest.clone());
+                self.outbox
+                    .push_back((partner, Message { kind, age, weights }));
             }
         }
     }
 
-    /// The round's timer: names the links if that is due, and sends the local model over a link with support, or over
-    /// any if these lead to few peers, and the global one over any.
-    pub fn round(&mut self) {
-        self.round = self.round.saturating_add(1);
-        let linked: Vec<PeerName> = self.links.names().collect();
-        self.links.count();
-        if self.links.take_news() || self.round.is_multiple_of(NAMED_EVERY) {
-            let message = self.links.tell();
-            let list = |link: &PeerName| (*link, message.clone());
-            self.outbox.extend(linked.iter().map(list));
-        }
-        let takers = match self.links.tries() {
-            true => linked.clone(),
-            false => self.supported().collect(),
-        };
-        let to = one(&takers, &mut self.rng);
-        self.send(to, Kind::Local);
-        let to = one(&linked, &mut self.rng);
-        self.send(to, Kind::Global);
-    }
-
-    /// Takes a message in.
+    /// Takes a model in.
     ///
     /// # Errors
-    /// Why a model was refused; the peer is as it was. Messages of strangers and local models over links
-    /// without support are dropped in silence: links change while messages travel.
-    pub fn receive(&mut self, from: PeerName, message: Message) -> Result<(), Refusal> {
-        match message {
-            Message::Links { links, reached } => {
-                self.links.hear(from, links, reached);
-                Ok(())
-            }
-            Message::Model { kind, age, weights } => {
-                let expected = self.terms.learner.parameters();
-                // As many hops in a round as the arena allows.
-                let rounds = self.round.saturating_add(1);
-                let hops = rounds.saturating_mul(crate::arena::HOPS_PER_ROUND);
-                let oldest = hops.saturating_mul(self.terms.rows_most);
-                self.terms.limits.admit(&weights, age, expected, oldest)?;
-                if self.fit.is_some() {
-                    return self.weigh(from, kind, &weights, age);
-                }
-                let takes = match kind {
-                    Kind::Global => self.links.contains(from),
-                    Kind::Local => self.supports(from) || self.tries(from, &weights),
-                };
-                if takes {
-                    self.learn(kind, &weights, age);
-                }
-                Ok(())
-            }
+    /// Why it was refused; the peer's models are as they were. Those of strangers are dropped in silence: links change while
+    /// messages travel.
+    pub fn receive(
+        &mut self,
+        from: PeerName,
+        Message { kind, age, weights }: Message,
+    ) -> Result<(), Refusal> {
+        let expected = self.terms.learner.parameters();
+        // As many hops in a round as the arena allows.
+        let rounds = self.round.saturating_add(1);
+        let hops = rounds.saturating_mul(crate::arena::HOPS_PER_ROUND);
+        let oldest = hops.saturating_mul(self.terms.rows_most);
+        self.terms.limits.admit(&weights, age, expected, oldest)?;
+        match self.links.contains(&from) {
+            true => self.weigh(from, kind, &weights, age),
+            false => Ok(()),
         }
     }
 
@@ -327,16 +257,6 @@ impl GossipPeer {
         (&memory.newest, memory.age[0])
     }
 
-    /// Whether the link to `peer` closes enough triangles for local models.
-    pub fn supports(&self, peer: PeerName) -> bool {
-        self.links.supports(peer)
-    }
-
-    /// The links that close enough triangles for local models, ascending.
-    pub fn supported(&self) -> impl Iterator<Item = PeerName> {
-        self.links.names().filter(|link| self.supports(*link))
-    }
-
     /// Takes a model in if it fits.
     fn weigh(
         &mut self,
@@ -345,10 +265,7 @@ impl GossipPeer {
         weights: &[f32],
         age: u32,
     ) -> Result<(), Refusal> {
-        let (learner, rows) = (&self.terms.learner, &self.rows);
-        let Some(fit) = self.fit.as_mut().filter(|_| self.links.contains(from)) else {
-            return Ok(());
-        };
+        let (learner, rows, fit) = (&self.terms.learner, &self.rows, &mut self.fit);
         if !fit.is_sane(learner, rows, weights) {
             return Err(Refusal::Misfit);
         }
@@ -369,37 +286,15 @@ impl GossipPeer {
                 self.learn(kind, weights, age);
             }
             (Kind::Global, _) => {
-                let age = fit.accepts(from, learner, (weights, age), &self.global.newest);
+                let own = (
+                    &self.global.newest[..],
+                    rows.len().min(self.terms.rows_most as usize),
+                );
+                let age = fit.accepts(from, learner, (weights, age), own);
                 self.learn(kind, weights, age.ok_or(Refusal::Misfit)?);
             }
         }
         Ok(())
-    }
-
-    /// Whether a local model of a link without support is taken. Without rows there is nothing to judge by.
-    fn tries(&self, from: PeerName, weights: &[f32]) -> bool {
-        let loss = |weights: &[f32]| -> f32 {
-            let rows = 0..self.rows.len();
-            let of =
-                |row| (self.terms.learner).loss(weights, self.rows.row(row), self.rows.label(row));
-            rows.map(of).sum()
-        };
-        self.links.contains(from)
-            && self.links.tries()
-            && !self.rows.is_empty()
-            && loss(weights) <= loss(&self.local.newest)
-    }
-
-    fn send(&mut self, to: Option<PeerName>, kind: Kind) {
-        let (weights, age) = self.model(kind);
-        if let Some(to) = to {
-            let message = Message::Model {
-                kind,
-                age,
-                weights: weights.to_vec(),
-            };
-            self.outbox.push_back((to, message));
-        }
     }
 
     fn learn(&mut self, kind: Kind, weights: &[f32], age: u32) {
@@ -446,10 +341,4 @@ impl GossipPeer {
         receive(terms.rule, learner, slot, arriving, spare, learn);
         *next_row = (first + taken) % rows.len().max(1);
     }
-}
-
-/// One of these, each with the same probability.
-fn one(of: &[PeerName], rng: &mut ChaCha8Rng) -> Option<PeerName> {
-    let place = random::below(rng, of.len());
-    of.get(place).copied()
 }

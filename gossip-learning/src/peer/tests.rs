@@ -3,7 +3,9 @@
 use super::*;
 use crate::{
     Row, Task,
+    data::Synthetic,
     model::{Loss, Step},
+    plan::Plan,
     protocol::{Merging, Partner, Walk, Weighting},
 };
 
@@ -28,99 +30,14 @@ fn terms() -> Terms {
         },
         rows_most: 8,
         rows_least: 1,
-        triangles_least: 1,
-        reach: 0,
     }
-}
-
-/// Peers 0 to 19 hold the label 0, peers 20 to 39 the label 10.
-fn peers() -> Vec<GossipPeer> {
-    let label = |peer: u64| if peer < 20 { 0.0 } else { 10.0 };
-    let made = (0..40).map(|peer| {
-        let mut rows = Rows::dense(1);
-        rows.push(Row::Dense(&[1.0]), label(peer));
-        GossipPeer::new(terms(), rows, peer)
-    });
-    made.collect()
-}
-
-/// Circles of near neighbours in each half, `shift` apart in it, and a link from each peer across.
-fn links(peer: u64, shift: u64) -> Vec<u64> {
-    let (half, place) = (peer / 20 * 20, peer % 20);
-    let near = [1, 2, 18, 19].map(|step| half + (place + step * shift) % 20);
-    near.into_iter().chain([(peer + 20) % 40]).collect()
-}
-
-fn run(peers: &mut [GossipPeer], rounds: u32) {
-    for _ in 0..rounds {
-        for peer in 0..peers.len() {
-            peers[peer].round();
-            deliver(peers);
-        }
-    }
-}
-
-fn deliver(peers: &mut [GossipPeer]) {
-    for from in 0..peers.len() {
-        while let Some((to, message)) = peers[from].poll() {
-            peers[to as usize].receive(from as u64, message).unwrap();
-        }
-    }
-}
-
-#[test]
-fn local_models_stay_in_their_community_and_global_ones_meet_while_links_change() {
-    let mut peers = peers();
-    for shift in [1, 3, 7] {
-        for (name, peer) in (0u64..).zip(&mut peers) {
-            peer.link(links(name, shift));
-        }
-        deliver(&mut peers);
-        run(&mut peers, 60);
-        for (name, peer) in (0u64..).zip(&peers) {
-            assert!(
-                !peer.supports((name + 20) % 40),
-                "peer {name}, shift {shift}"
-            );
-        }
-    }
-    for (name, peer) in peers.iter().enumerate() {
-        let own = if name < 20 { 0.0 } else { 10.0 };
-        assert!(
-            (peer.model(Kind::Local).0[0] - own).abs() < 0.1,
-            "peer {name}"
-        );
-        assert!(
-            (peer.model(Kind::Global).0[0] - 5.0).abs() < 2.5,
-            "peer {name}"
-        );
-    }
-}
-
-fn links_told(links: &[PeerName]) -> Message {
-    Message::Links {
-        links: links.to_vec(),
-        reached: Vec::new(),
-    }
-}
-
-#[test]
-fn an_adversary_cannot_vouch_for_itself() {
-    let mut peer = GossipPeer::new(terms(), Rows::dense(1), 1);
-    peer.link([2, 3, 9]);
-    peer.receive(9, links_told(&[1, 2, 3, 9])).unwrap();
-    assert!(!peer.supports(9));
-    // But it does vouch for 2 and 3, which is all that it can do.
-    assert!(peer.supports(2) && peer.supports(3));
-    peer.receive(2, links_told(&[9])).unwrap();
-    assert!(peer.supports(9));
 }
 
 #[test]
 fn models_that_do_not_fit_and_models_of_strangers_change_nothing() {
-    let mut peer = GossipPeer::new(terms(), Rows::dense(1), 1);
+    let mut peer = GossipPeer::new(terms(), Rows::dense(1), [0.0, 1.0], 1);
     peer.link([2]);
-    let model = |weights, age| Message::Model {
+    let model = |weights, age| Message {
         kind: Kind::Global,
         age,
         weights,
@@ -132,49 +49,9 @@ fn models_that_do_not_fit_and_models_of_strangers_change_nothing() {
     assert_eq!(peer.model(Kind::Global), (&[0.0f32][..], 0));
 }
 
-/// Cliques of four in each half, each peer with a link to the next clique of its half and one across.
-fn cliques(peer: u64) -> Vec<u64> {
-    let (half, place) = (peer / 20 * 20, peer % 20);
-    let own = (0..4).map(|member| half + place / 4 * 4 + member);
-    let around = [4, 16].map(|step| half + (place + step) % 20);
-    own.filter(|link| *link != peer)
-        .chain(around)
-        .chain([(peer + 20) % 40])
-        .collect()
-}
-
-#[test]
-fn small_cliques_learn_from_sisters_that_fit_and_not_from_the_other_half() {
-    let spread = |reach: usize| {
-        let made = (0..40u64).map(|peer| {
-            // Cliques of one half hold labels about 0 to 4, those of the other about 100, three more or less.
-            let off = if peer % 2 == 0 { -3.0 } else { 3.0 };
-            let label = (peer / 20 * 100 + peer % 20 / 4) as f32 + off;
-            let mut rows = Rows::dense(1);
-            rows.push(Row::Dense(&[1.0]), label);
-            let terms = Terms { reach, ..terms() };
-            GossipPeer::new(terms, rows, peer)
-        });
-        let mut peers: Vec<GossipPeer> = made.collect();
-        for (name, peer) in (0u64..).zip(&mut peers) {
-            peer.link(cliques(name));
-        }
-        run(&mut peers, 200);
-        let local = |peer: &GossipPeer| peer.model(Kind::Local).0[0];
-        let near: Vec<f32> = peers[..20].iter().map(local).collect();
-        assert!(near.iter().all(|model| *model < 10.0), "{near:?}");
-        let mean = |clique: &[f32]| clique.iter().sum::<f32>() / 4.0;
-        mean(&near[16..]) - mean(&near[..4])
-    };
-    // The first clique's mean label is 0, the last one's 4.
-    let (alone, together) = (spread(0), spread(100));
-    assert!(alone > 3.5, "{alone}");
-    assert!(together < 1.0, "{together}");
-}
-
 /// Peers 0 to 9 hold the label 0, peers 10 to 19 the label 10; all are linked, and the first `adversaries` say that the label is
 /// higher than they know. The largest error of the honest peers' local models, and that of their mean global one.
-fn without_triangles(adversaries: u64) -> [f32; 2] {
+fn two_communities(adversaries: u64) -> [f32; 2] {
     let label = |peer: u64| if peer < 10 { 0.0 } else { 10.0 };
     let step = Step::Settling {
         most: 0.002,
@@ -188,7 +65,7 @@ fn without_triangles(adversaries: u64) -> [f32; 2] {
     let made = (0..20).map(|peer| {
         let mut rows = Rows::dense(1);
         (0..10).for_each(|_| rows.push(Row::Dense(&[1.0]), label(peer)));
-        let mut one = GossipPeer::new(terms.clone(), rows, peer).judging_by_fit(0.0, 10.0);
+        let mut one = GossipPeer::new(terms.clone(), rows, [0.0, 10.0], peer);
         one.link((0..20).filter(|other| *other != peer));
         one
     });
@@ -199,10 +76,8 @@ fn without_triangles(adversaries: u64) -> [f32; 2] {
             let to = [0; 2].map(|_| random::below(&mut rng, 20) as u64);
             peers[from as usize].round_with(round, &to);
             while let Some((to, mut message)) = peers[from as usize].poll() {
-                if let Message::Model { weights, .. } = &mut message
-                    && from < adversaries
-                {
-                    weights[0] += 4.0;
+                if from < adversaries {
+                    message.weights[0] += 4.0;
                 }
                 // Refused or not, the peer goes on.
                 let _ = peers[to as usize].receive(from, message);
@@ -217,10 +92,10 @@ fn without_triangles(adversaries: u64) -> [f32; 2] {
 }
 
 #[test]
-fn without_triangles_rows_tell_who_is_alike_and_a_jury_who_lies() {
-    let [local, global] = without_triangles(0);
+fn rows_tell_who_is_alike_and_a_jury_who_lies() {
+    let [local, global] = two_communities(0);
     assert!(local < 0.5 && global < 1.0, "{local} {global}");
-    let [local, global] = without_triangles(4);
+    let [local, global] = two_communities(4);
     assert!(local < 1.0 && global < 2.0, "{local} {global}");
 }
 
@@ -250,7 +125,7 @@ fn few_rows_make_people_like_me_no_worse_than_everybody() {
             learner: learner.clone(),
             ..terms()
         };
-        let mut one = GossipPeer::new(terms, drawn(3), peer).judging_by_fit(-9.0, 9.0);
+        let mut one = GossipPeer::new(terms, drawn(3), [-9.0, 9.0], peer);
         one.link((0..20).filter(|other| *other != peer));
         one
     });
@@ -320,7 +195,7 @@ fn models_that_only_their_owner_can_read_learn_of_people_alike_and_of_everybody(
             learner: learner.clone(),
             ..terms()
         };
-        let mut one = GossipPeer::new(terms, Rows::dense(0), peer).judging_by_fit(0.0, 10.0);
+        let mut one = GossipPeer::new(terms, Rows::dense(0), [0.0, 10.0], peer);
         one.link((0..20).filter(|other| *other != peer));
         one
     });
@@ -360,7 +235,7 @@ fn an_answer_that_does_not_fit_changes_nothing() {
         norm_max: 100.0,
     });
     let terms = Terms { learner, ..terms() };
-    let mut peer = GossipPeer::new(terms, Rows::dense(0), 1).judging_by_fit(0.0, 1.0);
+    let mut peer = GossipPeer::new(terms, Rows::dense(0), [0.0, 1.0], 1);
     assert_eq!(peer.request(), None);
     peer.round_with(1, &[]);
     let losses = |number, count| Answer {
@@ -406,4 +281,61 @@ fn an_answer_that_does_not_fit_changes_nothing() {
     assert_eq!(peer.model(Kind::Global), (&[1.0, 5.0][..], 4));
     assert_eq!(peer.owner_rows(), 4);
     assert_eq!(peer.request(), None);
+}
+
+/// The mean age of the global models of 60 honest peers with ten rows each, after 100 rounds with two partners.
+fn age_of_honest_classifiers(model: &str, seed: u64) -> f64 {
+    let data: Synthetic = "synthetic:rows=900,features=20,communities=1"
+        .parse()
+        .unwrap();
+    let data = data.generate(1.0 / 3.0, seed).unwrap();
+    let plan = Plan {
+        model: Some(model),
+        ..Plan::default()
+    };
+    let settings = plan
+        .settings(plan.learner(&data, seed).unwrap(), seed)
+        .unwrap();
+    let (limits, learner) = (settings.limits(&data), settings.learner);
+    let made = (0..60).map(|peer| {
+        let mut rows = Rows::dense(data.train.features());
+        (10 * peer..10 * peer + 10)
+            .for_each(|row| rows.push(data.train.row(row), data.train.label(row)));
+        let terms = Terms {
+            learner: learner.clone(),
+            limits,
+            rows_most: 10,
+            ..terms()
+        };
+        let mut one = GossipPeer::new(terms, rows, [-1.0, 1.0], peer as u64);
+        one.link(
+            (1..=15)
+                .flat_map(|step| [peer + step, peer + 60 - step])
+                .map(|other| other as u64 % 60),
+        );
+        one
+    });
+    let (mut peers, mut rng): (Vec<GossipPeer>, _) = (made.collect(), random::stream(seed, 1));
+    for round in 1..=100 {
+        for from in 0..60 {
+            let to = [1, 45].map(|first| (from + first + random::below(&mut rng, 15) as u64) % 60);
+            peers[from as usize].round_with(round, &to);
+            while let Some((to, message)) = peers[from as usize].poll() {
+                let _ = peers[to as usize].receive(from, message);
+            }
+        }
+    }
+    let ages = peers
+        .iter()
+        .map(|peer| f64::from(peer.model(Kind::Global).1));
+    ages.sum::<f64>() / 60.0
+}
+
+#[test]
+fn the_jury_believes_the_age_of_models_that_learn_from_many_rows_a_step() {
+    for model in ["pegasos", "logistic"] {
+        // A peer's own steps alone add up to 2,000 rows, if it refuses nothing.
+        let age = age_of_honest_classifiers(model, 1);
+        assert!(age > 2000.0, "{model}: {age}");
+    }
 }

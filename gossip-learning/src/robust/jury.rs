@@ -37,13 +37,16 @@ const COMPANIONS: usize = 2;
 /// How many deviations below the jury's median along the centre are too far back.
 const BACK: f32 = 3.0;
 
-/// Whether to apply the two rules that do not suit every task.
+/// Whether to apply the two rules that do not suit every task, and how fast models age.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Asked {
     /// Companions: where models come from anywhere in the network.
     pub repeated: bool,
     /// Undone learning: where models tell classes apart.
     pub undoing: bool,
+    /// The rows that the judging peer learns from in a step. Each model of the jury came a step after the one before, so
+    /// an honest model may be older than their median by that much for each.
+    pub step_rows: usize,
 }
 
 /// The reason to refuse a model.
@@ -132,7 +135,8 @@ pub fn judge<'a>(
     if asked.repeated && jury.filter(is_companion).count() >= COMPANIONS {
         return Err(Objection::Repeated);
     }
-    Ok(age.min(usual_age.saturating_add(count as u32)))
+    let lead = u32::try_from(count * asked.step_rows.max(1)).unwrap_or(u32::MAX);
+    Ok(age.min(usual_age.saturating_add(lead)))
 }
 
 /// The median, the upper one of two; zero of nothing.
@@ -167,6 +171,7 @@ mod tests {
     const ALL: Asked = Asked {
         repeated: true,
         undoing: true,
+        step_rows: 1,
     };
 
     fn verdict(arriving: &[f32], jury: &[Vec<f32>]) -> Result<(), Objection> {

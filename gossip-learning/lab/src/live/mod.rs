@@ -7,7 +7,7 @@ use crate::{
     run::{options::Options, plan, stage::Stage},
 };
 use clap::Args;
-use hamlet_gossip_learning::peer::{MAX_LINKS, Terms};
+use hamlet_gossip_learning::peer::Terms;
 use hamlet_overlay::base::duration;
 use hamlet_runner::{Outcome, interrupt, json, record};
 use hamlet_simulator::{
@@ -23,9 +23,8 @@ use world::{Learning, Progress, Settings};
 
 /// Learn over the links of whole overlay peers, which change clusters with every epoch
 ///
-/// Local models travel over links that close triangles, which are those inside clusters; global models over any.
-/// Clusters are random samples of the peers, so both models become similar. The table shows that neither stops learning
-/// when clusters change.
+/// Peers send their models and judge those of others as running nodes do: local models by their own rows, and global
+/// ones by a jury. The table shows that neither stops learning when clusters change.
 #[derive(Args)]
 pub struct Arguments {
     /// A table, a LIBSVM file, or `synthetic:rows=10000,features=16`
@@ -53,10 +52,6 @@ pub struct Arguments {
     /// Share of the peers that change clusters with each epoch
     #[arg(long, value_name = "SHARE", default_value_t = 0.2)]
     moving: f64,
-    /// A peer that reaches fewer peers than this over links that close triangles also tries local models from its other
-    /// links [0 to 1024; 0 turns that off]
-    #[arg(long, value_name = "COUNT", default_value_t = 0)]
-    reach: usize,
     /// Share of the messages that are lost
     #[arg(long, value_name = "SHARE", default_value_t = 0.0)]
     loss: f64,
@@ -83,14 +78,15 @@ pub fn run(arguments: Arguments) -> Outcome {
     if !(0.0..=0.5).contains(&byzantine) {
         return Err(format!("--byzantine {byzantine}: write a share from 0 to 0.5").into());
     }
+    if byzantine > 0.0 && byzantine * (arguments.peers as f64) < 0.5 {
+        return Err(
+            format!("--byzantine {byzantine}: that share is nobody: write a larger one").into(),
+        );
+    }
     for (name, share) in [("moving", arguments.moving), ("loss", arguments.loss)] {
         if !(0.0..=1.0).contains(&share) {
             return Err(format!("--{name} {share}: write a share from 0 to 1").into());
         }
-    }
-    if arguments.reach > MAX_LINKS {
-        let reach = arguments.reach;
-        return Err(format!("--reach {reach}: write at most {MAX_LINKS}").into());
     }
     if arguments.epoch_seconds == 0 {
         return Err("--epoch-seconds 0: write at least 1".into());
@@ -136,16 +132,11 @@ pub fn run(arguments: Arguments) -> Outcome {
             rule: learning.rule,
             rows_most: rows.max().unwrap_or(1) as u32,
             rows_least: 1,
-            // Two members of a cluster have all others in common; links to other clusters close a few triangles.
-            triangles_least: usize::from(parameters.g_min) / 2,
-            reach: arguments.reach,
         },
     };
     let quiet = arguments.json.as_deref() == Some(Path::new("-"));
     if !quiet {
-        println!(
-            "Means over peers, of models over honest ones. Links with triangles carry local models; ages are in rows.\n"
-        );
+        println!("Means over peers, of models over honest ones. Ages are in rows.\n");
         println!("{}", HEADS.join("  "));
     }
     let mut world = Learning::new(settings, stage.data, stage.partition)?;
@@ -178,11 +169,10 @@ pub fn run(arguments: Arguments) -> Outcome {
     Ok(interrupt::exit_code())
 }
 
-const HEADS: [&str; 13] = [
+const HEADS: [&str; 12] = [
     "epoch",
     "moved",
     "links",
-    "with triangles",
     "models inside",
     "across",
     "refused",
@@ -199,7 +189,6 @@ fn tell(epoch: &Progress) {
         epoch.epoch.to_string(),
         epoch.moved.to_string(),
         format!("{:.1}", epoch.links_mean),
-        format!("{:.1}", epoch.supported_mean),
         epoch.models_within.to_string(),
         epoch.models_along.to_string(),
         epoch.refused.to_string(),

@@ -2,7 +2,7 @@
 //! and along the cycles, while clusters change.
 //!
 //! Each member is the overlay's [`Peer`], which asks for links, and a [`GossipPeer`] that learns over the
-//! links that are up. Clusters are random samples of the peers, so a local model belongs to a changing
+//! links that are up, and judges models as on a running node. Clusters are random samples of the peers, so a local model belongs to a changing
 //! sample here; the world shows that both models go on learning through every change of clusters.
 
 mod progress;
@@ -18,6 +18,7 @@ use hamlet_gossip_learning::{
     peer::{GossipPeer, Message, Terms},
     random,
 };
+use hamlet_live_learning::task::PARTNERS;
 use hamlet_overlay::{
     base::{
         hash::Hash,
@@ -177,6 +178,9 @@ impl Learning {
         let (terms, stage) = (&settings.terms, stage(&data, &partition));
         let terms = (&terms.learner, terms.limits, terms.rows_most);
         let adversary = Adversary::new(tactic, byzantine.clone(), terms, stage, seed);
+        let labels = data.train.labels().iter().copied();
+        let lowest = labels.clone().fold(f32::INFINITY, f32::min);
+        let highest = labels.fold(lowest, f32::max);
         let mut members = Vec::with_capacity(peers);
         for (place, (&id, rows)) in ids.iter().zip(adversary.rows(stage)).enumerate() {
             let view = View::founding(&network, id).ok_or(SettingsError::Founder)?;
@@ -191,7 +195,7 @@ impl Learning {
             members.push(Member {
                 overlay: Peer::new(Time::ZERO, setup),
                 ends: Ends::new(place as u32),
-                learner: GossipPeer::new(settings.terms.clone(), rows, own_seed),
+                learner: GossipPeer::new(settings.terms.clone(), rows, [lowest, highest], own_seed),
             });
         }
         let mut world = Learning {
@@ -281,7 +285,8 @@ impl Learning {
             // The link went down while the message was under way, or the receiver is offline.
             Event::Frame { .. } | Event::Model { .. } => {}
             Event::Round { peer } => {
-                self.members[peer].learner.round();
+                let (round, partners) = (self.rounds(), self.partners(peer));
+                self.members[peer].learner.round_with(round, &partners);
                 self.post(peer);
                 let next = self.now + self.settings.round;
                 self.enter(next, Event::Round { peer });
@@ -296,20 +301,27 @@ impl Learning {
         }
     }
 
+    /// The linked peers that get this one's models in this round.
+    fn partners(&self, peer: usize) -> Vec<u64> {
+        let mut linked: Vec<u64> = self.members[peer].ends.connected().map(u64::from).collect();
+        let turn = u64::from(self.rounds()) << 32 | peer as u64;
+        random::shuffle(&mut random::stream(self.settings.seed, turn), &mut linked);
+        linked.truncate(PARTNERS);
+        linked
+    }
+
     fn arrive(&mut self, from: usize, to: usize, frame: &Frame) {
         let Ok((message, _)) = wire::decode::<Message>(frame) else {
             self.counts[2] += 1;
             return;
         };
-        let is_model = matches!(message, Message::Model { .. });
         let received = self.members[to].learner.receive(from as u64, message);
         if received.is_err() {
             self.counts[2] += 1;
-        } else if is_model {
+        } else {
             let along = !self.membership.share_cluster(from, to);
             self.counts[usize::from(along)] += 1;
         }
-        self.post(to);
     }
 
     /// Ends an epoch: some peers change clusters.
@@ -395,7 +407,6 @@ impl Learning {
     fn relink(&mut self, peer: usize) {
         let up: Vec<u64> = self.members[peer].ends.connected().map(u64::from).collect();
         self.members[peer].learner.link(up);
-        self.post(peer);
     }
 
     /// Sends the messages of a peer's learner.
@@ -405,9 +416,8 @@ impl Learning {
             if !self.is_online(peer as u32) {
                 continue;
             }
-            if let Message::Model { kind, age, weights } = &mut message {
-                self.adversary.forge((peer, to), *kind, weights, age);
-            }
+            let Message { kind, age, weights } = &mut message;
+            self.adversary.forge((peer, to), *kind, weights, age);
             let frame = Frame::received(wire::encode(&message).into());
             self.launch(peer, to, |from| Event::Model { from, to, frame });
         }

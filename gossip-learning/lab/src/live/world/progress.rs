@@ -1,6 +1,6 @@
 //! The result of an epoch of learning.
 
-use super::{Learning, Member, stage};
+use super::{Learning, stage};
 use hamlet_gossip_learning::{
     arena::Kind,
     evaluation::{Population, judge},
@@ -17,8 +17,6 @@ pub struct Progress {
     pub moved: usize,
     /// The mean number of links that are up.
     pub links_mean: f64,
-    /// The mean number of links with triangles.
-    pub supported_mean: f64,
     /// Models that arrived from the own cluster in this epoch,
     pub models_within: u64,
     /// and from others, along the cycles.
@@ -85,16 +83,10 @@ impl Learning {
             kinds.map(|kind| judge(self, stage(&self.data, &self.partition), &honest, kind));
         let age = |kind| move |peer: usize| f64::from(self.members[peer].learner.model(kind).1);
         let up = |peer: usize| self.members[peer].ends.connected().count() as f64;
-        let supported = |peer: usize| {
-            let Member { ends, learner, .. } = &self.members[peer];
-            let supports = |other: &u32| learner.supports(u64::from(*other));
-            ends.connected().filter(supports).count() as f64
-        };
         Progress {
             epoch: self.ended.len() as u64,
             moved: self.moved,
             links_mean: mean(&up),
-            supported_mean: mean(&supported),
             models_within: self.counts[0],
             models_along: self.counts[1],
             refused: self.counts[2],
