@@ -18,8 +18,10 @@ const SAMPLE: u64 = 0x5eed_0f5a_3b1e_0001;
 const TOGETHER: usize = 128;
 /// The most predictions that are held at once, unless one peer makes more.
 const MISSES: usize = 1 << 18;
-/// The most pairs of a peer and a test row that a last round judges.
-const LAST_PAIRS: usize = 1 << 28;
+/// The most pairs of a peer and a test row for which a last round judges all peers on all rows.
+const LAST_PAIRS: usize = 1 << 22;
+/// The test rows of each community on which it otherwise looks for the worst peers.
+const SCREENED_ROWS: usize = 64;
 
 /// The peers of an engine, by their numbers in [`World::partition`].
 pub trait Population {
@@ -102,11 +104,48 @@ pub fn sample(
     chosen
 }
 
-/// The size of the [`sample`] of a last round: all peers, unless they and the test rows make more than 2²⁸ pairs. It is
-/// never below the `usual` one.
+/// The size of the [`sample`] of a last round: all peers, unless they and the test rows make more than 2²² pairs. Then it is the
+/// `usual` one, so that the work grows with peers plus rows.
 pub fn last_sample(world: World<'_>, usual: usize) -> usize {
-    let affordable = LAST_PAIRS / world.data.test.len().max(1);
-    world.partition.peers().min(affordable).max(usual)
+    let peers = world.partition.peers();
+    match peers.saturating_mul(world.data.test.len()) <= LAST_PAIRS {
+        true => peers.max(usual),
+        false => usual,
+    }
+}
+
+/// The `count` honest peers whose local models are worst on a few test rows of their community, among all of them. `None` if the
+/// trainer cannot judge by a few.
+pub(crate) fn suspects<T: Trainer>(
+    population: &impl Population,
+    world: World<'_>,
+    count: usize,
+    trainer: &mut T,
+) -> Result<Option<Vec<u32>>, T::Error> {
+    let mut homes = vec![(Vec::new(), Vec::new()); world.data.communities.len().max(1)];
+    for (row, home) in (0u32..).zip(&world.data.test_community) {
+        homes[*home as usize].0.push(row);
+    }
+    for peer in population.honest() {
+        homes[world.partition.community(peer as usize) as usize]
+            .1
+            .push(peer);
+    }
+    let mut ranked = Vec::new();
+    for (rows, peers) in homes.into_iter().filter(|(rows, _)| !rows.is_empty()) {
+        let stride = rows.len().div_ceil(SCREENED_ROWS);
+        let rows: Vec<u32> = rows.into_iter().step_by(stride).collect();
+        if !trainer.focus(Some(&rows)) {
+            return Ok(None);
+        }
+        let errors = errors(population, world, (&peers, Kind::Local, &rows), trainer);
+        trainer.focus(None);
+        ranked.extend(errors?.iter().filter_map(Errors::badness));
+    }
+    ranked.sort_by(|a, b| b.1.total_cmp(&a.1));
+    Ok(Some(
+        ranked.iter().take(count).map(|(peer, _)| *peer).collect(),
+    ))
 }
 
 /// Judges the models of `peers` on the test rows.
@@ -128,21 +167,9 @@ pub(crate) fn judge_with<T: Trainer>(
     (peers, kind): (&[u32], Kind),
     trainer: &mut T,
 ) -> Result<Evaluation, T::Error> {
-    let rows = world.data.test.len();
-    let voters = peers
-        .iter()
-        .map(|peer| population.voters(*peer, kind).len());
-    let together = (MISSES / rows.max(1)).min(TOGETHER) / voters.max().unwrap_or(1);
-    let mut errors = Vec::with_capacity(peers.len());
-    for peers in peers.chunks(together.max(1)) {
-        let misses = misses(population, world, (peers, kind), trainer)?;
-        errors.extend(peers.iter().enumerate().map(|(place, peer)| {
-            let misses = &misses[place * rows..][..rows];
-            Errors::of(population.learner(), world, *peer, misses)
-        }));
-    }
-    let own = errors.iter().filter_map(|of| Some((of.peer, of.own?)));
-    let own = own.map(|(peer, error)| (peer, error.min(f64::INFINITY)));
+    let rows: Vec<u32> = (0..world.data.test.len() as u32).collect();
+    let mut errors = errors(population, world, (peers, kind, &rows), trainer)?;
+    let own = errors.iter().filter_map(Errors::badness);
     let worst = own.max_by(|a, b| a.1.total_cmp(&b.1).then(b.0.cmp(&a.0)));
     let mut honest = population.honest();
     let all = scores(&errors, &honest, world);
@@ -154,6 +181,28 @@ pub(crate) fn judge_with<T: Trainer>(
         worst_peer: worst.map(|(peer, _)| peer),
         worst_error: worst.map_or(f64::NAN, |(_, error)| error),
     })
+}
+
+/// The errors of `peers` on these test `rows`, which are those that the trainer judges by.
+fn errors<T: Trainer>(
+    population: &impl Population,
+    world: World<'_>,
+    (peers, kind, rows): (&[u32], Kind, &[u32]),
+    trainer: &mut T,
+) -> Result<Vec<Errors>, T::Error> {
+    let voters = peers
+        .iter()
+        .map(|peer| population.voters(*peer, kind).len());
+    let together = (MISSES / rows.len().max(1)).min(TOGETHER) / voters.max().unwrap_or(1);
+    let mut errors = Vec::with_capacity(peers.len());
+    for peers in peers.chunks(together.max(1)) {
+        let misses = misses(population, world, (peers, kind, rows), trainer)?;
+        errors.extend(peers.iter().enumerate().map(|(place, peer)| {
+            let misses = &misses[place * rows.len()..][..rows.len()];
+            Errors::of(population.learner(), world, *peer, (rows, misses))
+        }));
+    }
+    Ok(errors)
 }
 
 /// The warning if some honest peers are left out, because their communities have no test rows.
@@ -179,18 +228,28 @@ struct Errors {
 }
 
 impl Errors {
-    /// Those of a peer whose model misses each test row by so much.
-    fn of(learner: &Learner, world: World<'_>, peer: u32, misses: &[f64]) -> Errors {
+    /// Those of a peer whose model misses each of these test rows by so much.
+    fn of(
+        learner: &Learner,
+        world: World<'_>,
+        peer: u32,
+        (rows, misses): (&[u32], &[f64]),
+    ) -> Errors {
         let squares = world.data.task == Task::Regression || !learner.predicts_labels();
         let error = |mean: f64| if squares { mean.sqrt() } else { mean };
         let community = world.partition.community(peer as usize);
-        let rows = misses.iter().zip(&world.data.test_community);
-        let own = rows.filter(|(_, of)| **of == community);
+        let rows = misses.iter().zip(rows);
+        let own = rows.filter(|(_, row)| world.data.test_community[**row as usize] == community);
         Errors {
             peer,
             own: mean(own.map(|(miss, _)| *miss)).map(error),
             all: mean(misses.iter().copied()).map(error),
         }
+    }
+
+    /// The peer and its error on its own community, which is infinite if its model predicts no number.
+    fn badness(&self) -> Option<(u32, f64)> {
+        Some((self.peer, self.own?.min(f64::INFINITY)))
     }
 }
 
@@ -229,17 +288,17 @@ fn scores(errors: &[Errors], among: &[u32], world: World<'_>) -> Scores {
 fn misses<T: Trainer>(
     population: &impl Population,
     world: World<'_>,
-    (peers, kind): (&[u32], Kind),
+    (peers, kind, rows): (&[u32], Kind, &[u32]),
     trainer: &mut T,
 ) -> Result<Vec<f64>, T::Error> {
     let (test, task, learner) = (&world.data.test, world.data.task, population.learner());
-    let mut misses = Vec::with_capacity(peers.len() * test.len());
+    let mut misses = Vec::with_capacity(peers.len() * rows.len());
     let mut models = Vec::new();
     if !learner.predicts_labels() {
         for &peer in peers {
             let newest = population.model(peer, kind);
             let loss = |row| f64::from(learner.loss(newest, test.row(row), test.label(row)));
-            misses.extend((0..test.len()).map(loss));
+            misses.extend(rows.iter().map(|row| loss(*row as usize)));
         }
         return Ok(misses);
     }
@@ -251,15 +310,15 @@ fn misses<T: Trainer>(
         (voters.iter()).for_each(|model| models.extend_from_slice(model));
     }
     if let Some(found) = trainer.misses(&models)? {
-        let first = |voters: &[usize]| &found[voters[0] * test.len()..][..test.len()];
+        let first = |voters: &[usize]| &found[voters[0] * rows.len()..][..rows.len()];
         misses.extend(ends.windows(2).flat_map(first).copied().map(f64::from));
         return Ok(misses);
     }
     let labels = trainer.predict(&models)?;
     for voters in ends.windows(2) {
-        misses.extend((0..test.len()).map(|row| {
-            let votes = (voters[0]..voters[1]).map(|model| labels[model * test.len() + row]);
-            task.miss(majority(task, votes), test.label(row))
+        misses.extend(rows.iter().enumerate().map(|(place, row)| {
+            let votes = (voters[0]..voters[1]).map(|model| labels[model * rows.len() + place]);
+            task.miss(majority(task, votes), test.label(*row as usize))
         }));
     }
     Ok(misses)

@@ -51,6 +51,11 @@ impl Experiment {
         })
     }
 
+    /// Whether so many `rounds` are done, or the [clock](crate::arena::Clock::until_s) has ended the run.
+    pub fn is_finished(&self, rounds: u32) -> bool {
+        self.arena.round() >= rounds || self.arena.is_over()
+    }
+
     /// Judges the models of about `peers` honest peers, if the round that was run is [one to measure](is_measured); after the
     /// last of `rounds`, [those of all](crate::evaluation::last_sample).
     pub fn measure(&mut self, world: World<'_>, rounds: u32, peers: usize) -> Option<&Point> {
@@ -71,8 +76,7 @@ impl Experiment {
         peers: usize,
         trainer: &mut T,
     ) -> Result<Option<&Point>, T::Error> {
-        let round = self.arena.round();
-        if !is_measured(round) && round != rounds {
+        if !is_measured(self.arena.round()) && !self.is_finished(rounds) {
             return Ok(None);
         }
         self.judge(world, rounds, peers, trainer).map(Some)
@@ -89,10 +93,8 @@ impl Experiment {
         peers: usize,
         trainer: &mut T,
     ) -> Result<&Point, T::Error> {
-        let round = self.arena.round();
-        let measures = self
-            .arena
-            .measure(world, (peers, round == rounds), trainer)?;
+        let (round, is_last) = (self.arena.round(), self.is_finished(rounds));
+        let measures = self.arena.measure(world, (peers, is_last), trainer)?;
         self.curve
             .push(Point::of(round, &measures, self.arena.traffic()));
         Ok(&self.curve[self.curve.len() - 1])

@@ -346,6 +346,15 @@ impl Partition {
     pub fn peers(&self) -> usize {
         self.ends.len()
     }
+
+    /// The rows of all peers as those of a single one.
+    pub fn pooled(&self) -> Partition {
+        let hands = (0..self.peers()).map(|peer| self.rows(peer));
+        let mut rows: Vec<u32> = hands.flatten().copied().collect();
+        rows.sort_unstable();
+        rows.dedup();
+        Partition::new([(rows, 0)])
+    }
 }
 
 #[cfg(test)]

@@ -39,6 +39,11 @@ pub trait Trainer {
     /// When the model's owner fails.
     fn losses(&mut self, peers: &[u32], models: &[f32]) -> Result<Vec<f32>, Self::Error>;
 
+    /// From now on, takes only the test rows at these places for all; `None` ends that. Returns false if it cannot.
+    fn focus(&mut self, _rows: Option<&[u32]>) -> bool {
+        false
+    }
+
     /// The labels that each model gives to all test rows, one model after another.
     ///
     /// # Errors
@@ -61,6 +66,7 @@ pub struct Native<'a, M> {
     model: &'a M,
     world: World<'a>,
     labels: Span,
+    focus: Option<Vec<u32>>,
 }
 
 impl<'a, M: Model> Native<'a, M> {
@@ -70,6 +76,7 @@ impl<'a, M: Model> Native<'a, M> {
             model,
             labels: Span::of(world.data.train.labels()),
             world,
+            focus: None,
         }
     }
 
@@ -112,11 +119,19 @@ impl<M: Model> Trainer for Native<'_, M> {
         Ok(each.map(loss).collect())
     }
 
+    fn focus(&mut self, rows: Option<&[u32]>) -> bool {
+        self.focus = rows.map(<[u32]>::to_vec);
+        true
+    }
+
     fn predict(&mut self, models: &[f32]) -> Result<Vec<f32>, Self::Error> {
         let (model, test) = (self.model, &self.world.data.test);
         let each = models.chunks_exact(self.width());
-        let labels =
-            |weights| (0..test.len()).map(move |row| model.predict(weights, test.row(row)));
+        let rows = &(self.focus.clone()).unwrap_or_else(|| (0..test.len() as u32).collect());
+        let labels = |weights| {
+            rows.iter()
+                .map(move |row| model.predict(weights, test.row(*row as usize)))
+        };
         Ok(each.flat_map(labels).collect())
     }
 }

@@ -466,15 +466,14 @@ fn a_run_reports_what_happened_beside_what_was_asked() {
 fn an_option_without_effect_gets_a_warning() {
     let lab = Lab::new();
     let cases = "--label type => --label has no effect
-        --attack sign-flip => --attack has no effect
         --defence-models 4 => --defence-models has no effect
         --defence median --weight age => --weight has no effect
         --merge average --partner own => --partner has no effect
         --graph regular:degree=4 --sampler uniform => --graph has no effect
         --merge average --delay 0.5 => delay: it has no effect
-        --byzantine 0.01 --attack gaussian => byzantine: 0.0 % of the peers
+        --byzantine 0.03 --attack gaussian => byzantine: 5.0 % of the peers
         --churn 0.2:mu=9 => churn: no peer left
-        --defence bulyan --defence-models 4 => was the plain mean
+        --defence median --defence-models 1 => was the plain mean
         --delay 50 => no model arrived
         --merge average:3 --sampler matching => sends only 1
         --defence jury --defence-models 16 --loss 0.7 => merges nothing until

@@ -1,5 +1,6 @@
 //! `hamlet-lab` as people run it.
 
+mod clocks;
 mod engines;
 mod figures;
 mod forest;
@@ -13,6 +14,7 @@ mod outputs;
 mod packets;
 mod readme;
 mod records;
+mod reports;
 mod research;
 mod saved;
 mod scenario;

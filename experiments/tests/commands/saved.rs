@@ -23,7 +23,10 @@ fn an_asynchronous_run_answers_reports_and_goes_on() {
     lab.run("report asynchronous.models -o run.html");
     assert!(lab.read("run.html").contains("asynchronous"));
 
-    lab.run(&format!("{LEARN} --rounds 20 --json whole.json"));
+    // A run goes on by the rule that it began with, which is no longer the default.
+    lab.run(&format!(
+        "{LEARN} --rounds 20 --staleness polynomial:1 --json whole.json"
+    ));
     // The second is the same run, as the first program with a format number saved it.
     for state in [
         &include_bytes!("../saved/6d23ded/asynchronous.models")[..],
@@ -88,7 +91,12 @@ fn the_results_of_an_asynchronous_run_come_again() {
     let (_, said) = lab.run("learn asynchronous.json --json again.json");
     assert!(!said.contains("has changed"), "{said}");
     let [before, again] = ["asynchronous.json", "again.json"].map(|it| lab.json(it));
-    for part in ["scenario", "curve", "coverage"] {
+    let scenario = again["scenario"].as_str().unwrap();
+    assert_eq!(
+        scenario.replace("staleness = \"polynomial:a=1\"\n", ""),
+        before["scenario"]
+    );
+    for part in ["curve", "coverage"] {
         assert!(
             !before[part].is_null() && again[part] == before[part],
             "{part}"

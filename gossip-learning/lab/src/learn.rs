@@ -77,9 +77,14 @@ pub fn run(arguments: Arguments) -> Ended {
     interrupt::listen()?;
     let scenario = Scenario::at(arguments.scenario.as_deref())?;
     let mut options = arguments.options.clone().over(scenario.options);
-    let timing = arguments.timing.clone().over(scenario.timing);
+    let mut timing = arguments.timing.clone().over(scenario.timing);
     if timing.asynchronous {
         options.merge.get_or_insert_with(|| "average".to_owned());
+    }
+    if arguments.timing.seconds.is_some() && arguments.options.rounds.is_none() {
+        options.rounds = None;
+    } else if arguments.options.rounds.is_some() && arguments.timing.seconds.is_none() {
+        timing.seconds = None;
     }
     let asked = arguments.seeds.clone().or(arguments.seed.map(Seeds::one));
     let seeds = asked.or(scenario.seeds).unwrap_or(Seeds::one(1));
@@ -87,7 +92,7 @@ pub fn run(arguments: Arguments) -> Ended {
     let hiding = Hiding::of(&options)?;
     if options.attack.as_deref() == Some(reconstruct::ATTACK) {
         if timing.is_set() {
-            return Err("--attack reconstruct has no clock: leave --asynchronous, --rows-per-s and --bits-per-s out".into());
+            return Err("--attack reconstruct has no clock: leave the options of time out".into());
         }
         let options = Options {
             attack: None,
@@ -182,9 +187,12 @@ fn all(
     seeds: &[u64],
     arguments: &Arguments,
 ) -> Result<Vec<Run>, Box<dyn Error>> {
-    let rounds = options.rounds.unwrap_or(run::ROUNDS);
-    let progress = ProgressBar::new(u64::from(rounds) * seeds.len() as u64);
-    let style = "{bar:30} round {pos}/{len}  {msg}  {elapsed} gone, {eta} left";
+    let (unit, length) = match timing.seconds {
+        Some(seconds) => ("second", seconds as u64),
+        None => ("round", run::rounds(options, timing).into()),
+    };
+    let progress = ProgressBar::new(length.saturating_mul(seeds.len() as u64)).with_prefix(unit);
+    let style = "{bar:30} {prefix} {pos}/{len}  {msg}  {elapsed} gone, {eta} left";
     progress.set_style(ProgressStyle::with_template(style)?);
     let runs = parallel::map(seeds, |seed| {
         let state = state(arguments, *seed, seeds.len());

@@ -5,8 +5,8 @@
     python benchmarks/asynchronous.py [--json PATH]
 
 Peers learn scikit-learn's digits, dealt evenly, and send five models in a step. Times to an error are simulated, and
-means of three seeds among 100 peers. Costs are processor time for each training step among 1,000 peers, without
-judging, in the best of three runs.
+means of three seeds among 100 peers. Errors on unequal rows are in percent, after the time of 30 rounds. Costs are
+processor time for each training step among 1,000 peers, without judging, in the best of three runs.
 """
 
 import argparse
@@ -35,6 +35,14 @@ def seconds_to_error(slow: str, mode: dict[str, Any]) -> float:
     return float(hamlet.compare("mlp:hidden=16", X, y, **options).time_to(0.15).to_numpy().mean())
 
 
+def errors_on_unequal_rows(model: str, deal: Any) -> dict[str, float]:
+    """After 30 steps of the peer with the most rows, if all learn from equally many rows a second."""
+    seconds = 30 * 0.8 * np.bincount(deal).max() / 100
+    options: Any = {"deal": deal, "test": 0.2, "rows_per_s": 100, "seconds": seconds, "eval_every": 1000}
+    found = hamlet.compare(model, X, y, variants=MODES, seeds=range(101, 104), **options)
+    return {f"{name}_error": 100 * error for name, error in found.table()["mean"].items()}
+
+
 def microseconds_per_step(model: Any, speeds: Any, mode: dict[str, Any]) -> float:
     def spent(rounds: int) -> tuple[float, float]:
         options: Any = {"peers": 1000, "rounds": rounds, "eval_every": 1000, "test": 0, "rows_per_s": speeds}
@@ -53,6 +61,12 @@ def main() -> None:
     torch.set_num_threads(1)
     for slow in ("nothing", "rows_per_s", "rows_per_s and bits_per_s"):
         found[f"slow: {slow}"] = {f"{name}_to_error_s": seconds_to_error(slow, mode) for name, mode in MODES.items()}
+    rng = np.random.default_rng(1)
+    shares = rng.lognormal(0, 1.2, (40, 1)) * rng.dirichlet([0.2] * 10, 40)
+    deals = {"one owns five classes": np.where(y < 5, 0, 1 + np.arange(len(y)) % 30)}
+    deals["lognormal rows"] = np.array([rng.choice(40, p=shares[:, digit] / shares[:, digit].sum()) for digit in y])
+    for model in ("logistic", "mlp:hidden=16"):
+        found |= {f"{model}, {name}": errors_on_unequal_rows(model, deal) for name, deal in deals.items()}
     net = torch.nn.Sequential(torch.nn.Linear(64, 32), torch.nn.ReLU(), torch.nn.Linear(32, 10))
     paces = {"stragglers": np.where(np.arange(1000) % 10, 1, 0.01)}
     paces["speeds from 1 to 2"] = np.random.default_rng(1).uniform(1, 2, 1000)
@@ -64,7 +78,7 @@ def main() -> None:
                 f"{name}_step_us": microseconds_per_step(model, speeds, mode | training) for name, mode in MODES.items()
             }
     for world, figures in found.items():
-        print(f"{world:32}", *(f"{name} {figure:.1f}" for name, figure in figures.items()), sep="  ")
+        print(f"{world:36}", *(f"{name} {figure:.1f}" for name, figure in figures.items()), sep="  ")
     if path is not None:
         path.write_text(json.dumps(found, indent=2))
 

@@ -1,4 +1,4 @@
-"""Accuracy over time of gossip learning and FedAvg, under churn (after Hegedűs, Danner and Jelasity 2021).
+"""Accuracy over time of gossip learning, FedAvg and FedBuff, under churn (after Hegedűs, Danner and Jelasity 2021).
 
 100 peers learn a logistic regression, and a tenth of them are stragglers. The paper's availability trace is of real
 phones. This one is drawn: a third of the peers are online, for two minutes on average.
@@ -25,19 +25,20 @@ def online_peer(peer: int, round: int, rng: np.random.Generator) -> int:
 
 
 # A peer trains for 2 s, and a straggler for 200 s. A model takes 2 s on a peer's line; the server's is unlimited.
-speeds = {"bits_per_s": 10_400, "rows_per_s": np.where(np.arange(100) % 10, 8, 0.08)}
+speeds = {"seconds": 800, "bits_per_s": 10_400, "rows_per_s": np.where(np.arange(100) % 10, 8, 0.08)}
 variants = {
-    "gossip": {"asynchronous": True, "sampler": online_peer, "weight": "age", "round_s": 8, "rounds": 100},
-    "FedAvg, deadline of 8 s": {"algorithm": "fedavg", "deadline_s": 8, "rounds": 100},
-    "FedAvg, no deadline": {"algorithm": "fedavg", "rounds": 4},
+    "gossip": {"asynchronous": True, "sampler": online_peer, "weight": "age", "round_s": 8},
+    "FedAvg, deadline of 8 s": {"algorithm": "fedavg", "deadline_s": 8},
+    "FedAvg, deadline of 240 s": {"algorithm": "fedavg", "deadline_s": 240},
+    "FedBuff": {"algorithm": "fedbuff", "round_s": 8},
 }
 X, y = load_digits(return_X_y=True)
 found = hamlet.compare("logistic", X, y, variants=variants, peers=100, trace="drawn_sessions.csv", **speeds)
 
 # Offline peers keep old models, so this is the accuracy of those that are online; in FedAvg, that of the server.
 found.curves["accuracy"] = 1 - found.curves["error_online_mean"]
-print(found.table("accuracy").assign(seconds=found.table("seconds")["mean"]).round(3))
+print(found.table("accuracy").round(3))
 first = found.curves.query("accuracy >= 0.85").groupby(["variant", "seed"], sort=False)["seconds"].min()
 print("Seconds until the accuracy is 85 %:", first.unstack().round(), sep="\n")
-found.plot("accuracy", x="seconds").set(xlabel="simulated seconds", ylim=(0.5, 1))
+found.plot("accuracy").set(ylim=(0.5, 1))
 plt.savefig("stragglers.png")

@@ -8,21 +8,27 @@
 True
 """
 
+from hamlet.algorithm import Algorithm, Inbox, Links, PeerAlgorithm
 from hamlet.backdoor import Backdoor
 from hamlet.comparison import Comparison, compare
 from hamlet.estimator import Learner
 from hamlet.live import Peer, join, new_task
 from hamlet.results import Run, load
 from hamlet.simulate import learn
-from hamlet.streaming import Streamed, stream
+from hamlet.streaming import Grid, Streamed, stream
 from hamlet.trainer import decay
 from hamlet.training import by_round
 
 __all__ = [
+    "Algorithm",
     "Backdoor",
     "Comparison",
+    "Grid",
+    "Inbox",
     "Learner",
+    "Links",
     "Peer",
+    "PeerAlgorithm",
     "Run",
     "Streamed",
     "by_round",

@@ -8,6 +8,7 @@ from numbers import Integral, Real
 from os import PathLike
 from typing import Any
 
+from hamlet.algorithm import is_own, name_of
 from hamlet.attacks import ADAPTIVE
 from hamlet.training import Training
 
@@ -17,28 +18,47 @@ GOSSIP = ["merge", "partner", "weight", "parts", "cache", "sampler", "tokens", "
 # What all algorithms take that send models.
 SENDING = [
     *("message_loss", "churn", "trace", "trace_columns", "round_s", "compression", "norm_max", "train_first"),
-    *("byzantine", "attack", "attack_strength", "defence", "defence_models", "defence_share"),
+    *(
+        "byzantine",
+        "attack",
+        "attack_strength",
+        "attack_pace",
+        "staleness",
+        "defence",
+        "defence_models",
+        "defence_share",
+    ),
 ]
 DELAYS = ["delay", "pings"]
-SERVER = ["participation", "server_bits_per_s", "deadline_s"]
+FEDAVG = ["participation", "server_bits_per_s", "deadline_s"]
+FEDBUFF = ["buffer_size", "server_lr", "server_bits_per_s"]
+SERVER = [*FEDAVG, *FEDBUFF]
 # What each baseline takes of these, and of the arguments that say who sends to whom.
 BASELINES = {
     "central": [],
-    "local": [],
-    "fedavg": [*SERVER, *SENDING],
+    "local": ["asynchronous", "churn", "trace", "trace_columns", "round_s"],
+    "fedavg": [*FEDAVG, *SENDING],
+    "fedbuff": ["asynchronous", *FEDBUFF, *SENDING],
     "d-psgd": ["graph", "models_per_round", "asynchronous", *SENDING, *DELAYS],
     "epidemic": ["models_per_round", "asynchronous", *SENDING, *DELAYS],
 }
 LINKS = ["graph", "models_per_round", "asynchronous", *SERVER]
+# What a class of the user's own takes: it merges and compresses by itself.
+OWN = [
+    *("graph", "models_per_round", "sampler", "asynchronous", "message_loss", "churn", "trace", "trace_columns"),
+    *("round_s", "byzantine", "attack", "attack_strength", "attack_pace", *DELAYS),
+]
 
 
-def unused_by(algorithm: str) -> list[str]:
+def unused_by(algorithm: Any) -> list[str]:
     """The arguments that this algorithm has no use for."""
     if algorithm == "gossip":
         return SERVER
-    if algorithm not in BASELINES:
-        raise ValueError(f"algorithm={algorithm!r}: write gossip, {', '.join(BASELINES)}")
-    return [name for name in GOSSIP + SENDING + DELAYS + LINKS if name not in BASELINES[algorithm]]
+    if not is_own(algorithm) and name_of(algorithm) not in BASELINES:
+        known = f"gossip, {', '.join(BASELINES)}; or give a subclass of hamlet.Algorithm"
+        raise ValueError(f"algorithm={algorithm!r}: write {known}")
+    used = OWN if is_own(algorithm) else BASELINES[algorithm]
+    return [name for name in GOSSIP + SENDING + DELAYS + LINKS if name not in used]
 
 
 def has_clock(given: dict[str, Any]) -> bool:
@@ -82,14 +102,21 @@ def check_run(given: dict[str, Any]) -> None:
     algorithm = given["algorithm"]
     if "asynchronous" in given:
         _check_asynchronous(given)
-    elif has_clock(given):
+    else:
+        refuse(given, ["staleness", "attack_pace"], "in synchronous rounds all peers take one step each")
+    if has_clock(given) and "asynchronous" not in given:
         refuse(given, ["delay"], "a round with a clock waits for its messages, so give their times by pings=")
         refuse(given, [] if "trace" in given else ["round_s"], "bits_per_s= and rows_per_s= say how long a round lasts")
+    if has_clock(given):
         # Only the clock goes by the pings, for every algorithm.
         given = {name: one for name, one in given.items() if name != "pings"}
-    refuse(given, unused_by(algorithm), f"algorithm={algorithm!r} has no use for it")
+    refuse(given, unused_by(algorithm), f"algorithm={name_of(algorithm)!r} has no use for it")
     if not has_clock(given):
         refuse(given, ["deadline_s"], "without bits_per_s= or rows_per_s= no client takes any time")
+    if "seconds" in given:
+        refuse(given, ["rounds"], "seconds= says when the run ends")
+        if not given.keys() & {"rows_per_s", "asynchronous"}:
+            raise ValueError("seconds: training has to take time: set rows_per_s")
     for name, least in {
         "rounds": 0,
         "sample": 1,
@@ -97,10 +124,12 @@ def check_run(given: dict[str, Any]) -> None:
         "models_per_round": 1,
         "seed": 0,
         "eval_every": 1,
+        "buffer_size": 1,
     }.items():
         if name in given and not (isinstance(given[name], Integral) and given[name] >= least):
             raise ValueError(f"{name}={given[name]!r}: write a whole number from {least}")
     bounds = {"participation": 1, "defence_share": 0.5, "norm_max": float("inf"), "round_s": 1e9, "deadline_s": 1e9}
+    bounds |= {"attack_pace": 1000, "seconds": 1e9, "server_lr": 1000}
     for name, most in bounds.items():
         if name in given and not (isinstance(given[name], Real) and 0 < given[name] <= most):
             raise ValueError(f"{name}={given[name]!r}: write a number above 0, at most {most}")
@@ -141,10 +170,12 @@ def check_run(given: dict[str, Any]) -> None:
 
 
 def _check_asynchronous(given: dict[str, Any]) -> None:
+    if not given["asynchronous"]:
+        refuse(given, ["asynchronous"], "the clients of FedBuff are always asynchronous")
     if given["asynchronous"] not in (True, 1):
         raise ValueError(f"asynchronous={given['asynchronous']!r}: write True or False")
     if given["algorithm"] == "fedavg":
-        refuse(given, ["asynchronous"], "the rounds of FedAvg are synchronous, and deadline_s= keeps them short")
+        refuse(given, ["asynchronous"], "the rounds of FedAvg are synchronous: set deadline_s=, or take fedbuff")
     if not given.get("train_first", True):
         refuse(given, ["train_first"], "asynchronous peers always train first")
     if not given.get("merge", "average").startswith("average"):
@@ -162,9 +193,23 @@ def merge_of(given: dict[str, Any]) -> str | None:
         raise ValueError(f"merge={given['merge']!r}: this {hooks[0]} acts on a whole round: write merge='average'")
     is_together = hooks or not isinstance(given["model"], str) or given["algorithm"] != "gossip"
     is_together = is_together or given.get("peers") == 1 or given.get("train_first") or "compression" in given
-    is_together = is_together or "asynchronous" in given
+    is_together = is_together or "asynchronous" in given or _judges_skewed_rows(given)
     merge: str | None = given.get("merge", "average" if is_together else None)
     return merge
+
+
+def needs_pairs(given: dict[str, Any]) -> bool:
+    """Whether some argument only works where peers merge model by model."""
+    if given.get("defence_models") and given.get("defence") != "jury":
+        return True
+    return any(given.get(option) for option in ("partner", "parts", "tokens", "pass_through"))
+
+
+def _judges_skewed_rows(given: dict[str, Any]) -> bool:
+    """Model by model, the jury would take the labels of honest peers for an attack."""
+    deal = given.get("deal", "even")
+    is_even = isinstance(deal, str) and deal in ("one", "even")
+    return given.get("defence") == "jury" and not is_even and not needs_pairs(given)
 
 
 def check_merging(given: dict[str, Any], merge: str | None) -> None:
@@ -172,7 +217,7 @@ def check_merging(given: dict[str, Any], merge: str | None) -> None:
     attack, defence = given.get("attack"), given.get("defence", "none")
     walk = (merge or "mu").partition(":")[0]
     if attack is None:
-        refuse(given, ["attack_strength"], "there is no attack=")
+        refuse(given, ["attack_strength", "attack_pace"], "there is no attack=")
     if attack not in (None, "none") and "byzantine" not in given:
         raise ValueError("attack: nobody attacks: set byzantine= to a share of the peers, or to a list of them")
     if walk in ("average", "rw"):
@@ -185,7 +230,9 @@ def check_merging(given: dict[str, Any], merge: str | None) -> None:
     if walk in ("um", "rw"):
         refuse(given, ["merge"], "a defence merges first, by its own rule")
     rule = None if callable(defence) else defence.removeprefix("margin+").partition(":")[0]
-    if rule in (None, "jury", "mean", "median", "geometric-median", "clip"):
+    if rule in (None, "jury", "mean", "median", "geometric-median") or (
+        rule == "clip" and not defence.endswith(("clip", "adaptive"))
+    ):
         refuse(given, ["defence_share"], "this defence assumes no share of Byzantine peers")
     if walk == "average" and defence != "jury":
         refuse(given, ["defence_models"], "this defence sees the models of one round, as many as models_per_round says")

@@ -22,7 +22,9 @@ class Speeds:
         self.rows_per_s = _rates(given, "rows_per_s", len(rows), owners)
         self.server_bits_per_s = float(_rates(given, "server_bits_per_s", 1, None)[0])
         self.work_s = rows / (self.rows_per_s.max() if given["algorithm"] == "central" else self.rows_per_s)
-        self.is_asynchronous = "asynchronous" in given
+        self.rows, self.is_asynchronous = rows.astype(float), "asynchronous" in given
+        self.staleness, self.attack_pace = given.get("staleness", "normalised"), given.get("attack_pace", 1)
+        self.until_s = given.get("seconds")
         self.deadline_s, self.round_s = given.get("deadline_s"), given.get("round_s") if self.is_asynchronous else None
 
     def inputs(self) -> list[Array]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -14,12 +13,14 @@ import numpy as np
 import pandas as pd
 
 from hamlet import arguments
+from hamlet.algorithm import is_own, name_of
+from hamlet.intervals import intervals
 from hamlet.progress import is_watched
 from hamlet.results import Run, new_axes
 from hamlet.simulate import learn
 from hamlet.warn import about, warn
 
-ALGORITHMS = ("gossip", *arguments.BASELINES)
+ALGORITHMS = ("gossip", "central", "local", "fedavg", "d-psgd", "epidemic")
 
 
 @dataclass(repr=False)
@@ -32,13 +33,20 @@ class Comparison:
     """Whether all runs were done."""
     conditions: pd.DataFrame = field(default_factory=pd.DataFrame)
     """The lines of each `Run.conditions`, by `variant` and `seed`."""
+    _steps_per_round: dict[str, float] = field(default_factory=dict)
 
     def __repr__(self) -> str:
         return f"{self.table() if len(self.curves) else 'no run is done'}"
 
     def table(self, column: str = "error_mean") -> pd.DataFrame:
-        """For each variant after its last round: the `mean` over its `seeds`, and a 95 % interval, `low` to `high`."""
-        return self._means(column).groupby("variant", sort=False).tail(1).set_index("variant")
+        """For each variant at its end: the `mean` over its `seeds`, and a 95 % interval, `low` to `high`.
+
+        Before them stand its last `round` and, with a clock, its `seconds`.
+        """
+        ends = self.curves.assign(value=self._column(column)).groupby(["variant", "seed"], sort=False).tail(1)
+        when = ends.groupby("variant", sort=False)[[x for x in ("round", "seconds") if x in ends]].mean()
+        when["round"] = when["round"].round().astype(int)
+        return when.join(intervals(ends["value"].groupby(ends["variant"], sort=False)))
 
     def time_to(self, error: float, x: str = "seconds") -> pd.DataFrame:
         """For each variant and seed: the `seconds`, or another column, until its error was at most this; or NaN.
@@ -53,15 +61,20 @@ class Comparison:
             variant, last = self.curves["variant"][line], rounds[line]
             problem = f"{variant!r} got there in one of the rounds {last - unjudged[line]} to {last}"
             warn(f"time_to gives upper bounds, since few rounds were judged ({problem}): set a smaller eval_every")
+        steps = self.curves["variant"].map(lambda name: self._steps_per_round.get(name, 1.0)).astype(float)
+        for line in self.curves.index[is_first & (steps - 1 > rounds * steps / 10)][:1]:
+            problem = f"{self.curves['variant'][line]!r} takes {steps[line]:.0f} steps in one"
+            warn(f"time_to gives upper bounds, since only ends of rounds are judged ({problem}): set a smaller round_s")
         times = self._column(x).where(hits).groupby(runs, sort=False).min()
         return times.unstack().loc[self.curves["variant"].unique()]
 
-    def plot(self, column: str = "error_mean", x: str = "round", ax: Any = None) -> Any:
-        """Draws means with their 95 % intervals, by `round`, `bytes` or another column; returns the axes.
+    def plot(self, column: str = "error_mean", x: str | None = None, ax: Any = None) -> Any:
+        """Draws means and 95 % intervals by `seconds`, without a clock by `round`, or by another column; returns axes.
 
         By traffic, a variant that sends nothing is a horizontal line at its last value.
         """
-        means, along = self._means(column), self._means(x)["mean"]
+        x = x or ("seconds" if self._has_clock() else "round")
+        means, along = self._means(column, x), self._means(x, x)["mean"]
         ax = ax or new_axes()
         # Equal curves, such as those of FedAvg and central training on full batches, both stay visible.
         for (name, lines), style in zip(means.groupby("variant", sort=False), cycle(["-", "-", ":", "--", "-."])):
@@ -72,10 +85,11 @@ class Comparison:
             (drawn,) = ax.plot(places, lines["mean"], style, marker="o" if is_point else None, label=name)
             width = 4 if is_point else 0
             ax.fill_between(places, lines["low"], lines["high"], color=drawn.get_color(), alpha=0.2, lw=width)
-        ax.set(xlabel=x, ylabel=f"{'error' if column == 'error_mean' else column}, mean and 95 % interval")
+        label = "simulated seconds" if x == "seconds" else x
+        ax.set(xlabel=label, ylabel=f"{'error' if column == 'error_mean' else column}, mean and 95 % interval")
         if (self.curves[column] >= 0).all():
             ax.set_ylim(0, 1.05 * self.curves[column].max())
-        ax.locator_params(axis="x", integer=True)
+        ax.locator_params(axis="x", integer=x != "seconds")
         ax.legend()
         return ax
 
@@ -84,11 +98,30 @@ class Comparison:
             raise ValueError(f"there is no column {column!r}: the curves have {', '.join(self.curves.columns)}")
         return self.curves[column].astype(float)
 
-    def _means(self, column: str) -> pd.DataFrame:
-        values = self._column(column).groupby([self.curves["variant"], self.curves["round"]], sort=False)
-        lines = values.agg(mean="mean", error="sem", seeds="count").reset_index()
-        reach = lines.pop("error") * lines["seeds"].map({count: student(count - 1) for count in set(lines["seeds"])})
-        return lines.assign(low=lines["mean"] - reach, high=lines["mean"] + reach)
+    def _has_clock(self) -> bool:
+        return "seconds" in self.curves and bool(self.curves["seconds"].notna().all())
+
+    def _means(self, column: str, x: str) -> pd.DataFrame:
+        """Over the seeds of each variant: in each round, or at each moment at which its first seed was judged."""
+        lines = self.curves.assign(value=self._column(column))
+        if x == "seconds" and self._has_clock():
+            each = [_at_moments(runs, column == x) for _, runs in lines.groupby("variant", sort=False)]
+            lines = pd.concat(each, ignore_index=True)
+        means = intervals(lines["value"].groupby([lines["variant"], lines["round"]], sort=False)).reset_index()
+        # Under seconds= the seeds take different numbers of rounds.
+        seeds = lines["seed"].groupby([lines["variant"], lines["round"]], sort=False).size().reset_index(drop=True)
+        return means[seeds == seeds.groupby(means["variant"]).transform("max")]
+
+
+def _at_moments(runs: pd.DataFrame, is_time: bool) -> pd.DataFrame:
+    """The newest line of each seed at each moment at which the first seed was judged, numbered by that one's rounds."""
+    first = runs.loc[runs["seed"] == runs["seed"].iloc[0], ["round", "seconds"]]
+    each = [
+        pd.merge_asof(first, run.drop(columns="round"), on="seconds").dropna(subset="seed")
+        for _, run in runs.groupby("seed", sort=False)
+    ]
+    lines = pd.concat(each, ignore_index=True).sort_values("round", kind="stable")
+    return lines.assign(value=lines["seconds"]) if is_time else lines
 
 
 def compare(
@@ -96,7 +129,7 @@ def compare(
     X: Any,
     y: Any = None,
     *,
-    variants: Sequence[str] | Mapping[str, Mapping[str, Any]] = ALGORITHMS,
+    variants: Sequence[Any] | Mapping[str, Mapping[str, Any]] = ALGORITHMS,
     seeds: Iterable[int] = (1, 2, 3),
     progress: bool | None = None,
     **options: Any,
@@ -104,7 +137,7 @@ def compare(
     """Runs each variant under each seed. Under one seed all have the same test rows, owners and first model.
 
     Where algorithms differ, or only some are asynchronous, all get `train_first=True`, so that each is judged after
-    averaging.
+    averaging. With `seconds=` all end at the same simulated time, and the peers of `local` wait for nobody.
 
     Ctrl-C ends it and returns the runs that are done, with `finished` False.
 
@@ -117,8 +150,8 @@ def compare(
         seeds: The seeds. They change splits, deals, batches and messages; a network starts from the parameters it has.
         progress: Whether to show progress; if not given, at terminals and in notebooks.
         options: Arguments of `hamlet.learn` for all variants. Each algorithm takes those of `graph`,
-            `models_per_round`, `asynchronous`, `participation`, `server_bits_per_s` and `deadline_s` that it has a
-            use for; any other that one of them cannot honour is refused.
+            `models_per_round`, `asynchronous`, `staleness` and the arguments of servers that it has a use for; any
+            other that one of them cannot honour is refused.
 
     >>> X = np.random.default_rng(1).normal(size=(300, 4))
     >>> found = compare("logistic", X, X[:, 0] > 0, variants=["gossip", "local"], peers=100, rounds=30).table()
@@ -138,11 +171,15 @@ def compare(
         with about(f"variant {name!r}", said):
             return learn(**{"model": model, "X": X, "y": y, **each[name], **more})
 
+    def check(name: str) -> dict[str, Any]:
+        return start(name, rounds=0, seconds=None, seed=seeds[0], progress=False).settings
+
     # A mistake in the last variant should not wait for the runs of all others.
-    _check_merges({name: start(name, rounds=0, seed=seeds[0], progress=False).settings for name in each})
+    for name in _other_merges({name: check(name) for name in each}):
+        each[name]["merge"] = "average"
     shows, curves = is_watched() if progress is None else progress, list[pd.DataFrame]()
     runs = [(seed, name) for seed in seeds for name in each]
-    met = {}
+    met, steps = {}, {}
     with suppress(KeyboardInterrupt):
         for seed, name in runs:
             if shows:
@@ -151,11 +188,11 @@ def compare(
             if not run.finished:
                 break
             curves.append(run.curve.assign(variant=name, seed=seed))
-            met[name, seed] = run.conditions
+            met[name, seed], steps[name] = run.conditions, run._steps_per_round
     if not curves:
         return Comparison(pd.DataFrame(), False)
     conditions = pd.concat(met, names=["variant", "seed"]).sort_index()
-    return Comparison(pd.concat(curves, ignore_index=True), len(curves) == len(runs), conditions)
+    return Comparison(pd.concat(curves, ignore_index=True), len(curves) == len(runs), conditions, steps)
 
 
 def _arguments(variants: Any, options: dict[str, Any]) -> dict[str, dict[str, Any]]:
@@ -164,8 +201,13 @@ def _arguments(variants: Any, options: dict[str, Any]) -> dict[str, dict[str, An
         raise ValueError(f"variants={variants!r}: give a list of algorithms, or arguments by names")
     if not isinstance(variants, Mapping):
         arguments.refuse(options, ["algorithm"], "variants= names the algorithms")
-        variants = {name: {"algorithm": name} for name in variants}
-    each, unused = {}, set(arguments.LINKS)
+        listed = list(variants)
+        variants = {name_of(one): {"algorithm": one} for one in listed}
+        if len(variants) < len(listed):
+            raise ValueError(
+                "variants: two have the same name: give each one, as in {'mine': {'algorithm': Mine(0.1)}}"
+            )
+    each, unused = {}, {*arguments.LINKS, "staleness"}
     for key, own in variants.items():
         # pandas takes None for a missing name, and a tuple for one name a line.
         name = str(key) if key is None or isinstance(key, tuple) else key
@@ -176,52 +218,45 @@ def _arguments(variants: Any, options: dict[str, Any]) -> dict[str, dict[str, An
         left_out = set(arguments.LINKS) & set(arguments.unused_by(algorithm))
         if algorithm == "d-psgd" and (options | own).get("graph") is not None:
             left_out.add("models_per_round")
+        is_asynchronous = algorithm == "fedbuff" or (
+            "asynchronous" not in left_out and (options | own).get("asynchronous")
+        )
+        if algorithm == "local" or is_own(algorithm) or not is_asynchronous:
+            left_out.add("staleness")
         unused &= left_out
         each[name] = {option: value for option, value in options.items() if option not in left_out} | dict(own)
+        if algorithm == "local" and each[name].get("seconds") is not None:
+            each[name].setdefault("asynchronous", True)
     arguments.refuse(options, sorted(unused), "no variant has a use for it")
-    if len({(given.get("algorithm", "gossip"), bool(given.get("asynchronous"))) for given in each.values()}) > 1:
+    if (
+        len({(name_of(given.get("algorithm", "gossip")), bool(given.get("asynchronous"))) for given in each.values()})
+        > 1
+    ):
         for name, given in each.items():
             _judge_after_averaging(name, given)
     return each
 
 
-def _check_merges(each: dict[str, dict[str, Any]]) -> None:
-    """Compression and hooks change how built-in models merge by default, which would pass for their own effect."""
+def _other_merges(each: dict[str, dict[str, Any]]) -> list[str]:
+    """The variants that have to average because others do by default, which would pass for their own effect."""
     defaults = {
-        arguments.merge_of(given): name
+        name: arguments.merge_of(given)
         for name, given in each.items()
         if given["algorithm"] == "gossip" and not given.keys() & {"merge", "models_per_round"}
     }
-    if len(defaults) > 1:
-        together, pairwise = defaults["average"], defaults[None]
-        models, remedy = "five models a round", "give all the same models_per_round, or each its merge"
-        if callable(each[together].get("sampler")):
-            models, remedy = "what its sampler routes", f"give {pairwise!r} models_per_round or merge"
-        warn(f"variant {together!r} averages {models}, and {pairwise!r} sends one and merges pairs: {remedy}")
+    together = [name for name, merge in defaults.items() if merge]
+    pairwise = [name for name, merge in defaults.items() if together and not merge]
+    for name in (name for name in pairwise if arguments.needs_pairs(each[name])):
+        warn(f"variant {together[0]!r} averages a round's models, and {name!r} merges pairs: give each its merge")
+    return [name for name in pairwise if not arguments.needs_pairs(each[name])]
 
 
 def _judge_after_averaging(name: str, given: dict[str, Any]) -> None:
     """A model that has just trained on skewed rows is much worse than one that was just averaged."""
     if given.get("algorithm", "gossip") not in ("gossip", "d-psgd") or given.get("train_first") is not None:
         return
-    is_pairwise = any(given.get(option) for option in ("partner", "parts", "tokens", "pass_through"))
-    is_pairwise |= bool(given.get("defence_models")) and given.get("defence") != "jury"
-    if (given.get("merge") or ("mu" if is_pairwise else "average")).startswith("average"):
+    if (given.get("merge") or ("mu" if arguments.needs_pairs(given) else "average")).startswith("average"):
         given["train_first"] = True
     elif given.get("merge") != "um":
         problem = f"variant {name!r} merges model by model, so it is judged after training and not after averaging"
         warn(f"{problem}: take merge='average' or 'um', or accept that by train_first=False")
-
-
-def student(freedom: int) -> float:
-    """The half width, in standard errors, of a 95 % interval by Student's t with so many degrees of freedom.
-
-    >>> [round(student(freedom), 3) for freedom in (1, 2, 9)]
-    [12.706, 4.303, 2.262]
-    """
-    if freedom < 1:
-        return math.nan
-    # With t = √freedom · tan(angle), the density of the angle is proportional to cos(angle)^(freedom - 1).
-    ends = np.linspace(0, np.pi / 2, 10_001)
-    mass = np.cumsum(np.cos((ends[1:] + ends[:-1]) / 2) ** (freedom - 1))
-    return math.sqrt(freedom) * math.tan(np.interp(0.95 * mass[-1], mass, ends[1:]))

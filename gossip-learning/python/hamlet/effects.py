@@ -28,6 +28,8 @@ def doubts(given: dict[str, Any], task: Task, counts: Array, degrees: Array | No
     asked = given.get("participation", 1) * np.count_nonzero(counts)
     if abs(max(1, round(asked)) - asked) > asked / 4 or asked < round(asked) == np.count_nonzero(counts):
         yield f"participation: {max(1, round(asked))} of the peers train in a round, not {asked:.2f}: take more peers"
+    if given.get("buffer_size", 0) > np.count_nonzero(counts):
+        yield f"buffer_size: there are only {np.count_nonzero(counts)} clients to fill it: write at most that"
     if "asynchronous" in given and not given.keys() & {"bits_per_s", "rows_per_s"}:
         yield "asynchronous: all peers have the same pace, a step in each round: give rows_per_s or bits_per_s"
     if "round_s" in given and has_clock(given) and "asynchronous" not in given:

@@ -17,12 +17,14 @@ import numpy as np
 import pandas as pd
 
 from hamlet import _native, arguments, interrupts
+from hamlet.algorithm import is_own
 from hamlet.attacks import ADAPTIVE
 from hamlet.backdoor import Backdoor, poisoned, triggered
-from hamlet.baselines import step_alone, usual_graph
+from hamlet.baselines import usual_graph
 from hamlet.checkpoint import Checkpoint, check_settings, checksum
 from hamlet.clock import Speeds
 from hamlet.data import Array, Labels, Scaling, Table, beside, is_dataset, plain
+from hamlet.driver import Driver, uses_all_links
 from hamlet.effects import doubts
 from hamlet.functions import Functions
 from hamlet.graph import links
@@ -44,10 +46,13 @@ if TYPE_CHECKING:
 # Arguments that Rust takes as they are.
 PLAIN = [
     *("partner", "weight", "parts", "cache", "tokens", "pass_through", "message_loss"),
-    *("defence_models", "defence_share", "algorithm", "participation", "train_first", "compression"),
+    *("defence_models", "defence_share", "participation", "buffer_size", "server_lr"),
+    *("train_first", "compression"),
 ]
 # The bound on a model's norm unless one is given: it only keeps sums of squares finite in 32-bit floats.
 NORM_MAX = 1e15
+# The rounds of a run that its clock ends.
+ENDLESS = 2**32 - 1
 
 
 class Experiment:
@@ -56,6 +61,10 @@ class Experiment:
     def __init__(self, given: dict[str, Any]) -> None:
         """`given` holds the arguments that are not None."""
         self.given, self.seed, self.algorithm = given, given["seed"], given["algorithm"]
+        if is_own(self.algorithm):
+            arguments.refuse(given, ["resume"], "the state of your own algorithm is not saved")
+            # Its links are those of a built-in algorithm.
+            self.algorithm = "d-psgd" if uses_all_links(given) else "gossip"
         self.settings = {name: one for name, one in given.items() if name not in ("X", "y", "test", "start", "resume")}
         self.name: str | None = given["model"] if isinstance(given["model"], str) else None
         attack = given.get("attack")
@@ -65,16 +74,14 @@ class Experiment:
         self.network: Network | None = None
         self.inputs: Inputs | None = None
         self.owners: list[Any] | None = None
+        self.rounds = given.get("rounds", ENDLESS)
+        self.splits_as_lab = getattr(given.get("resume"), "_splits_as_lab", True)
         self.world = self._read()
         self.scaling: Scaling | None = None
         self.trainer, self.answers = self._model()
         judges = "predict" in given or not isinstance(self.trainer, Functions)
         self.test = self.world.test if judges else self.world.test[:0]
         self.simulation = self._simulation(merge)
-        if given.get("attack", "none") != "none" and isinstance(share := given["byzantine"], Real):
-            honest = self.simulation.honest()
-            if share and honest.all():
-                raise ValueError(f"byzantine={share}: that share of {len(honest)} peers is nobody: write a larger one")
         self.hands = self.simulation.rows()
         self.metrics = Metrics(given.get("metrics"), self.answers, self.trainer, self.world.labels, self.test)
         self.train = self._poison(attack) if isinstance(attack, Backdoor) else self.world.train
@@ -91,8 +98,8 @@ class Experiment:
             self.attack = Attack(self.forge, given.get("attack_strength"), self.seed)
         if callable(given.get("defence")):
             self.defence = Defence(given["defence"], self.trainer, self.seed)
-            if self.algorithm == "fedavg" and "loss" in self.defence.wanted:
-                raise ValueError("defence: its function wants `loss`, and the server of FedAvg has no rows: do without")
+            if self.algorithm in ("fedavg", "fedbuff") and "loss" in self.defence.wanted:
+                raise ValueError("defence: its function wants `loss`, and a server has no rows: do without")
         self.speeds = self._speeds() if arguments.has_clock(given) else None
         placement = Placement(len(self.hands[1]), self.owners, 1 if self.speeds else given.get("round_s", 1), self.seed)
         self.sessions, self.notes = None, []
@@ -107,11 +114,15 @@ class Experiment:
         self.sampler = None
         if callable(given.get("sampler")):
             self.sampler = Sampler(given["sampler"], placement.peers, self.seed)
-        self.hooks = [hook for hook in (self.attack, self.defence, self.sampler) if hook is not None]
+        self.driver = Driver(given, self.simulation, self.trainer) if is_own(given["algorithm"]) else None
+        self.hooks = [hook for hook in (self.attack, self.defence, self.sampler, self.driver) if hook is not None]
         self.curve: list[dict[str, float]] = []
         if "resume" in given:
             self._resume(given.pop("resume"))
+        self._has_routed = bool(self.curve)
         self.simulation.connect(self.sessions, self.delays, self.speeds)
+        if not self.simulation.round():
+            self.simulation.check(self.sampler is not None)
         ends = [peer for peer, _ in self.simulation.arcs()] if "models_per_round" in given else []
         for doubt in doubts(given, self.world, self.hands[1], np.bincount(ends) if ends else None):
             warn(doubt)
@@ -137,7 +148,13 @@ class Experiment:
             self.network = Network(net, given.get("loss"), training)
         elif batching:
             raise ValueError("X: only networks learn in the batches of a DataLoader: give its dataset")
-        return Task.of(X, y, test, given.get("communities"), self._label, self.network is not None, self.seed)
+        return Task.of(X, y, test, given.get("communities"), self._label, self.network is not None, self._shuffled)
+
+    def _shuffled(self, count: int) -> Array:
+        """Rows that are split here come in the order of `hamlet-lab learn`, so that both give the same figures."""
+        if self.splits_as_lab and isinstance(self.given.get("test"), Real):
+            return _native.shuffled_rows(count, self.seed).astype(np.int64)
+        return np.random.default_rng(self.seed).permutation(count)
 
     def _poison(self, attack: Backdoor) -> Table:
         """Plants a backdoor in the rows to learn from, and has its success measured."""
@@ -199,6 +216,8 @@ class Experiment:
         options = {name: given.get(name) for name in PLAIN} | {"model": self.name, "merge": merge} | self._adversary()
         options |= {name: str(given[name]) if name in given else None for name in ("delay", "churn")}
         options |= {name: None if callable(given.get(name)) else given.get(name) for name in ("defence", "sampler")}
+        options["algorithm"] = self.algorithm
+        options["on_arrival"] = bool(given["algorithm"].on_arrival) if is_own(given["algorithm"]) else None
         options["tensors"] = [] if self.network is None else self.network.asked.copies.layout.sizes()
         own = None
         if self.trainer is not None:
@@ -269,9 +288,8 @@ class Experiment:
         if not isinstance(run, Run):
             raise ValueError(f"resume={run!r:.40}: give a run, as hamlet.learn and hamlet.load return it")
         if run._checkpoint is None:
-            causes = (
-                "it was stopped within a round, or saved without its state, as are runs whose functions keep a `memory`"
-            )
+            causes = "it was stopped within a round, by Ctrl-C or its seconds, or saved without its state"
+            causes += ", as are runs whose functions keep a `memory`"
             raise ValueError(f"resume: that run cannot go on, since {causes}: start it again")
         check_settings(run.settings, self.settings)
         state = run._checkpoint.arrays()
@@ -282,8 +300,8 @@ class Experiment:
                 "resume: that run had other rows or peers: give the same X, y, test, deal, graph, files and adversaries"
             )
         self.simulation.restore(state["simulation"])
-        if self.simulation.round() > self.given["rounds"]:
-            raise ValueError(f"rounds={self.given['rounds']}: that run has done {self.simulation.round()}: write more")
+        if self.simulation.round() > self.rounds:
+            raise ValueError(f"rounds={self.rounds}: that run has done {self.simulation.round()}: write more")
         if self.network is not None:
             self.network.asked.check_frozen(state.get("frozen"))
             self.network.restore(state["optimisers"])
@@ -308,18 +326,22 @@ class Experiment:
         for hook in self.hooks:
             hook.begin(simulation.round() + 1)
         if self.sampler is not None:
-            simulation.route(self.sampler())
-        if self.algorithm in ("central", "local"):
-            step_alone(simulation, self.trainer, self.counts)
-        else:
+            receivers = self.sampler()
+            self._has_routed = self._has_routed or any(set(to) - {peer} for peer, to in enumerate(receivers))
+            simulation.route(receivers)
+        if self.network is not None and given.get("staleness") == "normalised" and self.algorithm != "local":
+            self.network.whole_step = simulation.step_lengths()[0]
+        if self.driver is None:
             simulation.step(self.trainer, self.attack, self.defence)
-        point = simulation.measure(given["rounds"], given.get("eval_every"), given["sample"], self.trainer)
+        else:
+            simulation.step_own(self.driver, self.attack)
+        point = simulation.measure(self.rounds, given.get("eval_every"), given["sample"], self.trainer)
         if point is not None:
             if isinstance(self.answers, Native):
                 point |= {name: value * self.answers.unit for name, value in point.items() if "error" in name}
             if self.speeds is not None:
                 point["seconds"] = simulation.seconds
-            sample = point["judged_peers"] if simulation.round() == given["rounds"] else given["sample"]
+            sample = point["judged_peers"] if simulation.is_finished(self.rounds) else given["sample"]
             self.metrics.add(point, simulation, int(sample), self.seed)
             self.curve.append(point)
         return point
@@ -336,29 +358,37 @@ class Experiment:
         if self.speeds is None and last <= self.simulation.round() - 1:
             yield f"{start} round {math.ceil(last)}: take fewer or shorter rounds"
         elif self.speeds is not None and last < self.simulation.seconds:
-            yield f"{start} {last:g} s: take fewer rounds, or faster peers"
+            yield f"{start} {last:g} s: take a shorter run, or faster peers"
 
     def run(self) -> Run:
         """Takes all rounds that are left, or those until Ctrl-C."""
-        simulation, rounds = self.simulation, self.given["rounds"]
+        simulation, rounds = self.simulation, self.rounds
         checkpoint: Checkpoint | None = Checkpoint(self._state, [hook.memories for hook in self.hooks])
         for note in self.notes if self.given.get("progress", is_watched()) else ():
             print(note, file=sys.stderr)
         try:
             with (
-                Progress(rounds - simulation.round(), self.given.get("progress")) as shown,
+                Progress(
+                    None if rounds == ENDLESS else rounds - simulation.round(), self.given.get("progress")
+                ) as shown,
                 interrupts.deferred() as pressed,
             ):
-                while simulation.round() < rounds and not pressed.is_set():
+                while not simulation.is_finished(rounds) and not pressed.is_set():
                     shown.step(self._round())
         except KeyboardInterrupt:
             checkpoint = None
+        is_finished = checkpoint is not None and not pressed.is_set()
+        if self.driver is not None or (is_finished and "seconds" in self.given):
+            # No checkpoint has the state of an algorithm, and optimisers have gone on into a round that was cut short.
+            checkpoint = None
+        if self.sampler is not None and is_finished and self.curve and not self._has_routed:
+            raise ValueError("sampler: its function never returned another peer: for that, take algorithm='local'")
         for warning in [*self._outlasted_trace(), *simulation.warnings()]:
             warn(warning)
         parameters = simulation.parameters(False)
         return Run(
             curve=pd.DataFrame(self.curve),
-            finished=checkpoint is not None and not pressed.is_set(),
+            finished=is_finished,
             parameters=parameters,
             global_parameters=simulation.parameters(True) if simulation.is_gated() else parameters,
             ages=simulation.ages(False),
@@ -374,6 +404,9 @@ class Experiment:
             notes=self.notes,
             version=_native.VERSION,
             files=self.files,
+            algorithm=None if self.driver is None else self.driver.state(),
+            _splits_as_lab=self.splits_as_lab,
+            _steps_per_round=max(1.0, simulation.step_lengths()[1]),
         )
 
 

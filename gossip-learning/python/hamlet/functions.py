@@ -73,10 +73,10 @@ class Functions:
         rows, mask = (test.X[None], y[None]), np.ones((1, len(y)), np.float32)
         return np.concatenate([shaped(self.loss(model[None], rows, mask), (1,), "loss") for model in models])
 
-    def predict(self, models: Floats) -> Floats:
+    def predict(self, models: Floats, rows: list[int] | None = None) -> Floats:
         if not len(self.test):
             return np.empty((len(models), 0), np.float32)
-        answers, count = self.answer(models, self.test.X), self.labels.count
+        answers, count = self.answer(models, self.test.X if rows is None else self.test.X[rows]), self.labels.count
         if count is not None and not self.has_warned:
             for stray in answers[np.isfinite(answers) & ~np.isin(answers, np.arange(count))][:1]:
                 self.has_warned = True

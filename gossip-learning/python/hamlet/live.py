@@ -286,7 +286,7 @@ class Alone:
         assert self.loss is not None
         return shaped(self.loss(models), (len(models),), "loss")
 
-    def predict(self, models: Floats) -> Floats:
+    def predict(self, models: Floats, rows: list[int] | None = None) -> Floats:
         return np.empty((len(models), 0), np.float32)
 
     def answer(self, models: Floats, X: Array) -> Array:

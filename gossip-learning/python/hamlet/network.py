@@ -32,8 +32,9 @@ from hamlet.training import Training, Usual, by_round
 
 # The most numbers that rows, or gradients, of one call take: more would only fill memory.
 ROOM = 1 << 26
-# The most numbers in one tensor while models are judged, unless a single row needs more.
-JUDGED = 1 << 20
+# The most numbers that a layer puts out in one call, unless a single row or batch needs more. Larger tensors miss the
+# processor's cache: a convolutional network would train at half the speed of a plain loop.
+OUTPUT = 1 << 20
 # Layers that train differently in eval mode.
 BY_MODE = (nn.modules.dropout._DropoutNd, nn.modules.batchnorm._BatchNorm)
 
@@ -94,10 +95,10 @@ class Asked:
         return filled.net if isinstance(filled, Unpacking) else filled
 
     def most_rows(self, X: Tensor) -> int:
-        """How many of these rows are judged in one call."""
+        """How many of these rows go through the network in one call."""
         if X.shape[1:] not in self.widths:
             self.widths[X.shape[1:]] = probe.row_width(self.copies.judge, X)
-        return max(1, JUDGED // self.widths[X.shape[1:]])
+        return max(1, OUTPUT // self.widths[X.shape[1:]])
 
     def _over(self, models: Floats, X: Tensor, make: Callable[[Tensor, slice], Tensor]) -> Array:
         """What `make` makes of the outputs of all models on all rows, in pieces that fit into memory."""
@@ -153,6 +154,8 @@ class Network:
         self.device = Layout(self.net, []).device
         self.taken: Places | None = None
         """Among asynchronous peers, how often each model has trained. Its batches then go by that, not by the round."""
+        self.whole_step = 1.0
+        """The rounds whose normalised steps add up to a whole one. The default rate falls with whole steps."""
         self.recipe = None
         if training.optimizer is not None:
             self.recipe = Recipe(training.optimizer, net, self.net, training.lr is not None)
@@ -237,7 +240,7 @@ class Network:
         if rate is None and self.recipe is not None:
             return None
         if rate is None:
-            rate = self.usual.rates(round, self.training.plan(self.rows.counts[peers], self.least)[1])
+            rate = self.usual.rates(round / self.whole_step, self.training.plan(self.rows.counts[peers], self.least)[1])
         elif isinstance(rate, by_round):
             rate = rate.rate(round)
         elif callable(rate):
@@ -249,7 +252,7 @@ class Network:
 
     def _groups(self, sizes: Places, kinds: Places) -> Iterator[Places]:
         width = max(self.X[0].numel(), len(self.start) // 8)
-        return groups(sizes, kinds, self.pads, max(1, ROOM // width))
+        return groups(sizes, kinds, self.pads, max(1, min(ROOM // width, self.asked.most_rows(self.X))))
 
     def _batch(self, index: Places, sizes: Places, mirrored: npt.NDArray[np.bool_] | None = None) -> Batch:
         most = int(sizes.max())
@@ -288,22 +291,24 @@ class Network:
                     found[place] += float(self.objective(copies.judge(X.clone()), y)) * len(y) / len(test)
         return found
 
-    def predict(self, models: Floats) -> Floats:
+    def predict(self, models: Floats, rows: list[int] | None = None) -> Floats:
+        X = self.X_test if rows is None else self.X_test[rows]
         with self._draws(self.seed):
-            return self.asked._over(models, self.X_test, lambda out, _: self.objective.readout(out).float())
+            return self.asked._over(models, X, lambda out, _: self.objective.readout(out).float())
 
-    def misses(self, models: Floats) -> Floats:
+    def misses(self, models: Floats, rows: list[int] | None = None) -> Floats:
         """Where rows have many labels: how far each model misses each test row. The mean is that over all labels."""
+        X, y = (self.X_test, self.y_test) if rows is None else (self.X_test[rows], self.y_test[rows])
         counts = {}
 
-        def missed(out: Tensor, rows: slice) -> Tensor:
-            off, counted = self.objective.misses(self.objective.readout(out), self.y_test[rows])
-            counts[rows.start] = float(counted.sum())
+        def missed(out: Tensor, some: slice) -> Tensor:
+            off, counted = self.objective.misses(self.objective.readout(out), y[some])
+            counts[some.start] = float(counted.sum())
             return off
 
         with self._draws(self.seed):
-            found = self.asked._over(models, self.X_test, missed)
-        return found * np.float32(len(self.y_test) / max(1.0, sum(counts.values())))
+            found = self.asked._over(models, X, missed)
+        return found * np.float32(len(y) / max(1.0, sum(counts.values())))
 
     def answer(self, models: Floats, X: Array) -> Array:
         return self.asked.answer(models, X)

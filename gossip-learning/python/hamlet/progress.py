@@ -19,8 +19,9 @@ def is_watched() -> bool:
 class Progress:
     """A line that grows: tqdm's if that is installed, else a plain one."""
 
-    def __init__(self, rounds: int, show: bool | None) -> None:
-        self.rounds, self.round, self.error = rounds, 0, ""
+    def __init__(self, rounds: int | None, show: bool | None, unit: str = "round") -> None:
+        """The number of `rounds` is not known where a clock ends the run."""
+        self.rounds, self.round, self.error, self.unit = rounds, 0, "", unit
         self.show = is_watched() if show is None else show
         self.told = 0.0
         self.bar: Any = None
@@ -29,24 +30,29 @@ class Progress:
                 from tqdm import tqdm
             except ImportError:
                 return
-            self.bar = tqdm(total=rounds, unit="round", file=sys.stderr, leave=False)
+            self.bar = tqdm(total=rounds, unit=unit, file=sys.stderr, leave=False)
 
     def __enter__(self) -> Progress:
         return self
 
     def step(self, point: dict[str, float] | None) -> None:
         """Tells of one more round, and of its errors if it was judged."""
-        self.round += 1
-        if not self.show:
-            return
         if point is not None and not math.isnan(point["error_mean"]):
             self.error = f"error {point['error_mean']:.4f}"
+            self.error += f" after {point['seconds']:.4g} s" if "seconds" in point else ""
+        self.move_to(self.round + 1)
+
+    def move_to(self, done: int) -> None:
+        """Tells that so many units are done."""
+        more, self.round = done - self.round, done
         if self.bar is not None:
             self.bar.set_postfix_str(self.error, refresh=False)
-            self.bar.update()
-        elif time.monotonic() > self.told + 0.1:
+            self.bar.update(more)
+        elif self.show and time.monotonic() > self.told + 0.1:
             self.told = time.monotonic()
-            sys.stderr.write(f"\rround {self.round}/{self.rounds}  {self.error} ")
+            count = f"round {done}/{self.rounds}" if self.rounds else f"round {done}"
+            count = f"{done / self.rounds:.0%}" if self.unit == "%" and self.rounds else count
+            sys.stderr.write(f"\r{count}  {self.error} ")
             sys.stderr.flush()
 
     def __exit__(
@@ -55,5 +61,5 @@ class Progress:
         if self.bar is not None:
             self.bar.close()
         elif self.show:
-            sys.stderr.write("\r" + " " * 50 + "\r")
+            sys.stderr.write("\r" + " " * 60 + "\r")
             sys.stderr.flush()

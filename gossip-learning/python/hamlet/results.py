@@ -50,10 +50,11 @@ class Run:
     `error_mean` is that of (local) models on rows of their peer's own community, `error_worst_community` the mean of
     the worst one, `global_error_mean` that of global models on all test rows. Traffic counts from the first round on.
     `error_online_mean` leaves out the peers that are offline. `worst_peer` has the largest error, `error_worst_peer`,
-    of the `judged_peers`: a sample, and in the last round all honest peers.
+    of the `judged_peers`: a sample, and in the last round all honest peers. The last round of a large run takes its
+    means from a sample too, and looks for the worst among all.
     """
     finished: bool
-    """Whether all rounds were done."""
+    """Whether all its rounds or seconds were done."""
     parameters: Floats
     """The newest model of each peer, a row each."""
     global_parameters: Floats
@@ -80,6 +81,11 @@ class Run:
     """The version of Hamlet that ran it; empty in the files of earlier ones."""
     files: dict[str, str] = field(default_factory=dict)
     """The SHA-256 of each file of its graph, trace and pings."""
+    algorithm: Any = None
+    """The run's copy of your own algorithm; of a `PeerAlgorithm`, a list of each peer's. No file has it."""
+    _steps_per_round: float = 1.0
+    _splits_as_lab: bool = True
+    """False for the runs of releases in which NumPy shuffled the rows."""
 
     def __repr__(self) -> str:
         rounds = int(self.curve["round"].iloc[-1]) if len(self.curve) else 0
@@ -140,8 +146,9 @@ class Run:
             return module(newest)
         return Model(newest, lambda X: self.predict(X, peer, kind))
 
-    def plot(self, ax: Any = None, *, x: str = "round") -> Any:
-        """Draws errors by `round`, `bytes` or another column, and returns the axes of Matplotlib."""
+    def plot(self, ax: Any = None, *, x: str | None = None) -> Any:
+        """Draws errors by `seconds`, without a clock by `round`, or by another column; returns Matplotlib's axes."""
+        x = x or ("seconds" if "seconds" in self.curve else "round")
         if x not in self.curve:
             raise ValueError(f"there is no column {x!r}: the curve has {', '.join(self.curve.columns)}")
         ax = ax or new_axes()
@@ -173,6 +180,7 @@ class Run:
             "notes": np.array(self.notes, dtype=str),
             "version": np.array(self.version),
             "files": np.array(json.dumps(self.files)),
+            "splits_as_lab": np.array(self._splits_as_lab),
             "ages": self.ages,
             "honest": self.honest,
             "communities": self.communities,
@@ -221,6 +229,9 @@ def load(path: str | os.PathLike[str], model: Any = None) -> Run:
     if not {"settings", "parameters", "curve"} <= kept.keys():
         raise ValueError(f"{place} holds no run: make one by run.save()")
     settings = json.loads(str(kept["settings"]))
+    if settings.get("asynchronous"):
+        # Releases that had no choice of the rule had this one.
+        settings.setdefault("staleness", "polynomial:a=1")
     labels = Labels(kept.get("classes"))
     answers: Answers | None = None
     if "mean" in kept:
@@ -250,6 +261,7 @@ def load(path: str | os.PathLike[str], model: Any = None) -> Run:
         notes=[str(note) for note in kept.get("notes", [])],
         version=str(kept.get("version", "")),
         files=json.loads(str(kept.get("files", "{}"))),
+        _splits_as_lab=bool(kept.get("splits_as_lab", False)),
     )
 
 

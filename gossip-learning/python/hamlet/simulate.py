@@ -6,7 +6,8 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from hamlet import arguments
+from hamlet import _native, arguments
+from hamlet.algorithm import Algorithm, PeerAlgorithm
 from hamlet.backdoor import Backdoor
 from hamlet.experiment import Experiment
 from hamlet.results import Run, is_network
@@ -36,9 +37,12 @@ def learn(
     scale: bool | None = None,
     peers: int | None = None,
     deal: Any = None,
-    rounds: int = 400,
-    algorithm: str = "gossip",
+    rounds: int | None = None,
+    seconds: float | None = None,
+    algorithm: str | Algorithm | PeerAlgorithm | type[Algorithm | PeerAlgorithm] = "gossip",
     participation: float | None = None,
+    buffer_size: int | None = None,
+    server_lr: float | None = None,
     train_first: bool | None = None,
     compression: str | None = None,
     models_per_round: int | None = None,
@@ -62,10 +66,12 @@ def learn(
     rows_per_s: float | Sequence[float] | Mapping[Any, float] | None = None,
     server_bits_per_s: float | None = None,
     asynchronous: bool | None = None,
+    staleness: str | None = None,
     deadline_s: float | None = None,
     byzantine: float | Sequence[int] | None = None,
     attack: str | Backdoor | Callable[..., Any] | None = None,
     attack_strength: float | None = None,
+    attack_pace: float | None = None,
     defence: str | Callable[..., Any] | None = None,
     defence_models: int | None = None,
     defence_share: float | None = None,
@@ -117,9 +123,14 @@ def learn(
         peers: The number of peers; one for each row if not given.
         deal: Who owns which rows: `one` each, `even`, by `community`, or with skewed labels, `dirichlet:0.3`; an
             owner for each row, any label; or, for each peer, a list of places in X.
-        rounds: The number of rounds. In each, every peer that is online sends its model and learns.
-        algorithm: `gossip`, or a baseline: `central`, `local`, `fedavg`, `d-psgd`, `epidemic`.
+        rounds: The number of rounds, 400 if not given. In each, every peer that is online sends its model and learns.
+        seconds: In place of `rounds`, the simulated time at which the run ends. It needs `rows_per_s` or asynchronous
+            peers. A synchronous round that would end later does not count.
+        algorithm: `gossip`, or a baseline: `central`, `local`, `fedavg`, `fedbuff`, `d-psgd`, `epidemic`. Or your own:
+            a subclass of `hamlet.Algorithm` or `hamlet.PeerAlgorithm`, or an instance of one.
         participation: The share of the online peers that FedAvg chooses in each round; all if not given.
+        buffer_size: The changes of clients that the server of FedBuff averages in a step; 10 if not given.
+        server_lr: The factor of that mean. If not given, one change of each client adds up to one round of FedAvg.
         train_first: Whether gossip and D-PSGD train before they send, so that models are judged after averaging, as
             those of FedAvg and epidemic learning are. Otherwise a round ends with training.
         compression: What peers send of a model: a random share of its parameters, `subsample:0.1`; those that changed
@@ -155,10 +166,15 @@ def learn(
             a column `seconds`, in which a round lasts until its slowest peer is done, and a trace follows these
             seconds. A Series or a dictionary goes by the owners' names, or by the peers' numbers.
         rows_per_s: The rows that all peers, or each, learn from in a second.
-        server_bits_per_s: The bandwidth of the server of FedAvg; unlimited if not given.
+        server_bits_per_s: The bandwidth of the server of FedAvg or FedBuff; unlimited if not given.
         asynchronous: Whether each peer trains, sends and averages at its own pace, by `rows_per_s` and `bits_per_s`.
             A model arrives after its transfer and half the ping. A round is then a unit of time, `round_s`.
-        deadline_s: How long the server of FedAvg waits in a round. It averages the models that are back by then.
+        staleness: How much the step of an asynchronous peer counts. By default, `normalised`, for its length, so that
+            peers with few rows or fast machines do not outweigh others. Or, as in FedAsync, by the τ merges that it has
+            missed: in full, `constant`; divided by (τ + 1)^a, `polynomial:a=0.5`; or by a(τ - b) + 1, `hinge:a=10,b=4`.
+            FedBuff takes `polynomial` by default.
+        deadline_s: How long the server of FedAvg waits in a round. It averages the models that are back by then. With a
+            clock and `message_loss` or a `trace` it needs one.
         byzantine: The share of the peers that are Byzantine, or a list of their numbers.
         attack: What they do, such as `little-is-enough`; a wrong name lists all. Or a function that returns what they
             send in a round, one model for all M messages, [P], or for each, [M, P]. It gets the arguments that it
@@ -166,6 +182,7 @@ def learn(
             receiver, [M, P]; their numbers `senders` and `receivers`; `strength`; `round`; `rng`; and a dict `memory`.
             Or a `hamlet.Backdoor`.
         attack_strength: The strength of the attack, such as the z of `little-is-enough`.
+        attack_pace: How many times as fast as honest ones the Byzantine peers train and send, among asynchronous peers.
         defence: How honest peers merge, such as `jury`; a wrong name lists all. Or a function that returns one peer's
             merged model, [P]. It gets the arguments that it names: `own`, [P]; `received`, [K, P]; `senders`; `peer`;
             `loss(models)`, on the peer's rows; `round`; `rng`; and a dict `memory` of this peer. Under FedAvg the
@@ -177,7 +194,8 @@ def learn(
             If not given, 1e15, which only prevents overflow.
         metrics: Further columns of the curve, as a list or by name: `train_loss`, `test_loss`, `function(y, predicted)`
             such as scikit-learn's `f1_score`, or `function(y, outputs)` for the model's raw outputs.
-        sample: The number of honest peers that are judged each time. The last round judges all.
+        sample: The number of honest peers that are judged each time. The last round judges all; if peers times
+            test rows exceed 2²², only by 64 rows each, to find the worst.
         eval_every: Models are judged every so many rounds, and after the last. If not given, in each of the first 100
             rounds, every tenth up to 1,000, and so on.
         resume: A run to go on from, until `rounds` are done in all. Give the same other arguments as then.
@@ -199,8 +217,15 @@ def learn(
     [1.0, 2.0, 3.0]
     """
     given = {name: value for name, value in locals().items() if value is not None}
-    if not asynchronous:
+    if algorithm == "fedbuff":
+        given.setdefault("asynchronous", True)
+    elif not asynchronous:
         given.pop("asynchronous", None)
+    if seconds is None:
+        given.setdefault("rounds", 400)
     arguments.check_model(given, is_network(model))
     arguments.check_run(given)
+    if "asynchronous" in given and isinstance(algorithm, str):
+        usual = _native.usual_staleness(algorithm)
+        given.setdefault("staleness", getattr(resume, "settings", {}).get("staleness", usual))
     return Experiment(given).run()

@@ -82,12 +82,14 @@ class Task:
         communities: Any,
         label: Callable[[Array, Array], Labels],
         for_network: bool,
-        seed: int,
+        shuffled: Callable[[int], Places],
     ) -> Task:
-        """Reads what the arguments of `hamlet.learn` hold; `label` says what the labels of some rows are."""
+        """Reads what the arguments of `hamlet.learn` hold; `label` says what the labels of some rows are, and
+        `shuffled` puts so many rows in order.
+        """
         given, columns = Given.of(X, y, communities, for_network), column_names(X)
         count, homes = len(given.X), given.communities
-        order = np.random.default_rng(seed).permutation(count)
+        order = shuffled(count)
         if not isinstance(test, tuple):
             if not (isinstance(test, Real) and 0 <= float(test) < 1):
                 raise ValueError(f"test={test!r:.40}: write a share from 0 to below 1, or (X_test, y_test)")

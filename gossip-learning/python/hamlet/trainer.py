@@ -32,8 +32,8 @@ class Trainer(Protocol):
     def losses(self, peers: Whole, models: Floats) -> Floats:
         """The mean loss of each model on the rows of the peer beside it."""
 
-    def predict(self, models: Floats) -> Floats:
-        """The labels that each model gives to all test rows."""
+    def predict(self, models: Floats, rows: list[int] | None = None) -> Floats:
+        """The labels that each model gives to the test rows at these places, or to all."""
 
     def answer(self, models: Floats, X: npt.NDArray[Any]) -> npt.NDArray[Any]:
         """The labels that each model gives to other rows."""

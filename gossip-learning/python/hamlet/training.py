@@ -39,7 +39,7 @@ class Usual:
         """For classes, or for a regression on numbers of this root mean square."""
         return cls(1.0, 2.0) if scale is None else cls(0.1, 2 * max(scale, 1.0))
 
-    def rates(self, round: int, steps: Places) -> Any:
+    def rates(self, round: float, steps: Places) -> Any:
         """The rates of peers that take so many steps in this round.
 
         Models learn most while the rate is high, and agree once it is low. It does not depend on the length of the run,

@@ -15,7 +15,7 @@ _subject: ContextVar[tuple[str, set[str]]] = ContextVar("subject")
 @contextmanager
 def about(subject: str, said: set[str]) -> Iterator[None]:
     """Begins warnings with their subject, and gives only those that are new to `said`."""
-    token = _subject.set((f"{subject}: ", said))
+    token = _subject.set((subject and f"{subject}: ", said))
     try:
         yield
     finally:

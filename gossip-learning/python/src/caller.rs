@@ -23,6 +23,8 @@ pub struct Caller<'a> {
     pub has_adversaries: bool,
     /// Whether rows have several labels, so that the trainer tells how far models miss them.
     pub has_many_labels: bool,
+    /// The test rows to judge by, if not all.
+    pub focus: Option<Vec<u32>>,
 }
 
 impl Caller<'_> {
@@ -73,9 +75,14 @@ impl Trainer for Caller<'_> {
         })
     }
 
+    fn focus(&mut self, rows: Option<&[u32]>) -> bool {
+        self.focus = rows.map(<[u32]>::to_vec);
+        true
+    }
+
     fn predict(&mut self, models: &[f32]) -> PyResult<Vec<f32>> {
         Python::attach(|py| {
-            let given = (self.array(py, models)?,);
+            let given = (self.array(py, models)?, &self.focus);
             let labels = self.trainer.call_method1(py, "predict", given)?;
             let labels: PyReadonlyArray2<'_, f32> = labels.extract(py)?;
             let labels = labels.as_slice()?.iter();
@@ -88,7 +95,7 @@ impl Trainer for Caller<'_> {
             return Ok(None);
         }
         Python::attach(|py| {
-            let given = (self.array(py, models)?,);
+            let given = (self.array(py, models)?, &self.focus);
             let misses = self.trainer.call_method1(py, "misses", given)?;
             let misses: PyReadonlyArray2<'_, f32> = misses.extract(py)?;
             Ok(Some(misses.as_slice()?.to_vec()))

@@ -1,6 +1,7 @@
 //! The compiled half of the Python package `hamlet`: it reads options, deals rows, and runs rounds without the
 //! interpreter's lock. The Python half (`hamlet/`) prepares arrays and calls it.
 
+mod algorithm;
 mod caller;
 mod files;
 mod hooks;
@@ -8,8 +9,13 @@ mod options;
 mod simulation;
 mod world;
 
-use hamlet_gossip_learning::{Row, model::Model, plan::Plan, stored};
-use numpy::{PyArray2, PyReadonlyArray2, PyUntypedArrayMethods};
+use hamlet_gossip_learning::{
+    Row, data,
+    model::Model,
+    plan::{self, Plan},
+    stored,
+};
+use numpy::{PyArray1, PyArray2, PyReadonlyArray2, PyUntypedArrayMethods};
 use options::Labels;
 use pyo3::prelude::*;
 
@@ -41,13 +47,29 @@ fn predict<'py>(
     Ok(PyArray2::from_vec2(py, &answers)?)
 }
 
+/// The order of so many rows under a seed, as `hamlet-lab learn` has it.
+#[pyfunction]
+fn shuffled_rows(py: Python<'_>, rows: usize, seed: u64) -> Bound<'_, PyArray1<u32>> {
+    PyArray1::from_vec(py, data::shuffled_rows(rows, seed))
+}
+
+/// The rule for stale steps of an algorithm if none is asked for.
+#[pyfunction]
+fn usual_staleness(algorithm: &str) -> &'static str {
+    plan::usual_staleness(Some(algorithm))
+}
+
 #[pymodule]
 fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add("VERSION", env!("CARGO_PKG_VERSION"))?;
     module.add("FORMAT", stored::FORMAT)?;
+    module.add_class::<algorithm::NativeTrainer>()?;
+    module.add_function(wrap_pyfunction!(algorithm::sum_rows, module)?)?;
     module.add_class::<simulation::Simulation>()?;
     module.add_function(wrap_pyfunction!(files::read_graph, module)?)?;
     module.add_function(wrap_pyfunction!(files::read_pings, module)?)?;
     module.add_function(wrap_pyfunction!(files::read_trace, module)?)?;
+    module.add_function(wrap_pyfunction!(shuffled_rows, module)?)?;
+    module.add_function(wrap_pyfunction!(usual_staleness, module)?)?;
     module.add_function(wrap_pyfunction!(predict, module)?)
 }

@@ -2,8 +2,8 @@
 
 use hamlet_gossip_learning::{
     Task,
-    arena::{self, Algorithm, Arena, Clock, Latencies},
-    plan::{Plan, PlanError},
+    arena::{self, Arena, Clock, Latencies, Trigger},
+    plan::{self, Plan, PlanError},
 };
 use pyo3::{exceptions::PyValueError, prelude::*};
 
@@ -33,7 +33,11 @@ pub struct Options {
     /// The share of Byzantine peers that a classic defence assumes.
     pub defence_share: Option<f64>,
     pub algorithm: String,
+    /// For an algorithm of the user's own: whether its peers take a step on arrival.
+    pub on_arrival: Option<bool>,
     pub participation: Option<f64>,
+    pub buffer_size: Option<usize>,
+    pub server_lr: Option<f32>,
     pub train_first: Option<bool>,
     pub compression: Option<String>,
     /// The sizes of a network's parameters.
@@ -44,25 +48,33 @@ pub struct Options {
 #[derive(FromPyObject)]
 pub struct Speeds {
     work_s: Vec<f64>,
+    rows: Vec<f64>,
     bits_per_s: Vec<f64>,
     server_bits_per_s: f64,
     deadline_s: Option<f64>,
     is_asynchronous: bool,
     round_s: Option<f64>,
+    until_s: Option<f64>,
+    staleness: String,
+    attack_pace: f64,
 }
 
 impl Speeds {
     /// The same for the library.
-    pub fn clock(self, delays_s: Option<Latencies>) -> Clock {
-        Clock {
+    pub fn clock(self, delays_s: Option<Latencies>) -> PyResult<Clock> {
+        Ok(Clock {
             work_s: self.work_s,
+            rows: self.rows,
             bits_per_s: self.bits_per_s,
             server_bits_per_s: self.server_bits_per_s,
             delays_s,
             deadline_s: self.deadline_s,
             is_asynchronous: self.is_asynchronous,
             round_s: self.round_s,
-        }
+            until_s: self.until_s,
+            staleness: plan::staleness(&self.staleness).map_err(|problem| explain(&problem))?,
+            attack_pace: self.attack_pace,
+        })
     }
 }
 
@@ -88,12 +100,9 @@ impl Options {
 
     /// The algorithm and its compression.
     pub fn of_arena(&self) -> PyResult<arena::Options> {
-        let algorithm = match &self.algorithm[..] {
-            "epidemic" => Algorithm::Epidemic,
-            "d-psgd" => Algorithm::DPsgd,
-            "fedavg" => Algorithm::FedAvg(self.participation.unwrap_or(1.0)),
-            _ => Algorithm::Gossip,
-        };
+        let buffer = (self.buffer_size, self.server_lr);
+        let algorithm = plan::algorithm(Some(&self.algorithm), self.participation, buffer);
+        let algorithm = algorithm.map_err(|problem| explain(&problem))?;
         let compression = self.compression.as_ref().map(|text| {
             let wrong = |problem| PyValueError::new_err(format!("compression={text:?}: {problem}"));
             text.parse().map_err(wrong)
@@ -103,6 +112,10 @@ impl Options {
             trains_first: self.train_first.unwrap_or(false),
             compression: compression.transpose()?,
             tensors: self.tensors.clone(),
+            protocol: self.on_arrival.map(|on_arrival| match on_arrival {
+                true => Trigger::Arrival,
+                false => Trigger::Timer,
+            }),
             ..arena::Options::default()
         })
     }

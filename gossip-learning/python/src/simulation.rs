@@ -1,29 +1,28 @@
 //! A network of learning peers between two rounds.
 
 use crate::{
+    algorithm::{Driver, NativeTrainer},
     caller::Caller,
     hooks,
     options::{Options, Speeds, explain},
     world::{Given, Stage, Table, table},
 };
 use hamlet_gossip_learning::{
-    Partition, Task,
+    Task,
     arena::{Availability, Coverage, Forge, Hooks, Kind, Latencies, Merge, Share},
     experiment::{Experiment, Point, is_measured},
     model::{Foreign, Learner, Model},
     plan::Plan,
     stored,
-    trainer::{LocalStep, Native, Trainer},
+    trainer::Native,
 };
-use numpy::{
-    PyArray1, PyArray2, PyArrayMethods, PyReadonlyArray1, PyReadonlyArray2, PyReadwriteArray2,
-};
+use numpy::{PyArray1, PyArray2, PyArrayMethods, PyReadonlyArray1, PyReadonlyArray2};
 use pyo3::{
     exceptions::{PyMemoryError, PyValueError},
     prelude::*,
     types::PyDict,
 };
-use std::{collections::BTreeSet, fmt::Display};
+use std::{fmt::Display, sync::Arc};
 
 /// A model of the user's own: what all peers start from, and the largest norm of an honest one.
 type Own<'py> = (PyReadonlyArray1<'py, f32>, f32);
@@ -31,7 +30,7 @@ type Own<'py> = (PyReadonlyArray1<'py, f32>, f32);
 /// All peers, their rows and their links.
 #[pyclass(module = "hamlet._native")]
 pub struct Simulation {
-    stage: Stage,
+    stage: Arc<Stage>,
     experiment: Experiment,
     options: Options,
     has_many_labels: bool,
@@ -86,7 +85,7 @@ impl Simulation {
         options.tune(&mut experiment.arena)?;
         Ok(Simulation {
             experiment,
-            stage,
+            stage: Arc::new(stage),
             options,
             has_many_labels: given.has_many_labels,
         })
@@ -111,16 +110,33 @@ impl Simulation {
         let delays = delays.as_ref().map(|delays| delays.as_array());
         let delays = delays.map(|all| Latencies::new(all.nrows(), |from, to| all[[from, to]]));
         match speeds {
-            Some(speeds) => options.clock = Some(speeds.clock(delays)),
+            Some(speeds) => options.clock = Some(speeds.clock(delays)?),
             None => options.latencies = delays,
         }
         let set = arena.set_options(options);
         set.map_err(|problem| PyValueError::new_err(problem.to_string()))
     }
 
+    /// Refuses a run whose figures would mislead. If it `will_route`, nobody knows yet how many models a defence gets.
+    fn check(&self, will_route: bool) -> PyResult<()> {
+        let arena = &self.experiment.arena;
+        let checked = arena.check().and_then(|()| match will_route {
+            true => Ok(()),
+            false => arena.check_defence(self.stage.world()),
+        });
+        checked.map_err(|problem| PyValueError::new_err(problem.to_string()))
+    }
+
+    /// How many median steps a whole step lasts, and how many a round does.
+    fn step_lengths(&self) -> (f64, f64) {
+        self.experiment.arena.step_lengths()
+    }
+
     /// Replaces the rows to learn from by as many others, with the same owners.
     fn replace_rows(&mut self, rows: Table<'_>) -> PyResult<()> {
-        self.stage.data.train = table(&rows, self.stage.data.task)?.0;
+        let stage = Arc::get_mut(&mut self.stage);
+        let stage = stage.ok_or_else(|| PyValueError::new_err("a trainer has the rows already"))?;
+        stage.data.train = table(&rows, stage.data.task)?.0;
         Ok(())
     }
 
@@ -157,6 +173,29 @@ impl Simulation {
         })
     }
 
+    /// One round of an algorithm of the user's own.
+    fn step_own(
+        &mut self,
+        py: Python<'_>,
+        driver: Py<PyAny>,
+        attack: Option<Py<PyAny>>,
+    ) -> PyResult<()> {
+        let (world, arena) = (self.stage.world(), &mut self.experiment.arena);
+        py.detach(|| {
+            let mut forge = attack.as_ref().map(hooks::attack);
+            let forge = forge.as_mut().map(|forge| forge as Forge<'_, PyErr>);
+            arena.step_own(world, &mut Driver(&driver), forge)
+        })
+    }
+
+    /// What trains a model of Hamlet's own for such an algorithm.
+    fn trainer(&self) -> NativeTrainer {
+        NativeTrainer {
+            stage: self.stage.clone(),
+            learner: self.experiment.arena.learner().clone(),
+        }
+    }
+
     /// Sets the receivers of each peer for the next round.
     fn route(&mut self, receivers: Vec<Vec<u32>>) -> PyResult<()> {
         let set = self.experiment.arena.route(receivers);
@@ -174,38 +213,9 @@ impl Simulation {
         self.experiment.arena.set_seconds(seconds);
     }
 
-    /// Counts a round without messages, which ended in these models: one for each peer, or one for all.
-    fn adopt(
-        &mut self,
-        models: PyReadonlyArray2<'_, f32>,
-        ages: PyReadonlyArray1<'_, u32>,
-    ) -> PyResult<()> {
-        (self.experiment.arena).adopt_round(models.as_slice()?, ages.as_slice()?, 0);
-        Ok(())
-    }
-
-    /// Lets models of Hamlet's own take a step, in place: one model for each peer, or a single one on the rows of all.
-    fn train(
-        &self,
-        mut models: PyReadwriteArray2<'_, f32>,
-        ages: PyReadonlyArray1<'_, u32>,
-    ) -> PyResult<()> {
-        let (ages, mut world) = (ages.as_slice()?, self.stage.world());
-        let pooled;
-        if ages.len() < world.partition.peers() {
-            let hands = (0..world.partition.peers()).map(|peer| world.partition.rows(peer));
-            let rows: BTreeSet<u32> = hands.flatten().copied().collect();
-            pooled = Partition::new([(Vec::from_iter(rows), 0)]);
-            world.partition = &pooled;
-        }
-        let step = |(peer, &age)| LocalStep {
-            peer,
-            age,
-            mirrored: false,
-        };
-        let steps: Vec<LocalStep> = (0..).zip(ages).map(step).collect();
-        let mut trainer = Native::new(self.experiment.arena.learner(), world);
-        Ok(trainer.learn(&steps, models.as_slice_mut()?)?)
+    /// Whether so many rounds are done, or the clock has ended the run.
+    fn is_finished(&self, rounds: u32) -> bool {
+        self.experiment.is_finished(rounds)
     }
 
     /// The number of rounds that are done.
@@ -277,8 +287,8 @@ impl Simulation {
         trainer: Option<Py<PyAny>>,
     ) -> PyResult<Option<Bound<'py, PyDict>>> {
         let round = self.round();
-        if round != rounds && !every.map_or(is_measured(round), |every| round.is_multiple_of(every))
-        {
+        let is_due = every.map_or(is_measured(round), |every| round.is_multiple_of(every));
+        if !is_due && !self.is_finished(rounds) {
             return Ok(None);
         }
         let caller = trainer.as_ref().map(|trainer| self.caller(trainer, round));
@@ -382,6 +392,7 @@ impl Simulation {
             kind: Kind::Global,
             has_adversaries: arena.settings().byzantine > 0.0,
             has_many_labels: self.has_many_labels,
+            focus: None,
         }
     }
 }

@@ -83,7 +83,7 @@ def test_columns_are_found_by_name(halves: Rows, tmp_path: Path) -> None:
         ("defence_models", {"defence_models": 8, "defence": "krum", "models_per_round": 2}),
         ("defence_share", {"defence_share": 0.2, "defence": "jury"}),
         ("participation", {"participation": 0.5}),
-        ("churn", {"churn": 0.1, "algorithm": "local"}),
+        ("churn", {"churn": 0.1, "algorithm": "central"}),
         ("delay", {"delay": 1, "algorithm": "fedavg"}),
         ("train_first", {"train_first": False, "algorithm": "epidemic"}),
         ("round_s", {"round_s": 10}),

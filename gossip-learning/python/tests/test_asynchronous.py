@@ -57,7 +57,7 @@ def test_equal_peers_without_delay_learn_the_models_of_rounds(halves: Rows, opti
 
 
 def test_each_peer_steps_at_its_own_pace() -> None:
-    run = counting(4, asynchronous=True, sampler=lambda: None, rows_per_s=[1, 4, 0.4, 1], rounds=10)
+    run = counting(4, asynchronous=True, algorithm="local", rows_per_s=[1, 4, 0.4, 1], rounds=10)
     assert run.parameters.diagonal().tolist() == [10, 40, 4, 10] and run.curve["seconds"].iloc[-1] == 10
     # Two messages take 2 s beside 1 s of training, or 0.5 s.
     lines = {"rows_per_s": 1, "bits_per_s": [800, 3200, 3200], "round_s": 3, "rounds": 4}
@@ -80,8 +80,49 @@ def test_a_downlink_takes_one_model_after_another_and_drops_the_rest() -> None:
 
 
 def test_a_fast_sender_counts_once_in_a_merge() -> None:
-    found = heard(3, sampler=lambda peer: {0: 1}.get(peer), rows_per_s=[5, 1, 1], rounds=2)
-    assert found == [(1, 1, 0, 5), (2, 1, 0, 10)]
+    world: Any = {"sampler": lambda peer: {0: 1}.get(peer), "rows_per_s": [5, 1, 1], "staleness": "constant"}
+    assert counting(3, asynchronous=True, rounds=1, **world).parameters[1, :2].tolist() == [2.5, 0.5]
+
+
+def test_under_a_defence_each_sender_has_one_turn_in_a_step_whatever_its_pace() -> None:
+    world: Any = {"sampler": lambda peer: {0: 1}.get(peer), "rounds": 2}
+    assert heard(3, rows_per_s=[5, 1, 1], **world) == [(1, 1, 0, 1), (2, 1, 0, 2)]
+    world |= {"rows_per_s": 1, "byzantine": [0], "attack": lambda own: own, "attack_pace": 5}
+    assert heard(3, **world) == [(1, 1, 0, 5), (2, 1, 0, 10)]
+    run = counting(3, asynchronous=True, defence="median", **world)
+    assert run.curve[["messages", "refused"]].iloc[-1].tolist() == [10, 8]
+
+
+@pytest.mark.parametrize(("attack", "defence"), [("label-flip", "jury"), ("sign-flip", "jury"), ("gaussian", "median")])
+def test_attackers_gain_nothing_by_being_ten_times_as_fast(attack: str, defence: str) -> None:
+    world: Any = {"peers": 40, "deal": "even", "rounds": 30, "asynchronous": True, "rows_per_s": 100, "seed": 11}
+    world |= {"byzantine": 0.2, "attack": attack, "defence": defence, "models_per_round": 10, "eval_every": 30}
+    X, y = load_digits(return_X_y=True)
+    usual, fast = (hamlet.learn("logistic", X, y, attack_pace=pace, **world).error for pace in (1, 10))
+    assert fast < usual + 0.02 < 0.12, "seed 11"
+
+
+@pytest.mark.parametrize("model", ["logistic", "mlp:hidden=16"])
+@pytest.mark.parametrize("defence", [None, "jury"])
+def test_a_site_with_half_of_all_rows_counts_as_in_rounds(model: str, defence: str | None) -> None:
+    rng = np.random.default_rng(12)
+    y = rng.choice(3, 2000, p=[0.5, 0.25, 0.25])
+    X = rng.normal(size=(2000, 5)) + 3 * np.eye(5)[y]
+    world: Any = {"deal": np.where(y, rng.integers(1, 12, 2000), 0), "rows_per_s": 100, "seconds": 400}
+    world |= {"defence": defence, "seeds": [12, 13], "eval_every": 10_000}
+    errors = hamlet.compare(model, X, y, variants={"rounds": {}, "own pace": {"asynchronous": True}}, **world).table()
+    assert errors["mean"]["own pace"] < errors["mean"]["rounds"] + 0.03, f"seeds 12 and 13: {errors}"
+
+
+def test_a_step_is_timed_by_the_receivers_that_get_its_model() -> None:
+    world: Any = {"rows_per_s": 1, "bits_per_s": [400, np.inf, np.inf], "round_s": 1, "rounds": 9}
+    found = heard(3, sampler=lambda peer, round: [1, 2] if (peer, round) == (0, 2) else None, **world)
+    assert found == [(6, 1, 0, 2), (6, 2, 0, 2)]
+
+
+def test_a_peer_without_rows_keeps_the_usual_pace(halves: Rows) -> None:
+    world: Any = {"deal": [range(200), [], range(200, 400)], "test": halves, "rows_per_s": 100, "bits_per_s": 1e9}
+    assert hamlet.learn("logistic", *halves, asynchronous=True, rounds=4, **world).curve["messages"].iloc[-1] == 24
 
 
 def test_a_straggler_trains_the_model_that_it_began_with_and_merges_meanwhile() -> None:
@@ -96,8 +137,9 @@ def test_a_straggler_trains_the_model_that_it_began_with_and_merges_meanwhile() 
     assert hamlet.learn(step, np.eye(3), [0.0, 1, 2], rounds=3, **world).parameters[2].tolist() == [3, 0, 0]
     world["defence"] = lambda own, received: np.maximum(own, received[0])
     # Its step has missed three merges.
-    assert hamlet.learn(step, np.eye(3), [0.0, 1, 2], rounds=4, **world).parameters[2].tolist() == [4, 0, 0.25]
-    assert trained == [[0, 0, 0]]
+    for rule, share in {None: 1, "polynomial": 0.5, "polynomial:a=1": 0.25, "hinge:a=7,b=2": 0.125}.items():
+        run = hamlet.learn(step, np.eye(3), [0.0, 1, 2], rounds=4, staleness=rule, **world)
+        assert run.parameters[2].tolist() == [4, 0, share] and trained.pop() == [0, 0, 0] and not trained
 
 
 def test_a_slow_uplink_sends_the_model_that_it_had_when_its_training_ended() -> None:
@@ -189,7 +231,12 @@ def test_a_client_that_leaves_misses_the_deadline_and_one_that_nobody_meets_is_n
     ("options", "message"),
     [
         ({"asynchronous": True, "algorithm": "fedavg"}, "^asynchronous: .*deadline_s="),
-        ({"asynchronous": True, "algorithm": "local"}, "^asynchronous: algorithm='local' has no use"),
+        ({"asynchronous": True, "algorithm": "central"}, "^asynchronous: algorithm='central' has no use"),
+        ({"asynchronous": True, "staleness": "linear"}, "^staleness=.*write normalised"),
+        ({"staleness": "constant"}, "^staleness: in synchronous rounds"),
+        ({"asynchronous": True, "attack_pace": 2}, "^attack_pace: there is no attack"),
+        ({"sampler": lambda peer: peer}, "^sampler: its function never returned another peer"),
+        ({"algorithm": "fedavg", "rows_per_s": 1, "message_loss": 0.1}, "give it a deadline_s"),
         ({"asynchronous": True, "merge": "mu"}, "^merge: asynchronous peers average"),
         ({"asynchronous": True, "train_first": False}, "^train_first: "),
         ({"asynchronous": "no"}, "write True or False"),
@@ -207,5 +254,5 @@ def test_a_pace_that_is_not_the_one_asked_for_is_named() -> None:
     with pytest.warns(UserWarning, match="all peers have the same pace"):
         counting(3, asynchronous=True, rounds=1, graph=nx.cycle_graph(3))
     with pytest.warns(UserWarning, match="held to 1000 steps"):
-        run = counting(3, asynchronous=True, rounds=1, rows_per_s=[1, 1, 1e12], sampler=lambda: None)
+        run = counting(3, asynchronous=True, rounds=1, rows_per_s=[1, 1, 1e12], algorithm="local")
     assert run.parameters[2, 2] == 1000

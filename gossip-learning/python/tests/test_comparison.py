@@ -2,7 +2,6 @@
 
 import pickle
 import signal
-import warnings
 from pathlib import Path
 
 import numpy as np
@@ -101,20 +100,13 @@ def test_ctrl_c_waits_for_the_end_of_the_round_unless_pressed_twice(halves: Rows
         assert (resumed.parameters == hamlet.learn(step, *halves, rounds=6, **LOGISTIC).parameters).all()
 
 
-@pytest.mark.parametrize("own", [{"compression": "quantise:8"}, {"defence": lambda own: own}])
-def test_variants_that_merge_differently_by_default_get_a_warning(halves: Rows, own: dict[str, object]) -> None:
-    same = {"variants": {"plain": {}, "other": own}, "peers": 20, "rounds": 2, "seeds": [1]}
-    with pytest.warns(UserWarning, match="'other' averages five models a round, and 'plain' sends one"):
-        hamlet.compare("logistic", *halves, **same)
-    with warnings.catch_warnings():
-        warnings.filterwarnings("error", ".*averages five")
-        hamlet.compare("logistic", *halves, models_per_round=1, **same)
-
-
-def test_the_warning_does_not_count_the_models_of_a_sampler(halves: Rows) -> None:
-    variants: dict[str, dict[str, object]] = {"plain": {}, "ring": {"sampler": lambda peer: [(peer + 1) % 20]}}
-    with pytest.warns(UserWarning, match="'ring' averages what its sampler routes.*give 'plain' models_per_round"):
-        hamlet.compare("logistic", *halves, variants=variants, peers=20, rounds=2, seeds=[1])
+@pytest.mark.parametrize("own", [{"compression": "quantise:8"}, {"defence": lambda own: own}, {"defence": "jury"}])
+def test_variants_merge_alike_if_one_has_to_average(halves: Rows, own: dict[str, object]) -> None:
+    same = {"peers": 20, "deal": "dirichlet:1", "rounds": 2, "seeds": [1]}
+    found = hamlet.compare("logistic", *halves, variants={"plain": {}, "other": own}, **same)
+    assert found.table("messages")["mean"].tolist() == [200, 200]
+    with pytest.warns(UserWarning, match="'other' averages a round's models, and 'plain' merges pairs"):
+        hamlet.compare("logistic", *halves, variants={"plain": {"partner": "own"}, "other": own}, **same)
 
 
 def test_a_warning_names_its_variant_and_comes_once(halves: Rows) -> None:

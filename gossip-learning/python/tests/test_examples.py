@@ -43,7 +43,25 @@ def test_the_exponential_graph_is_faster_than_a_ring(tmp_path: Path) -> None:
 
 def test_gossip_keeps_up_with_fedavg_among_stragglers(tmp_path: Path) -> None:
     lines = example(tmp_path, "gossip-learning/python/examples/stragglers.py").splitlines()
-    gossip, fedavg = (float(line.split()[-5]) for line in lines[2:4])
+    gossip, fedavg = (float(line.split()[-4]) for line in lines[2:4])
     assert abs(gossip - fedavg) < 0.02 and (tmp_path / "stragglers.png").exists(), f"seeds 1 to 3: {lines}"
-    own_pace, waiting = (list(map(float, line.split()[-3:])) for line in (lines[-3], lines[-1]))
+    own_pace, waiting = (list(map(float, line.split()[-3:])) for line in (lines[-4], lines[-2]))
     assert max(own_pace) < min(waiting), f"seeds 1 to 3: {lines}"
+
+
+def test_push_sum_with_two_receivers_is_more_accurate_and_slower(tmp_path: Path) -> None:
+    lines = example(tmp_path, "gossip-learning/python/examples/push_sum.py").splitlines()
+    (one_s, one_error), (two_s, two_error) = (map(float, line.split()[-5:-3]) for line in lines[-2:])
+    assert one_s < two_s and two_error < one_error, f"seeds 1 to 3: {lines}"
+
+
+def test_gradient_tracking_reaches_the_optimum_and_d_psgd_does_not(tmp_path: Path) -> None:
+    lines = example(tmp_path, "gossip-learning/python/examples/gradient_tracking.py").splitlines()
+    tracking, plain = (float(line.split()[-1]) for line in lines)
+    assert tracking < 1e-3 < 0.1 < plain, lines
+
+
+def test_choco_sgd_needs_fewer_bytes_than_d_psgd(tmp_path: Path) -> None:
+    *_, choco, plain = example(tmp_path, "gossip-learning/python/examples/choco_sgd.py").splitlines()
+    pairs = zip(choco.split()[1:], plain.split()[1:], strict=True)
+    assert all(2 * float(few) < float(many) for few, many in pairs), f"seeds 1 to 3: {choco}; {plain}"

@@ -176,7 +176,7 @@ def test_a_backdoor_reports_its_success(halves: Rows, algorithm: str) -> None:
 @pytest.mark.parametrize(
     ("options", "warning"),
     [
-        ({"graph": "regular:degree=4", "defence": "bulyan", "defence_share": 0.1}, "bulyan.* plain mean in 100 %"),
+        ({"graph": "regular:degree=4", "defence": "bulyan"}, "bulyan.* plain mean in 100 %"),
         ({"graph": "regular:degree=4", "models_per_round": 15}, "no peer has more than 4 others"),
         ({"byzantine": 0.03, "attack": "gaussian"}, "5.0 % of the peers were Byzantine, not 3.0 %"),
         ({"sampler": "matching", "models_per_round": 3}, "one partner a round"),

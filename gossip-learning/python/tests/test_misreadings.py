@@ -45,9 +45,18 @@ def test_any_defence_that_cuts_a_cluster_off_counts_its_peers(defence: str) -> N
         hamlet.learn("mlp:hidden=16", X, y, graph="regular:degree=6", peers=20, deal="dirichlet:0.3", **world)
 
 
-def test_clip_on_a_graph_names_its_radius(halves: Rows) -> None:
-    with pytest.warns(UserWarning, match="median distance.*clip:radius=1"):
-        learn(halves, graph=nx.barbell_graph(6, 0), defence="clip")
+def test_clip_has_the_weights_and_the_radius_of_clipped_gossip() -> None:
+    graph, X = nx.barbell_graph(4, 0), np.random.default_rng(1).normal(size=(8, 3))
+    world: Any = {"algorithm": "d-psgd", "graph": graph, "deal": range(8), "start": np.zeros(3), "train_first": True}
+    world |= {"defence": "clip", "defence_share": 0.25, "rounds": 1, "test": 0}
+    run = hamlet.learn(lambda _, rows, mask: rows[0][:, 0], X, np.arange(8.0), **world)
+    for peer, others in graph.adjacency():
+        weights = np.array([1 / (1 + max(graph.degree[peer], graph.degree[other])) for other in others])
+        ways = X[list(others)] - X[peer]
+        lengths = np.linalg.norm(ways, axis=1)
+        radius = np.sqrt((weights * lengths**2)[lengths < lengths.max()].sum())
+        wanted = X[peer] + (weights * np.minimum(1, radius / lengths)) @ ways
+        np.testing.assert_allclose(run.parameters[peer], wanted, atol=1e-5)
 
 
 def test_dissensus_knows_the_neighbours_of_a_route(halves: Rows) -> None:

@@ -262,7 +262,7 @@ def test_a_last_row_joins_the_batch_before_it_where_batch_norm_needs_two() -> No
 
 PACES = [3, 1, 4, 3, 2]
 OWN_PACE: dict[str, Any] = {"deal": HANDS, "test": 0, "rounds": ROUNDS, "asynchronous": True, "round_s": 1}
-OWN_PACE |= {"rows_per_s": [pace * len(hand) for pace, hand in zip(PACES, HANDS, strict=True)], "sampler": lambda: None}
+OWN_PACE |= {"rows_per_s": [pace * len(hand) for pace, hand in zip(PACES, HANDS, strict=True)], "algorithm": "local"}
 
 
 @pytest.mark.parametrize("name", OPTIMISERS)

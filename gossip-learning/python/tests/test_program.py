@@ -13,6 +13,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
+import hamlet
+
 LAB = os.environ.get("HAMLET_LAB") or shutil.which("hamlet-lab") or ""
 pytestmark = pytest.mark.skipif(not LAB, reason="no `hamlet-lab`: HAMLET_LAB names one")
 
@@ -64,3 +66,28 @@ def test_the_report_of_an_interrupted_run_says_so() -> None:
             time.sleep(0.01)
         program.send_signal(signal.SIGINT)
     assert "<h1>Interrupted: Synthetic" in Path("run.html").read_text()
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"rounds": 9, "churn": 0.2},
+        {"seconds": 5, "train_first": True},
+        {"seconds": 5, "asynchronous": True, "byzantine": 0.2, "attack": "sign-flip", "attack_pace": 3},
+        {"seconds": 5, "algorithm": "local", "asynchronous": True},
+        {"seconds": 5, "algorithm": "central"},
+        {"seconds": 5, "algorithm": "fedavg", "participation": 0.5, "deadline_s": 0.4},
+        {"seconds": 5, "algorithm": "fedbuff", "buffer_size": 3},
+        {"seconds": 5, "algorithm": "d-psgd", "graph": "regular:degree=4", "train_first": True},
+    ],
+)
+def test_python_and_the_program_give_the_same_figures(halves: Any, options: dict[str, Any]) -> None:
+    X, y = halves
+    pd.DataFrame(X).add_prefix("x").assign(y=y).to_csv("rows.csv", index=False)
+    options = {"peers": 12, "deal": "dirichlet:0.5", "rows_per_s": 100, "seed": 5, **options}
+    words = [f"--{name.replace('_', '-')}" + f"={one}" * (one is not True) for name, one in options.items()]
+    words += ["--data=rows.csv", "--label=y", "--model=logistic", "--csv=curve.csv"]
+    subprocess.run([LAB, "learn", *words], capture_output=True, check=True)
+    columns = ["round", "seconds", "error_mean", "age_mean", "bytes"]
+    found = hamlet.learn("logistic", X, y, **options).curve[columns]
+    pd.testing.assert_frame_equal(found, pd.read_csv("curve.csv")[columns], check_dtype=False, atol=1e-5, rtol=1e-4)

@@ -22,8 +22,8 @@ def test_a_trimmed_mean_trims_the_share_that_was_stated(halves: Rows, defence: s
     np.testing.assert_allclose(built_in.parameters, by_hand.parameters, atol=1e-5)
 
 
-def test_a_rule_that_cannot_take_the_stated_f_warns(halves: Rows) -> None:
-    with pytest.warns(UserWarning, match="bulyan.* took a smaller f than stated"):
+def test_a_rule_that_cannot_take_the_stated_f_is_refused(halves: Rows) -> None:
+    with pytest.raises(ValueError, match="bulyan.* cannot tolerate f = 6 among 20"):
         learn(halves, algorithm="fedavg", defence="bulyan", defence_share=0.3)
 
 

@@ -37,7 +37,7 @@ def test_a_run_of_an_earlier_release_goes_on_to_its_figures(release: str, tmp_pa
     resumed = learn(release, rounds=12, resume=hamlet.load(tmp_path / "again"))
     then = pd.read_csv(SAVED / f"{release}.csv")
     pd.testing.assert_frame_equal(resumed.curve[then.columns], then, check_dtype=False, rtol=1e-9)
-    assert (resumed.parameters == learn(release, rounds=12).parameters).all()
+    assert (resumed.parameters == learn(release, rounds=12, resume=hamlet.load(SAVED / release)).parameters).all()
 
 
 def test_a_damaged_file_is_called_so(tmp_path: Path) -> None:

@@ -2,6 +2,7 @@
 
 import html
 import json
+import math
 import os
 import shutil
 import subprocess
@@ -64,3 +65,32 @@ def test_mistakes_and_warnings_are_those_of_the_program(monkeypatch: pytest.Monk
     monkeypatch.setenv("HAMLET_LAB", "no-such-program")
     with pytest.raises(FileNotFoundError, match="HAMLET_LAB"):
         hamlet.stream("claim")
+
+
+SMALL = {"network": "init", "peers": 6, "seconds": 2, "rate": "100kbit"}
+
+
+def test_lists_of_values_give_a_table_with_intervals(capsys: pytest.CaptureFixture[str]) -> None:
+    found = hamlet.stream(SMALL, loss=[0, 0.1], peers=[5, 7], seeds=range(1, 4), progress=True)
+    assert "%" in capsys.readouterr().err
+    table = found.table("upload_ratio_mean")
+    assert table.index.names == ["loss", "peers"] and table["seeds"].tolist() == [3] * 4
+    alone = hamlet.stream(SMALL, loss=0.1, peers=5, seeds=range(1, 4)).figures
+    uploads = [run["upload_ratio_mean"] for run in alone["runs"]]
+    reach = 4.303 * np.std(uploads, ddof=1) / 3**0.5
+    wanted = [alone["upload_ratio_mean"], np.mean(uploads) + reach]
+    assert table.loc[(0.1, 5), ["mean", "high"]].tolist() == pytest.approx(wanted, rel=1e-4)
+
+
+def test_an_option_that_is_false_wins_over_the_scenario() -> None:
+    found = hamlet.stream(SMALL | {"adaptive_rate": True}, adaptive_rate=[False, True]).worlds
+    assert ["played_bits_per_s_mean" in world.figures for world in found.values()] == [False, True]
+
+
+def test_segments_that_never_came_are_infinitely_late() -> None:
+    cut_off = {"links.faults": [{"fault": {"kind": "partition", "of": {"count": 1}}}]}
+    found = hamlet.stream(SMALL | cut_off, seeds=range(1, 3))
+    latencies = [one["latency_ms"] for one in (found.figures, *found.figures["runs"])]
+    assert [one["p99"] for one in latencies] == [math.inf] * 3 and latencies[0]["p50"] < 1500
+    assert found.figures["worst"]["latency_ms"]["p99"]["value"] == math.inf
+    assert found.table()["mean"]["latency_ms.p99"] == found.deliveries["latency_ms"].max() == math.inf

@@ -54,7 +54,7 @@ def test_a_hook_on_the_network_that_nobody_trains_gets_a_warning(halves: Rows) -
 def test_a_pruned_network_learns_within_its_mask(halves: Rows) -> None:
     net = mlp()
     prune.l1_unstructured(net[0], "weight", 0.5)
-    run = hamlet.learn(net, *halves, peers=4, rounds=20)
+    run = hamlet.learn(net, *halves, test=halves, peers=4, rounds=20)
     layer = run.model()[0]
     assert run.error < 0.1 and torch.equal(layer.weight, layer.weight_orig * net[0].weight_mask)
 

@@ -1,23 +1,26 @@
-//! Stale steps. A straggler merges while it trains, so its training goes on with a **draft**: the model that it began with. In the
-//! end the draft's change is added to the merged model, divided by its staleness: one more than the merges that it has missed.
+//! Steps that do not count as they are. A straggler merges while it trains, so its training goes on with a **draft**: the model that
+//! it began with. In the end the draft's change is added to the merged model, as far as its [staleness](super::Staleness) lets it count.
 
-use super::{Arena, arrival::Arrival};
+use super::{Arena, World, arrival::Arrival, clock::MOST_STEPS};
 use serde::{Deserialize, Serialize};
 
-/// The model that a straggler is training.
+/// The model that a straggler, or a client of FedBuff, is training.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Draft {
-    model: Vec<f32>,
-    age: u32,
-    staleness: u32,
+    pub model: Vec<f32>,
+    pub age: u32,
+    /// One more than the merges that it has missed.
+    pub staleness: u32,
 }
 
-/// A straggler's merged model, while its draft is trained in that place.
+/// A peer's merged model, while its draft is trained in that place.
 pub(super) struct Merged {
     peer: u32,
     model: Vec<f32>,
     age: u32,
-    draft: Draft,
+    /// What the training began with, unless that is the merged model.
+    draft: Option<Draft>,
+    divisor: f32,
 }
 
 impl Arena {
@@ -38,39 +41,66 @@ impl Arena {
         }
     }
 
-    /// Puts the drafts of these peers, which are about to be trained, in the places of their merged models.
-    pub(super) fn take_up_drafts(&mut self, slot: usize, peers: &[u32]) -> Vec<Merged> {
-        let (plane, drafts) = (&mut self.planes[slot], &mut self.timeline.drafts);
+    /// What the change of the step is divided by that a peer ends now. Byzantine peers never take less than a whole one.
+    pub(super) fn divisor(&self, peer: u32, missed: u32, world: World<'_>) -> f32 {
+        let clock = self.options.clock.as_ref();
+        let Some(clock) = clock.filter(|it| it.is_asynchronous && !self.options.sends_nothing())
+        else {
+            return 1.0;
+        };
+        let length = self.length(peer, self.efforts(peer, world), world);
+        let least = match self.byzantine[peer as usize] {
+            true => self.pace(),
+            false => self.timeline.usual.div_ceil(MOST_STEPS),
+        };
+        (clock.staleness).divisor(
+            missed,
+            length.max(least),
+            (self.merge_period(), self.pace()),
+        )
+    }
+
+    /// Sets the merged models of these peers aside, which are about to be trained, unless their steps count as they are.
+    pub(super) fn take_up_drafts(
+        &mut self,
+        (slot, world): (usize, World<'_>),
+        peers: &[u32],
+    ) -> Vec<Merged> {
         let swap = |&peer: &u32| {
-            let (draft, place) = (drafts.remove(&(peer, slot))?, peer as usize);
+            let draft = self.timeline.drafts.remove(&(peer, slot));
+            let missed = draft.as_ref().map_or(0, |draft| draft.staleness - 1);
+            let divisor = self.divisor(peer, missed, world);
+            if draft.is_none() && divisor == 1.0 {
+                return None;
+            }
+            let (plane, place) = (&mut self.planes[slot], peer as usize);
             let (model, age) = (plane.newest(place).to_vec(), plane.ages(place)[0]);
-            plane.replace(place, &draft.model, draft.age);
+            if let Some(draft) = &draft {
+                plane.replace(place, &draft.model, draft.age);
+            }
             Some(Merged {
                 peer,
                 model,
                 age,
                 draft,
+                divisor,
             })
         };
         peers.iter().filter_map(swap).collect()
     }
 
-    /// Gives these peers their merged models back, with what training has changed in their drafts.
+    /// Gives these peers their merged models back, with what counts of their steps.
     pub(super) fn add_stale_steps(&mut self, slot: usize, merged: Vec<Merged>) {
         let plane = &mut self.planes[slot];
-        for Merged {
-            peer,
-            mut model,
-            age,
-            draft,
-        } in merged
-        {
-            let peer = peer as usize;
-            let changes = plane.newest(peer).iter().zip(&draft.model);
-            for (entry, (trained, began)) in model.iter_mut().zip(changes) {
-                *entry += (trained - began) / draft.staleness as f32;
+        for merged in merged {
+            let slot = plane.slot(merged.peer as usize);
+            let began = merged.draft.as_ref().map_or(&merged.model, |it| &it.model);
+            for (trained, (entry, began)) in
+                slot.newest.iter_mut().zip(merged.model.iter().zip(began))
+            {
+                *trained = entry + (*trained - began) / merged.divisor;
             }
-            plane.replace(peer, &model, age.max(plane.ages(peer)[0]));
+            slot.ages[0] = slot.ages[0].max(merged.age);
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Simulated seconds.
 //!
 //! A synchronous round lasts until its slowest peer is done. A message takes the delay between its ends, plus the time that the
-//! slower end needs for all its messages of the round.
+//! slower end needs for all its messages of the round. If the run ends before that, the round leaves no trace but its number.
 
-use super::{Algorithm, Arena, Clock};
+use super::{Algorithm, Arena, Clock, clock::nanos};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -28,7 +28,12 @@ impl Arena {
         self.time.ended_s
     }
 
-    /// The same of a round that was judged, if there was a clock.
+    /// Whether the clock has come to [its end](Clock::until_s).
+    pub fn is_over(&self) -> bool {
+        (self.options.until_s()).is_some_and(|until_s| nanos(self.seconds()) >= nanos(until_s))
+    }
+
+    /// The simulated seconds at the end of a round that was judged, if there was a clock.
     pub fn seconds_at(&self, round: u32) -> Option<f64> {
         self.time.judged_s.get(&round).copied()
     }
@@ -51,8 +56,30 @@ impl Arena {
         }
     }
 
-    /// Adds the synchronous round that was just taken to the clock, if there is one.
-    pub(super) fn time_round(&mut self) {
+    /// Takes a `round`. A synchronous one is added to the clock, or taken back if it would end after the run.
+    pub(super) fn on_the_clock<R>(&mut self, round: impl FnOnce(&mut Arena) -> R) -> R {
+        let until_s = self
+            .options
+            .until_s()
+            .filter(|_| !self.options.is_asynchronous());
+        // How long a round takes shows only when its messages have been sent.
+        let before = until_s.map(|until_s| (until_s, self.clone()));
+        let result = round(self);
+        self.time_round();
+        if let Some((until_s, before)) = before
+            && nanos(self.seconds()) >= nanos(until_s)
+        {
+            if self.seconds() > until_s * (1.0 + 1e-9) {
+                *self = before;
+                self.round += 1;
+                self.time.began_s = self.seconds();
+            }
+            self.time.ended_s = until_s;
+        }
+        result
+    }
+
+    fn time_round(&mut self) {
         let Some(clock) = self.options.clock.as_ref().filter(|it| !it.is_asynchronous) else {
             return;
         };
@@ -61,12 +88,15 @@ impl Arena {
         let began_s = self.beginning();
         // A round in which nobody can do anything lasts until somebody comes.
         let trace = self.options.availability.as_ref().filter(|_| took_s == 0.0);
-        let next_s = trace.and_then(|trace| trace.next_arrival(began_s));
+        let next_s = trace.and_then(|trace| trace.next_arrival(began_s).or(clock.until_s));
         self.time.ended_s = next_s.unwrap_or(began_s + took_s);
     }
 
     fn round_took_s(&self, clock: &Clock) -> f64 {
         let mut lines = vec![Line::default(); self.peers() + 1];
+        for peer in &self.desk.order {
+            lines[*peer as usize].takes_part = true;
+        }
         for one in &self.transfers {
             lines[one.from as usize].sent_bytes += one.bytes;
             if one.arrives {
@@ -84,11 +114,11 @@ impl Arena {
             }
             lines[from].sent_s = lines[from].sent_s.max(takes_s);
         }
-        let done_s = |(peer, (line, work_s)): (u32, (&Line, &f64))| {
+        let done_s = |(line, work_s): (&Line, &f64)| {
             let steps = match self.options.algorithm {
                 Algorithm::FedAvg(_) => usize::from(line.sent_bytes > 0),
                 _ if !self.settings.takes_rounds_together() => line.received,
-                _ => usize::from(self.is_online(peer)) * self.planes.len(),
+                _ => usize::from(line.takes_part) * self.planes.len(),
             };
             let work_s = work_s * steps as f64;
             match self.options.algorithm {
@@ -99,7 +129,7 @@ impl Arena {
                 _ => (line.received_s + work_s).max(line.sent_s),
             }
         };
-        let peers = (0..).zip(lines.iter().zip(&clock.work_s));
+        let peers = lines.iter().zip(&clock.work_s);
         peers.map(done_s).fold(0.0, f64::max)
     }
 }
@@ -107,6 +137,7 @@ impl Arena {
 /// The messages of one peer in a round, and when the last of them is through.
 #[derive(Clone, Copy, Default)]
 struct Line {
+    takes_part: bool,
     sent_bytes: u64,
     received_bytes: u64,
     received: usize,

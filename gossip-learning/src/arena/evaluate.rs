@@ -36,7 +36,7 @@ pub struct Coverage {
     pub round: u32,
     /// The mean error of the judged peers that were online; NaN if none was.
     pub error_online_mean: f64,
-    /// The largest error of a judged peer.
+    /// The largest error of a judged peer. If the last round judges a sample, it adds those that are worst on a few rows.
     pub error_worst_peer: f64,
     /// That peer, if any has test rows.
     pub worst_peer: Option<u32>,
@@ -129,7 +129,7 @@ fn assess<T: Trainer>(
 }
 
 impl Arena {
-    /// Judges about `size` honest peers, or all in a last round, and notes whom that covers.
+    /// Judges about `size` honest peers, and notes whom that covers. A last round judges all, or else looks for the worst among all.
     pub(crate) fn measure<T: Trainer>(
         &mut self,
         world: World<'_>,
@@ -141,9 +141,18 @@ impl Arena {
             false => size,
         };
         let peers = sample(self, world, size, u64::from(self.round));
-        let (measures, coverage) = assess(self, world, &peers, trainer)?;
-        let unjudged = self.honest_peers().count() - peers.len();
-        self.unjudged = if is_last { unjudged } else { 0 };
+        let (measures, mut coverage) = assess(self, world, &peers, trainer)?;
+        self.unjudged = usize::from(is_last) * (self.honest_peers().count() - peers.len());
+        if self.unjudged > 0
+            && let Some(suspects) = evaluation::suspects(self, world, size, trainer)?
+        {
+            let found = judge_with(self, world, (&suspects, Kind::Local), trainer)?;
+            if found.worst_error > coverage.error_worst_peer {
+                (coverage.worst_peer, coverage.error_worst_peer) =
+                    (found.worst_peer, found.worst_error);
+            }
+            self.unjudged = 0;
+        }
         self.coverage.push(coverage);
         if self.options.clock.is_some() {
             self.time.judged_s.insert(self.round, self.time.ended_s);

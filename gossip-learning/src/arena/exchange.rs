@@ -24,13 +24,25 @@ impl Arena {
         (desk, post): (&mut Desk, &mut Post),
         rng: &mut ChaCha8Rng,
     ) -> Result<(), E> {
+        self.post_all(world, attack, (desk, post), rng)?;
+        self.take_in(desk, post);
+        Ok(())
+    }
+
+    /// The first half of that.
+    pub(super) fn post_all<E>(
+        &mut self,
+        world: World<'_>,
+        attack: Option<Forge<'_, E>>,
+        (desk, post): (&mut Desk, &mut Post),
+        rng: &mut ChaCha8Rng,
+    ) -> Result<(), E> {
         self.brief_adversaries(desk);
         self.send_all(world, attack.is_some(), (desk, post), rng);
         if let Some(attack) = attack {
             self.forge_all(attack, (desk, post), rng)?;
         }
         self.remember_sent(desk, rng);
-        self.take_in(desk, post);
         Ok(())
     }
 
@@ -48,14 +60,15 @@ impl Arena {
         match (&self.route, self.options.algorithm, self.settings.sampling) {
             (Some(route), ..) => route.receivers[from as usize].len(),
             (_, Algorithm::DPsgd, _) => known,
-            (.., Sampling::Matching) => 1,
+            (_, Algorithm::Local | Algorithm::Central, _) => 0,
+            (_, Algorithm::FedBuff { .. }, _) | (.., Sampling::Matching) => 1,
             (.., Sampling::View { size, .. }) => known.min(size).min(self.models_per_round()),
             _ => known.min(self.models_per_round()),
         }
     }
 
     /// Writes the peers that a model goes to.
-    fn address(
+    pub(super) fn address(
         &self,
         (from, slot): (u32, usize),
         world: World<'_>,
@@ -68,7 +81,10 @@ impl Arena {
             return receivers.extend(&route.receivers[from as usize]);
         }
         let (wanted, tries) = match (self.options.algorithm, world.links) {
-            (Algorithm::FedAvg(_), _) => return receivers.push(self.server()),
+            (Algorithm::Local | Algorithm::Central, _) => return,
+            (Algorithm::FedAvg(_) | Algorithm::FedBuff { .. }, _) => {
+                return receivers.push(self.server());
+            }
             (Algorithm::DPsgd, Some((graph, _))) => {
                 return receivers.extend(graph.neighbours(from));
             }
@@ -157,7 +173,7 @@ impl Arena {
         }
         let letter = (self.flight).store((from, to), (slot as u8, 0, age), model, model.len());
         match self.options.is_asynchronous() {
-            true => self.mail(letter, due),
+            true => self.mail(letter, due, self.message_bytes()),
             false => self.flight.send(due, letter),
         }
     }
@@ -166,7 +182,8 @@ impl Arena {
     fn base(&self, from: u32, slot: usize) -> &[f32] {
         let plane = &self.planes[slot];
         if self.options.has_server() {
-            return plane.newest(self.server() as usize);
+            let downloaded = self.timeline.drafts.get(&(from, slot));
+            return downloaded.map_or(plane.newest(self.server() as usize), |it| &it.model);
         }
         self.sent
             .get(&(from, slot))
@@ -242,8 +259,6 @@ impl Arena {
                 self.flight.done(letters);
             }
         }
-        let width = self.settings.learner.parameters();
-        let oldest = self.age_max() - self.limits.age_slack;
         post.came.retain(|came| {
             // A mailbox holds only what came while its peer was online.
             let is_offline = || !is_asynchronous && !self.is_online(came.to);
@@ -254,13 +269,7 @@ impl Arena {
                 self.flight
                     .fill_gaps(letter, self.planes[came.slot].newest(came.to as usize));
             }
-            let weights = came.weights(&self.flight, self.planes[came.slot].newest_all(), width);
-            let admitted = self.limits.admit(weights, came.age, width, oldest).is_ok();
-            let is_honest = !self.byzantine[came.from as usize];
-            self.traffic.refused += u64::from(!admitted);
-            self.tally.honest += u64::from(is_honest);
-            self.tally.honest_out_of_bounds += u64::from(is_honest && !admitted);
-            admitted
+            self.admits(came)
         });
         // By the senders' turns too: otherwise a jury would always remember those of Byzantine peers as the newest.
         let mut turns = vec![0; self.peers()];
@@ -269,5 +278,22 @@ impl Arena {
             .for_each(|(turn, peer)| turns[*peer as usize] = turn);
         post.came
             .sort_by_key(|came| (came.slot, came.to, turns[came.from as usize]));
+    }
+
+    /// Whether a model that has come is within the bounds of norm and age.
+    pub(super) fn admits(&mut self, came: &Arrival) -> bool {
+        let width = self.settings.learner.parameters();
+        let oldest = self.age_max() - self.limits.age_slack;
+        let weights = came.weights(&self.flight, self.planes[came.slot].newest_all(), width);
+        let admitted = self.limits.admit(weights, came.age, width, oldest).is_ok();
+        self.count_arrival(came.from, admitted)
+    }
+
+    pub(super) fn count_arrival(&mut self, from: u32, is_admitted: bool) -> bool {
+        let is_honest = !self.byzantine[from as usize];
+        self.traffic.refused += u64::from(!is_admitted);
+        self.tally.honest += u64::from(is_honest);
+        self.tally.honest_out_of_bounds += u64::from(is_honest && !is_admitted);
+        is_admitted
     }
 }

@@ -98,6 +98,10 @@ impl Flight {
         &self.pool[start..start + count]
     }
 
+    pub(super) fn weights_mut(&mut self, letter: &Letter, width: usize) -> &mut [f32] {
+        &mut self.pool[letter.place as usize * width..][..width]
+    }
+
     /// Puts the receiver's `own` parameters where compression has left NaN.
     pub(super) fn fill_gaps(&mut self, letter: &Letter, own: &[f32]) {
         self.gaps.resize(self.pool.len(), false);

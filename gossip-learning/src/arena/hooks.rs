@@ -24,6 +24,12 @@ impl<E> Default for Hooks<'_, E> {
     }
 }
 
+impl<E> Hooks<'_, E> {
+    pub(super) fn forge(&mut self) -> Option<Forge<'_, E>> {
+        (self.attack.as_mut()).map(|attack| &mut **attack as Forge<'_, E>)
+    }
+}
+
 /// The messages of all Byzantine peers in a round, before they are written.
 #[derive(Clone, Copy, Debug)]
 pub struct Forgery<'a> {

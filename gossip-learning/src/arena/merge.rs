@@ -7,7 +7,7 @@ use super::{
 use crate::{
     compression::Compression,
     model::Model,
-    robust::{Rule, Scratch, byzantine_among, middle},
+    robust::{Rule, Scratch, byzantine_among, clip, middle},
 };
 
 impl Arena {
@@ -92,6 +92,21 @@ impl Arena {
                     let gaps: Vec<&[bool]> = gaps.collect();
                     let carriers = among_carriers(rule, (&all, &gaps), f, out, &mut desk.scratch);
                     (carriers + usize::from(own.is_some()), f(carriers))
+                } else if let (Rule::Clip { radius }, Algorithm::DPsgd) =
+                    (rule, self.options.algorithm)
+                {
+                    let weight =
+                        |place: usize| self.weight((accepted[place - 1].from, peer), world) as f32;
+                    let came = accepted.len() as f32
+                        / self.fanout(peer, world).max(accepted.len()).max(1) as f32;
+                    clip(
+                        &all,
+                        (weight, came),
+                        (*radius, adversaries),
+                        out,
+                        &mut desk.scratch,
+                    );
+                    (all.len(), adversaries)
                 } else {
                     rule.aggregate(&all, 0, adversaries, out, &mut desk.scratch);
                     (all.len(), adversaries)

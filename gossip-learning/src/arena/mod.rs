@@ -8,6 +8,7 @@
 
 mod arrival;
 mod bench;
+mod buffered;
 mod churn;
 mod clock;
 mod crossings;
@@ -26,8 +27,11 @@ mod mail;
 mod measured;
 mod merge;
 mod options;
+mod own;
+mod pace;
 mod plane;
 mod settings;
+mod staleness;
 mod steer;
 mod tally;
 mod timeline;
@@ -45,7 +49,9 @@ pub use clock::Clock;
 pub use evaluate::{Coverage, Measures, evaluate, evaluate_with, sample};
 pub use hooks::{Forge, Forgery, Hooks, Meeting, Merge};
 pub use measured::{Availability, Latencies};
-pub use options::{Algorithm, Options};
+pub use options::{Algorithm, Options, Trigger};
+pub use own::{Envelope, Messages, Protocol};
+pub use staleness::Staleness;
 pub use tally::{Conditions, Share};
 pub use transfer::Transfer;
 pub(crate) use turn::HOPS_PER_ROUND;
@@ -124,6 +130,10 @@ pub struct Arena {
     #[serde(skip)]
     options: Options,
     #[serde(skip)]
+    pace: pace::Pace,
+    #[serde(skip)]
+    own: own::Own,
+    #[serde(skip)]
     tactic: Option<Tactic>,
     #[serde(skip)]
     has_margin: bool,
@@ -192,6 +202,8 @@ impl Arena {
             time: Time::default(),
             timeline: Timeline::default(),
             options: Options::default(),
+            pace: pace::Pace::default(),
+            own: own::Own::default(),
             tactic: None,
             has_margin: false,
             assumed_byzantine: None,

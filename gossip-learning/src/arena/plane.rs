@@ -5,7 +5,7 @@ use crate::{model::Model, protocol::Slot};
 use serde::{Deserialize, Serialize};
 
 /// One slot of every peer: its newest model, and what the rule keeps beside it.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Plane {
     width: usize,
     parts: usize,
@@ -58,6 +58,17 @@ impl Plane {
             inbox: settings
                 .inbox(kind)
                 .map(|models| Inbox::new(peers, models, settings.inbox_width())),
+        }
+    }
+
+    /// Only newest models, all zero.
+    pub(super) fn blank(peers: usize, width: usize) -> Plane {
+        Plane {
+            width,
+            parts: 1,
+            newest: vec![0.0; peers * width],
+            ages: vec![0; peers],
+            ..Plane::default()
         }
     }
 

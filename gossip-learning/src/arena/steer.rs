@@ -1,7 +1,7 @@
-//! Changes to an arena from outside: who attacks and how hard, who sends to whom, and rounds of other algorithms.
+//! Changes to an arena from outside: who attacks and how hard, and who sends to whom.
 
 use super::{Algorithm, Arena, settings::SettingsError};
-use crate::{attack::Tactic, model::Model};
+use crate::attack::Tactic;
 
 /// Who sends to whom, where the caller says so.
 #[derive(Clone)]
@@ -101,26 +101,5 @@ impl Arena {
     /// The share of Byzantine peers that classic defences assume in rounds taken together.
     pub(super) fn assumed_share(&self) -> f64 {
         self.assumed_byzantine.unwrap_or(self.settings.byzantine)
-    }
-
-    /// Counts a round that another algorithm has taken with so many `messages`, so that its models are judged like those
-    /// of gossip learning. `models` holds that of each peer, or one for all; `ages` that of each peer.
-    ///
-    /// # Panics
-    /// When there are other numbers of models or ages.
-    pub fn adopt_round(&mut self, models: &[f32], ages: &[u32], messages: u64) {
-        let width = self.settings.learner.parameters();
-        self.count_round();
-        self.time_round();
-        self.traffic.messages += messages;
-        self.traffic.bytes += messages * 4 * (width as u64 + 1);
-        for plane in &mut self.planes {
-            let (newest, newest_ages) = plane.all();
-            newest_ages.copy_from_slice(ages);
-            match models.len() == width {
-                true => (newest.chunks_exact_mut(width)).for_each(|to| to.copy_from_slice(models)),
-                false => newest.copy_from_slice(models),
-            }
-        }
     }
 }

@@ -38,7 +38,7 @@ pub struct Share {
 pub struct Conditions {
     /// Of the peers, those that are Byzantine.
     pub byzantine: Share,
-    /// Of the peers, those offline in a round, on average.
+    /// Of the peers, those offline in a round, on average; under a trace with a clock, in a second.
     pub offline: Share,
     /// Of the messages, those lost on their way. Those to an offline peer do not count as lost.
     pub message_loss: Share,
@@ -71,7 +71,14 @@ impl Arena {
         };
         Conditions {
             byzantine: share(settings.byzantine, adversaries as u64, peers),
-            offline: share(offline, tally.offline, peers * u64::from(tally.rounds)),
+            offline: match self.options.availability.is_some() && self.options.clock.is_some() {
+                // Peers follow the trace second by second, however long rounds are.
+                true => Share {
+                    asked: offline,
+                    happened: offline,
+                },
+                false => share(offline, tally.offline, peers * u64::from(tally.rounds)),
+            },
             message_loss: share(settings.drop, tally.lost, tally.sent),
             adversaries,
             departures: tally.departures,

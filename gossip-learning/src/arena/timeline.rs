@@ -8,20 +8,14 @@
 //! them has a second one, as one synchronous round among them. Times stay exact, and a trainer still gets many models in a call.
 
 use super::{
-    Arena, Clock, Hooks, World,
-    clock::{Nanos, nanos, seconds},
+    Arena, World,
+    clock::{MOST_STEPS, Nanos, lower_median, nanos, seconds},
     draft::Draft,
     mail::Mailbox,
-    together::Together,
     turn::Desk,
 };
-use crate::trainer::Trainer;
-use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-/// The most steps that a peer takes during the median one.
-pub(super) const MOST_STEPS: u64 = 1000;
 
 /// Where all peers are in their steps. Empty before the first asynchronous round.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -34,6 +28,7 @@ pub(super) struct Timeline {
     /// Whether a peer was held to [`MOST_STEPS`].
     pub has_throttled: bool,
     pub steps: Vec<Step>,
+    /// Those of the peers, and then that of a server.
     pub mailboxes: Vec<Mailbox>,
     /// By peer and slot.
     pub drafts: BTreeMap<(u32, usize), Draft>,
@@ -67,16 +62,23 @@ impl Step {
 }
 
 impl Arena {
-    /// Takes all ticks of the round that has begun.
-    pub(super) fn run_ticks<T: Trainer, E: From<T::Error>>(
+    /// Takes the round that has begun: as one `tick` if it is synchronous. A tick finds on the desk who sends and who merges.
+    pub(super) fn in_ticks<E>(
         &mut self,
         world: World<'_>,
-        (trainer, hooks): (&mut T, &mut Hooks<'_, E>),
-        (desk, room): (&mut Desk, &mut Together),
-        rng: &mut ChaCha8Rng,
+        desk: &mut Desk,
+        mut tick: impl FnMut(&mut Arena, &mut Desk) -> Result<(), E>,
     ) -> Result<(), E> {
+        if !self.options.is_asynchronous() {
+            desk.merging.clear();
+            desk.merging.extend(0..self.peers() as u32);
+            return tick(self, desk);
+        }
         if self.timeline.steps.is_empty() {
             self.start_timeline(world);
+        }
+        if self.timeline.steps[0].part == 0 {
+            (0..self.peers() as u32).for_each(|peer| self.go_on(peer, world));
         }
         let offline = (0..self.peers() as u32).filter(|peer| !self.is_online(*peer));
         let offline: Vec<u32> = offline.collect();
@@ -85,15 +87,30 @@ impl Arena {
         }
         let (mut turns, end) = ([&desk.order[..], &offline].concat(), self.round_end());
         loop {
+            if self.options.reacts() {
+                turns = (0..self.peers() as u32).collect();
+                turns.iter().for_each(|peer| self.wake(*peer));
+            }
             let timeline = &mut self.timeline;
             let step = |peer: &u32| &timeline.steps[*peer as usize];
             turns.retain(|peer| step(peer).due <= end);
             let next_but_one = turns
                 .iter()
                 .map(|peer| step(peer).due.saturating_add(step(peer).part));
-            let Some(horizon) = next_but_one.min() else {
+            let Some(mut horizon) = next_but_one.min() else {
                 break;
             };
+            if self.options.reacts() {
+                // The first event may wake the fastest peer.
+                let first = turns.iter().map(|peer| step(peer).due).min().unwrap_or(0);
+                let shortest = timeline
+                    .steps
+                    .iter()
+                    .map(|step| step.part)
+                    .min()
+                    .unwrap_or(0);
+                horizon = first.saturating_add(shortest);
+            }
             desk.merging.clear();
             (desk.merging).extend(turns.iter().filter(|peer| step(peer).due < horizon));
             desk.order.clone_from(&desk.merging);
@@ -102,7 +119,13 @@ impl Arena {
             desk.order.sort_by_key(|peer| step(peer).due);
             desk.merging.sort_unstable();
             timeline.ticks = timeline.ticks.saturating_add(1);
-            self.step_among_peers(world, (trainer, hooks), (desk, room), rng)?;
+            self.check_turns(&desk.order, world);
+            if self.route.is_some() {
+                for &peer in &desk.order {
+                    self.retime(peer, self.efforts(peer, world).1);
+                }
+            }
+            tick(self, desk)?;
             (desk.merging.iter()).for_each(|peer| self.go_on(*peer, world));
         }
         self.time.ended_s = seconds(end);
@@ -111,8 +134,8 @@ impl Arena {
 
     /// When this round ends. A peer that never comes again is due later than that.
     pub(super) fn round_end(&self) -> Nanos {
-        let length = self.timeline.round;
-        length.saturating_mul(self.round.into()).min(Nanos::MAX - 1)
+        let last = self.options.until_s().map_or(Nanos::MAX - 1, nanos);
+        (self.timeline.round.saturating_mul(self.round.into())).min(last)
     }
 
     /// When a peer has been online for so `long` since `now`, as far as a trace tells.
@@ -122,61 +145,63 @@ impl Arena {
         traced.max(now.saturating_add(long))
     }
 
-    fn start_timeline(&mut self, world: World<'_>) {
-        let peers = 0..self.peers() as u32;
-        let lengths = peers.clone().map(|peer| self.efforts(peer, world));
+    /// Finds the median step, before anybody has begun one.
+    pub(super) fn start_timeline(&mut self, world: World<'_>) {
+        let owners = (0..self.peers() as u32)
+            .filter(|peer| !world.partition.rows(*peer as usize).is_empty());
+        let lengths = owners.map(|peer| self.efforts(peer, world));
         let lengths = lengths.map(|(work, upload)| work.saturating_add(upload));
-        let mut lengths: Vec<Nanos> = lengths.filter(|length| *length > 0).collect();
-        lengths.sort_unstable();
+        let median = lower_median(lengths.filter(|length| *length > 0).collect());
         let round = self
             .options
             .clock
             .as_ref()
             .and_then(|clock| clock.round_s)
             .map(nanos);
-        let median = lengths.get(lengths.len().saturating_sub(1) / 2).copied();
         let usual = median.or(round).unwrap_or(nanos(1.0));
         self.timeline = Timeline {
             usual,
             round: round.unwrap_or(usual),
             steps: vec![Step::default(); self.peers()],
-            mailboxes: vec![Mailbox::default(); self.peers()],
+            mailboxes: vec![
+                Mailbox::default();
+                self.peers() + usize::from(self.options.has_server())
+            ],
             ..Timeline::default()
         };
-        peers.for_each(|peer| self.go_on(peer, world));
     }
 
-    /// The times in which a peer trains, and uploads.
-    fn efforts(&self, peer: u32, world: World<'_>) -> (Nanos, Nanos) {
-        let (slots, receivers) = (self.planes.len() as u64, self.fanout(peer, world) as u64);
-        let of = |clock: &Clock| {
-            let transfer = nanos(clock.transfer_s(peer, self.message_bytes()));
-            let work_s = clock.work_s[peer as usize];
-            let work = nanos(work_s).max((work_s > 0.0).into());
-            (
-                work.saturating_mul(slots),
-                transfer.saturating_mul(slots * receivers),
-            )
-        };
-        self.options.clock.as_ref().map_or((0, 0), of)
+    /// Lets the step of a peer that is about to send have this `upload`: its messages were not known when it began.
+    pub(super) fn retime(&mut self, peer: u32, upload: Nanos) {
+        let (upload, period) = (self.hastened(peer, upload), self.merge_period());
+        let step = &mut self.timeline.steps[peer as usize];
+        if upload != step.upload {
+            let rest = (step.rest().saturating_add(upload)).saturating_sub(step.upload);
+            step.left = (rest / period).max((rest > 0).into());
+            step.uploading = step.left;
+            step.part = rest.checked_div(step.left).unwrap_or(step.part);
+            step.upload = upload;
+        }
     }
 
     /// Lets a peer begin the next part of its step, or its next step.
     fn go_on(&mut self, peer: u32, world: World<'_>) {
         let mut step = self.timeline.steps[peer as usize];
+        if self.options.reacts() {
+            self.own.waiting[peer as usize] = (step.left == 0 && step.part > 0).then_some(step.due);
+        }
         if step.left > 0 {
             step.left -= 1;
         } else {
             let (work, upload) = self.efforts(peer, world);
-            let timeline = &mut self.timeline;
-            let shortest = timeline.usual.div_ceil(MOST_STEPS);
-            let length = match work.saturating_add(upload) {
-                // It has nothing to do that takes time, and passes models on at the usual pace.
-                0 => timeline.usual,
-                length => length,
+            let length = self.length(peer, (work, upload), world);
+            let [work, upload] = [work, upload].map(|time| self.hastened(peer, time));
+            let shortest = self.timeline.usual.div_ceil(MOST_STEPS);
+            self.timeline.has_throttled |= length < shortest;
+            let parts = match self.options.is_buffered() || self.options.protocol.is_some() {
+                true => 1,
+                false => (length / self.merge_period()).max(1),
             };
-            timeline.has_throttled |= length < shortest;
-            let parts = (length / timeline.usual).max(1);
             step.part = length.max(shortest) / parts;
             step.left = parts - 1;
             step.uploading = parts - work.div_ceil(step.part).clamp(1, parts);
@@ -186,11 +211,23 @@ impl Arena {
         self.timeline.steps[peer as usize] = step;
     }
 
+    /// Plans the step of a peer that waits for a message.
+    fn wake(&mut self, peer: u32) {
+        if self.own.waiting[peer as usize].is_some() {
+            let (begins, part) = (self.wakes_at(peer), self.timeline.steps[peer as usize].part);
+            self.timeline.steps[peer as usize].due =
+                begins.map_or(Nanos::MAX, |begins| self.after(peer, begins, part));
+        }
+    }
+
     /// Lets a peer miss this round, in which random churn keeps it offline.
     fn sit_out(&mut self, peer: u32) {
         let (end, timeline) = (self.round_end(), &mut self.timeline);
         let (length, due) = (timeline.round, &mut timeline.steps[peer as usize].due);
         *due = due.saturating_add(length);
-        self.miss_mail(peer, end - length + 1..=end);
+        if let Some(Some(since)) = self.own.waiting.get_mut(peer as usize) {
+            *since = end.max(*since);
+        }
+        self.miss_mail(peer, length * u64::from(self.round - 1) + 1..=end);
     }
 }

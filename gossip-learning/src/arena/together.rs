@@ -4,7 +4,7 @@
 //! [peers train first](super::Options::trains_first).
 
 use super::{
-    Algorithm, Arena, Forge, Hooks, Kind, Merge, Way, World, arrival::Arrival, bench::Bench,
+    Algorithm, Arena, Hooks, Kind, Merge, Way, World, arrival::Arrival, bench::Bench,
     exchange::Post, turn::Desk,
 };
 use crate::{
@@ -55,30 +55,61 @@ impl Arena {
         trainer: &mut T,
         mut hooks: Hooks<'_, E>,
     ) -> Result<(), E> {
-        let (mut desk, mut rng) = self.begin();
+        self.together(|arena, (desk, room), rng| {
+            let parts = (trainer, &mut hooks);
+            arena.pace.has_turns = arena.settings.defence.is_some() || parts.1.defence.is_some();
+            match arena.options.algorithm {
+                Algorithm::Central => Ok(arena.train_centrally(world, parts.0)?),
+                Algorithm::FedAvg(share) => {
+                    arena.federate((share, world), parts, (desk, room), rng)
+                }
+                Algorithm::FedBuff { buffer, rate } => {
+                    arena.buffer((buffer, rate), world, parts, (desk, room), rng)
+                }
+                _ => arena.in_ticks(world, desk, |arena, desk| {
+                    arena.step_among_peers(world, (&mut *parts.0, &mut *parts.1), (desk, room), rng)
+                }),
+            }
+        })
+    }
+
+    /// Begins a round, lets `take` take it, and times it.
+    pub(super) fn together<R>(
+        &mut self,
+        take: impl FnOnce(&mut Arena, (&mut Desk, &mut Together), &mut ChaCha8Rng) -> R,
+    ) -> R {
         let mut room = std::mem::take(&mut self.together);
-        let buffers = (&mut desk, &mut room);
-        let met = match self.options.algorithm {
-            Algorithm::FedAvg(share) => {
-                self.federate((share, world), (trainer, hooks), buffers, &mut rng)
-            }
-            _ if self.options.is_asynchronous() => {
-                self.run_ticks(world, (trainer, &mut hooks), buffers, &mut rng)
-            }
-            _ => {
-                buffers.0.merging.clear();
-                buffers.0.merging.extend(0..self.peers() as u32);
-                self.step_among_peers(world, (trainer, &mut hooks), buffers, &mut rng)
-            }
-        };
+        let result = self.on_the_clock(|arena| {
+            let (mut desk, mut rng) = arena.begin();
+            let result = take(arena, (&mut desk, &mut room), &mut rng);
+            arena.desk = desk;
+            result
+        });
         self.together = room;
-        self.desk = desk;
-        self.time_round();
-        met
+        result
+    }
+
+    /// Trains one model on all rows, and gives it to every peer, so that this is what is judged.
+    fn train_centrally<T: Trainer>(
+        &mut self,
+        world: World<'_>,
+        trainer: &mut T,
+    ) -> Result<(), T::Error> {
+        let (peers, plane) = (self.peers(), &mut self.planes[0]);
+        let (mut model, age) = (plane.newest(0).to_vec(), plane.ages(0)[0]);
+        let step = LocalStep {
+            peer: 0,
+            age,
+            mirrored: false,
+        };
+        trainer.learn(&[step], &mut model)?;
+        let age = age.saturating_add(world.partition.pooled().rows(0).len() as u32);
+        (0..peers).for_each(|peer| plane.replace(peer, &model, age));
+        Ok(())
     }
 
     /// A round without a server, or one tick of it.
-    pub(super) fn step_among_peers<T: Trainer, E: From<T::Error>>(
+    fn step_among_peers<T: Trainer, E: From<T::Error>>(
         &mut self,
         world: World<'_>,
         (trainer, hooks): (&mut T, &mut Hooks<'_, E>),
@@ -88,16 +119,12 @@ impl Arena {
         let mut slots = 0..self.planes.len();
         if self.options.trains_first() {
             for slot in slots.clone() {
-                let merged = self.take_up_drafts(slot, &desk.order);
+                let merged = self.take_up_drafts((slot, world), &desk.order);
                 self.learn_in_place((slot, world), trainer, (desk, room))?;
                 self.add_stale_steps(slot, merged);
             }
         }
-        let attack = hooks
-            .attack
-            .as_mut()
-            .map(|attack| &mut **attack as Forge<'_, E>);
-        self.exchange(world, attack, (desk, &mut room.post), rng)?;
+        self.exchange(world, hooks.forge(), (desk, &mut room.post), rng)?;
         self.keep_drafts(&room.post.came);
         slots.try_for_each(|slot| {
             self.meet(slot, world, (trainer, &mut hooks.defence), (desk, room))

@@ -4,7 +4,7 @@ use super::Arena;
 use crate::{model::Model, random};
 use rand_chacha::ChaCha8Rng;
 
-const AGE_BYTES: u64 = 4;
+pub(super) const AGE_BYTES: u64 = 4;
 
 /// A message. A server has the number after the last peer's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +28,11 @@ impl Arena {
     /// The size of a whole model as a peer sends it, with its age.
     pub(super) fn message_bytes(&self) -> u64 {
         self.options.bytes(self.settings.learner.parameters()) as u64 + AGE_BYTES
+    }
+
+    /// The same as a server sends it.
+    pub(super) fn download_bytes(&self) -> u64 {
+        4 * self.settings.learner.parameters() as u64 + AGE_BYTES
     }
 
     /// Counts a message with so many bytes beside its age. False if it is lost.

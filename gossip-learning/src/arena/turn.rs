@@ -1,7 +1,7 @@
 //! One round: every online peer's turn, and what arrives in between.
 
 use super::{
-    Arena, Kind, World, bench,
+    Algorithm, Arena, Kind, World, bench,
     gather::{Gather, gather},
 };
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
     attack::{self, Attack, Scene, stranger},
     graph::Graph,
     model::{Model, part},
-    protocol::{Arriving, Walk, receive},
+    protocol::{Arriving, Tokens, Walk, receive},
     random,
     robust::{Record, Scratch},
     trainer::Native,
@@ -36,6 +36,15 @@ pub(super) struct Desk {
     pub(super) scratch: Scratch,
 }
 
+impl Desk {
+    /// Makes room for messages of so many numbers.
+    pub(super) fn fit(&mut self, width: usize) {
+        for buffer in [&mut self.message, &mut self.forged, &mut self.spare] {
+            buffer.resize(width, 0.0);
+        }
+    }
+}
+
 /// Sender, receiver and kind of a message; its parameters lie on the desk.
 #[derive(Clone, Copy)]
 struct Envelope {
@@ -51,9 +60,19 @@ impl Arena {
     pub fn step(&mut self, world: World<'_>) {
         if let Walk::Average { .. } = self.settings.rule.walk {
             let learner = self.settings.learner.clone();
-            let Ok(()) = self.step_with(world, &mut Native::new(&learner, world));
+            let is_central = self.options.algorithm == Algorithm::Central;
+            let pooled = is_central.then(|| world.partition.pooled());
+            let partition = pooled.as_ref().unwrap_or(world.partition);
+            let Ok(()) = self.step_with(
+                world,
+                &mut Native::new(&learner, World { partition, ..world }),
+            );
             return;
         }
+        self.on_the_clock(|arena| arena.take_turns(world));
+    }
+
+    fn take_turns(&mut self, world: World<'_>) {
         let (mut desk, mut rng) = self.begin();
         self.brief_adversaries(&desk);
         let order = std::mem::take(&mut desk.order);
@@ -72,19 +91,18 @@ impl Arena {
         desk.order = order;
         self.arrivals(f64::from(self.round), world, &mut desk, &mut rng);
         self.desk = desk;
-        self.time_round();
     }
 
     /// Begins a round: who is online, and in which order.
     pub(super) fn begin(&mut self) -> (Desk, ChaCha8Rng) {
         let before = self.beginning();
-        self.count_round();
+        self.round += 1;
+        self.tally.rounds += 1;
+        self.time.began_s = self.seconds();
+        self.transfers.clear();
         let mut rng = random::stream(self.settings.seed, u64::from(self.round));
         let mut desk = std::mem::take(&mut self.desk);
-        let width = self.settings.learner.parameters();
-        desk.message.resize(width, 0.0);
-        desk.forged.resize(width, 0.0);
-        desk.spare.resize(width, 0.0);
+        desk.fit(self.settings.learner.parameters());
         if let Some(sessions) = &mut self.sessions {
             let departures = sessions.step(&mut rng);
             self.tally.departures += if self.round > 1 { departures } else { 0 };
@@ -99,13 +117,6 @@ impl Arena {
         random::shuffle(&mut rng, &mut desk.order);
         self.sampler.begin(&desk.order, &mut rng);
         (desk, rng)
-    }
-
-    pub(super) fn count_round(&mut self) {
-        self.round += 1;
-        self.tally.rounds += 1;
-        self.time.began_s = self.seconds();
-        self.transfers.clear();
     }
 
     pub(super) fn is_online(&self, peer: u32) -> bool {
@@ -294,9 +305,19 @@ impl Arena {
     /// The greatest age that is admitted by now: no honest chain of hops is longer, see the tests.
     pub(super) fn age_max(&self) -> u32 {
         let rounds = self.round.max(self.timeline.ticks);
-        let hops = rounds.saturating_mul(HOPS_PER_ROUND);
+        let hops = rounds.saturating_mul(self.hops_per_round());
         hops.saturating_mul(self.rows_most)
             .saturating_add(self.limits.age_slack)
+    }
+
+    /// With token accounts a hop waits for no turn. It takes the least delay, and one of the tokens that all peers get in a round.
+    fn hops_per_round(&self) -> u32 {
+        if self.settings.tokens == Tokens::Always {
+            return HOPS_PER_ROUND;
+        }
+        let least = self.settings.delay.map_or(0.0, |delay| delay.least);
+        let hops = least.recip().ceil().min(self.peers() as f64);
+        (hops as u32).max(HOPS_PER_ROUND)
     }
 
     /// Delivers what is due by `now`.

@@ -1,12 +1,8 @@
 //! Reasons why the figures of a run may not mean what its settings suggest.
 
-use super::{Algorithm, Arena, Kind, Way, World, timeline::MOST_STEPS};
+use super::{Algorithm, Arena, Kind, Way, World, clock::MOST_STEPS};
 use crate::{
-    attack::Attack,
-    evaluation::unjudged_communities,
-    model::Model,
-    protocol::Tokens,
-    robust::{Radius, Rule},
+    attack::Attack, evaluation::unjudged_communities, model::Model, protocol::Tokens, robust::Rule,
     text::count,
 };
 
@@ -17,7 +13,9 @@ impl Arena {
     /// What a reader of the results so far has to know, each with its cause and a remedy.
     pub fn warnings(&self, world: World<'_>) -> Vec<String> {
         if self.tally.rounds == 0 {
-            return Vec::new();
+            let problem =
+                "seconds: the run ended within its first round, so nobody learned: take more";
+            return Vec::from_iter(self.is_over().then(|| problem.into()));
         }
         let others = [
             self.no_departures(),
@@ -66,7 +64,7 @@ impl Arena {
     fn no_arrivals(&self) -> Option<String> {
         let is_delayed = self.settings.delay.is_some() || self.options.is_asynchronous();
         let may_hold_back = is_delayed || self.settings.tokens != Tokens::Always;
-        (may_hold_back && self.tally.honest == 0)
+        (may_hold_back && self.tally.honest == 0 && !self.options.sends_nothing())
             .then(|| "no model arrived, so every peer learned alone: take more rounds".into())
     }
 
@@ -181,8 +179,8 @@ impl Arena {
         let percent = 100.0 * share;
         (share > TOLERANCE).then(|| {
             format!(
-                "defence: {rule} took a smaller f than stated in {percent:.0} % of the merges, since too few models came (Bulyan \
-                 needs 4f + 3, and other rules 2f + 1): give it more models, or state a smaller share"
+                "defence: too few models came for {rule} in {percent:.0} % of the merges (Bulyan needs 4f + 3 and then takes the \
+                 median, other rules need 2f + 1 and then take a smaller f): give it more models, or state a smaller share"
             )
         })
     }
@@ -218,13 +216,8 @@ impl Arena {
                 "defence: D-PSGD adds the step of a peer's own model to the result of {rule}, which can diverge if steps are \
                  large: train first, or take trimmed-mean"
             )),
-            (Algorithm::FedAvg(_), Rule::Krum { .. }) => Some(
+            (Algorithm::FedAvg(_) | Algorithm::FedBuff { .. }, Rule::Krum { .. }) => Some(
                 "defence: krum keeps the model of one client, so the server learns from one peer's rows in a round: take multi-krum"
-                    .into(),
-            ),
-            (_, Rule::Clip { radius: Radius::Median }) if self.settings.sampling.needs_links() || self.route.is_some() => Some(
-                "defence: unlike ClippedGossip's radius, that of clip is the median distance of the models that came, so little \
-                 crosses between clusters of a graph: state one, as in clip:radius=1"
                     .into(),
             ),
             _ => None,

@@ -120,9 +120,15 @@ struct Split {
 
 /// Splits `rows` rows at random; the test rows are `test_share` of them, rounded up.
 fn split(rows: usize, test_share: f64, seed: u64) -> Split {
-    let mut train: Vec<u32> = (0..rows as u32).collect();
-    random::shuffle(&mut random::stream(seed, 0x0073_706c_6974), &mut train);
+    let mut train = shuffled_rows(rows, seed);
     let test = ((rows as f64 * test_share).ceil() as usize).min(rows);
     let test = train.split_off(rows - test);
     Split { train, test }
+}
+
+/// The order that a run under this seed puts the rows of a table in. It learns from the first, and judges by the last.
+pub fn shuffled_rows(rows: usize, seed: u64) -> Vec<u32> {
+    let mut order: Vec<u32> = (0..rows as u32).collect();
+    random::shuffle(&mut random::stream(seed, 0x0073_706c_6974), &mut order);
+    order
 }

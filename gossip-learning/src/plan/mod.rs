@@ -6,7 +6,7 @@ pub use choice::word;
 
 use crate::{
     Dataset, Task,
-    arena::{Arena, Churn, Defence, Delay, Settings, Way},
+    arena::{Algorithm, Arena, Churn, Defence, Delay, Settings, Staleness, Way},
     attack::Tactic,
     data::INTERCEPT,
     model::{KMeans, Learner, Loss, Perceptron, Step, WIDEST},
@@ -401,6 +401,61 @@ impl Plan<'_> {
             },
         }))
     }
+}
+
+/// Reads the name of an algorithm; the default is `gossip`. FedAvg takes the `participation`, and FedBuff the size of its `buffer` and
+/// its `rate`.
+///
+/// # Errors
+/// When there is none of this name.
+pub fn algorithm(
+    name: Option<&str>,
+    participation: Option<f64>,
+    (buffer, rate): (Option<usize>, Option<f32>),
+) -> Planned<Algorithm> {
+    let buffer = buffer.unwrap_or(10);
+    let words = table! {
+        "gossip", Algorithm::Gossip;
+        "central", Algorithm::Central;
+        "local", Algorithm::Local;
+        "fedavg", Algorithm::FedAvg(participation.unwrap_or(1.0));
+        "fedbuff", Algorithm::FedBuff { buffer, rate };
+        "d-psgd", Algorithm::DPsgd;
+        "epidemic", Algorithm::Epidemic;
+    };
+    word("algorithm", name, &words)
+}
+
+/// The rule for stale steps of an algorithm, by its name, if none is asked for.
+pub fn usual_staleness(algorithm: Option<&str>) -> &'static str {
+    match algorithm {
+        Some("fedbuff") => "polynomial:a=0.5",
+        _ => "normalised",
+    }
+}
+
+/// Reads `normalised`, `constant`, `polynomial[:a]` or `hinge[:a,b]`.
+///
+/// # Errors
+/// When it is none of them.
+pub fn staleness(text: &str) -> Planned<Staleness> {
+    let mut choice = Choice::of("staleness", text);
+    let name = choice.name;
+    let mut take = |key, usual: f32| match choice.take(key, usual)? {
+        value if (0.0..f32::INFINITY).contains(&value) => Ok(value),
+        _ => Err(choice.wrong(format!("{key} is a number from 0"))),
+    };
+    let rule = match name {
+        "normalised" => Staleness::Normalised,
+        "constant" => Staleness::Constant,
+        "polynomial" => Staleness::Polynomial { a: take("a", 0.5)? },
+        "hinge" => Staleness::Hinge {
+            a: take("a", 10.0)?,
+            b: take("b", 4.0)?,
+        },
+        _ => return Err(choice.wrong("write normalised, constant, polynomial or hinge")),
+    };
+    choice.done().map(|()| rule)
 }
 
 /// In front of a classic rule: its f is a standard deviation more than the stated share of the models.

@@ -67,6 +67,7 @@ mod tests {
         let mut models = models(12, 3);
         models.rotate_right(3);
         let kept: Vec<Vec<f32>> = models[1..2].iter().chain(&models[3..]).cloned().collect();
-        assert_eq!(merged("acute+clip", &models, 1), merged("clip", &kept, 0));
+        let clipped = merged("clip:radius=median", &kept, 0);
+        assert_eq!(merged("acute+clip:radius=median", &models, 1), clipped);
     }
 }

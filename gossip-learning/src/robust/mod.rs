@@ -2,7 +2,7 @@
 //!
 //! A [`Rule`] makes one model of the own one and several received ones, of which at most `f` are
 //! assumed to be wrong in any way. The classic rules want more than 2f models (Bulyan 4f + 3); where
-//! fewer have come, `f` is taken as what their number allows. `clip` is the rule for two peers; [`judge`]
+//! fewer have come, `f` is taken as what their number allows, and Bulyan takes the median. `clip` is the rule for two peers; [`judge`]
 //! says of one model whether it may be merged at all, [`Record`] of one link whether anything may that comes over it.
 //! Where all peers take rounds together, a panel weighs all models of a round by sketches of them.
 //!
@@ -20,6 +20,7 @@ mod record;
 mod rule;
 mod sieve;
 
+pub(crate) use centre::clip;
 pub use jury::{Asked, Objection, judge};
 pub(crate) use panel::{Memory, Note, Panel, middle};
 pub use record::Record;
@@ -119,7 +120,7 @@ impl Rule {
             Rule::Median | Rule::GeometricMedian { .. } | Rule::Sieve { .. } => count <= 2,
             Rule::TrimmedMean | Rule::NearestFirst(_) => byzantine == 0,
             Rule::MultiKrum { best, .. } => best.unwrap_or(count - byzantine) >= count,
-            Rule::Bulyan { .. } => byzantine == 0 || count < 7,
+            Rule::Bulyan { .. } => byzantine == 0,
             Rule::Clip {
                 radius: Radius::Median,
             } => count <= 2,
@@ -130,7 +131,7 @@ impl Rule {
     fn apply(&self, own: usize, byzantine: usize, out: &mut [f32], scratch: &mut Scratch) {
         match self {
             Rule::Mean => mean(scratch.models.chunks_exact(out.len()), out),
-            Rule::Clip { radius } => centre::clipped_mean(own, *radius, out, scratch),
+            Rule::Clip { radius } => centre::clipped_mean(own, (*radius, byzantine), out, scratch),
             Rule::GeometricMedian { smoothing, steps } => {
                 centre::geometric_median(*smoothing, *steps, out, scratch);
             }
@@ -141,6 +142,10 @@ impl Rule {
                 let count = scratch.models.len() / out.len();
                 let best = best.unwrap_or(count - byzantine).clamp(1, count);
                 distance::krum(byzantine, *short, best, out, scratch);
+            }
+            // With a smaller f it would come down to the plain mean.
+            Rule::Bulyan { .. } if self.lowers(scratch.models.len() / out.len(), byzantine) => {
+                Rule::Median.apply(own, byzantine, out, scratch);
             }
             Rule::Bulyan { short } => distance::bulyan(byzantine, *short, out, scratch),
             Rule::Sieve { reach } => {
@@ -237,6 +242,32 @@ mod tests {
                 let is_mean = (found / mean - 1.0).abs() < 1e-5;
                 assert_eq!(rule.is_mean_of(count, f), is_mean, "{text}, {f} of {count}");
             }
+        }
+    }
+
+    #[test]
+    fn bulyan_takes_the_median_of_too_few_models() {
+        let models: [&[f32]; 5] = [&[1.0], &[2.0], &[3.0], &[4.0], &[1e6]];
+        assert_eq!(merged("bulyan", &models, 1), [3.0]);
+    }
+
+    #[test]
+    fn the_radius_of_clip_is_the_weighted_distance_of_the_models_that_must_be_honest() {
+        // Its square is (0 + 36 + 64 + 25) / 5 without the furthest model.
+        let models: [&[f32]; 5] = [&[0.0], &[6.0], &[-8.0], &[5.0], &[1e6]];
+        assert!((merged("clip", &models, 1)[0] - (5.0 - 5.0 + 5.0 + 5.0) / 5.0).abs() < 1e-5);
+        let (mut out, weight) = ([0.0], |place| [0.0, 0.25, 0.1][place]);
+        let models = [models[0], models[1], models[4]];
+        for (came, radius) in [(1.0, 3.0), (0.25, 6.0)] {
+            let rule = (Radius::Adaptive, 1);
+            clip(
+                &models,
+                (weight, came),
+                rule,
+                &mut out,
+                &mut Scratch::default(),
+            );
+            assert!((out[0] - 0.35 * radius).abs() < 1e-5, "{came}: {out:?}");
         }
     }
 

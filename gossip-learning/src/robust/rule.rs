@@ -10,8 +10,7 @@ pub enum Rule {
     /// `mean`: the undefended average.
     Mean,
     /// `clip`: ClippedGossip (He, Karimireddy, Jaggi 2022, arXiv 2202.01545): the mean of the differences
-    /// to the own model, each shortened to the radius. Unlike the paper it weights all models equally, and its default radius
-    /// is [`Radius::Median`].
+    /// to the own model, each shortened to the radius. Under D-PSGD they have its mixing weights.
     Clip {
         /// The longest difference that counts in full.
         radius: Radius,
@@ -69,12 +68,14 @@ pub enum Radius {
     /// The median of the distances of the received models from the own one: it shrinks as models agree, and a Byzantine
     /// minority cannot widen it.
     Median,
+    /// That of the paper: the root of the weighted sum of squared distances from the received models, without the f furthest.
+    Adaptive,
 }
 
 /// The text names no rule.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "invalid defence `{0}`: expected mean, clip[:radius=R], median, trimmed-mean, krum[:short=2], multi-krum[:short=2,best=M], bulyan[:short=2], geometric-median[:smoothing=0.001,steps=16], sieve[:reach=3], or nnm+ in front of one of them, or acute+ in front of all that"
+    "invalid defence `{0}`: expected mean, clip[:radius=adaptive|median|R], median, trimmed-mean, krum[:short=2], multi-krum[:short=2,best=M], bulyan[:short=2], geometric-median[:smoothing=0.001,steps=16], sieve[:reach=3], or nnm+ in front of one of them, or acute+ in front of all that"
 )]
 pub struct ParseRuleError(String);
 
@@ -99,7 +100,7 @@ impl FromStr for Rule {
         let mut rule = match name {
             "mean" => Rule::Mean,
             "clip" => Rule::Clip {
-                radius: Radius::Median,
+                radius: Radius::Adaptive,
             },
             "median" => Rule::Median,
             "trimmed-mean" => Rule::TrimmedMean,
@@ -127,7 +128,13 @@ impl FromStr for Rule {
                 Err(_) => Err(wrong()),
             };
             match (&mut rule, key) {
-                (Rule::Clip { radius }, "radius") => *radius = Radius::Fixed(length()?),
+                (Rule::Clip { radius }, "radius") => {
+                    *radius = match value {
+                        "adaptive" => Radius::Adaptive,
+                        "median" => Radius::Median,
+                        _ => Radius::Fixed(length()?),
+                    }
+                }
                 (
                     Rule::Krum { short } | Rule::MultiKrum { short, .. } | Rule::Bulyan { short },
                     "short",
@@ -151,7 +158,10 @@ impl fmt::Display for Rule {
             Rule::Mean => write!(to, "mean"),
             Rule::Clip {
                 radius: Radius::Median,
-            } => write!(to, "clip"),
+            } => write!(to, "clip:radius=median"),
+            Rule::Clip {
+                radius: Radius::Adaptive,
+            } => write!(to, "clip:radius=adaptive"),
             Rule::Clip {
                 radius: Radius::Fixed(radius),
             } => write!(to, "clip:radius={radius}"),
@@ -185,7 +195,11 @@ impl From<Rule> for String {
 impl TryFrom<String> for Rule {
     type Error = ParseRuleError;
 
-    fn try_from(text: String) -> Result<Rule, ParseRuleError> {
+    /// Reads a stored rule. Releases that stored `clip` without its radius took the median.
+    fn try_from(mut text: String) -> Result<Rule, ParseRuleError> {
+        if text.ends_with("clip") {
+            text += ":radius=median";
+        }
         text.parse()
     }
 }
@@ -195,9 +209,16 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_stored_clip_keeps_its_radius() {
+        let stored = Rule::try_from("nnm+clip".to_owned());
+        assert_eq!(stored, "nnm+clip:radius=median".parse());
+    }
+
+    #[test]
     fn a_rule_is_its_text() {
         for text in [
-            "clip",
+            "clip:radius=adaptive",
+            "clip:radius=median",
             "clip:radius=0.5",
             "krum:short=1",
             "multi-krum:short=2,best=3",

@@ -31,8 +31,10 @@ pub fn print(runs: &[Run], outcomes: &[Outcome]) {
     };
     let (peers, unit) = (first.peers, first.error_unit);
     let (model, merge, sampler) = (&first.model, &first.merge, &first.sampler);
+    let algorithm = runs[0].options.algorithm.as_ref();
+    let algorithm = algorithm.map_or(String::new(), |name| format!("algorithm {name}, "));
     println!(
-        "{peers} peers: model {model}, merge {merge}, sampler {sampler}, defence {}",
+        "{peers} peers: {algorithm}model {model}, merge {merge}, sampler {sampler}, defence {}",
         first.defence
     );
     println!(
@@ -49,8 +51,12 @@ pub fn print(runs: &[Run], outcomes: &[Outcome]) {
     ]
     .concat();
     println!("\n{}", heads.join("  "));
-    let common = |round: u32| {
-        let point = |outcome: &Outcome| outcome.curve.iter().find(|p| p.round == round).copied();
+    // Seeds that end at one time have taken different numbers of rounds.
+    let common = |round: u32, is_end: bool| {
+        let point = |outcome: &Outcome| match is_end && outcome.finished {
+            true => outcome.curve.last().copied(),
+            false => outcome.curve.iter().find(|p| p.round == round).copied(),
+        };
         outcomes.iter().map(point).collect::<Option<Vec<_>>>()
     };
     let told = |round: u32| {
@@ -63,16 +69,16 @@ pub fn print(runs: &[Run], outcomes: &[Outcome]) {
     let last = first.curve.last().map_or(0, |point| point.round);
     let rounds = first.curve.iter().map(|point| point.round);
     for round in rounds.filter(|round| told(*round) || *round == last) {
-        let Some(points) = common(round) else {
+        let Some(points) = common(round, round == last && first.finished) else {
             continue;
         };
         let mean = |of: fn(&Point) -> f64| points.iter().map(of).sum::<f64>() / points.len() as f64;
-        let online = runs.iter().map(|run| {
-            let coverage = run.saved.experiment.arena.coverage(round);
+        let online = runs.iter().zip(&points).map(|(run, point)| {
+            let coverage = run.saved.experiment.arena.coverage(point.round);
             coverage.map_or(f64::NAN, |of| of.error_online_mean)
         });
         let mut cells = vec![
-            round.to_string(),
+            format!("{:.0}", mean(|p| f64::from(p.round))),
             error(mean(|p| p.error_mean), 4),
             error(mean(|p| p.error_p95), 4),
             error(mean(|p| p.error_worst_community), 4),
@@ -82,9 +88,8 @@ pub fn print(runs: &[Run], outcomes: &[Outcome]) {
             error(online.sum::<f64>() / runs.len() as f64, 4),
         ];
         cells.truncate(shown);
-        let seconds = runs
-            .iter()
-            .filter_map(|run| run.saved.experiment.arena.seconds_at(round));
+        let seconds = (runs.iter().zip(&points))
+            .filter_map(|(run, point)| run.saved.experiment.arena.seconds_at(point.round));
         cells.push(format!("{:.3}", seconds.sum::<f64>() / runs.len() as f64));
         println!("{}", row(heads, &cells));
     }

@@ -58,7 +58,7 @@ fn open(path: &Path) -> Result<Run, Box<dyn Error>> {
     }
     stage.prepare(&mut saved.experiment.arena, &options)?;
     let mut run = Run {
-        options,
+        options: saved.given()?,
         saved,
         stage,
         baselines: Baselines::default(),

@@ -25,6 +25,14 @@ impl Group<'_> {
             ("sampler", None | Some(("graph", ""))) => "without a gate".to_owned(),
             ("sampler", Some(("triangles", ""))) => "with triangulation".to_owned(),
             ("sampler", Some(("triangles", how))) => format!("with triangulation, {how}"),
+            ("asynchronous", None) => "synchronous".to_owned(),
+            ("algorithm", None) => "gossip".to_owned(),
+            ("algorithm", Some((algorithm, _))) => algorithm.to_owned(),
+            ("asynchronous", Some(("true", _))) => name.to_owned(),
+            ("train_first", Some(("true", _))) => "training first".to_owned(),
+            // These go without saying.
+            ("staleness" | "train_first" | "deadline_s", None)
+            | ("staleness", Some(("normalised", _))) => String::new(),
             _ => format!("{} {}", name.replace('_', " "), value.unwrap_or("default")),
         }
     }
@@ -91,7 +99,11 @@ pub fn subjects<'a>(runs: &'a [Run]) -> Result<Vec<Subject<'a>>, Box<dyn Error>>
         if groups.len() > 1 {
             let differing = differing(&groups);
             for group in &mut groups {
-                let parts: Vec<String> = differing.iter().map(|name| group.said(name)).collect();
+                let parts = differing.iter().map(|name| group.said(name));
+                let mut parts: Vec<String> = parts.filter(|it| !it.is_empty()).collect();
+                if parts.is_empty() {
+                    parts.push("defaults".to_owned());
+                }
                 group.name = parts.join(", ");
             }
         }
@@ -143,10 +155,34 @@ pub fn settings(groups: &[&Group<'_>]) -> Vec<(String, String)> {
         lines.extend(
             outcome::worst_peer(group.runs.iter().copied()).map(|text| line("worst", text)),
         );
-        let warnings: BTreeSet<String> = group.runs.iter().flat_map(|run| run.warnings()).collect();
-        lines.extend(warnings.into_iter().map(|text| line("warning", text)));
     }
     lines
+}
+
+/// What a reader has to know before the figures: warnings, and what was read and left out.
+pub fn remarks(groups: &[&Group<'_>]) -> Vec<String> {
+    let runs = || groups.iter().flat_map(|group| &group.runs);
+    let mut remarks = Vec::new();
+    if runs().any(|run| run.is_judged_after_training())
+        && runs().any(|run| run.is_judged_after_averaging())
+    {
+        remarks.push(
+            "Some runs are judged after training, and others after averaging, when models are better: give the first --train-first."
+                .to_owned(),
+        );
+    }
+    let mut seen = BTreeSet::new();
+    for group in groups {
+        let warnings = group.runs.iter().flat_map(|run| run.warnings());
+        let warnings = warnings.map(|text| match &group.name[..] {
+            "" => format!("Warning: {text}"),
+            name => format!("Warning ({name}): {text}"),
+        });
+        remarks.extend(warnings.filter(|text| seen.insert(text.clone())));
+    }
+    let read = groups.iter().flat_map(|group| &group.runs[0].stage.read);
+    remarks.extend(read.filter(|line| seen.insert((*line).clone())).cloned());
+    remarks
 }
 
 /// The text with a capital at its beginning.

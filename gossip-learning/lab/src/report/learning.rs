@@ -11,7 +11,7 @@ use crate::{
 use hamlet_gossip_learning::{
     arena::{Kind, evaluate},
     baselines::Baselines,
-    experiment::Point,
+    experiment::{Experiment, Point},
     plan::Plan,
 };
 use hamlet_report::{
@@ -19,7 +19,7 @@ use hamlet_report::{
     plot::{self, Average, Key, Panel, Scale},
 };
 use maud::html;
-use std::{collections::BTreeMap, error::Error};
+use std::error::Error;
 
 /// A curve of a run's points.
 type Curve = fn(&Point) -> Option<f64>;
@@ -32,9 +32,13 @@ pub fn html(runs: &[Run]) -> Result<String, Box<dyn Error>> {
     };
     let groups = subjects.iter().flat_map(|subject| &subject.groups);
     let groups: Vec<&Group<'_>> = groups.collect();
+    let remarks = group::remarks(&groups);
     let cards = html! {
         section.tiles {
             @for (name, value) in subjects.iter().flat_map(tiles) { div.tile { b { (value) } span { (name) } } }
+        }
+        @if !remarks.is_empty() {
+            (card("Notes and warnings", html! { @for remark in &remarks { p { (remark) } } }))
         }
         @for subject in &subjects {
             (figure::html(&subject.about("The models of the peers"), &networks(subject)))
@@ -151,7 +155,13 @@ fn title(groups: &[&Group<'_>]) -> String {
     };
     match groups {
         [_, _, ..] => format!("{mark}{name}: {} runs compared", groups.len()),
-        _ => format!("{mark}{name}, learned by gossip"),
+        _ => {
+            let algorithm = groups.first().and_then(|it| it.settings.get("algorithm"));
+            format!(
+                "{mark}{name}, learned by {}",
+                algorithm.map_or("gossip", String::as_str)
+            )
+        }
     }
 }
 
@@ -167,7 +177,7 @@ fn subtitle(groups: &[&Group<'_>], first: &Run) -> String {
         Some(seeds) => format!(", {seeds} seeds"),
     };
     // Each aspect with the values that the scenarios have.
-    let mut aspects: [Vec<String>; 4] = Default::default();
+    let mut aspects: [Vec<String>; 5] = Default::default();
     for run in groups.iter().filter_map(|group| group.runs.first()) {
         for (values, value) in aspects.iter_mut().zip(conditions(run)) {
             if !values.contains(&value) {
@@ -175,16 +185,20 @@ fn subtitle(groups: &[&Group<'_>], first: &Run) -> String {
             }
         }
     }
-    let [model, attack, defence, churn] = aspects.map(|values| values.join(" or "));
+    let [length, model, attack, defence, churn] = aspects.map(|values| values.join(" or "));
     format!(
-        "{peers} peers{communities}, {} rounds{seeds}. Model: {model}. Attack: {attack}. Defence: {defence}. Churn: {churn}.",
-        first.saved.experiment.arena.round()
+        "{peers} peers{communities}, {length}{seeds}. Model: {model}. Attack: {attack}. Defence: {defence}. Churn: {churn}."
     )
 }
 
-/// The model, the attack, the defence and the churn of a run, in words.
-fn conditions(run: &Run) -> [String; 4] {
-    let (options, found) = (&run.options, run.saved.experiment.arena.conditions());
+/// The length, the model, the attack, the defence and the churn of a run, in words.
+fn conditions(run: &Run) -> [String; 5] {
+    let arena = &run.saved.experiment.arena;
+    let length = match run.stage.timing.is_set() {
+        true => format!("{} simulated seconds", label(arena.seconds())),
+        false => format!("{} rounds", arena.round()),
+    };
+    let (options, found) = (&run.options, arena.conditions());
     let attack = options.attack.as_ref().filter(|_| found.adversaries > 0);
     let attack = attack.map(|attack| format!("{attack} by {} peers", found.adversaries));
     let churn = options.churn.as_ref().map(|churn| {
@@ -198,6 +212,7 @@ fn conditions(run: &Run) -> [String; 4] {
         .as_deref()
         .unwrap_or(Plan::usual_model(&run.stage.data));
     [
+        Some(length),
         Some(model.to_owned()),
         attack,
         options.defence.clone(),
@@ -272,34 +287,52 @@ fn levels(group: &Group<'_>) -> Vec<(String, f64)> {
         .collect()
 }
 
+/// For each round or moment at which the first run of a group was judged, the newest value of each run.
+fn over_seeds(group: &Group<'_>, has_clock: bool, of: Curve) -> Vec<(f64, Vec<f64>)> {
+    let timed = |run: &&Run| -> Vec<(f64, f64)> {
+        let Experiment { arena, curve } = &run.saved.experiment;
+        let when = |point: &Point| match has_clock {
+            true => arena
+                .seconds_at(point.round)
+                .filter(|seconds| *seconds > 0.0),
+            false => Some(point.round.into()),
+        };
+        curve
+            .iter()
+            .filter_map(|point| when(point).zip(of(point)))
+            .collect()
+    };
+    let runs: Vec<_> = group.runs.iter().map(timed).collect();
+    let newest =
+        |x: f64, run: &Vec<(f64, f64)>| Some(run[..run.partition_point(|it| it.0 <= x)].last()?.1);
+    let moments = runs[0].iter().map(|(x, _)| *x);
+    moments
+        .map(|x| (x, runs.iter().filter_map(|run| newest(x, run)).collect()))
+        .collect()
+}
+
 fn charts(subject: &Subject<'_>) -> Vec<Panel> {
     let (groups, first) = (&subject.groups[..], subject.first());
     let levels = || levels(&groups[0]);
+    let mut runs = groups.iter().flat_map(|group| &group.runs);
+    let has_clock =
+        runs.all(|run| run.stage.timing.is_set() && run.saved.experiment.arena.seconds() > 0.0);
     let series = |name: &str, group: &Group<'_>, of: Curve| {
-        let mut rounds: BTreeMap<_, Vec<f64>> = BTreeMap::new();
-        for point in group
-            .runs
-            .iter()
-            .flat_map(|run| &run.saved.experiment.curve)
-        {
-            if let Some(value) = of(point) {
-                rounds.entry(point.round).or_default().push(value);
-            }
-        }
-        // A logarithmic axis has no place for round 0.
-        let points = rounds
-            .into_iter()
-            .map(|(round, values)| (f64::from(round.max(1)), values));
+        let points = over_seeds(group, has_clock, of);
         let name = match (name, group.name.as_str()) {
             (name, "") => name.to_owned(),
             ("", group) => group.to_owned(),
             (name, group) => format!("{group}: {name}"),
         };
-        (name, Vec::from_iter(points))
+        (name, points)
     };
     let chart = |title: &str, scale, curves: &[(&str, Curve)], levels| Panel {
         title: subject.about(title),
-        x_unit: "round",
+        x_unit: if has_clock {
+            "simulated seconds"
+        } else {
+            "round"
+        },
         log_x: true,
         scale,
         average: Average::Band,

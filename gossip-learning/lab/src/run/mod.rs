@@ -14,10 +14,11 @@ mod trace;
 mod warnings;
 
 use hamlet_gossip_learning::{
-    arena::{Coverage, Settings},
+    arena::{Arena, Coverage, Settings},
     baselines::{self, Baselines},
     experiment::{Experiment, Point},
     model::Model,
+    protocol::Walk,
 };
 use hamlet_runner::{interrupt, process};
 use options::Options;
@@ -55,16 +56,16 @@ pub struct Run {
 pub enum News<'a> {
     /// A file was read.
     Read(&'a str),
-    /// Rounds done since the last news.
+    /// Rounds done since the last news; whole seconds where these end the run.
     Rounds(u32),
     /// The models were judged.
     Measured(&'a Point),
 }
 
 impl Run {
-    /// Whether all rounds are done.
+    /// Whether all its rounds or seconds are done.
     pub fn is_finished(&self) -> bool {
-        self.saved.experiment.arena.round() >= self.options.rounds.unwrap_or(ROUNDS)
+        (self.saved.experiment).is_finished(rounds(&self.options, &self.stage.timing))
     }
 
     /// Finds out what the same rows give without gossip.
@@ -82,6 +83,24 @@ impl Run {
         experiment.arena.coverage(experiment.curve.last()?.round)
     }
 
+    /// Whether a step of its peers ends with training on their own rows, after a merge.
+    pub(crate) fn is_judged_after_training(&self) -> bool {
+        let walk = self.saved.experiment.arena.settings().rule.walk;
+        let may = matches!(
+            self.options.algorithm.as_deref(),
+            None | Some("gossip" | "d-psgd")
+        );
+        may && walk != Walk::UpdateMerge
+            && self.options.train_first != Some(true)
+            && !self.stage.timing.asynchronous
+    }
+
+    /// Whether it ends with a merge.
+    pub(crate) fn is_judged_after_averaging(&self) -> bool {
+        let merges = !matches!(self.options.algorithm.as_deref(), Some("local" | "central"));
+        merges && !self.is_judged_after_training()
+    }
+
     /// Whether some of its peers are offline at times.
     pub(crate) fn has_churn(&self) -> bool {
         self.saved.experiment.arena.conditions().offline.happened > 0.0
@@ -90,6 +109,14 @@ impl Run {
     /// The unit of errors.
     pub fn error_unit(&self) -> &'static str {
         self.saved.experiment.error_unit(self.stage.data.task)
+    }
+}
+
+/// The most rounds of a run.
+pub(crate) fn rounds(options: &Options, timing: &Timing) -> u32 {
+    match timing.seconds {
+        Some(_) => u32::MAX,
+        None => options.rounds.unwrap_or(ROUNDS),
     }
 }
 
@@ -132,10 +159,29 @@ pub(crate) fn run_timed(
         Some((_, saved)) if saved.is_older()? => Some(saved),
         _ => None,
     };
-    let options = match older {
+    let mut options = match older {
         Some(saved) => saved.complete(options)?,
         None => options.clone(),
     };
+    let mut timing = timing.clone();
+    // Defaults that have changed stay as they were when a run began.
+    let mut may_average = true;
+    if let Some((_, saved)) = &kept {
+        timing.staleness = timing.staleness.or(saved.timing()?.staleness);
+        may_average = saved.given()?.merge.is_some();
+    } else if options.byzantine.is_none() {
+        let is_attacked = plan::of(&options).tactic().is_ok_and(|it| it.is_some());
+        if is_attacked || timing.attack_pace.is_some() {
+            return Err(
+                "nobody attacks: give --byzantine a share of the peers, and --attack what they do"
+                    .into(),
+            );
+        }
+    }
+    if may_average && options.needs_average() {
+        options.prefer_average();
+    }
+    let timing = &timing.completed(&options);
     let stage = Stage::timed(&options, timing, seed)?;
     stage.read.iter().for_each(|line| tell(News::Read(line)));
     let world = stage.world();
@@ -144,12 +190,14 @@ pub(crate) fn run_timed(
         saved.keep_step(&mut settings);
     }
     afford(&settings, stage.partition.peers())?;
-    let rounds = options.rounds.unwrap_or(ROUNDS);
+    let rounds = rounds(&options, timing);
     let mut saved = match kept {
         Some((path, saved)) => {
             let (place, arena) = (path.display(), &saved.experiment.arena);
-            saved.keep_f(&mut settings);
+            saved.keep_defence(&mut settings);
+            let order = |of: &Options| (timing.algorithm(of), of.train_first.unwrap_or(false));
             if *arena.settings() != settings
+                || order(&saved.given()?) != order(&options)
                 || saved.timing()? != *timing
                 || arena.peers() != stage.partition.peers()
                 || !plan::of(&options).applies_as(&plan::of(&saved.options()?))
@@ -181,15 +229,25 @@ pub(crate) fn run_timed(
             seconds: (0.0, 0.0),
         },
     };
-    stage.prepare(&mut saved.experiment.arena, &options)?;
+    let arena = &mut saved.experiment.arena;
+    stage.prepare(arena, &options)?;
+    if arena.round() == 0 {
+        arena.check()?;
+        arena.check_defence(world)?;
+    }
     if let Some(path) = state.filter(|path| !resume && path.exists()) {
         set_aside(path)?;
     }
     let before = saved.seconds.0;
-    tell(News::Rounds(saved.experiment.arena.round().min(rounds)));
+    let done = |arena: &Arena| match timing.seconds {
+        Some(_) => arena.seconds() as u32,
+        None => arena.round().min(rounds),
+    };
+    let mut told = done(&saved.experiment.arena);
+    tell(News::Rounds(told));
 
     let (mut last_save, mut save_every) = (Instant::now(), FIRST_SAVE);
-    while saved.experiment.arena.round() < rounds && !interrupt::asked() {
+    while !saved.experiment.is_finished(rounds) && !interrupt::asked() {
         let step = Instant::now();
         saved.experiment.arena.step(world);
         saved.seconds.1 += step.elapsed().as_secs_f64();
@@ -197,7 +255,8 @@ pub(crate) fn run_timed(
         if let Some(point) = saved.experiment.measure(world, rounds, sample) {
             tell(News::Measured(point));
         }
-        tell(News::Rounds(1));
+        let now = done(&saved.experiment.arena);
+        tell(News::Rounds(now - std::mem::replace(&mut told, now)));
         if let Some(path) = state.filter(|_| last_save.elapsed() > save_every) {
             last_save = Instant::now();
             saved.seconds.0 = before + start.elapsed().as_secs_f64();

@@ -80,8 +80,20 @@ options! {
     /// `mlp[:hidden=32,rate=0.1,span=1000]` (a neural network with one hidden layer), `kmeans[:centres=5,rate=0.05]` [default: pegasos, or linear for numbers]
     #[arg(long, value_name = "MODEL", help_heading = "Learning")]
     model: String,
+    /// `gossip`, or a baseline: `central` trains one model on all rows, `local` each peer alone; `fedavg` and the asynchronous
+    /// `fedbuff` have a server; `d-psgd` averages all neighbours in --graph, `epidemic` random peers [default: gossip]
+    #[arg(long, value_name = "NAME", help_heading = "Learning")]
+    algorithm: String,
+    /// Share of the online peers that FedAvg chooses in each round [default: 1]
+    #[arg(long, value_name = "SHARE", help_heading = "Learning")]
+    participation: f64,
+    /// Train, then send and average, so that models are judged after averaging, as those of asynchronous peers and of a server
+    /// are. It implies --merge average [default: false]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", help_heading = "Learning")]
+    train_first: bool,
     /// When a model arrives: `mu` merge it, then learn; `um` learn, then merge; `rw` only learn. Or all peers take each
-    /// round together: `average[:models=5]` sends to five peers, averages all that came, then learns once [default: mu]
+    /// round together: `average[:models=5]` sends to five peers, averages all that came, then learns once [default: mu, or
+    /// average for the jury on skewed rows]
     #[arg(long, value_name = "RULE", help_heading = "Learning")]
     merge: String,
     /// Merge an arriving model with the `last` one received, or with the peer's `own` [default: last]
@@ -100,7 +112,7 @@ options! {
     /// Number of rounds; in each, every peer sends its model once [default: 400]
     #[arg(long, value_name = "COUNT", help_heading = "Learning")]
     rounds: u32,
-    /// Number of peers whose models are judged; the last round judges all [default: 100]
+    /// Number of peers whose models are judged; the last round judges all, in large runs by a few test rows [default: 100]
     #[arg(long, value_name = "COUNT", help_heading = "Learning")]
     sample: usize,
 
@@ -142,8 +154,8 @@ options! {
     /// How honest peers merge. Take `jury`: the models received last judge the newest one. `acute+sieve` is for peers
     /// with ten rows or more. To compare with: mean, clip, median, trimmed-mean, krum, multi-krum, bulyan,
     /// geometric-median, sieve, each also behind `nnm+`, `acute+` or `fit+`. Their f is the Byzantine share of the models,
-    /// and behind `margin+` or `fit+` a standard deviation more. The radius of `clip` is the median distance of the models,
-    /// unless it is stated as in `clip:radius=1` [default: none]
+    /// and behind `margin+` or `fit+` a standard deviation more. The radius of `clip` is the adaptive one of its paper,
+    /// unless it is stated as in `clip:radius=1` or `clip:radius=median` [default: none]
     #[arg(long, value_name = "RULE", help_heading = "Byzantine peers")]
     defence: String,
     /// Number of received models that a defence looks at, 1 to 64 [default: 16, 32 for jury]
@@ -168,6 +180,26 @@ struct Line {
 }
 
 impl Options {
+    /// Whether the jury is to judge skewed rows. Model by model, it would take the labels of honest peers for an attack.
+    pub(crate) fn judges_skewed_rows(&self) -> bool {
+        let is_even = matches!(self.deal.as_deref(), None | Some("one" | "even"));
+        self.defence.as_deref() == Some("jury") && !is_even
+    }
+
+    /// Whether peers merge by average unless `--merge` is given.
+    pub(crate) fn needs_average(&self) -> bool {
+        let is_baseline = self.algorithm.as_ref().is_some_and(|name| name != "gossip");
+        is_baseline || self.train_first == Some(true) || self.judges_skewed_rows()
+    }
+
+    /// Lets peers merge by average, unless an option says or needs otherwise.
+    pub(crate) fn prefer_average(&mut self) {
+        let has_pairs = self.partner.is_some() || self.parts.is_some() || self.tokens.is_some();
+        if !has_pairs && self.pass_through != Some(true) {
+            self.merge.get_or_insert_with(|| "average".to_owned());
+        }
+    }
+
     /// The option `name`, with underscores or dashes, read as the command line reads it.
     ///
     /// # Errors

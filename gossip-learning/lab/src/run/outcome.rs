@@ -122,7 +122,7 @@ impl<'a> Documented<'a> {
 fn scenario(run: &Run, options: Options) -> Option<String> {
     let usual = Options {
         model: Some(Plan::usual_model(&run.stage.data).to_owned()),
-        rounds: Some(ROUNDS),
+        rounds: run.stage.timing.seconds.is_none().then_some(ROUNDS),
         ..Options::default()
     };
     let options = toml::to_string(&options.over(usual)).ok()?;
@@ -134,13 +134,9 @@ fn scenario(run: &Run, options: Options) -> Option<String> {
 pub(crate) fn worst_peer<'a>(runs: impl Iterator<Item = &'a Run>) -> Option<String> {
     let last = runs.filter_map(|run| Some((run.saved.seed, run.coverage()?)));
     let (seed, of) = last.max_by(|a, b| a.1.error_worst_peer.total_cmp(&b.1.error_worst_peer))?;
-    let (peer, judged, worst) = (
-        of.worst_peer?,
-        of.judged_peers,
-        error(of.error_worst_peer, 4),
-    );
+    let (peer, worst) = (of.worst_peer?, error(of.error_worst_peer, 4));
     Some(format!(
-        "peer {peer} of seed {seed}, with an error of {worst}, among {judged} honest peers judged"
+        "peer {peer} of seed {seed}, with an error of {worst}"
     ))
 }
 

@@ -7,7 +7,7 @@ use super::{
     timing::Timing,
 };
 use hamlet_gossip_learning::{
-    arena::{Defence, Settings, Way},
+    arena::{Settings, Way},
     data::Encoder,
     experiment::Experiment,
     model::{Learner, Step},
@@ -87,7 +87,7 @@ impl Saved {
     /// What it was started with. What is usual for labels and intercepts has changed, so that the models say what they
     /// learned from.
     pub fn options(&self) -> Result<Options, Box<dyn Error>> {
-        let mut options = Scenario::read(&self.scenario)?.options;
+        let mut options = self.given()?;
         let intercept = || self.encoder.as_ref().is_some_and(Encoder::has_intercept);
         options.intercept.get_or_insert_with(intercept);
         let task = if self.classes.is_empty() {
@@ -99,13 +99,18 @@ impl Saved {
         Ok(options)
     }
 
+    /// The options that were given at its start.
+    pub(crate) fn given(&self) -> Result<Options, String> {
+        Ok(Scenario::read(&self.scenario)?.options)
+    }
+
     pub(crate) fn timing(&self) -> Result<Timing, String> {
-        Ok(Scenario::read(&self.scenario)?.timing)
+        Ok(Scenario::read(&self.scenario)?.timing.recorded())
     }
 
     /// Whether it began under the first release, where other intercepts and steps were usual.
     pub fn is_older(&self) -> Result<bool, Box<dyn Error>> {
-        let written = Scenario::read(&self.scenario)?.options;
+        let written = self.given()?;
         let names = |text: &Option<String>, part: &str| {
             text.as_deref().is_some_and(|text| text.contains(part))
         };
@@ -133,17 +138,23 @@ impl Saved {
         }
     }
 
-    /// Takes the f that its defence began with: earlier releases added a margin to every one.
-    pub(super) fn keep_f(&self, settings: &mut Settings) {
-        fn f(defence: &mut Option<Defence>) -> Option<&mut usize> {
-            match &mut defence.as_mut()?.way {
-                Way::Together { byzantine, .. } => Some(byzantine),
-                Way::Jury => None,
+    /// Takes the f and the radius that its defence began with: earlier releases added a margin to every f, and `clip` took the median.
+    pub(super) fn keep_defence(&self, settings: &mut Settings) {
+        let began = self.experiment.arena.settings().defence.as_ref();
+        let now = settings.defence.as_mut().map(|defence| &mut defence.way);
+        if let Some(Way::Together {
+            rule, byzantine, ..
+        }) = now
+            && let Some(Way::Together {
+                rule: was,
+                byzantine: f,
+                ..
+            }) = began.map(|it| &it.way)
+        {
+            *byzantine = *f;
+            if rule.to_string().replace("adaptive", "median") == was.to_string() {
+                rule.clone_from(was);
             }
-        }
-        let began = self.experiment.arena.settings();
-        if let (Some(now), Some(then)) = (f(&mut settings.defence), f(&mut began.defence.clone())) {
-            *now = *then;
         }
     }
 

@@ -43,14 +43,19 @@ impl Scenario {
         let (text, first, last) = recorded
             .ok_or(": these results record no scenario: give the options that they came from")?;
         let Scenario {
-            options, timing, ..
+            mut options,
+            timing,
+            ..
         } = Scenario::read(text)?;
+        if options.judges_skewed_rows() {
+            options.merge = runs[0]["merge"].as_str().map(str::to_owned);
+        }
         for difference in differences(runs, path) {
             eprintln!("warning: {difference}");
         }
         Ok(Scenario {
             options: options.found_from(&runs[0], record::folder(Some(path))),
-            timing,
+            timing: timing.recorded(),
             seeds: format!("{first}..{last}").parse().ok(),
         })
     }
@@ -87,7 +92,7 @@ impl Scenario {
     pub fn untimed(self) -> Result<(Options, Option<Seeds>), String> {
         match self.timing.is_set() {
             true => Err(
-                ": only `hamlet-lab learn` takes asynchronous, rows_per_s and bits_per_s".into(),
+                ": only `hamlet-lab learn` takes options of time, such as asynchronous and rows_per_s".into(),
             ),
             false => Ok((self.options, self.seeds)),
         }

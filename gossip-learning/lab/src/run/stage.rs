@@ -79,7 +79,7 @@ impl Stage {
         let churn = options.churn.as_deref().unwrap_or_default();
         let trace = Trace::read(churn, partition.peers(), timing.is_set(), &mut read)?;
         Ok(Stage {
-            clock: timing.clock(&partition, seed)?,
+            clock: timing.clock(timing.algorithm(options)?, &partition, seed)?,
             timing: timing.clone(),
             data,
             encoder,
@@ -105,6 +105,8 @@ impl Stage {
             .apply(arena)
             .map_err(|problem| plan::explain(&problem))?;
         Ok(arena.set_options(arena::Options {
+            algorithm: self.timing.algorithm(options)?,
+            trains_first: options.train_first.unwrap_or(false),
             availability: self.availability(),
             clock: self.clock.clone(),
             ..arena::Options::default()

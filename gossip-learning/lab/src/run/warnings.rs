@@ -61,11 +61,6 @@ impl Run {
                 "this defence sees the models of one round",
             ),
             (
-                settings.attack.is_some() && options.byzantine.is_none(),
-                "attack",
-                "there is no --byzantine",
-            ),
-            (
                 !settings.sampling.needs_links() && !settings.pass_through,
                 "graph",
                 "this --sampler chooses among all peers",

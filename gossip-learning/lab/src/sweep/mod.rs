@@ -70,12 +70,25 @@ pub fn run(arguments: Arguments) -> Ended {
     interrupt::listen()?;
     let options = arguments.options.clone();
     let (base, scenario) = options.with_scenario(arguments.scenario.as_deref())?;
-    let cases = Vary::combine(&arguments.vary, |options| {
+    let mut cases = Vary::combine(&arguments.vary, |options| {
         let mut options = options.iter();
         options.try_fold(base.clone(), |base, (option, value)| {
             Ok::<_, String>(Options::one(option, value)?.over(base))
         })
     })?;
+    // Otherwise the way to merge, or the moment of judging, would pass for the effect of what is varied.
+    if cases.iter().any(|case| case.setting.needs_average()) {
+        (cases.iter_mut()).for_each(|case| case.setting.prefer_average());
+    }
+    if arguments.vary.iter().any(|vary| vary.option == "algorithm") {
+        for options in cases.iter_mut().map(|case| &mut case.setting) {
+            let averages = options
+                .merge
+                .as_ref()
+                .is_some_and(|it| it.starts_with("average"));
+            options.train_first.get_or_insert(averages);
+        }
+    }
     let seeds = (arguments.seeds.clone().or(scenario)).unwrap_or(Seeds::one(1));
     let jobs: Vec<Job> = (seeds.iter())
         .flat_map(|seed| (0..cases.len()).map(move |place| Job { place, seed }))
