@@ -30,8 +30,11 @@ const LEAST_LIKELY_BITS_PER_S: u64 = 20_000;
     hamlet-lab tabs --faults stop-together --json -")]
 pub struct Arguments {
     /// How many tabs watch
-    #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u16).range(1..=5000))]
+    #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u16).range(..=5000))]
     tabs: u16,
+    /// How many players of HLS watch beside them
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u16).range(..=200))]
+    players: u16,
     /// The time within which the first of them arrive [default: so that their pages take a fifth of the uplink, 20 to 600]
     #[arg(long, value_name = "SECONDS", value_parser = units::seconds)]
     #[serde(serialize_with = "some_seconds")]
@@ -133,6 +136,8 @@ enum Named {
     StopTogether,
     /// Report every relay as late
     Complain,
+    /// Report that the line carries next to nothing
+    ReportSlowLine,
 }
 
 #[derive(Clone, Copy, Serialize, ValueEnum)]
@@ -183,10 +188,12 @@ impl Arguments {
             Named::Silent => Fault::Silent,
             Named::StopTogether => Fault::StopTogether,
             Named::Complain => Fault::Complain,
+            Named::ReportSlowLine => Fault::ReportSlowLine,
         };
         Audience {
             seed,
             tabs: self.tabs.into(),
+            players: self.players.into(),
             arrival: self.arrival,
             uplinks: match self.tab_uplinks {
                 NamedUplinks::Slow => Uplinks::Slow,

@@ -12,7 +12,7 @@ enum Unit {
 }
 
 /// Each head, with the JSON pointer of its figure.
-const COLUMNS: [(&str, &str, Unit); 11] = [
+const COLUMNS: [(&str, &str, Unit); 15] = [
     ("on time", "/on_time_ratio", Unit::Share),
     (
         "in the worst 10 s",
@@ -21,6 +21,18 @@ const COLUMNS: [(&str, &str, Unit); 11] = [
     ),
     ("within 3 s", "/within_3_s_ratio", Unit::Share),
     ("bit rate", "/played_bits_per_s_mean", Unit::BitsPerS),
+    (
+        "fast tabs within 3 s",
+        "/fast_within_3_s_ratio",
+        Unit::Share,
+    ),
+    ("fast tabs' rate", "/fast_bits_per_s_mean", Unit::BitsPerS),
+    (
+        "slow tabs within 3 s",
+        "/slow_within_3_s_ratio",
+        Unit::Share,
+    ),
+    ("slow tabs' rate", "/slow_bits_per_s_mean", Unit::BitsPerS),
     ("first frame", "/first_frame_p95_ms", Unit::Milliseconds),
     ("from peers", "/from_peers_ratio", Unit::Share),
     ("mean upload", "/upload_ratio_mean", Unit::Streams(2)),

@@ -17,7 +17,11 @@ use hamlet_media::{
     },
 };
 use hamlet_overlay::{io::Segment, network::genesis::Parameters};
-use hamlet_video::ingest::{self, CLIP, Format, Options, ffmpeg::Ffmpeg, lowering::Lowering};
+use hamlet_video::ingest::{
+    self, CLIP, Format, Options,
+    ffmpeg::Ffmpeg,
+    lowering::{Lowering, Viewers},
+};
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 use tokio::{sync::mpsc, time::Instant};
 
@@ -48,7 +52,7 @@ async fn play(
     let (diagnoses, ffmpeg) = (Diagnoses::default(), Ffmpeg::new(program));
     // Some tests have none that works.
     let _ = ffmpeg.probe("").await;
-    let lowering = Lowering::new("viewers", ffmpeg, diagnoses.clone());
+    let lowering = Lowering::new(Viewers::TabsAndPlayers, ffmpeg, diagnoses.clone());
     let options = Options::new(
         Format::Ts,
         None,
@@ -260,11 +264,7 @@ async fn audio_goes_on_while_the_screen_rests_and_its_last_frame_is_seen() {
     let audio = |bytes: Vec<u8>| of(&bytes, AUDIO).count();
     let rests = |it: &&[Pair]| of(&own(it), VIDEO).count() == 0;
     assert!(pairs.chunks(1).filter(rests).count() >= 3);
-    // A keyframe moves the end of a segment. While one ffmpeg takes over from another, that of the next too.
-    for end in 2..pairs.len() {
-        let due = end - usize::from(pairs[end].1.random_access);
-        assert!(audio(played(&pairs[..=end])) >= audio(own(&pairs[..due])));
-    }
+    assert!((1..pairs.len()).all(|it| audio(played(&pairs[..=it])) >= audio(own(&pairs[..it]))));
     let frames = Film::of(&played(&pairs))
         .read("-vf signalstats,metadata=print:key=lavfi.signalstats.YAVG -f null -");
     let white = frames

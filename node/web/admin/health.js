@@ -4,8 +4,8 @@ import { byId, fill, make, write } from "../channel/dom.js";
 
 /**
  * @typedef {import("./admin.js").Overview} Overview
- * @typedef {"bits_per_s" | "lowered_bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s" | "for_nodes_bits_per_s" | "fitting_bits_per_s"} Measured
- * @typedef {Record<Measured, number | null> & Record<"tabs" | "rebuffering" | "sent_bytes" | "saved_bytes", number>} Health
+ * @typedef {"bits_per_s" | "lowered_bits_per_s" | "low_bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s" | "for_nodes_bits_per_s" | "fitting_bits_per_s"} Measured
+ * @typedef {Record<Measured, number | null> & Record<"tabs" | "low_tabs" | "rebuffering" | "sent_bytes" | "saved_bytes", number>} Health
  */
 
 const UNKNOWN = "–";
@@ -17,10 +17,12 @@ const percent = (share) => (Number.isFinite(share) ? `${Math.round(100 * Math.ma
 export const size = (bytes) => (bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`);
 
 /** @param {Health} health */
-function bitrate({ bits_per_s: own, lowered_bits_per_s: lowered, for_nodes_bits_per_s: kept }) {
-  if (lowered === null) return [rate(own), "as published"];
+function bitrate(health) {
+  const { bits_per_s: own, lowered_bits_per_s: lowered, for_nodes_bits_per_s: kept, low_tabs: low } = health;
+  const slow = low ? `; ${rate(health.low_bits_per_s)} for ${low} of ${health.tabs} tabs, on slow lines or by choice` : "";
+  if (lowered === null) return [rate(own), `as published${slow}`];
   const nodes = kept ? ` and ${rate(kept)} are kept for viewers who run a node` : "";
-  return [rate(lowered), `lowered from ${rate(own)}, since the upload is short${nodes}`];
+  return [rate(lowered), `lowered from ${rate(own)}, since the upload is short${nodes}${slow}`];
 }
 
 /** @param {Health} health */

@@ -23,6 +23,7 @@ const NO_BYTES = new Uint8Array();
 
 /**
  * @typedef {"server" | "receive" | "phone" | "relay"} Mode
+ * @typedef {"top" | "low"} Rendition
  * @typedef {import("./queue.js").Part} Part
  */
 
@@ -82,6 +83,15 @@ export class Feed {
   bottleneck = null;
   /** Whether the node lacks upload. */
   isShort = false;
+  /** The rendition that the node sends, and whether the viewer may choose one. @type {Rendition | null} */
+  rendition = null;
+  adapts = false;
+  /** @type {Rendition | null} */
+  #pinned = null;
+  /** The second feed of a strong relay, and what ends its work. @type {Feed | undefined} */
+  #helper;
+  /** @type {AbortController | null} */
+  #helping = null;
   /** The quality that the node has been asked for. @type {number | null} */
   #wanted = null;
   /** Whether the node is the source, whether another tab has ever relayed, and when the last segments were cut. */
@@ -120,12 +130,23 @@ export class Feed {
   set mode(mode) {
     this.#mode = mode;
     this.#tell(Input[mode]);
+    if (mode !== "relay") this.#helping?.abort();
+  }
+
+  /** The rendition that the viewer has chosen; null leaves that to the node. */
+  get pinned() {
+    return this.#pinned;
+  }
+
+  set pinned(pin) {
+    this.#pinned = pin;
+    this.#sockets?.send(JSON.stringify({ pin }));
   }
 
   /** The playout delay that is enough if nothing has to be waited for: no other node, no other tab, no change of quality or rate. */
   get enoughDelayMs() {
     const isDirect =
-      this.#sockets?.count === 1 && this.#isAtSource && !this.#hasPaired && this.qualities.playing === null;
+      this.#sockets?.count === 1 && this.#isAtSource && !this.#hasPaired && this.qualities.playing === null && this.rendition !== "low";
     const lengths = this.#cuts.slice(1).map((cut, at) => cut - this.#cuts[at]);
     return isDirect && !this.isShort && lengths.length ? Math.max(...lengths) + MARGIN_MS : Number.POSITIVE_INFINITY;
   }
@@ -190,6 +211,7 @@ export class Feed {
   }
 
   close() {
+    this.#helping?.abort();
     this.#sockets?.close();
     [this.#sockets, this.bottleneck] = [null, null];
     this.#channels.closeAll();
@@ -229,6 +251,7 @@ export class Feed {
     if (!isOpen) throw await this.#explain(address, signal);
     this.#heard = performance.now();
     this.#withoutSocket.delete(address.origin);
+    if (this.#pinned) this.pinned = this.#pinned;
   }
 
   /**
@@ -277,6 +300,7 @@ export class Feed {
       this.#end(failure("failed", "This page and the node run different versions of Hamlet; reload the page."));
     } else if (quality !== undefined) {
       [this.#wanted, this.#isAtSource] = [null, is_source === true];
+      this.rendition = /** @type {Rendition | null} */ (message.rendition ?? null);
       this.qualities.begins(quality ? Number(quality) : null);
       this.#tell(Input.quality);
       this.#tell(Input[this.#mode]);
@@ -293,9 +317,33 @@ export class Feed {
     if (session && !this.load.isSaturated) this.#sockets?.widen(String(session), Number(extra_sockets));
     this.#channels.iceServers = stun_port ? [{ urls: `stun:${stun_host ?? url.hostname}:${Number(stun_port)}` }] : [];
     this.isShort = typeof (room_bits_per_s ?? heartbeat.lowered_bits_per_s) === "number";
+    this.adapts = heartbeat.adapts === true;
     this.bottleneck = bottleneck ? String(bottleneck) : null;
     this.qualities.uplink(waits === true, Number(room_bits_per_s ?? Number.POSITIVE_INFINITY));
     if (waits) this.#adapt();
+    if (!heartbeat.helps) this.#helping?.abort();
+    else if (!this.#helping && this.#mode === "relay") this.#help(url);
+  }
+
+  /**
+   * Relays the low rendition too, without playing it. After a failure, the next heartbeat begins that again.
+   * @param {URL} url
+   */
+  async #help(url) {
+    const address = new URL(url);
+    address.searchParams.set("helper", "true");
+    address.searchParams.delete("player");
+    address.protocol = address.protocol.replace("ws", "http");
+    this.#helping = new AbortController();
+    this.#helper ??= new Feed(this.fingerprint, "relay");
+    const [helper, { signal }] = [this.#helper, this.#helping];
+    const relay = async () => {
+      await helper.#loading;
+      for (let place = ""; !signal.aborted; place = "live") await helper.part(address, place, signal);
+    };
+    await relay().catch(() => {});
+    helper.close();
+    this.#helping = null;
   }
 
   /** @param {number} cutUnixMs */

@@ -38,8 +38,16 @@ export function betweenShows({ state, replay, about, now_unix_ms }) {
   return about.state === "waiting_for_stream" ? t("Nobody is live yet. The video starts here by itself.") : "";
 }
 
-/** @param {number} quality */
-const name = (quality) => (quality === AUDIO ? t("Audio only") : `${quality}p`);
+/** @typedef {import("./feed.js").Rendition} Rendition */
+/** @type {Rendition[]} */
+const RENDITIONS = ["top", "low"];
+
+/** @param {number | Rendition} choice */
+function name(choice) {
+  if (choice === "top") return t("Best");
+  if (choice === "low") return t("Data saver");
+  return choice === AUDIO ? t("Audio only") : `${choice}p`;
+}
 
 export class Show {
   #feed;
@@ -55,7 +63,10 @@ export class Show {
     this.#feed = feed;
     this.#elements = elements;
     elements.quality.addEventListener("change", () => {
-      if (feed) feed.qualities.chosen = Number(elements.quality.value) || null;
+      if (!feed) return;
+      const { value } = elements.quality;
+      feed.qualities.chosen = Number(value) || null;
+      if (feed.rendition) feed.pinned = RENDITIONS.find((it) => it === value) ?? null;
     });
   }
 
@@ -82,7 +93,7 @@ export class Show {
     const viewers = count < 10 ? String(count) : t("About {count}", { count: count.toLocaleString(locale) });
     const words = isLive ? t("{viewers} watching", { viewers }) : t("{viewers} waiting", { viewers });
     write(audience, count > 0 ? words : "");
-    this.#offer(verified ? (about.qualities ?? []) : [], !replay);
+    this.#offer(verified ? (about.qualities ?? []) : [], Boolean(verified) && !replay);
   }
 
   /**
@@ -90,19 +101,20 @@ export class Show {
    * @param {boolean} playsFeed
    */
   #offer(offered, playsFeed) {
-    const [menu, qualities] = [this.#elements.quality, this.#feed?.qualities];
-    menu.hidden = offered.length < 2;
-    if (!qualities) return;
+    const [menu, feed] = [this.#elements.quality, this.#feed];
+    const hasRenditions = playsFeed && feed?.adapts && feed.rendition !== null;
+    const choices = hasRenditions ? RENDITIONS : offered.map(({ quality }) => Number(quality)).reverse();
+    menu.hidden = choices.length < 2;
+    if (!feed) return;
+    const { qualities } = feed;
     qualities.offered = offered;
-    const numbers = offered.map(({ quality }) => Number(quality)).reverse();
-    if (menu.dataset.numbers !== numbers.join()) {
-      menu.dataset.numbers = numbers.join();
-      const options = numbers.map(
-        (quality) => new Option(name(quality), String(quality), false, quality === qualities.chosen),
-      );
+    const [chosen, playing] = hasRenditions ? [feed.pinned, feed.rendition] : [qualities.chosen, qualities.playing];
+    if (menu.dataset.choices !== choices.join()) {
+      menu.dataset.choices = choices.join();
+      const options = choices.map((choice) => new Option(name(choice), String(choice), false, choice === chosen));
       menu.replaceChildren(menu.options[0], ...options);
     }
-    const isAutomatic = playsFeed && qualities.chosen === null && qualities.playing !== null;
-    write(menu.options[0], isAutomatic ? `${t("Auto")} (${name(qualities.playing ?? AUDIO)})` : t("Auto"));
+    const isAutomatic = playsFeed && chosen === null && playing !== null && playing !== "top";
+    write(menu.options[0], isAutomatic ? `${t("Auto")} (${name(playing)})` : t("Auto"));
   }
 }

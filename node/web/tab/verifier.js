@@ -3,7 +3,7 @@
 import { Backoff, retryAfterMs } from "../player-backoff.js";
 
 /** As in `overlay/tabs/src/message.rs`. */
-export const VERSION = 4;
+export const VERSION = 5;
 
 export const Input = {
   connected: 0,

@@ -12,8 +12,8 @@
 //! | [`tab`] | a tab: it verifies, plays, forwards, repairs, and measures its uplink |
 //! | [`replay`] | stored segments, which a tab requests from its node |
 //! | [`planner`] | one audience at a node: it pairs relays with receivers, and says which shards the node sends |
-//! | [`hub`] | a node: it measures its uplink, shares it among all its tabs, and drops what is stale |
-//! | [`adaptive`] | a source: the rate of the one stream that all its viewers get |
+//! | [`hub`] | a node: it measures the paths to all its tabs, serves them, and drops what is stale |
+//! | [`control`] | a node's uplink: its capacity, the rates of the renditions, and who is served |
 //! | [`balance`] | a channel: at which of its nodes a tab begins |
 //! | [`chat`] | the signature on the streamer's chat messages |
 //!
@@ -31,10 +31,10 @@
 //! If the uplink cannot carry that for all, the tabs that cost most wait until they have relays, and the others play on.
 //! A relay that has decoded a segment forwards its stripe even if its own relay has failed, so a fault does not spread down a tree.
 
-pub mod adaptive;
 pub mod balance;
 pub mod chat;
 pub mod coded;
+pub mod control;
 pub mod hub;
 pub mod message;
 pub mod planner;

@@ -19,9 +19,29 @@ pub type Fingerprint = [u8; 16];
 /// The number of one of the encodings in a stream.
 pub type Quality = u16;
 
-/// The quality that a source gives its own tabs: the stream, or that [encoded anew](crate::adaptive) at a lower rate. Since one
-/// domain covers both, pairs outlast a change. No video has this height.
-pub const ADAPTIVE: Quality = 2;
+/// What a source gives its own tabs. The [rate](crate::control) of each moves within one domain, so pairs outlast a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Rendition {
+    /// The stream, or that encoded anew at a rate that the supply fits.
+    Top,
+    /// The same for slow lines.
+    Low,
+}
+
+impl Rendition {
+    /// Its number among the qualities. No video has such a height.
+    pub const fn quality(self) -> Quality {
+        2 + self as Quality
+    }
+
+    /// The one with this number.
+    pub fn of(quality: Option<Quality>) -> Option<Rendition> {
+        [Rendition::Top, Rendition::Low]
+            .into_iter()
+            .find(|it| Some(it.quality()) == quality)
+    }
+}
 
 /// A stream, as a node describes it to a tab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,8 +71,8 @@ impl Stream {
         Stream { quality, ..self }
     }
 
-    pub(crate) fn is_adaptive(&self) -> bool {
-        self.quality == Some(ADAPTIVE)
+    pub(crate) fn rendition(&self) -> Option<Rendition> {
+        Rendition::of(self.quality)
     }
 
     /// What stands for the network in its signatures. Each quality has a domain of its own, since two digests for one number

@@ -8,6 +8,7 @@
 
 mod network;
 mod node;
+mod players;
 pub(crate) mod source;
 mod tally;
 mod window;
@@ -31,6 +32,8 @@ pub enum Fault {
     StopTogether,
     /// It reports every relay as late.
     Complain,
+    /// It reports that its line carries next to nothing.
+    ReportSlowLine,
 }
 
 /// The uplinks of tabs.
@@ -49,6 +52,8 @@ pub struct Audience {
     pub seed: u64,
     /// How many tabs watch. Each stays for 2 to 20 minutes, and is replaced then.
     pub tabs: usize,
+    /// How many players of HLS watch beside them, at the first node.
+    pub players: usize,
     /// The time within which the first of them arrive. By default their pages take a fifth of a node's uplink, over 20 s to 10 minutes.
     pub arrival: Option<Duration>,
     /// Their uplinks.
@@ -103,6 +108,7 @@ impl Default for Audience {
         Audience {
             seed: 1,
             tabs: 200,
+            players: 0,
             arrival: None,
             uplinks: Uplinks::Slow,
             office: 0,
@@ -152,7 +158,10 @@ pub struct Figures {
     pub fast_within_3_s_ratio: Option<f64>,
     /// See `slow_within_3_s_ratio`.
     pub fast_bits_per_s_mean: Option<u64>,
-    /// How often the rate has changed.
+    /// The share of the time in which players of HLS have video.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub players_playing_ratio: Option<f64>,
+    /// How often the top rate has changed.
     pub rate_changes: usize,
     /// The rate at the beginning of the measurement and after each change, with the seconds since that beginning.
     #[serde(skip)]
@@ -356,19 +365,103 @@ mod tests {
         assert!(figures.fast_within_3_s_ratio >= Some(0.999), "{figures:?}");
     }
 
-    #[test]
-    fn the_rate_follows_an_uplink_that_falls() {
-        let figures = honest(|it| {
-            (it.tabs, it.phones, it.adapts, it.has_upload_limit) = (3, 1.0, true, false);
-            it.uplink_changes = vec![(Duration::from_secs(10), 4_000_000)];
-        });
-        let [(_, before), (at, after), ..] = figures.rates[..] else {
-            panic!("{figures:?}");
+    /// The defaults at 6 Mbit/s, from a home whose node is not told its uplink.
+    fn from_home(seed: u64, tabs: usize) -> Audience {
+        Audience {
+            seed,
+            tabs,
+            uplinks: Uplinks::Home,
+            bits_per_s: 6_000_000,
+            node_bits_per_s: 20_000_000,
+            has_upload_limit: false,
+            byzantine: 0.0,
+            slow_downlinks: 0.0,
+            duration: Duration::from_secs(60),
+            ..Audience::default()
+        }
+    }
+
+    /// The rates of three phones at 4 Mbit/s, whose node's uplink has a quarter from each first second to the other.
+    fn rates_with_dips(seed: u64, dips: &[(u64, u64)]) -> Vec<(f64, u64)> {
+        let changes = dips
+            .iter()
+            .flat_map(|it| [(it.0, 5_000_000), (it.1, 20_000_000)]);
+        let audience = Audience {
+            phones: 1.0,
+            bits_per_s: 4_000_000,
+            uplink_changes: changes
+                .map(|(at, rate)| (Duration::from_secs(at), rate))
+                .collect(),
+            duration: Duration::from_secs(dips[dips.len() - 1].1 + 60),
+            ..from_home(seed, 3)
         };
+        audience.run(|| false).rates
+    }
+
+    #[test]
+    fn the_rate_follows_an_uplink_that_falls_and_returns_however_long_that_has_lasted() {
+        for (seed, end) in (1..=8).zip([30, 70, 130, 250].into_iter().cycle()) {
+            let rates = rates_with_dips(seed, &[(10, end)]);
+            let (fallen, back) = (rates[1], rates[rates.len() - 1]);
+            assert!(fallen.0 < 16.0 && fallen.1 <= 1_300_000, "{rates:?}");
+            assert!(
+                back.0 < end as f64 + 30.0 && back.1 == 4_000_000,
+                "{rates:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_rate_is_soon_back_after_two_short_dips() {
+        for seed in 1..=8 {
+            let rates = rates_with_dips(seed, &[(10, 12), (20, 22)]);
+            let back = rates[rates.len() - 1];
+            assert!(back.0 < 42.0 && back.1 == 4_000_000, "{rates:?}");
+        }
+    }
+
+    #[test]
+    fn slow_lines_play_the_low_rendition_and_the_others_keep_the_stream() {
+        for seed in 1..=6 {
+            let audience = Audience {
+                slow_downlinks: 0.3,
+                node_bits_per_s: 250_000_000,
+                ..from_home(seed, 12)
+            };
+            let figures = audience.run(|| false);
+            assert!(
+                figures.slow_within_3_s_ratio.is_none_or(|it| it > 0.95),
+                "{figures:?}"
+            );
+            assert!(figures.fast_within_3_s_ratio > Some(0.995), "{figures:?}");
+            assert_eq!(figures.fast_bits_per_s_mean, Some(6_000_000));
+        }
+    }
+
+    #[test]
+    fn a_hundred_tabs_keep_the_rate_that_they_can_relay() {
+        let figures = from_home(1, 100).run(|| false);
         assert!(
-            before == 2_500_000 && (10.0..20.0).contains(&at) && after <= 1_300_000,
+            figures.within_3_s_ratio > 0.99 && figures.played_bits_per_s_mean >= 5_000_000,
             "{figures:?}"
         );
+    }
+
+    #[test]
+    fn players_alone_and_beside_tabs_get_a_rate_that_fits() {
+        for (seed, tabs) in (1..=4).zip([0, 5].into_iter().cycle()) {
+            let figures = Audience {
+                players: 6,
+                ..from_home(seed, tabs)
+            }
+            .run(|| false);
+            let rates = || figures.rates.iter().map(|it| it.1);
+            assert!(figures.players_playing_ratio > Some(0.99), "{figures:?}");
+            assert!(
+                rates().all(|it| (1_000_000..6_000_000).contains(&it)),
+                "{figures:?}"
+            );
+        }
     }
 
     #[test]

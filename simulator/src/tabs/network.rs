@@ -7,6 +7,8 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 
 /// The number of a node among the hosts.
 pub(super) const NODE: u64 = 0;
+/// The number of a helper is that of its host, with this bit.
+pub(super) const HELPER: u64 = 1 << 40;
 /// The payload of a packet, and the headers around it.
 const PACKET_BYTES: u64 = 1200;
 const HEADER_BYTES: u64 = 70;
@@ -79,6 +81,7 @@ impl Paths {
 
     /// The number that stands for a tab's public address.
     pub fn address(&self, tab: u64) -> u64 {
+        let tab = tab & !HELPER;
         if self.office.contains_key(&tab) {
             0
         } else {
@@ -87,6 +90,7 @@ impl Paths {
     }
 
     pub fn connects(&self, a: u64, b: u64) -> bool {
+        let (a, b) = (a & !HELPER, b & !HELPER);
         let drawn = Randomness::new(self.seed, Purpose::Nat).at([a.min(b), a.max(b)]);
         let is_behind_symmetric_nat = |host| {
             let drawn = Randomness::new(self.seed, Purpose::Nat).at([host, host]);
@@ -100,6 +104,7 @@ impl Paths {
     }
 
     pub fn latency(&self, a: u64, b: u64) -> Duration {
+        let (a, b) = (a & !HELPER, b & !HELPER);
         if self.office.contains_key(&a) && self.office.contains_key(&b) {
             return LAN_LATENCY;
         }
@@ -116,7 +121,8 @@ impl Paths {
 
     fn loss(&self, hosts: [u64; 2]) -> f64 {
         let of = |host| {
-            let drawn = Randomness::new(self.seed, Purpose::LinkFault).within([host], &(0..=99));
+            let drawn =
+                Randomness::new(self.seed, Purpose::LinkFault).within([host & !HELPER], &(0..=99));
             let found = HOST_LOSSES
                 .into_iter()
                 .find(|it| host == NODE || drawn < it.0);

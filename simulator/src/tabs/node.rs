@@ -2,7 +2,7 @@
 
 use super::network::Link;
 use hamlet_overlay::base::time::{Duration, Time};
-use hamlet_tabs::{hub::Hub, planner::TabId};
+use hamlet_tabs::{hub::Hub, planner::TabId, stream::Rendition};
 use std::collections::VecDeque;
 
 /// How often pages, chat and heartbeats are sent.
@@ -21,7 +21,7 @@ const POLL_BYTES: u64 = 300;
 const ALL_POLLS_BYTES: u64 = 60_000;
 
 pub(super) struct Node {
-    pub hub: Hub<()>,
+    pub hub: Hub<Rendition>,
     pub uplink: Link,
     /// The tabs that it takes for connected.
     pub tabs: u64,

@@ -15,8 +15,10 @@ use hamlet_overlay::{
 };
 use hamlet_tabs::{
     coded::Coded,
-    stream::{ADAPTIVE, Stream},
+    control::{Encoder, FLOOR_BITS_PER_S, Plan},
+    stream::{Rendition, Stream},
 };
+use std::collections::BTreeMap;
 
 const NETWORK: Hash = Hash([1; 32]);
 const SOURCE: PeerId = PeerId([2; 32]);
@@ -35,7 +37,7 @@ pub(super) struct Published {
     pub payload: Vec<u8>,
     /// The rate at which it was encoded anew.
     pub lowered: Option<u64>,
-    is_keyframe: bool,
+    pub is_keyframe: bool,
     /// When the node got it.
     came: Time,
 }
@@ -56,11 +58,18 @@ pub(super) struct Source {
     keyframe_every: u64,
     bits_per_s: u64,
     scale: u64,
+    encodings: [Encoding; 2],
+    /// The segments of the top rendition, or of the stream; and those of the low one.
+    pub published: Vec<Published>,
+    low: BTreeMap<SegmentNumber, Published>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Encoding {
     /// The rate that is wanted, and since when.
     wanted: (Option<u64>, Time),
     /// The rate at which it encodes anew, and since which segment.
     lowered: Option<(u64, SegmentNumber)>,
-    pub published: Vec<Published>,
 }
 
 /// The bytes of so many payloads, of which the first has a keyframe.
@@ -76,13 +85,13 @@ impl Source {
             parameters,
             authority: SimulatedAuthority::new([3; 32]),
             stream: Stream::new(NETWORK, SOURCE, parameters.k, parameters.n)
-                .in_quality(audience.adapts().then_some(ADAPTIVE)),
+                .in_quality(audience.adapts().then_some(Rendition::Top.quality())),
             coder: Coder::new(parameters.k, parameters.n).expect("the default code exists"),
             keyframe_every: (segments.round() as u64).max(1),
             bits_per_s: audience.bits_per_s,
             scale: if audience.adapts() { FINE } else { 1 },
-            wanted: (None, Time::ZERO),
-            lowered: None,
+            encodings: Default::default(),
+            low: BTreeMap::new(),
             published: Vec::new(),
         }
     }
@@ -98,32 +107,66 @@ impl Source {
             / (self.scale * group_bytes(self.keyframe_every))
     }
 
-    /// Has it encode anew at this rate, or send its own stream. Returns whether that is news.
-    pub fn want(&mut self, now: Time, rate: Option<u64>) -> bool {
-        let is_news = self.wanted.0 != rate;
-        if is_news {
-            self.wanted = (rate, now);
+    /// Has it encode anew at the rates of a plan.
+    pub fn want(&mut self, now: Time, plan: &Plan) {
+        for (encoding, rate) in self
+            .encodings
+            .iter_mut()
+            .zip([plan.top_bits_per_s, plan.low_bits_per_s])
+        {
+            if encoding.wanted.0 != rate {
+                encoding.wanted = (rate, now);
+            }
         }
-        is_news
     }
 
-    /// The rate at which it encodes anew.
-    pub fn lowered(&self) -> Option<u64> {
-        self.lowered.map(|(rate, _)| rate)
+    /// Its rates, if they adapt.
+    pub fn encoder(&self) -> Option<Encoder> {
+        let [top_bits_per_s, low_bits_per_s] =
+            self.encodings.map(|it| it.lowered.map(|(rate, _)| rate));
+        (self.scale == FINE).then_some(Encoder {
+            own_bits_per_s: self.bits_per_s,
+            floor_bits_per_s: FLOOR_BITS_PER_S,
+            top_bits_per_s,
+            low_bits_per_s,
+            has_failed: false,
+        })
+    }
+
+    /// That of the top rendition, or of the stream.
+    pub fn rate(&self) -> u64 {
+        self.encodings[0].lowered.map_or(self.bits_per_s, |it| it.0)
+    }
+
+    pub fn segment(&self, rendition: Rendition, number: SegmentNumber) -> Option<&Published> {
+        match rendition {
+            Rendition::Top => self.published.get(number as usize),
+            Rendition::Low => self.low.get(&number),
+        }
+    }
+
+    pub fn stream_of(&self, rendition: Rendition) -> Stream {
+        match rendition {
+            Rendition::Top => self.stream,
+            Rendition::Low => self.stream.in_quality(Some(rendition.quality())),
+        }
     }
 
     /// Whether the next segment has a keyframe, and the length of its payload.
-    fn shape(&mut self, now: Time, number: SegmentNumber) -> (bool, u64) {
+    fn shape(&mut self, now: Time, rendition: Rendition, number: SegmentNumber) -> (bool, u64) {
         let has_own_keyframe = number.is_multiple_of(self.keyframe_every);
-        match self.wanted {
-            (None, _) if has_own_keyframe => self.lowered = None,
-            (Some(rate), since) if Some(rate) != self.lowered() && since + ENCODER_START <= now => {
-                self.lowered = Some((rate, number));
+        let Encoding { wanted, lowered } = &mut self.encodings[rendition as usize];
+        match *wanted {
+            (None, _) if has_own_keyframe => *lowered = None,
+            (Some(rate), since)
+                if Some(rate) != lowered.map(|it| it.0) && since + ENCODER_START <= now =>
+            {
+                *lowered = Some((rate, number));
             }
             _ => {}
         }
         let bytes = |is_keyframe: bool| self.scale * PAYLOAD_BYTES[usize::from(!is_keyframe)];
-        let Some((rate, first)) = self.lowered else {
+        let Some((rate, first)) = *lowered else {
             return (has_own_keyframe, bytes(has_own_keyframe));
         };
         let every = ENCODED_KEYFRAMES.div_duration_f64(self.parameters.segment()) as u64;
@@ -140,8 +183,26 @@ impl Source {
     /// The node gets the next segment. Returns its number.
     pub fn publish(&mut self, now: Time) -> SegmentNumber {
         let number = self.published.len() as u64;
-        let (is_keyframe, bytes) = self.shape(now, number);
-        let payload = number.to_le_bytes().repeat(bytes as usize / 8);
+        let [top, low] = [Rendition::Top, Rendition::Low].map(|it| self.encode(now, it, number));
+        self.published.extend(top);
+        self.low.extend(low.map(|it| (number, it)));
+        number
+    }
+
+    fn encode(
+        &mut self,
+        now: Time,
+        rendition: Rendition,
+        number: SegmentNumber,
+    ) -> Option<Published> {
+        let (is_keyframe, bytes) = self.shape(now, rendition, number);
+        let lowered = self.encodings[rendition as usize].lowered.map(|it| it.0);
+        if rendition == Rendition::Low && lowered.is_none() {
+            return None;
+        }
+        let payload = (number | (rendition as u64) << 63)
+            .to_le_bytes()
+            .repeat(bytes as usize / 8);
         let header = Header {
             stream: 0,
             segment: number,
@@ -153,15 +214,16 @@ impl Source {
             previous: None,
         };
         let signer = self.authority.signer(SOURCE);
-        let sign = |leaves| Digest::sign(header, leaves, self.stream.domain(), &signer).claim();
-        self.published.push(Published {
+        let sign = |leaves| {
+            Digest::sign(header, leaves, self.stream_of(rendition).domain(), &signer).claim()
+        };
+        Some(Published {
             coded: Coded::signed(&payload, &self.coder, sign),
             payload,
-            lowered: self.lowered(),
+            lowered,
             is_keyframe,
             came: now,
-        });
-        number
+        })
     }
 
     /// The first segment of a newcomer that would play this far behind, and may get so much of the past.

@@ -37,6 +37,8 @@ pub(super) struct Tally {
     /// The shards of such segments that the node has sent, and those that the tabs have played.
     pub shards_from_node: u64,
     pub shards_played: u64,
+    /// The turns of HLS players, and those in which they played.
+    pub player_turns: [u64; 2],
     pub first_frames: Vec<Duration>,
     pub queues: Vec<Duration>,
     /// What the nodes had sent at each sample, and what had come through the office's line.
@@ -95,6 +97,8 @@ impl Tally {
             slow_bits_per_s_mean: self.slow.mean_bits_per_s(),
             fast_within_3_s_ratio: self.fast.within(LATE_DEADLINE),
             fast_bits_per_s_mean: self.fast.mean_bits_per_s(),
+            players_playing_ratio: (audience.players > 0)
+                .then(|| self.player_turns[1] as f64 / self.player_turns[0].max(1) as f64),
             rate_changes: self.rates.len().saturating_sub(1),
             rates: self.rates,
             latency_p50_ms: percentile_ms(&latencies, 50),

@@ -2,7 +2,7 @@
 
 use crate::tabs::source::ENCODER_START;
 use hamlet_overlay::base::time::Time;
-use hamlet_tabs::adaptive::{FLOOR_BITS_PER_S, StreamRateControl};
+use hamlet_tabs::control::{FLOOR_BITS_PER_S, StreamRateControl};
 
 pub(super) struct Encoder {
     control: StreamRateControl,

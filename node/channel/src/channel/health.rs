@@ -104,6 +104,9 @@ pub struct Health {
     pub bits_per_s: Option<u64>,
     /// The rate that tabs and players get instead, while the upload does not carry that one to all.
     pub lowered_bits_per_s: Option<u64>,
+    /// The tabs that get the low rendition, and its rate.
+    pub low_tabs: usize,
+    pub low_bits_per_s: Option<u64>,
     pub keyframe_interval_ms: Option<u64>,
     pub upload_bits_per_s: Option<u64>,
     /// The upload limit, or the capacity that is assumed of the uplink.
@@ -203,7 +206,7 @@ impl Health {
                 .or(self.refuses_players.then_some("Only HLS players are refused: each costs a whole stream, and the upload or the share of their IP address is used up. Send them the page's link, or raise --upload-limit if you set it.")),
             rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short {
                 true => "Your uplink is the likely cause. Pause other uploads, or add a friend's node with --with.",
-                false => "Check the encoder for dropped frames. For viewers on slow lines, add --qualities 720p,360p.",
+                false => "Check the encoder for dropped frames. Tabs on slow lines get a lower rate, unless the rate is fixed.",
             }),
             saved: saves_little.then(|| match self.unreached_stun_port {
                 _ if !self.tabs_relay => "--server-only keeps viewers from relaying to each other.".to_owned(),

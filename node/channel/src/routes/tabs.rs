@@ -4,7 +4,7 @@
 //!
 //! | from the node | when |
 //! | --- | --- |
-//! | `{"quality": …, "is_source": …, "version": …}` | before the first message of each quality |
+//! | `{"quality": …, "rendition": …, "is_source": …, "version": …}` | before the first message of each quality or rendition |
 //! | a [`Heartbeat`] | every second, since scripts do not see pings; every five while other tabs bring everything |
 //! | `{"sent_ms": …}` | before each segment; the tab learns the queuing delay of its downlink from it |
 //! | `{"via": …}` | in place of a shard that comes on an extra [socket](Sockets) |
@@ -13,7 +13,7 @@
 
 use crate::{
     streaming::Streaming,
-    tabs::{Closed, Member, Sockets, StunAddress, Tabs},
+    tabs::{Closed, LinkName, Member, Sockets, StunAddress, Tabs},
     tickets::{Denial, Refusal, Tickets, Viewer, audience_of},
 };
 use axum::{
@@ -37,7 +37,7 @@ use hamlet_peer::storage::data::Ticket;
 use hamlet_tabs::{
     hub::{Bottleneck, Condition},
     message::{MAX_TO_NODE_BYTES, VERSION},
-    stream::ADAPTIVE,
+    stream::{Rendition, Stream},
 };
 use hamlet_video::{
     playback::{Player, Proven},
@@ -86,6 +86,10 @@ struct Heartbeat {
     /// The rate that it gets, while that is lower than the stream's own.
     #[serde(skip_serializing_if = "Option::is_none")]
     lowered_bits_per_s: Option<u64>,
+    /// Whether it may choose a rendition.
+    adapts: bool,
+    /// Whether it is to run a second tab, as a [helper](Condition::helps).
+    helps: bool,
     /// The secret with which it may open this many extra sockets.
     session: Option<String>,
     extra_sockets: usize,
@@ -97,6 +101,8 @@ struct Heartbeat {
 enum TabRequest {
     /// This quality, from the next keyframe on.
     Quality(Quality),
+    /// This rendition, or whichever the node finds best.
+    Pin(Option<Rendition>),
     /// This many bytes of padding, to measure its downlink with.
     Probe(usize),
     /// That its delays be put down to its processor.
@@ -117,6 +123,9 @@ pub(super) struct Request {
     player: Option<u64>,
     /// The [`VERSION`] that the tab needs; whoever names none gets this node's.
     version: Option<u8>,
+    /// Whether it is such a second tab.
+    #[serde(default)]
+    helper: bool,
     /// For an extra socket, the secret of its session and its number.
     session: Option<u64>,
     socket: Option<u8>,
@@ -208,6 +217,7 @@ struct Session<'a> {
     admission: Admission,
     from: Option<Visitor>,
     is_on_host: bool,
+    is_helper: bool,
     /// Whether it was the streamer's own tab at the last check.
     is_own: bool,
     /// The pings that it has not answered, and the checks in a row at which it was detached.
@@ -225,6 +235,11 @@ struct Session<'a> {
 struct Feed {
     player: Player<Proven>,
     member: Member,
+    link: LinkName,
+    stream: Stream,
+    is_source: bool,
+    /// The rendition that it moves to at that one's next keyframe.
+    moves_to: Option<(Rendition, Player<Proven>)>,
     /// The keyframe with which another quality begins, once all before it is sent.
     ends_at: Option<SegmentNumber>,
 }
@@ -259,6 +274,7 @@ async fn serve(
         admission,
         from,
         is_on_host,
+        is_helper: request.helper,
         is_own: false,
         pings: 0,
         detached_checks: 0,
@@ -293,6 +309,16 @@ async fn serve(
                     true => feed.ends_at = Some(segment.coded.number),
                     false => feed.member.offer(&segment.coded, segment.bytes),
                 }
+                session.prepare_move(&mut feed, segment.coded.number).await;
+            }
+            Some(played) = async { feed.moves_to.as_mut()?.1.next().await } => {
+                if let Some((rendition, player)) = feed.moves_to.take_if(|_| played.piece.random_access) {
+                    feed.player.continue_as(player);
+                    feed.link.1 = Some(rendition.quality());
+                    feed.member.change(feed.link, feed.stream.in_quality(feed.link.1));
+                    feed.member.offer(&played.piece.coded, played.piece.bytes);
+                    session.greet(&feed);
+                }
             }
             message = poll_fn(|cx| session.poll_exchange(cx, &feed.member)) => {
                 heard = Instant::now();
@@ -315,8 +341,13 @@ impl Session<'_> {
             self.ticket.terms.stream,
         );
         let stream = streaming.stream_for_tabs(number).ok_or(Refusal::Foreign)?;
-        let proven = streaming.playback().proven(number, wanted, behind).await;
-        let (player, quality) = proven.map_err(|_| End::Closed)?;
+        let playback = streaming.playback();
+        let proven = match self.is_helper {
+            true => (playback.rendition(number, Rendition::Low, 0).await)
+                .map(|it| (it, Some(Rendition::Low.quality()))),
+            false => playback.proven(number, wanted, behind).await.ok(),
+        };
+        let (player, quality) = proven.ok_or(End::Closed)?;
         let mut id = self.ticket.terms.id;
         if streaming
             .channel()
@@ -332,22 +363,51 @@ impl Session<'_> {
             self.from.map(|it| it.0),
             self.is_on_host,
         );
+        if self.is_helper {
+            member.note_helper();
+        }
         let source = streaming
             .handle()
             .network()
             .publishers()
             .get(usize::from(number))
             .map(|it| it.stream);
-        // To the page that is no quality to choose.
-        let quality = quality.filter(|it| *it != ADAPTIVE);
-        let is_source = source == Some(streaming.handle().id());
-        let text = json!({ "quality": quality, "is_source": is_source, "version": VERSION });
-        self.sockets.send_json(text);
-        Ok(Feed {
+        let feed = Feed {
             player,
             member,
+            link,
+            stream,
+            is_source: source == Some(streaming.handle().id()),
+            moves_to: None,
             ends_at: None,
-        })
+        };
+        self.greet(&feed);
+        Ok(feed)
+    }
+
+    fn greet(&mut self, feed: &Feed) {
+        let rendition = Rendition::of(feed.link.1);
+        let quality = feed.link.1.filter(|_| rendition.is_none());
+        let text = json!({ "quality": quality, "rendition": rendition, "is_source": feed.is_source, "version": VERSION });
+        self.sockets.send_json(text);
+    }
+
+    /// Reads the rendition that the tab belongs in, if it has another, after this segment.
+    async fn prepare_move(&mut self, feed: &mut Feed, after: SegmentNumber) -> Option<()> {
+        let present = Rendition::of(feed.link.1)?;
+        let placed = feed
+            .member
+            .condition()
+            .rendition
+            .filter(|it| *it != present);
+        feed.moves_to.take_if(|it| Some(it.0) != placed);
+        let placed = placed.filter(|_| feed.moves_to.is_none())?;
+        let streaming = self.streaming.upgrade()?;
+        let player = streaming
+            .playback()
+            .rendition(self.ticket.terms.stream, placed, after);
+        feed.moves_to = Some((placed, player.await?));
+        Some(())
     }
 
     fn grant(&mut self, member: &Member, request: &str) -> Result<(), End> {
@@ -362,6 +422,7 @@ impl Session<'_> {
         match request.filter(|_| self.request_at <= now + REQUEST_EVERY * REQUESTS_AT_ONCE) {
             Some(TabRequest::Busy) => member.note_busy(),
             Some(TabRequest::Stalled) => member.note_stall(),
+            Some(TabRequest::Pin(rendition)) => member.pin(rendition),
             Some(TabRequest::Quality(quality)) => self.wanted = Some(quality),
             Some(TabRequest::Probe(bytes @ ..=MAX_PROBE_BYTES)) if has_room => {
                 self.charge(bytes)?;
@@ -398,7 +459,8 @@ impl Session<'_> {
             .sockets
             .unflushed()
             .is_some_and(|(since, _)| since.elapsed() > TIMEOUT);
-        if is_stuck || heard.elapsed() > TIMEOUT {
+        let is_needless = self.is_helper && self.tabs.plan().low_bits_per_s.is_none();
+        if is_stuck || is_needless || heard.elapsed() > TIMEOUT {
             return Err(End::Closed);
         }
         let Admission {
@@ -442,7 +504,10 @@ impl Session<'_> {
                 .tabs
                 .spare_bits_per_s()
                 .map(|it| it.saturating_add(condition.bits_per_s)),
-            lowered_bits_per_s: (self.streaming.upgrade()).and_then(|it| it.adaptive()?.lowered()),
+            lowered_bits_per_s: (self.streaming.upgrade())
+                .and_then(|it| it.adaptive()?.lowering(Rendition::Top).lowered()),
+            helps: condition.helps,
+            adapts: self.admission.tickets.adapts(),
             session: secret.map(|it| it.to_string()),
             extra_sockets: extra_sockets.unwrap_or(0),
         };
@@ -466,6 +531,7 @@ impl Session<'_> {
                 self.send_time(at);
             }
             match outgoing.payload_bytes {
+                0 if outgoing.is_padding => self.sockets.send_shard(outgoing.message)?,
                 0 => self.sockets.send(Message::Binary(outgoing.message)),
                 bytes => {
                     self.charge(bytes)?;

@@ -12,12 +12,12 @@ use crate::{channel::health::Delivery, pacer::Pacer};
 use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
 use hamlet_peer::driver::Clock;
 use hamlet_tabs::{
-    adaptive::Supply,
     coded::Coded,
-    hub::{Condition, Hub, Outgoing, Players, Summary},
+    control::{Node, Plan},
+    hub::{Condition, Hub, Outgoing, Summary},
     message::VERSION,
     planner::{TabId, Violation},
-    stream::{Quality, Stream},
+    stream::{Quality, Rendition, Stream},
 };
 use serde::{Deserialize, Serialize};
 use sockets::Switchboard;
@@ -27,7 +27,7 @@ use std::{
     hash::{BuildHasher, RandomState},
     net::{IpAddr, SocketAddr},
     sync::{
-        Arc, Mutex, OnceLock, PoisonError,
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     task::{Context, Poll, Waker},
@@ -37,7 +37,7 @@ use stun::Stun;
 use tokio::sync::OnceCell;
 
 /// The stream and [audience](crate::tickets::audience_of) of a link's ticket, and the quality that its tabs play.
-type LinkName = ((StreamNumber, u64), Option<Quality>);
+pub type LinkName = ((StreamNumber, u64), Option<Quality>);
 
 /// The tabs of all links.
 pub struct Tabs {
@@ -78,6 +78,11 @@ pub struct TabsStatus {
     pub uplink_is_short: bool,
     /// Those of them that wait, because nothing of the uplink is left.
     pub waiting: usize,
+    /// The rate of the top rendition, if that is lowered because the upload is short.
+    pub lowered_bits_per_s: Option<u64>,
+    /// Those that get the low rendition, since they have chosen it or the top one does not reach them in time; and its rate.
+    pub low: usize,
+    pub low_bits_per_s: Option<u64>,
     /// While the uplink is short, the rate of a stream that it would carry to all.
     pub fitting_bits_per_s: Option<u64>,
     /// The UDP port of the node's STUN server, if tabs that could relay to each other are sent there, and no request has arrived.
@@ -141,7 +146,7 @@ impl Tabs {
                 false => it.hub.join(now, id, link, stream),
             }
             if let Some(address) = from {
-                it.hub.set_address(id, self.addresses.hash_one(address));
+                it.hub.set_address(id, self.number_of(address));
             }
         });
         Member {
@@ -165,13 +170,19 @@ impl Tabs {
         self.with(|it, now| it.hub.backlog(now))
     }
 
-    /// Tells the hub the most that the node may send, and what peers and players take of that. Returns what is left for these.
-    pub fn share_uplink(&self, limit: Option<u64>, others: u64) -> Option<u64> {
-        self.with(|it, _| {
-            it.hub.set_limit(limit);
-            it.hub.set_other_traffic(others);
-            it.hub.other_bits_per_s()
-        })
+    /// Tells the controller what the node does beside its tabs, and returns its plan.
+    pub fn steer(&self, node: Node) -> Plan {
+        self.shared().hub.set_node(node);
+        self.plan()
+    }
+
+    pub fn plan(&self) -> Plan {
+        self.with(|it, _| it.hub.decided())
+    }
+
+    /// The number that stands for a public address.
+    pub fn number_of(&self, address: IpAddr) -> u64 {
+        self.addresses.hash_one(address)
     }
 
     /// Waits until the budget allows these bytes, which are not live video, for an address.
@@ -183,31 +194,12 @@ impl Tabs {
 
     /// A file of the page is requested from a public address.
     pub fn note_page(&self, from: IpAddr) {
-        self.with(|it, now| it.hub.note_page(now, self.addresses.hash_one(from)));
-    }
-
-    /// The tabs of the node's own stream are about to get a lower rate than that has.
-    pub fn expect_lower_rate(&self) {
-        self.with(|it, now| it.hub.expect_lower_rate(now));
-    }
-
-    /// From now on the tabs of the node's own stream get about this rate.
-    pub fn note_rate(&self, bits_per_s: u64, is_lowered: bool) {
-        self.with(|it, now| it.hub.note_rate(now, bits_per_s, is_lowered));
+        self.with(|it, now| it.hub.note_page(now, self.number_of(from)));
     }
 
     /// A player at a public address asks to be admitted. Returns the upload that the streamer's tab no longer takes.
     pub fn expect_player(&self) -> u64 {
-        self.with(|it, now| it.hub.expect_player(now))
-    }
-
-    pub fn note_players(&self, players: Players, planned_bits_per_s: u64) {
-        self.with(|it, _| it.hub.note_players(players, planned_bits_per_s));
-    }
-
-    /// What tabs need, and what there is for them.
-    pub fn supply(&self) -> Supply {
-        self.with(|it, now| it.hub.supply(now))
+        self.with(|it, _| it.hub.expect_player())
     }
 
     pub fn count_chat(&self, bytes: usize) {
@@ -234,7 +226,7 @@ impl Tabs {
     }
 
     pub fn status(&self) -> TabsStatus {
-        let summary = self.summary();
+        let (summary, plan) = (self.summary(), self.plan());
         let stun = self.stun.get().and_then(Option::as_ref);
         let unreached = stun.filter(|it| {
             summary.pairable > 0 && !it.was_reached() && self.announced_stun.get().is_none()
@@ -248,14 +240,21 @@ impl Tabs {
             saved_bytes: summary.saved_bytes,
             uplink_is_short: summary.fitting_bits_per_s.is_some(),
             waiting: summary.waiting,
+            lowered_bits_per_s: plan.top_bits_per_s,
+            low: summary.low,
+            low_bits_per_s: plan.low_bits_per_s.filter(|_| summary.low > 0),
             fitting_bits_per_s: summary.fitting_bits_per_s,
             unreached_stun_port: unreached.map(Stun::port),
         }
     }
 
+    fn shared(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Works with the hub, and wakes the sessions for which it has messages. Tabs come by often enough to keep its time.
     fn with<T>(&self, work: impl FnOnce(&mut Shared, Time) -> T) -> T {
-        let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shared = self.shared();
         let now = self.now();
         shared.hub.plan(now);
         let result = work(&mut shared, now);
@@ -291,6 +290,20 @@ impl Member {
     pub fn offer(&self, coded: &Coded, bytes: usize) {
         self.tabs
             .with(|it, now| it.hub.offer(now, self.id, coded, bytes));
+    }
+
+    /// See [`Hub::change`].
+    pub fn change(&self, link: LinkName, stream: Stream) {
+        self.tabs
+            .with(|it, now| it.hub.change(now, self.id, link, stream));
+    }
+
+    pub fn pin(&self, rendition: Option<Rendition>) {
+        self.tabs.with(|it, _| it.hub.pin(self.id, rendition));
+    }
+
+    pub fn note_helper(&self) {
+        self.tabs.with(|it, _| it.hub.note_helper(self.id));
     }
 
     pub fn note_busy(&self) {

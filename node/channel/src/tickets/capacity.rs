@@ -6,9 +6,15 @@
 use super::{Room, Tickets, Viewer, pace::CommonPace};
 use hamlet_base::os::usage::raise_file_limit;
 use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
-use hamlet_tabs::{balance, hub::Players};
+use hamlet_tabs::{
+    balance,
+    control::{Plan, Player},
+};
 use serde::{Deserialize, Serialize};
-use std::time::{Duration, Instant};
+use std::{
+    net::IpAddr,
+    time::{Duration, Instant},
+};
 
 /// The most viewers that wait for the uplink, or that are not measured: those of HLS and replays.
 const UNPROVEN: u16 = 200;
@@ -24,8 +30,6 @@ const MAX_PACE_PERCENT: u64 = 150;
 const REFUSAL_SHOWN: Duration = Duration::from_secs(60);
 /// A refused player counts as waiting for this long: it asks again after a segment or two.
 const PLAYER_WAITS: Duration = Duration::from_secs(4);
-/// One whose request is held for a lower rate is refused again within this time.
-const HELD_PLAYER_WAITS: Duration = Duration::from_millis(500);
 
 /// The room at a node.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -36,6 +40,17 @@ pub struct Spare {
     pub bits_per_s: u64,
 }
 
+/// How the uplink is shared. Rates are in bits per second.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Shares {
+    pub plan: Plan,
+    pub for_tabs: u64,
+    pub to_peers: u64,
+    pub has_peers: bool,
+    /// Whether the bit rate follows the supply.
+    pub adapts: bool,
+}
+
 /// What is measured of the node's tabs.
 #[derive(Default)]
 pub(super) struct Load {
@@ -44,11 +59,7 @@ pub(super) struct Load {
     playing: u16,
     /// `None` while the uplink has shown no limit.
     spare_bits_per_s: Option<u64>,
-    /// What is planned for tabs, and what tabs and peers leave to players if the uplink has a known limit.
-    tabs_bits_per_s: u64,
-    players_bits_per_s: Option<u64>,
-    /// The capacity of the uplink that these come from.
-    assumed_bits_per_s: Option<u64>,
+    pub shares: Shares,
     /// The pace of players. They all fetch a new segment at once, so they share what is left to them.
     pace_percent: Option<u64>,
     common_pace: CommonPace,
@@ -56,9 +67,6 @@ pub(super) struct Load {
     pub refused_at: Option<Instant>,
     /// Until when a player counts as waiting for upload.
     waits_until: Option<Instant>,
-    /// See [`Tickets::note_adapting`].
-    adapts: bool,
-    makes_room: bool,
 }
 
 impl Load {
@@ -94,79 +102,57 @@ impl Tickets {
             (playing.try_into().unwrap_or(u16::MAX), spare_bits_per_s);
     }
 
-    /// The budget of the uplink has this much for players, and plans that much for tabs.
-    pub(crate) fn note_uplink(&self, for_players: Option<u64>, for_tabs: u64) {
-        let planned = self.planned_for_players().max(1);
-        let load = &mut self.state().load;
-        (load.players_bits_per_s, load.tabs_bits_per_s) = (for_players, for_tabs);
-        load.pace_percent = for_players
-            .map(|it| (it.saturating_mul(100) / planned).clamp(MIN_PACE_PERCENT, MAX_PACE_PERCENT));
+    /// Carries out the controller's plan for players.
+    pub(crate) fn follow(&self, shares: Shares) {
+        let state = &mut *self.state();
+        if let Some(most) = shares.plan.evicts_beyond_bits_per_s {
+            state.sessions.evict_beyond(most);
+        }
+        let (load, planned) = (&mut state.load, state.sessions.upload().max(1));
+        let percent =
+            |it: u64| (it.saturating_mul(100) / planned).clamp(MIN_PACE_PERCENT, MAX_PACE_PERCENT);
+        (load.shares, load.pace_percent) =
+            (shares, shares.plan.for_players_bits_per_s.map(percent));
+        // Players may send what tabs and peers leave of an upload limit, or else what is planned for them.
+        let left = |it: u64| {
+            it.saturating_sub(shares.for_tabs + shares.to_peers)
+                .max(planned)
+        };
+        load.common_pace.bits_per_s = self.upload_limit().map(left);
     }
 
-    /// Tabs and peers take this much of an upload limit. Players may send the rest, or else what is planned for them.
-    pub(crate) fn note_beside_players(&self, bits_per_s: u64) {
-        let planned = self.planned_for_players();
-        let left = (self.upload_limit()).map(|it| it.saturating_sub(bits_per_s).max(planned));
-        self.state().load.common_pace.bits_per_s = left;
-    }
-
-    /// Tabs have just come to take this much less of that budget.
+    /// Tabs have just come to take this much less.
     pub(crate) fn note_freed_by_tabs(&self, bits_per_s: u64) {
-        let load = &mut self.state().load;
-        load.tabs_bits_per_s = load.tabs_bits_per_s.saturating_sub(bits_per_s);
-        load.players_bits_per_s = (load.players_bits_per_s).map(|it| it.saturating_add(bits_per_s));
-    }
-
-    /// The budget of the uplink counts on this capacity.
-    pub(crate) fn note_assumed_uplink(&self, bits_per_s: Option<u64>) {
-        self.state().load.assumed_bits_per_s = bits_per_s;
-    }
-
-    /// Whether the bit rate follows the supply, and whether a lower one would make room for another player.
-    pub(crate) fn note_adapting(&self, adapts: bool, makes_room: bool) {
-        let load = &mut self.state().load;
-        (load.adapts, load.makes_room) = (adapts, makes_room);
+        let Shares { plan, for_tabs, .. } = &mut self.state().load.shares;
+        *for_tabs = for_tabs.saturating_sub(bits_per_s);
+        plan.for_players_bits_per_s = plan
+            .for_players_bits_per_s
+            .map(|it| it.saturating_add(bits_per_s));
     }
 
     /// Whether the bit rate follows the supply.
     pub(crate) fn adapts(&self) -> bool {
-        self.state().load.adapts
+        self.state().load.shares.adapts
     }
 
     /// Whether a player that has been refused is about to get room.
     pub(crate) fn makes_room(&self) -> bool {
-        self.players_wait() && self.state().load.makes_room
+        self.players_wait() && self.state().load.shares.plan.makes_room
     }
 
-    /// That capacity; `None` while the uplink has shown no limit.
+    /// The capacity of the uplink; `None` while that has shown no limit.
     pub(crate) fn assumed_uplink(&self) -> Option<u64> {
-        self.state().load.assumed_bits_per_s
-    }
-
-    /// The uplink does not carry the players that were admitted since this time. The newest lose their sessions, until the others fit.
-    pub(crate) fn end_probe(&self, begun: Instant) {
-        if let Some(room) = self.room_for_players(true).bits_per_s {
-            self.state().sessions.withdraw_since(begun, room, false);
-        }
-    }
-
-    /// Lends the [reserve](super::reserve) for peers, or takes it back. The newest borrowers then lose their sessions, until the others fit.
-    pub(crate) fn note_peers(&self, has_peers: bool) {
-        let may_lend = self.adapts() && !has_peers;
-        let due = self.state().reserve.update(Instant::now(), may_lend);
-        if let Some((begun, room)) = due.zip(self.room().bits_per_s) {
-            self.state().sessions.withdraw_since(begun, room, true);
-        }
+        self.state().load.shares.plan.capacity_bits_per_s
     }
 
     /// Whether a player waits for upload.
-    pub(crate) fn players_wait(&self) -> bool {
+    fn players_wait(&self) -> bool {
         self.state().load.waits_until > Some(Instant::now())
     }
 
     /// Whether it has no room for another tab. One that others can feed, or that a lower rate makes room for, needs only room under the viewer limit.
     pub(crate) fn is_full(&self, stream: StreamNumber, tabs_relay: bool) -> bool {
-        let needs_no_upload = tabs_relay || self.state().load.makes_room;
+        let needs_no_upload = tabs_relay || self.state().load.shares.plan.makes_room;
         self.spare(stream)
             .is_some_and(|spare| match needs_no_upload {
                 true => self.state().sessions.count(Instant::now()) >= spare.viewer_limit.into(),
@@ -180,11 +166,10 @@ impl Tickets {
         refused_at.is_some_and(|at| at.elapsed() < REFUSAL_SHOWN) && !self.makes_room()
     }
 
-    /// A player that has waited for a lower rate is admitted, and must not count twice.
+    /// A player that has waited for a lower rate is admitted, and must not count twice. Others that wait are refused again in a moment.
     pub(crate) fn forget_refusal(&self) {
         let load = &mut self.state().load;
-        load.refused_at = None;
-        load.waits_until = (load.waits_until).min(Some(Instant::now() + HELD_PLAYER_WAITS));
+        (load.refused_at, load.waits_until) = (None, None);
     }
 
     /// What tabs leave to players of MP4, HLS and replays. The uplink's measured rate limits only visitors.
@@ -192,29 +177,32 @@ impl Tickets {
         let (room, state) = (self.room(), self.state());
         let within_limit = room
             .bits_per_s
-            .map(|it| it.saturating_sub(state.load.tabs_bits_per_s));
-        let measured = state.load.players_bits_per_s.filter(|_| is_visitor);
+            .map(|it| it.saturating_sub(state.load.shares.for_tabs));
+        let measured = state
+            .load
+            .shares
+            .plan
+            .for_players_bits_per_s
+            .filter(|_| is_visitor);
         Room {
             bits_per_s: within_limit.into_iter().chain(measured).min(),
             ..room
         }
     }
 
-    /// The upload that live players are expected to take.
-    pub(crate) fn planned_for_players(&self) -> u64 {
-        let mut state = self.state();
-        state.sessions.count(Instant::now());
-        state.sessions.upload()
-    }
-
-    /// How they fare, and the upload that is planned for those at public addresses.
-    pub(crate) fn paths_of_players(&self) -> (Players, u64) {
-        self.state().sessions.paths_of_players(Instant::now())
-    }
-
-    /// How many they are.
-    pub fn players(&self) -> usize {
-        self.state().sessions.players()
+    /// What the controller is told of the players. `number_of` stands for a public address.
+    pub(crate) fn paths_of_players(&self, number_of: impl Fn(IpAddr) -> u64) -> Vec<Player> {
+        let refused = self.players_wait().then_some(Player {
+            address: Some(0),
+            waits: true,
+            ..Player::default()
+        });
+        let sessions = &mut self.state().sessions;
+        sessions.count(Instant::now());
+        sessions
+            .players(self.clock.now(), number_of)
+            .chain(refused)
+            .collect()
     }
 
     /// The recent peak of a stream's own rate.
@@ -231,11 +219,6 @@ impl Tickets {
 
     pub(crate) fn owed_to_peers(&self) -> u64 {
         self.state().rates.owed()
-    }
-
-    /// Whether anybody watches from a public address.
-    pub(crate) fn has_visitors(&self) -> bool {
-        self.state().sessions.has_visitors()
     }
 
     /// When a visitor's next bytes may be sent, if the uplink has a known limit.
@@ -262,7 +245,7 @@ impl Tickets {
             u64::from(room.viewers?).saturating_sub(state.sessions.count(Instant::now()) as u64);
         let within_limit = room
             .bits_per_s
-            .map(|it| it.saturating_sub(state.sessions.upload() + state.load.tabs_bits_per_s));
+            .map(|it| it.saturating_sub(state.sessions.upload() + state.load.shares.for_tabs));
         // A high viewer limit says nothing of the uplink.
         let is_known = within_limit.or(state.load.spare_bits_per_s).is_some();
         let free = if is_known {
@@ -289,7 +272,7 @@ impl Tickets {
         self.state().spares.insert(node, spare);
     }
 
-    /// The node at which a new viewer is to begin: this one or one of these. Those of release 0.1.0 report nothing, and only stand by.
+    /// The node at which a new viewer is to begin: this one or one of these. Those that report nothing only stand by.
     pub(crate) fn balance(&self, stream: StreamNumber, others: &[PeerId]) -> Option<PeerId> {
         others.first()?;
         let spares = [self.spare(stream)]

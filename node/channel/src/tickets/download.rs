@@ -2,9 +2,11 @@
 //!
 //! It goes out at the pace of the session: at the full rate of the uplink it would delay the shards of others.
 
-use super::{Tickets, Viewer, progress::Progress};
+use super::{Tickets, Viewer};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
+use hamlet_overlay::base::time::Time;
+use hamlet_tabs::control::Progress;
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -36,10 +38,15 @@ impl Download {
             bytes_per_s: total(&parts) as f64 / plays.as_secs_f64(),
             parts,
         };
-        download.with(|it, now| {
-            it.is_on_host = is_on_host;
-            it.begin(now);
-        });
+        if is_on_host {
+            download
+                .tickets
+                .state()
+                .sessions
+                .keep(viewer, Instant::now())
+                .map(Option::take);
+        }
+        download.with(Progress::begin);
         download
     }
 
@@ -69,9 +76,12 @@ impl Download {
         self.tickets.pace(self.viewer, bytes, Instant::now())
     }
 
-    fn with<T>(&self, work: impl FnOnce(&mut Progress, Instant) -> T) -> Option<T> {
-        let (mut state, now) = (self.tickets.state(), Instant::now());
-        Some(work(state.sessions.keep(self.viewer, now)?, now))
+    fn with<T>(&self, work: impl FnOnce(&mut Progress, Time) -> T) -> Option<T> {
+        let mut state = self.tickets.state();
+        Some(work(
+            state.sessions.keep(self.viewer, Instant::now())?.as_mut()?,
+            self.tickets.clock.now(),
+        ))
     }
 }
 

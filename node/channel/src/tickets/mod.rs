@@ -13,15 +13,13 @@ pub mod links;
 #[allow(clippy::disallowed_methods)]
 mod notices;
 mod pace;
-mod progress;
 mod rates;
-mod reserve;
 mod sessions;
 mod talk;
 
 pub(crate) use access::Denial;
-pub(crate) use capacity::Spare;
 pub use capacity::most_viewers;
+pub(crate) use capacity::{Shares, Spare};
 pub(crate) use download::Download;
 pub use sessions::{Room, Viewer};
 
@@ -49,7 +47,6 @@ use hamlet_peer::{
 };
 use links::Link;
 use rates::{Rates, Share};
-use reserve::Reserve;
 use sessions::{Limit, Sessions};
 use std::{
     cmp::Reverse,
@@ -93,6 +90,8 @@ pub struct Tickets {
     files: Mutex<Files>,
     /// `None` without an upload limit.
     budget: Option<Budget>,
+    /// Times the downloads of players.
+    clock: driver::Clock,
 }
 
 #[derive(Default)]
@@ -103,7 +102,6 @@ struct State {
     replays: Sessions,
     audience: Audience,
     rates: Rates,
-    reserve: Reserve,
     /// Of connected nodes.
     offers: BTreeMap<PeerId, Offer>,
     /// The nodes that the streamer has chosen to serve its channel.
@@ -219,6 +217,7 @@ impl Tickets {
             budget: setup.room.bits_per_s.map(Budget::new),
             files: Files::new(setup.path.clone()).into(),
             setup,
+            clock: driver::Clock::start(),
             terms: None,
             state: state.into(),
             changed: watch::Sender::default(),
@@ -463,7 +462,8 @@ impl Tickets {
     /// What is left for viewers at the streams' present rates.
     pub(crate) fn room(&self) -> Room {
         let (room, state) = (self.setup.room, self.state());
-        let for_peers = match state.reserve.is_lent() {
+        // Viewers borrow the part of peers while none is connected, since a lower rate can give it back.
+        let for_peers = match state.load.shares.adapts && !state.load.shares.has_peers {
             true => 0,
             false => state.rates.owed(),
         };

@@ -1,12 +1,8 @@
 //! Who watches at this node, and how much each may take.
 
-use super::{
-    Refusal,
-    progress::{self, Progress},
-    rates::Share,
-};
-use hamlet_overlay::network::view::StreamNumber;
-use hamlet_tabs::hub::Players;
+use super::{Refusal, rates::Share};
+use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
+use hamlet_tabs::control::{Player, Progress};
 use std::{
     collections::BTreeMap,
     net::IpAddr,
@@ -70,7 +66,8 @@ struct Session {
     busy_until: Instant,
     /// When its next bytes may be sent.
     paced_until: Instant,
-    progress: Progress,
+    /// `None` on the node's own host.
+    progress: Option<Progress>,
     /// Where its viewer is, if the sessions of that address are limited.
     from: Option<IpAddr>,
     /// Dropping it ends the WebSocket of its viewer.
@@ -127,7 +124,7 @@ impl Sessions {
                 granted: share.planned,
                 busy_until: now,
                 paced_until: now,
-                progress: Progress::default(),
+                progress: Some(Progress::default()),
                 from: None,
                 socket: None,
             },
@@ -183,42 +180,40 @@ impl Sessions {
             .is_some_and(|it| self.0.remove(&it).is_some())
     }
 
-    /// Ends the newest sessions that players have got since this time, until the rest fit this upload. Those at private addresses
-    /// lose theirs only to a hard limit.
-    pub fn withdraw_since(&mut self, since: Instant, bits_per_s: u64, is_hard: bool) {
-        let is_on_trial = |it: &Session| {
-            it.since >= since && it.share.planned > 0 && (is_hard || it.from.is_some())
-        };
-        while self.upload() > bits_per_s
-            && let Some((&newest, _)) = (self.0.iter())
-                .filter(|(_, it)| is_on_trial(it))
-                .max_by_key(|(_, it)| it.since)
+    /// Ends the sessions of players until the rest fit this upload, or one is left: those at public addresses first, and the newest of them.
+    pub fn evict_beyond(&mut self, bits_per_s: u64) {
+        while let Some((&newest, session)) = (self.0.iter())
+            .filter(|(_, it)| it.share.planned > 0)
+            .max_by_key(|(_, it)| (it.from.is_some(), it.since))
+            && self.upload() > bits_per_s.max(session.share.planned)
         {
             self.0.remove(&newest);
         }
     }
 
-    /// How many have upload planned for them, as tabs have not.
-    pub fn players(&self) -> usize {
-        self.0.values().filter(|it| it.share.planned > 0).count()
-    }
-
     /// Keeps the session of a player whose download goes on: that can take longer than a session is kept without a request.
-    pub fn keep(&mut self, viewer: Viewer, now: Instant) -> Option<&mut Progress> {
+    pub fn keep(&mut self, viewer: Viewer, now: Instant) -> Option<&mut Option<Progress>> {
         let session = self.0.get_mut(&viewer)?;
         session.kept_until = now + KEPT;
         Some(&mut session.progress)
     }
 
-    /// How the players fare, and the upload that is planned for those at public addresses.
-    pub fn paths_of_players(&mut self, now: Instant) -> (Players, u64) {
+    /// Those that have upload planned for them, as tabs have not.
+    pub fn players(
+        &mut self,
+        now: Time,
+        number_of: impl Fn(IpAddr) -> u64,
+    ) -> impl Iterator<Item = Player> {
         let players = self.0.values_mut().filter(|it| it.share.planned > 0);
-        let players = players.map(|it| (it.from, it.share.planned, &mut it.progress));
-        progress::of_all(now, players)
-    }
-
-    pub fn has_visitors(&self) -> bool {
-        self.0.values().any(|it| it.from.is_some())
+        players.map(move |it| Player {
+            address: it.from.map(&number_of),
+            bits_per_s: it.share.planned,
+            reading: it
+                .progress
+                .as_mut()
+                .map(|progress| progress.read(now, it.share.planned)),
+            waits: false,
+        })
     }
 
     /// When these bytes are due at this percentage of the stream's rate, if their viewer is at a public address. All its requests
@@ -401,8 +396,8 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_probe_ends_only_the_newest_of_the_sessions_that_it_admitted() {
-        for (upload, left) in [(5_000, 5), (3_500, 3), (0, 2)] {
+    fn an_overload_ends_the_newest_sessions_and_never_the_last() {
+        for (upload, left) in [(5_000, 5), (3_500, 3), (0, 1)] {
             let (mut sessions, room, start) =
                 (Sessions::default(), Room::default(), Instant::now());
             for number in 0..5 {
@@ -411,7 +406,7 @@ mod tests {
                 sessions.take(viewer, 20, share(1_000), room, now).unwrap();
                 sessions.limit_address(viewer, from, 20, room).unwrap();
             }
-            sessions.withdraw_since(start + Duration::from_secs(2), upload, false);
+            sessions.evict_beyond(upload);
             assert!(sessions.0.keys().map(|it| it.1).eq(0..left), "{upload}");
         }
     }

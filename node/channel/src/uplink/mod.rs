@@ -1,79 +1,103 @@
-//! One budget for the node's uplink. The [hub](hamlet_tabs::hub) of the tabs keeps it, and this tells it of all other traffic.
-//!
-//! The capacity is what the paths to tabs have shown or, until they show one, what is [`assumed`]. Peers come first, since
-//! they cannot wait. Players get sessions from what peers and tabs leave, and keep them unless they got them in a probe that fails.
+//! Drives the [controller](hamlet_tabs::control) of the node's uplink: it tells it of peers, players and encoders, and carries out its plan.
 
-mod adapting;
-mod assumed;
 mod meter;
 
-use crate::streaming::Streaming;
-use adapting::Adapting;
-use assumed::{Assumed, Signs};
+use crate::{channel::Switch, streaming::Streaming, tickets::Shares};
 use hamlet_peer::driver::PeerStatus;
-use meter::{Expected, Meter};
+use hamlet_tabs::{
+    control::{Encoder, Node, StreamRateControl},
+    stream::Rendition,
+};
+use meter::Meter;
 use std::time::Instant;
-
-/// The percentage of the peer's measurement that is planned.
-const PLANNED_PERCENT: u64 = 85;
 
 #[derive(Default)]
 pub(super) struct Uplink {
     to_peers: Meter,
-    to_viewers: Meter,
-    expected: Expected,
-    assumed: Assumed,
-    adapting: Adapting,
+    for_nodes: Option<StreamRateControl>,
 }
 
 impl Uplink {
-    pub fn update(&mut self, streaming: &Streaming, peer: &PeerStatus) -> Option<()> {
-        let (tickets, tabs, now) = (streaming.tickets(), streaming.tabs(), Instant::now());
-        let (summary, for_players) = (tabs.summary(), tickets.planned_for_players());
-        let to_viewers = self.to_viewers.take(now, tickets.sent_bytes());
-        let to_players = to_viewers.saturating_sub(summary.load_bits_per_s);
-        let is_measured = summary.capacity_bits_per_s.is_some();
-        let waits = summary.waiting > 0 || tickets.players_wait();
-        let mut signs = Signs {
-            estimate: peer.uplink.estimated_bits_per_s,
-            congested: peer.uplink.measured_bits_per_s,
-            has_peers: peer.links.iter().any(|it| it.connected),
-            to_peers: self.to_peers.take(now, peer.transport.sent_bytes_total()),
-            to_viewers,
-            is_needed: !is_measured && (waits || self.adapting.is_lowered()),
-            may_wait: !waits,
-            players_lag: self.expected.players_lag(now, for_players, to_players),
-        };
-        tickets.note_peers(signs.has_peers);
-        // A probe beyond the upload limit would admit nobody, and so prove nothing.
-        let limit = tickets.upload_limit().unwrap_or(u64::MAX);
-        signs.is_needed &= self.planned(&signs).is_some_and(|it| it < limit);
-        let failed_probe = self.assumed.update(now, &signs);
-        let planned = self.planned(&signs).filter(|_| !is_measured);
-        // Viewers in the node's own network do not use its uplink.
-        let limits = planned
-            .filter(|_| tickets.has_visitors())
-            .into_iter()
-            .chain(tickets.upload_limit());
-        let to_peers = match signs.has_peers {
-            true => signs.to_peers.max(tickets.owed_to_peers()),
-            false => signs.to_peers,
-        };
-        let left = tabs.share_uplink(limits.min(), to_peers + for_players);
-        let left = left.or(planned).map(|it| it.saturating_sub(to_peers));
-        let for_tabs = tabs.summary().load_bits_per_s;
-        tickets.note_uplink(left, for_tabs);
-        tickets.note_beside_players(for_tabs + signs.to_peers);
-        tickets
-            .note_assumed_uplink((summary.capacity_bits_per_s).or(self.assumed.capacity(&signs)));
-        if let Some(begun) = failed_probe {
-            tickets.end_probe(begun);
+    pub fn update(&mut self, streaming: &Streaming, peer: &PeerStatus) {
+        let (tickets, tabs, encoder) = (streaming.tickets(), streaming.tabs(), encoder(streaming));
+        if let Some((channel, adaptive)) = streaming.channel().zip(streaming.adaptive()) {
+            tickets.note_lowered(
+                channel.stream(),
+                adaptive.lowering(Rendition::Top).lowered(),
+            );
         }
-        self.adapting.update_for_nodes(streaming, peer);
-        self.adapting.update(streaming, for_players)
+        let has_peers = peer.links.iter().any(|it| it.connected);
+        let to_peers = self
+            .to_peers
+            .take(Instant::now(), peer.transport.sent_bytes_total());
+        let plan = tabs.steer(Node {
+            limit_bits_per_s: tickets.upload_limit(),
+            speed_test_bits_per_s: peer.uplink.estimated_bits_per_s,
+            to_peers_bits_per_s: to_peers,
+            owed_to_peers_bits_per_s: if has_peers {
+                tickets.owed_to_peers()
+            } else {
+                0
+            },
+            left_to_peers_bits_per_s: peer.uplink.measured_bits_per_s.filter(|_| has_peers),
+            players: tickets.paths_of_players(|it| tabs.number_of(it)),
+            encoder,
+        });
+        let for_tabs = tabs.summary().load_bits_per_s;
+        tickets.follow(Shares {
+            plan,
+            for_tabs,
+            to_peers,
+            has_peers,
+            adapts: encoder.is_some(),
+        });
+        if let Some(adaptive) = streaming.adaptive() {
+            adaptive
+                .lowering(Rendition::Top)
+                .want(plan.top_bits_per_s, plan.is_on_trial);
+            adaptive
+                .lowering(Rendition::Low)
+                .want(plan.low_bits_per_s, false);
+        }
+        self.update_for_nodes(streaming, peer);
     }
 
-    fn planned(&self, signs: &Signs) -> Option<u64> {
-        Some(self.assumed.capacity(signs)? / 100 * PLANNED_PERCENT)
+    /// Chooses the rate of the stream itself. A recording would get that too, so none is lowered while one runs.
+    fn update_for_nodes(&mut self, streaming: &Streaming, peer: &PeerStatus) -> Option<()> {
+        let (channel, lowering) = (streaming.channel()?, streaming.publisher().lowering()?);
+        let floor = streaming.adaptive()?.settings.floor_bits_per_s;
+        let may_lower = channel.is_on(Switch::AdaptiveRate) && !channel.is_on(Switch::Recording);
+        let new = || StreamRateControl::new(floor);
+        self.for_nodes = may_lower.then(|| self.for_nodes.take().unwrap_or_else(new));
+        let carried = (peer.receptions.get(&channel.stream())).and_then(|it| it.carried_percent);
+        // Tabs and players get the lowered stream too, so nodes decide only if they are over a third of the audience.
+        let nodes = peer.links.iter().filter(|it| it.connected).count();
+        let carried = carried.filter(|_| 2 * nodes > streaming.tabs().plan().viewers);
+        let control = self.for_nodes.as_mut().zip(lowering.own_bits_per_s());
+        let (now, sent) = (streaming.tabs().now(), lowering.lowered());
+        let wanted = control.and_then(|(it, own)| it.update(now, carried, own, sent));
+        lowering.want(
+            wanted,
+            self.for_nodes
+                .as_ref()
+                .is_some_and(StreamRateControl::is_on_trial),
+        );
+        Some(())
     }
+}
+
+/// The rates of the node's own channel, if they adapt.
+fn encoder(streaming: &Streaming) -> Option<Encoder> {
+    let channel = streaming
+        .channel()
+        .filter(|it| it.is_on(Switch::AdaptiveRate))?;
+    let adaptive = streaming.adaptive()?;
+    let [top, low] = [Rendition::Top, Rendition::Low].map(|it| adaptive.lowering(it));
+    Some(Encoder {
+        own_bits_per_s: streaming.tickets().own_rate(channel.stream()),
+        floor_bits_per_s: adaptive.settings.floor_bits_per_s,
+        top_bits_per_s: top.lowered(),
+        low_bits_per_s: low.lowered(),
+        has_failed: top.unmet().is_some(),
+    })
 }

@@ -3,6 +3,7 @@
 use super::folder::NodeArguments;
 use clap::Args;
 use hamlet_base::{error::Failure, text::printable};
+use hamlet_channel::tabs::TabsStatus;
 use hamlet_peer::config::{LogSettings, Rate};
 use hamlet_runtime::status::{Status, StreamStatus, TermStatus};
 use hamlet_transport::Way;
@@ -97,6 +98,9 @@ fn text(status: &Status) -> String {
     if !rejected.is_empty() {
         line("rejected", rejected.join(", "));
     }
+    for (at, text) in tabs(&status.tabs).into_iter().enumerate() {
+        line(if at == 0 { "tabs" } else { "" }, text);
+    }
     for stream in &status.streams {
         line(
             "stream",
@@ -129,6 +133,29 @@ fn text(status: &Status) -> String {
         }
     }
     text
+}
+
+/// Who gets what, and why.
+fn tabs(tabs: &TabsStatus) -> Vec<String> {
+    let rate = |bits_per_s: u64| format!("{} kbit/s", bits_per_s / 1000);
+    let top = tabs.watching.saturating_sub(tabs.low + tabs.waiting);
+    let what = match tabs.lowered_bits_per_s {
+        Some(it) => format!("{}, since the upload does not carry more to all", rate(it)),
+        None => "the stream as it is published".to_owned(),
+    };
+    let low = tabs.low_bits_per_s.map_or("a lower rate".to_owned(), rate);
+    let groups = [
+        (top, what),
+        (tabs.low, format!("{low}, on slow lines or by choice")),
+        (
+            tabs.waiting,
+            "nothing yet, since no upload is left".to_owned(),
+        ),
+    ];
+    let groups = groups.into_iter().filter(|(count, _)| *count > 0);
+    groups
+        .map(|(count, what)| format!("{count} of {}: {what}", tabs.watching))
+        .collect()
 }
 
 /// The term's number, and when and why it began.

@@ -127,6 +127,43 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
     );
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ffmpeg and Chromium"]
+async fn a_viewer_chooses_the_low_rendition_and_returns_without_a_pause() {
+    let mut live = Live::on(Host::this());
+    live.start(&[&film(&live), "--loop", "--min-rate", "600kbit"]);
+    let mut viewer = Viewer::on(&Host::this(), live.address("watch"), PAUSES).await;
+    viewer
+        .until(&format!(
+            "{PLAYS} && (seen.longest = seen.buffers = 0, true)"
+        ))
+        .await;
+    let tabs = || live.ask(&["status"])["tabs"].take();
+    viewer.choose("quality", "low").await;
+    wait("the move", || (tabs()["low"] == 1).then_some(()));
+    assert_eq!(tabs()["low_bits_per_s"], 1_000_000);
+
+    let (before, begun) = (received_bytes(&mut viewer).await, Instant::now());
+    sleep(Duration::from_secs(6)).await;
+    let bits = 8.0 * (received_bytes(&mut viewer).await - before);
+    let bits_per_s = bits / begun.elapsed().as_secs_f64();
+    assert!((0.5e6..1.2e6).contains(&bits_per_s), "{bits_per_s}");
+
+    viewer.choose("quality", "").await;
+    wait("the return", || (tabs()["low"] == 0).then_some(()));
+    sleep(Duration::from_secs(3)).await;
+    viewer.until(PLAYS).await;
+    let state = viewer.state().await;
+    assert!(state["verified"] == true && state["errors"] == 0, "{state}");
+    assert_eq!(viewer.until("[seen.buffers]").await[0], 0, "{state}");
+    let longest = viewer.until("[seen.longest]").await[0].as_f64().unwrap();
+    within(
+        Duration::from_millis(600),
+        Duration::from_secs_f64(longest / 1000.0),
+        "the video stands",
+    );
+}
+
 #[test]
 #[ignore = "needs ffmpeg"]
 fn players_have_the_whole_upload_limit_until_a_node_needs_its_part() {

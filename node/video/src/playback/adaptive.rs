@@ -1,16 +1,19 @@
-//! The stream that a source gives its own tabs and players: the one that it publishes, or the same [at a lower rate](crate::ingest::lowering).
+//! The renditions that a source gives its own tabs and players. Each is the stream that it publishes, or the same
+//! [at a lower rate](crate::ingest::lowering).
 //!
-//! Its segments have the numbers of the stream's. Peers, recordings and `/live.ts` never get them.
+//! Their segments have the numbers of the stream's. Peers, recordings and `/live.ts` never get them.
 
 use super::player::{Channel, Player, Window};
 use crate::{ingest::lowering::Lowering, show::OVER};
 use hamlet_overlay::{base::identity::Ed25519Signer, io::Segment};
+use hamlet_tabs::stream::Rendition;
 use std::{fmt, sync::Arc, time::Duration};
 use tokio::time::timeout;
 
 /// How a source adapts its rate.
 pub struct Settings {
-    pub lowering: Arc<Lowering>,
+    /// Those of the top rendition, and of the low one.
+    pub lowerings: [Arc<Lowering>; 2],
     pub floor_bits_per_s: u64,
     /// Signs the segments for tabs.
     pub signer: Ed25519Signer,
@@ -19,7 +22,7 @@ pub struct Settings {
 /// The stream for a source's own viewers.
 pub struct Adaptive {
     pub settings: Settings,
-    pub(super) segments: Channel<Segment>,
+    pub(super) segments: [Channel<Segment>; 2],
 }
 
 impl fmt::Debug for Adaptive {
@@ -33,19 +36,24 @@ impl Adaptive {
     pub(super) fn begin(stream: &Channel<Segment>, settings: Settings) -> Arc<Adaptive> {
         let adaptive = Arc::new(Adaptive {
             settings,
-            segments: Channel::default(),
+            segments: Default::default(),
         });
-        let player = Player::new(stream, Duration::MAX, None);
-        hamlet_base::tasks::spawn_vital("adaptive rate", adaptive.clone().run(player));
+        for rendition in [Rendition::Top, Rendition::Low] {
+            let player = Player::new(stream, Duration::MAX, None);
+            hamlet_base::tasks::spawn_vital(
+                "adaptive rate",
+                adaptive.clone().run(rendition, player),
+            );
+        }
         adaptive
     }
 
-    /// The rate of the newest segment, if that was encoded anew.
-    pub fn lowered(&self) -> Option<u64> {
-        self.settings.lowering.lowered()
+    pub fn lowering(&self, rendition: Rendition) -> &Arc<Lowering> {
+        &self.settings.lowerings[rendition as usize]
     }
 
-    async fn run(self: Arc<Self>, mut player: Player) {
+    async fn run(self: Arc<Self>, rendition: Rendition, mut player: Player) {
+        let segments = &self.segments[rendition as usize];
         let mut show = None;
         loop {
             let Ok(played) = timeout(OVER, player.next()).await else {
@@ -55,21 +63,20 @@ impl Adaptive {
             let Some(played) = played else { break };
             if player.is_anew() {
                 show = None;
-                self.segments.send_modify(Window::end_show);
+                segments.send_modify(Window::end_show);
             }
-            let show = show.get_or_insert_with(|| self.settings.lowering.begin());
+            let show = show.get_or_insert_with(|| self.lowering(rendition).begin());
             let segment = show.next(played.piece, played.came.into()).await;
-            self.segments
-                .send_modify(|it| it.push(segment, played.came));
+            segments.send_modify(|it| it.push(segment, played.came));
         }
-        self.segments.send_modify(Window::end);
+        segments.send_modify(Window::end);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ingest::{CLIP, ffmpeg::Ffmpeg};
+    use crate::ingest::{CLIP, ffmpeg::Ffmpeg, lowering::Viewers};
     use std::time::Instant;
 
     #[tokio::test(start_paused = true)]
@@ -80,14 +87,25 @@ mod tests {
             .into_iter()
             .zip([Duration::ZERO, Duration::ZERO, 2 * OVER])
         {
-            let lowering = Lowering::new("viewers", Ffmpeg::new("ffmpeg"), Default::default());
+            let lowering = Lowering::new(
+                Viewers::TabsAndPlayers,
+                Ffmpeg::new("ffmpeg"),
+                Default::default(),
+            );
             let settings = Settings {
-                lowering: lowering.clone(),
+                lowerings: [
+                    lowering.clone(),
+                    Lowering::new(
+                        Viewers::SlowLines,
+                        Ffmpeg::new("ffmpeg"),
+                        Default::default(),
+                    ),
+                ],
                 floor_bits_per_s: 0,
                 signer: Ed25519Signer::from_secret(&[1; 32]),
             };
             let stream = Channel::default();
-            let mut player = Player::after(&Adaptive::begin(&stream, settings).segments, 0);
+            let mut player = Player::after(&Adaptive::begin(&stream, settings).segments[0], 0);
             for (number, payload) in (1..).zip(CLIP.chunks(188 * 100).take(16)) {
                 if number == 16 {
                     assert!(lowering.own_bits_per_s().is_some());

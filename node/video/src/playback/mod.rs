@@ -36,7 +36,7 @@ use expiry::Expiry;
 use hamlet_media::{format::Format, ts::trailer::About};
 use hamlet_overlay::{base::digest::SegmentNumber, io::Segment, network::view::StreamNumber};
 use hamlet_peer::driver::{PeerHandle, Stopped};
-use hamlet_tabs::stream::ADAPTIVE;
+use hamlet_tabs::stream::Rendition;
 use hls::Hls;
 use meter::{Meter, Reading};
 use player::{Channel, Window};
@@ -101,7 +101,9 @@ impl Live {
         let Live(stream) = self;
         stream.arrivals.withdraw(until);
         stream.segments.send_modify(|it| it.withdraw(until));
-        stream.for_viewers().send_modify(|it| it.withdraw(until));
+        for rendition in stream.adaptive.get().iter().flat_map(|it| &it.segments) {
+            rendition.send_modify(|it| it.withdraw(until));
+        }
         stream.browser.get().inspect(|it| it.withdraw(until));
         stream.hls.get().inspect(|it| it.withdraw(until));
         for proven in stream.show().proven.values() {
@@ -153,7 +155,7 @@ impl Show {
         let qualities = &mut self.qualities;
         qualities.note(segment.cut_unix_ms, &payload);
         self.proven.retain(|it, _| {
-            let quality = it.filter(|it| *it != ADAPTIVE);
+            let quality = it.filter(|_| Rendition::of(*it).is_none());
             qualities.choose(quality) == quality
         });
         begins
@@ -165,7 +167,7 @@ impl Stream {
     fn for_viewers(&self) -> &Channel<Segment> {
         self.adaptive
             .get()
-            .map_or(&self.segments, |it| &it.segments)
+            .map_or(&self.segments, |it| &it.segments[Rendition::Top as usize])
     }
 
     fn show(&self) -> std::sync::MutexGuard<'_, Show> {
@@ -220,13 +222,34 @@ impl Playback {
         let quality = show.qualities.choose(wanted);
         let adaptive = stream.adaptive.get().filter(|_| quality.is_none());
         let begin = || match adaptive {
-            Some(adaptive) => proven::begin_adaptive(adaptive.clone(), &self.handle),
+            Some(adaptive) => {
+                proven::begin_adaptive(adaptive.clone(), Rendition::Top, &self.handle)
+            }
             None => proven::begin(&stream.segments, self.handle.clone(), quality),
         };
-        let quality = quality.or(adaptive.map(|_| ADAPTIVE));
+        let quality = quality.or(adaptive.map(|_| Rendition::Top.quality()));
         let proven = show.proven.entry(quality).or_insert_with(begin);
         let viewer = Some(stream.wanted.viewers.enter());
         Ok((Player::new(proven, behind, viewer), quality))
+    }
+
+    /// A reader of one rendition of the peer's own stream, after this segment. It counts as no viewer.
+    pub async fn rendition(
+        &self,
+        stream: StreamNumber,
+        rendition: Rendition,
+        after: SegmentNumber,
+    ) -> Option<Player<Proven>> {
+        let stream = self.stream(stream).await.ok()?;
+        let adaptive = stream.adaptive.get()?;
+        let begin = || proven::begin_adaptive(adaptive.clone(), rendition, &self.handle);
+        let mut show = stream.show();
+        Some(Player::after(
+            show.proven
+                .entry(Some(rendition.quality()))
+                .or_insert_with(begin),
+            after,
+        ))
     }
 
     /// Receives the peer's own stream for good, and lets its rate for viewers be lowered.

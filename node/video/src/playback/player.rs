@@ -256,6 +256,11 @@ impl<T: Piece> Player<T> {
         Player { last, ..self }
     }
 
+    /// Goes on where another reader is, and still counts as the same viewer.
+    pub fn continue_as(&mut self, other: Self) {
+        (self.window, self.last) = (other.window, other.last);
+    }
+
     /// The same new reader, if it may get no piece that is older than this. It begins later if it has to, and with the next piece
     /// that comes if a decoder can start with none of these.
     pub fn within(self, age: Duration) -> Self {

@@ -10,7 +10,7 @@ use hamlet_overlay::{base::coding::Coder, io::Segment};
 use hamlet_peer::driver::PeerHandle;
 use hamlet_tabs::{
     coded::Coded,
-    stream::{ADAPTIVE, Stream},
+    stream::{self, Stream},
 };
 use std::{future::ready, sync::Arc};
 
@@ -75,12 +75,16 @@ pub(super) fn begin(
 }
 
 /// Signs and proves the segments that a source gives its own tabs.
-pub(super) fn begin_adaptive(adaptive: Arc<Adaptive>, handle: &PeerHandle) -> Channel<Proven> {
+pub(super) fn begin_adaptive(
+    adaptive: Arc<Adaptive>,
+    rendition: stream::Rendition,
+    handle: &PeerHandle,
+) -> Channel<Proven> {
     let network = handle.network();
     let (k, n) = (network.parameters().k, network.parameters().n);
-    let stream = Stream::new(network.id(), handle.id(), k, n).in_quality(Some(ADAPTIVE));
+    let stream = Stream::new(network.id(), handle.id(), k, n).in_quality(Some(rendition.quality()));
     let (coder, source) = (Coder::new(k, n).ok(), adaptive.clone());
-    derive(&adaptive.segments, move |segment| {
+    derive(&adaptive.segments[rendition as usize], move |segment| {
         let payload = segment.payload.concat();
         let coder = coder
             .as_ref()

@@ -1,21 +1,27 @@
-//! What waits to be sent to one tab: signalling first, then the shards of segments that have begun, then further segments.
+//! What waits to be sent to one tab: signalling first, then the shards of segments that have begun, then padding, then further segments.
 //!
 //! A segment that has begun is finished. Stale ones are dropped whole, up to the next keyframe.
 
-use crate::{coded::Coded, planner::REPAIRABLE, tab::SKIP_AFTER};
+use crate::{coded::Coded, message::ToTab, planner::REPAIRABLE, tab::SKIP_AFTER};
 use bytes::Bytes;
 use hamlet_overlay::base::{
     digest::SegmentNumber,
     set::ShardSet,
     time::{Duration, Time},
 };
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::LazyLock};
 
 /// A segment that has waited this long gives way to a newer keyframe.
 const STALE: Duration = Duration::from_millis(750);
 /// The most segments, and the most other messages, that wait.
 const SEGMENTS: usize = 128;
 const SIGNALLING: usize = 2048;
+
+/// Padding comes in messages of this size, and stands for this time at most.
+const PADDING_BYTES: usize = 2800;
+const PADDED: Duration = Duration::from_secs(1);
+static PADDING: LazyLock<Bytes> =
+    LazyLock::new(|| ToTab::Padding(vec![0; PADDING_BYTES].into()).encode());
 
 /// A message for a tab.
 #[derive(Clone, Debug)]
@@ -28,6 +34,8 @@ pub struct Outgoing {
     pub segment: Option<SegmentNumber>,
     /// For a header, when its segment was offered.
     pub offered: Option<Time>,
+    /// Whether it is [padding](ToTab::Padding).
+    pub is_padding: bool,
     /// Whether it is a shard that the tab has requested.
     pub(super) is_repair: bool,
 }
@@ -39,6 +47,7 @@ impl Outgoing {
             payload_bytes: 0,
             segment: None,
             offered: None,
+            is_padding: false,
             is_repair: false,
         }
     }
@@ -67,6 +76,8 @@ pub(super) struct Outbox {
     unfinished: usize,
     offers: VecDeque<Offer>,
     needs_keyframe: bool,
+    /// The bytes of padding that follow the begun segments, and when the last of these was offered.
+    padding: (usize, Time),
 }
 
 impl Outbox {
@@ -128,6 +139,13 @@ impl Outbox {
         });
     }
 
+    /// Adds padding at this rate for the time since the last segment, to the one that was offered at this time.
+    pub fn pad(&mut self, offered: Time, bytes_per_s: f64) {
+        let (left, before) = self.padding;
+        let bytes = bytes_per_s * offered.since(before).min(PADDED).as_secs_f64();
+        self.padding = (left % PADDING_BYTES + bytes as usize, offered);
+    }
+
     /// Drops the segments before the newest keyframe that waits, or else all, and repairs none of those that have begun.
     pub fn give_up(&mut self) {
         let keyframe = self.offers.iter().rposition(|it| it.coded.random_access);
@@ -156,7 +174,13 @@ impl Outbox {
             next = self.begun[oldest].pop();
             self.unfinished -= usize::from(next.is_none());
         }
-        next
+        next.or_else(|| {
+            self.padding.0 = self.padding.0.checked_sub(PADDING_BYTES)?;
+            Some(Outgoing {
+                is_padding: true,
+                ..Outgoing::of(PADDING.clone())
+            })
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! What viewers and the streamer are told.
 
 use super::{Audience, Hub, Session};
-use crate::planner::TabId;
+use crate::{planner::TabId, stream::Rendition};
 use hamlet_overlay::base::time::{Duration, Time};
 use serde::Serialize;
 
@@ -43,6 +43,10 @@ pub struct Condition {
     pub is_detached: bool,
     /// Whether it is the [streamer's](Hub::join_on_host), so that what it gets is no upload.
     pub is_own: bool,
+    /// The rendition that it is to [change](Hub::change) to, if it has another.
+    pub rendition: Option<Rendition>,
+    /// Whether it is to run a second tab, which relays the low rendition and plays nothing.
+    pub helps: bool,
     /// What has held it back lately, if anything has.
     pub bottleneck: Option<Bottleneck>,
 }
@@ -62,9 +66,9 @@ pub struct Summary {
     pub playing: usize,
     /// Those whose video has stalled in the last minute.
     pub rebuffering: usize,
-    /// What the uplink has carried in all, if it has shown a limit.
-    pub capacity_bits_per_s: Option<u64>,
-    /// What may still be planned of that.
+    /// Those that get the low rendition.
+    pub low: usize,
+    /// What may still be planned of the uplink, if it has shown a limit.
     pub spare_bits_per_s: Option<u64>,
     /// What is planned for their stripes.
     pub load_bits_per_s: u64,
@@ -86,7 +90,7 @@ impl<K: Copy + Ord> Hub<K> {
     /// What live tabs leave of the uplink: nothing while any waits, and `None` unless it was short lately.
     pub fn spare_bits_per_s(&self, now: Time) -> Option<u64> {
         self.starved_at.filter(|at| now < *at + RESTRAINT)?;
-        let spare = self.budget.spare()?;
+        let spare = self.control.budget.spare()?;
         Some(if is_recent(now, self.starved_at) {
             0
         } else {
@@ -97,13 +101,18 @@ impl<K: Copy + Ord> Hub<K> {
     /// How a tab fares.
     pub fn condition(&self, now: Time, id: TabId) -> Option<Condition> {
         let session = self.sessions.get(&id)?;
-        let bottleneck = if session.starves_since.is_some() || session.is_interrupted {
+        let bottleneck = if session.starves || session.is_interrupted {
             Some(Bottleneck::Uplink)
         } else if !is_recent(now, session.lagged_at) {
             None
         } else if is_recent(now, self.starved_at) {
             Some(Bottleneck::Uplink)
-        } else if self.is_mostly_fluent && self.behind_uplink().any(|(other, _)| other != id) {
+        } else if self.is_mostly_fluent
+            && self
+                .sessions
+                .keys()
+                .any(|it| *it != id && self.own_tab != Some(*it))
+        {
             Some(Bottleneck::Viewer)
         } else {
             Some(Bottleneck::Unknown)
@@ -114,11 +123,13 @@ impl<K: Copy + Ord> Hub<K> {
                 .get(&session.audience)?
                 .planner
                 .share_from_node(id),
-            bits_per_s: (8.0 * self.cost(id, session).served) as u64,
-            waits: session.starves_since.is_some(),
+            bits_per_s: (8.0 * self.served_bytes_per_s(id, session)) as u64,
+            waits: session.starves,
             lagged_at: session.lagged_at,
             is_detached: session.headers_withheld > 0 && bottleneck.is_none(),
             is_own: self.own_tab == Some(id),
+            helps: session.place.helps,
+            rendition: session.place.rendition,
             bottleneck,
         })
     }
@@ -126,7 +137,10 @@ impl<K: Copy + Ord> Hub<K> {
     /// How all fare.
     pub fn summary(&self, now: Time) -> Summary {
         let count = |is_so: &dyn Fn(&Session<K>) -> bool| {
-            self.sessions.values().filter(|it| is_so(it)).count()
+            self.sessions
+                .values()
+                .filter(|it| !it.is_helper && is_so(it))
+                .count()
         };
         let shares = self.sessions.iter().filter_map(|(id, it)| {
             Some(
@@ -137,9 +151,7 @@ impl<K: Copy + Ord> Hub<K> {
             )
         });
         let streams_from_node: f64 = shares.sum();
-        let budget = self
-            .budget
-            .proven_for_tabs()
+        let budget = (self.control.budget.shared().map(|it| it.max(0.0)))
             .filter(|_| is_recent(now, self.starved_at));
         let rate = self.highest_rate();
         // What relays give in bytes does not depend on the stream's rate, but each tab is fed only once.
@@ -152,19 +164,25 @@ impl<K: Copy + Ord> Hub<K> {
             })
             .filter(|it| *it < rate);
         Summary {
-            tabs: self.sessions.len(),
+            tabs: count(&|_| true),
             relaying: self.audiences.values().map(|it| it.planner.relays()).sum(),
             pairable: self
                 .audiences
                 .values()
                 .map(|it| it.planner.pairable())
                 .sum(),
-            waiting: count(&|it| it.starves_since.is_some()),
-            playing: count(&|it| it.starves_since.is_none() && !is_recent(now, it.lagged_at)),
+            waiting: count(&|it| it.starves),
+            playing: count(&|it| !it.starves && !is_recent(now, it.lagged_at)),
             rebuffering: count(&|it| it.stalled_at.is_some_and(|at| now < at + STALL_COUNTS)),
-            capacity_bits_per_s: self.budget.measured().map(|it| (8.0 * it) as u64),
-            spare_bits_per_s: self.budget.spare().map(|it| (8.0 * it) as u64),
-            load_bits_per_s: (8.0 * self.budget.load) as u64,
+            low: count(&|it| {
+                !it.starves
+                    && self
+                        .audiences
+                        .get(&it.audience)
+                        .is_some_and(|it| it.stream.rendition() == Some(Rendition::Low))
+            }),
+            spare_bits_per_s: self.control.budget.spare().map(|it| (8.0 * it) as u64),
+            load_bits_per_s: (8.0 * self.control.budget.load) as u64,
             streams_from_node,
             sent_bytes: self.sent_bytes,
             saved_bytes: self.owed_bytes.saturating_sub(self.sent_bytes),

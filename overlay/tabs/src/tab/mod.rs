@@ -10,7 +10,9 @@
 //! | `repair` | requests for what is late |
 //! | `relaying` | what goes to receivers |
 //! | `speed`, `uplink` | how many receivers the uplink carries |
+//! | `downlink` | what the line carries, if that is too little |
 
+mod downlink;
 mod receiving;
 mod relaying;
 mod repair;
@@ -31,6 +33,7 @@ use crate::{
     stream::{Fingerprint, MAX_TREES, Stream},
 };
 use bytes::Bytes;
+use downlink::Downlink;
 use hamlet_overlay::{
     base::{
         bucket::Bucket,
@@ -159,6 +162,7 @@ pub struct Tab {
     timeout: Timeout,
     speed: Speed,
     uplink: Uplink,
+    downlink: Downlink,
     /// The capacity that the node was told.
     told: Option<u8>,
     counts: Counts,
@@ -185,6 +189,7 @@ impl Tab {
             timeout: Timeout::default(),
             speed: Speed::default(),
             uplink: Uplink::new(),
+            downlink: Downlink::default(),
             told: None,
             counts: Counts::default(),
             outputs: VecDeque::new(),
@@ -301,6 +306,7 @@ impl Tab {
         (self.hears_node, self.stream, self.told) = (false, None, None);
         (self.first, self.announced) = (None, None);
         (self.window, self.repair_source) = (Window::default(), RepairSource::Node);
+        self.downlink = Downlink::default();
         self.speed.forget_stream();
         self.uplink.forget_delays();
     }
@@ -331,6 +337,7 @@ impl Tab {
             }
             ToTab::Shard(shard) => {
                 let (number, bytes) = (shard.segment, shard.bytes.len() as u64);
+                self.downlink.count(shard.bytes.len());
                 if !self.window.was_requested(&shard) {
                     self.expect(now, stream.stripe_of(shard.number));
                 }
@@ -355,6 +362,7 @@ impl Tab {
                 self.outputs.push_back(Output::Signal(id, text));
             }
             ToTab::Signal(..) => {}
+            ToTab::Padding(_) => self.downlink.note_padding(),
             ToTab::Resume => self.window.give_up(),
             ToTab::Repairs(source) => self.repair_source = source,
             ToTab::Newest(number) => {
@@ -376,6 +384,11 @@ impl Tab {
         }
         if !claim.verify(stream.source, stream.domain(), &*self.verifier) {
             return Err(Invalid);
+        }
+        if self.window.newest() < Some(header.segment)
+            && let Some(bits_per_s) = self.downlink.take_header(now, header.cut_unix_ms)
+        {
+            self.tell(ToNode::Line(bits_per_s));
         }
         self.window.begin(now, claim);
         self.timeout.decay();

@@ -5,6 +5,7 @@ use crate::{
     streaming::Streaming,
 };
 use hamlet_base::error::Failure;
+use hamlet_tabs::stream::Rendition;
 
 pub async fn health(streaming: &Streaming, channel: &Channel) -> Result<Health, Failure> {
     let (tickets, peer) = (streaming.tickets(), streaming.handle().status().await?);
@@ -29,13 +30,15 @@ pub async fn health(streaming: &Streaming, channel: &Channel) -> Result<Health, 
     let (own, for_nodes) = for_nodes.unzip();
     let lowered_bits_per_s = streaming
         .adaptive()
-        .and_then(|it| it.lowered())
+        .and_then(|it| it.lowering(Rendition::Top).lowered())
         .or(for_nodes);
     let (now, is_short) = (channel.now_unix_ms(), fitting_bits_per_s.is_some());
     let was_short = (channel.samples()).note_shortage(now, is_short, lowered_bits_per_s);
     Ok(Health {
         bits_per_s: own.or(encoder.map(|it| it.bits_per_s)).filter(|it| *it > 0),
         lowered_bits_per_s,
+        low_tabs: tabs.low,
+        low_bits_per_s: tabs.low_bits_per_s,
         // Those of a stream that is lowered for nodes are not the encoder's.
         keyframe_interval_ms: encoder
             .filter(|_| for_nodes.is_none())

@@ -24,6 +24,7 @@ use axum::{
 };
 use hamlet_base::error::Kind;
 use hamlet_http::answer::{NO_STORE, Refused, bad_request, with_status};
+use hamlet_tabs::stream::Rendition;
 use hamlet_video::ingest::senders::pipe;
 use serde::Deserialize;
 use serde_json::json;
@@ -88,7 +89,7 @@ fn most_bits_per_s(streaming: &Streaming) -> Option<u64> {
         .channel()
         .filter(|it| !it.is_on(Switch::Recording))?;
     let both = [
-        &streaming.adaptive()?.settings.lowering,
+        streaming.adaptive()?.lowering(Rendition::Top),
         streaming.publisher().lowering()?,
     ];
     both.into_iter().filter_map(|it| it.unmet()).min()

@@ -1,6 +1,7 @@
 pub(crate) mod pair;
 
 use super::{notices::Notice, *};
+use hamlet_tabs::control::Plan;
 use tempfile::TempDir;
 
 /// The tickets of a node; that of number 0 is the source.
@@ -137,7 +138,18 @@ fn players_get_what_tabs_and_peers_leave_and_tabs_are_left_to_the_hub() {
     );
     let at = |host: u64| Some(Visitor([192, 0, 2, host as u8].into()));
     assert!((100..700).all(|player| source.admit_tab(&tabs, player, at(0)).is_ok()));
-    source.note_uplink(Some(1_500), 2_000);
+    let leave = |room| {
+        let plan = Plan {
+            for_players_bits_per_s: Some(room),
+            ..Plan::default()
+        };
+        source.follow(Shares {
+            plan,
+            for_tabs: 2_000,
+            ..Shares::default()
+        });
+    };
+    leave(1_500);
     assert_eq!(
         (1..9)
             .filter(|it| source.admit_from(&tabs, *it, at(*it)).is_ok())
@@ -146,7 +158,7 @@ fn players_get_what_tabs_and_peers_leave_and_tabs_are_left_to_the_hub() {
     );
     let mut now = Instant::now();
     for (room, each_ms) in [(9_000, 400), (1_250, 480), (0, 500)] {
-        source.note_uplink(Some(room), 2_000);
+        leave(room);
         now += Duration::from_secs(2);
         // Parallel requests wait for each other, and idle time earns no burst.
         let waits = [(); 3].map(|()| source.pace((tabs.name(), 1), 75, now).unwrap() - now);
@@ -189,8 +201,11 @@ fn the_reserve_for_peers_is_lent_only_without_peers_and_while_the_rate_adapts() 
         (true, false, 5_000),
         (false, false, 3_500),
     ] {
-        source.note_adapting(adapts, false);
-        source.note_peers(has_peers);
+        source.follow(Shares {
+            adapts,
+            has_peers,
+            ..Shares::default()
+        });
         assert_eq!(source.room().bits_per_s, Some(room), "{adapts} {has_peers}");
     }
 }

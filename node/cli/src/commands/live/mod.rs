@@ -54,13 +54,13 @@ use hamlet_runtime::{
     start::Http,
     status::{Status, StreamStatus},
 };
-use hamlet_tabs::adaptive::FLOOR_BITS_PER_S;
+use hamlet_tabs::control::FLOOR_BITS_PER_S;
 use hamlet_transport::swarm::explain;
 use hamlet_video::{
     ingest::{
         ffmpeg::{Ffmpeg, FfmpegError},
         live::Encryption,
-        lowering::Lowering,
+        lowering::{Lowering, Viewers},
     },
     playback::adaptive,
 };
@@ -490,9 +490,9 @@ impl Arguments {
                 }
             });
             let lowering = |viewers| Lowering::new(viewers, ffmpeg.clone(), diagnoses.clone());
-            streaming.publisher().lower_by(lowering("nodes"));
+            streaming.publisher().lower_by(lowering(Viewers::Nodes));
             let settings = adaptive::Settings {
-                lowering: lowering("viewers"),
+                lowerings: [Viewers::TabsAndPlayers, Viewers::SlowLines].map(lowering),
                 floor_bits_per_s: self.min_rate.map_or(FLOOR_BITS_PER_S, |it| it.bits_per_s),
                 signer: self.signer()?,
             };

@@ -49,18 +49,25 @@ struct Rates {
     has_failed: bool,
 }
 
+/// Whom a lower rate is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Viewers {
+    Nodes,
+    TabsAndPlayers,
+    SlowLines,
+}
+
 /// Which rate some viewers are to get, and which they get.
 #[derive(Debug)]
 pub struct Lowering {
-    /// What messages call them.
-    viewers: &'static str,
+    viewers: Viewers,
     pub ffmpeg: Ffmpeg,
     diagnoses: Diagnoses,
     rates: Mutex<Rates>,
 }
 
 impl Lowering {
-    pub fn new(viewers: &'static str, ffmpeg: Ffmpeg, diagnoses: Diagnoses) -> Arc<Lowering> {
+    pub fn new(viewers: Viewers, ffmpeg: Ffmpeg, diagnoses: Diagnoses) -> Arc<Lowering> {
         Arc::new(Lowering {
             viewers,
             ffmpeg,
@@ -69,11 +76,10 @@ impl Lowering {
         })
     }
 
-    /// Asks for a rate in bits per second, or for the stream itself, and says whether that is being tried. Returns whether the rate is news.
-    pub fn want(&self, bits_per_s: Option<u64>, is_on_trial: bool) -> bool {
+    /// Asks for a rate in bits per second, or for the stream itself, and says whether that is being tried.
+    pub fn want(&self, bits_per_s: Option<u64>, is_on_trial: bool) {
         let mut rates = self.rates();
-        rates.is_on_trial = is_on_trial;
-        std::mem::replace(&mut rates.wanted, bits_per_s) != bits_per_s
+        (rates.wanted, rates.is_on_trial) = (bits_per_s, is_on_trial);
     }
 
     /// The rate of the newest segment, if that was encoded anew.
@@ -117,14 +123,17 @@ impl Lowering {
             true => "has room for more",
             false => "is short",
         };
-        match sent {
+        let viewers = if self.viewers == Viewers::Nodes {
+            "nodes"
+        } else {
+            "viewers"
+        };
+        match (sent.map(|it| it / 1000), self.viewers) {
             _ if before == sent => {}
-            Some(rate) => info!(
-                "{} get {} kbit/s now, since the upload {why}",
-                self.viewers,
-                rate / 1000
-            ),
-            None => info!("{} get the encoder's own stream again", self.viewers),
+            (Some(kbits), Viewers::SlowLines) => info!("tabs on slow lines get {kbits} kbit/s"),
+            (None, Viewers::SlowLines) => info!("the rendition for slow lines has stopped"),
+            (Some(kbits), _) => info!("{viewers} get {kbits} kbit/s now, since the upload {why}"),
+            (None, _) => info!("{viewers} get the encoder's own stream again"),
         }
     }
 }

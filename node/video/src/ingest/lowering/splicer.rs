@@ -97,7 +97,10 @@ impl Splicer {
         if let Some(first) = first.filter(|_| random_access) {
             self.queue[..=first].rotate_right(1);
         }
-        for item in self.queue.drain(..last.unwrap_or(self.queue.len())) {
+        // Audio does not wait for that.
+        let mut place = 0..;
+        let goes = |it: &mut Item| place.next() < last.or(Some(usize::MAX)) || !it.is_video;
+        for item in self.queue.extract_if(.., goes) {
             match item.content {
                 Content::Encoded(it) => self.muxer.write(
                     it.pid,

@@ -1,11 +1,11 @@
-//! The hub and the rate control together, for viewers that are too few to show congestion. Rates are in kbit/s.
+//! The hub and the rate control together, for a few viewers. Rates are in kbit/s.
 
 use super::{SEEDS, SEGMENT_BYTES, SEGMENT_MS, Viewer, World};
 use crate::{
-    adaptive::{FLOOR_BITS_PER_S, RateControl},
-    hub::{Bottleneck, Players},
+    control::{self, Encoder, FLOOR_BITS_PER_S, Node, Reading},
+    hub::Bottleneck,
     message::ToNode,
-    stream::ADAPTIVE,
+    stream::Rendition,
     tests::at,
 };
 use std::collections::VecDeque;
@@ -16,7 +16,6 @@ const ENCODER_SEGMENTS: usize = 4;
 
 struct Show {
     world: World,
-    control: RateControl,
     chosen: VecDeque<u64>,
     sent: u64,
     players: Vec<Player>,
@@ -41,10 +40,9 @@ impl Show {
 
     fn empty(seed: u64) -> Show {
         let mut world = World::new(seed, in_streams(40_000), 0);
-        world.stream = world.stream.in_quality(Some(ADAPTIVE));
+        world.stream = world.stream.in_quality(Some(Rendition::Top.quality()));
         Show {
             world,
-            control: RateControl::new(FLOOR_BITS_PER_S),
             chosen: VecDeque::from([OWN; ENCODER_SEGMENTS]),
             sent: OWN,
             players: Vec::new(),
@@ -88,40 +86,54 @@ impl Show {
             behind_s: 0.0,
         };
         self.players = paths.iter().map(player).collect();
-        self.world.hub.expect_player(at(self.world.now_ms));
+        self.world.hub.expect_player();
     }
 
-    fn measure_players(&mut self) -> Players {
-        for player in &mut self.players {
-            let lost = 1.0 - player.path as f64 / self.sent as f64;
+    fn measure_players(&mut self) -> Vec<control::Player> {
+        let sent = self.sent;
+        let measure = |(address, player): (u64, &mut Player)| {
+            let lost = 1.0 - player.path as f64 / sent as f64;
             player.behind_s = (player.behind_s + lost * SEGMENT_MS as f64 / 1000.0).clamp(0.0, 3.0);
-        }
-        let paths = self.players.iter().map(|it| it.path);
-        match paths.clone().max() {
-            None => Players::Absent,
-            Some(widest) if 10 * widest >= 11 * self.sent => Players::KeepUp,
-            Some(_) => Players::Saturated {
-                addresses: self.players.len(),
-                carried_bits_per_s: 1000 * paths.sum::<u64>(),
-                behind: self.players.iter().filter(|it| it.behind_s >= 2.5).count(),
-            },
-        }
+            let is_saturated = 10 * player.path < 11 * sent;
+            let reading = Reading {
+                lags: is_saturated && player.behind_s >= 2.5,
+                is_saturated,
+                is_fluent: !is_saturated,
+                bytes_per_s: 125.0 * if is_saturated { player.path } else { sent } as f64,
+                ..Reading::default()
+            };
+            control::Player {
+                address: Some(address),
+                bits_per_s: 1000 * sent,
+                reading: Some(reading),
+                waits: false,
+            }
+        };
+        (100..).zip(&mut self.players).map(measure).collect()
     }
 
     fn send_segment(&mut self) -> u64 {
-        let admitted = self.players.len();
-        let planned = 1000 * self.sent * admitted as u64;
-        let players = self.measure_players();
-        let (now, world) = (at(self.world.now_ms), &mut self.world);
-        world.hub.set_other_traffic(planned);
-        world.hub.note_players(players, planned);
-        let supply = world.hub.supply(now).and_players(admitted, planned, 0);
-        let chosen = (self.control).update(now, &supply, 1000 * OWN);
-        self.chosen.push_back(chosen.map_or(OWN, |it| it / 1000));
+        self.chosen.push_back(
+            self.world
+                .hub
+                .decided()
+                .top_bits_per_s
+                .map_or(OWN, |it| it / 1000),
+        );
         let rate = self.chosen.pop_front().unwrap();
-        if std::mem::replace(&mut self.sent, rate) != rate {
-            world.hub.note_rate(now, 1000 * rate, rate < OWN);
-        }
+        self.sent = rate;
+        let (players, world) = (self.measure_players(), &mut self.world);
+        let encoder = Encoder {
+            own_bits_per_s: 1000 * OWN,
+            floor_bits_per_s: FLOOR_BITS_PER_S,
+            top_bits_per_s: (rate < OWN).then_some(1000 * rate),
+            ..Encoder::default()
+        };
+        world.hub.set_node(Node {
+            players,
+            encoder: Some(encoder),
+            ..world.hub.node.clone()
+        });
         world.segment_bytes = (rate * SEGMENT_MS / 8) as usize;
         (0..SEGMENT_MS / 10).for_each(|_| world.step());
         rate
@@ -138,7 +150,7 @@ fn the_rate_keeps_close_to_an_uplink_that_has_fallen_and_returns_with_it() {
             (4000, true, Some(20_000_000)),
         ] {
             let mut show = Show::new(seed);
-            show.world.hub.set_limit(limit);
+            show.world.limit(limit);
             if has_own_tab {
                 show.join_nearby(true, 0);
             }
@@ -159,19 +171,15 @@ fn the_rate_keeps_close_to_an_uplink_that_has_fallen_and_returns_with_it() {
 }
 
 #[test]
-fn a_brief_lag_lowers_a_lowered_rate_no_further() {
+fn a_brief_lag_of_the_only_tab_lowers_nothing() {
     for seed in SEEDS {
         let mut show = Show::new(seed);
-        show.world.uplink = in_streams(2200);
         show.run(8);
-        show.world.uplink = in_streams(40_000);
-        let before = show.run(16).pop();
-        // At a higher rate, the queue of the following second would last too long to be brief.
-        assert!(matches!(before, Some(1700..=2200)), "{before:?}");
-        show.world.uplink = in_streams(1100);
+        show.world.uplink = in_streams(3000);
         show.run(1);
         show.world.uplink = in_streams(40_000);
-        assert!(show.run(10).into_iter().min() >= before);
+        assert_eq!(show.run(10).into_iter().min(), Some(OWN));
+        assert!(show.world.hub.sessions[&0].lagged_at.is_some());
     }
 }
 
@@ -208,7 +216,7 @@ fn one_slow_downlink_among_a_tab_and_players_lowers_nothing() {
             (None, &[slow, fast], None),
         ] {
             let mut show = Show::empty(seed);
-            show.world.hub.set_limit(limit);
+            show.world.limit(limit);
             if let Some(downlink) = tab {
                 show.join_visitor();
                 show.run(5);
@@ -228,8 +236,12 @@ fn the_rate_of_a_slow_single_viewer_returns_when_a_player_comes() {
     let before = show.run(30).pop();
     assert!(before < Some(OWN));
     show.admit(&[30_000]);
-    let rates = show.run(35);
-    assert!(rates.is_sorted() && rates.last() == Some(&OWN), "{rates:?}");
+    // It may have been the uplink, so the two share that rate until more has been tried.
+    let rates = show.run(120);
+    assert!(
+        rates[20..].is_sorted() && rates.last() == Some(&OWN),
+        "{rates:?}"
+    );
 }
 
 #[test]
@@ -245,33 +257,6 @@ fn a_brief_lag_of_a_tab_beside_a_slow_player_lowers_nothing() {
         rates.extend(show.run(15));
         assert!(show.world.hub.sessions[&0].lagged_at.is_some());
         assert_eq!(rates.into_iter().min(), Some(OWN));
-    }
-}
-
-#[test]
-fn a_standing_queue_of_a_tab_counts_beside_a_slow_player_unless_the_tab_is_busy() {
-    for seed in SEEDS {
-        for (players, is_busy, is_by_lag) in [
-            (&[3000][..], false, true),
-            (&[3000], true, false),
-            (&[], false, false),
-        ] {
-            let mut show = Show::new(seed);
-            show.control = RateControl::new(1000 * OWN);
-            show.run(5);
-            // The queue has stopped growing by the time that the player comes.
-            show.world.foreign_queue_ms = 300;
-            show.run(3);
-            show.admit(players);
-            for _ in 0..3 {
-                if is_busy {
-                    show.world.hub.note_busy(at(show.world.now_ms), 0);
-                }
-                show.run(1);
-            }
-            let supply = show.world.hub.supply(at(show.world.now_ms));
-            assert_eq!(supply.is_by_lag, is_by_lag, "{players:?}, {is_busy}");
-        }
     }
 }
 
@@ -337,30 +322,6 @@ fn the_streamers_tab_does_not_hide_that_players_saturate_the_uplink() {
 }
 
 #[test]
-fn a_lag_is_the_budget_only_below_a_limit_and_while_no_capacity_is_measured() {
-    for (limit, has_measured, is_by_lag) in [
-        (20_000_000, false, true),
-        (1_000_000, false, false),
-        (20_000_000, true, false),
-    ] {
-        let mut show = Show::new(0);
-        show.control = RateControl::new(1000 * OWN);
-        if has_measured {
-            show.join_visitor();
-            show.world.uplink = in_streams(10_000);
-            show.run(10);
-            show.world.hub.leave(at(show.world.now_ms), 1);
-            show.world.viewers.pop();
-        }
-        show.world.hub.set_limit(Some(limit));
-        show.world.viewers[0].downlink = in_streams(3000);
-        show.run(10);
-        let supply = show.world.hub.supply(at(show.world.now_ms));
-        assert_eq!(supply.is_by_lag, is_by_lag, "{limit}, {has_measured}");
-    }
-}
-
-#[test]
 fn one_tab_on_the_host_is_outside_the_upload_limit_once_a_visitor_has_come() {
     let (host, visitor) = (true, false);
     for (arrivals, is_lowered) in [
@@ -370,7 +331,7 @@ fn one_tab_on_the_host_is_outside_the_upload_limit_once_a_visitor_has_come() {
         (&[host, host], true),
     ] {
         let (mut show, mut rates) = (Show::empty(0), Vec::new());
-        show.world.hub.set_limit(Some(7_000_000));
+        show.world.limit(Some(7_000_000));
         for &is_on_host in arrivals {
             match is_on_host {
                 true => show.join_nearby(true, 200),

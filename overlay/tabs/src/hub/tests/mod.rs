@@ -2,16 +2,12 @@
 
 mod few_viewers;
 
-use super::{
-    Bottleneck, Hub,
-    path::{Path, Reading},
-    supply::Adapting,
-    uplink::{Load, Uplink},
-};
+use super::{Bottleneck, Hub, delays::Delays};
 use crate::{
     coded::Coded,
+    control::Encoder,
     message::{Role, ToNode, ToTab},
-    stream::{ADAPTIVE, Stream},
+    stream::{Rendition, Stream},
     tests::{K, PAYLOAD, at, coded, stream},
 };
 use hamlet_consensus::test_kit::Dice;
@@ -135,7 +131,12 @@ impl World {
             &mut self.viewers[id],
         );
         let takes_ms = |rate: f64| {
-            (sent.payload_bytes as f64 / SEGMENT_BYTES as f64 / rate * SEGMENT_MS as f64) as u64
+            let bytes = if sent.is_padding {
+                sent.message.len()
+            } else {
+                sent.payload_bytes
+            };
+            (bytes as f64 / SEGMENT_BYTES as f64 / rate * SEGMENT_MS as f64) as u64
         };
         let reaches_ms = if viewer.is_local {
             self.now_ms
@@ -159,6 +160,15 @@ impl World {
             _ => viewer.resumes += usize::from(sent.message == ToTab::Resume.encode()),
         }
         Some(())
+    }
+
+    fn limit(&mut self, bits_per_s: Option<u64>) {
+        self.hub.node.limit_bits_per_s = bits_per_s;
+    }
+
+    /// The capacity that the uplink has shown, in streams.
+    fn capacity(&self) -> Option<f64> {
+        Some(self.hub.decided().capacity_bits_per_s? as f64 / (32 * SEGMENT_BYTES) as f64)
     }
 
     fn bottleneck(&self, id: u64) -> Option<Bottleneck> {
@@ -206,11 +216,14 @@ fn in_a_large_audience_tabs_that_others_carry_yield_to_the_pages_of_newcomers() 
         let planner = &hub.audiences[&()].planner;
         let id = (0..tabs as u64).find(|id| planner.is_carried(*id)).unwrap();
         hub.sessions.get_mut(&id).unwrap().repaired_share = 0.1;
-        hub.budget.note_shortage(now);
-        hub.set_limit(Some(1_000_000_000));
+        hub.control.budget.note_shortage(now);
+        hub.node.limit_bits_per_s = Some(1_000_000_000);
         hub.count_download(usize::from(pages_wait) * 100_000_000);
         hub.plan(now);
-        assert_eq!(hub.sessions[&id].waits, yields, "{tabs} tabs, {pages_wait}");
+        assert_eq!(
+            hub.sessions[&id].place.waits, yields,
+            "{tabs} tabs, {pages_wait}"
+        );
     }
 }
 
@@ -225,10 +238,8 @@ fn repairs_for_tabs_that_wait_stay_within_their_share_of_the_budget() {
     world.run(30);
     let streams = 4.0;
     let stream_bytes_per_s = SEGMENT_BYTES as f64 * 1000.0 / SEGMENT_MS as f64;
-    world
-        .hub
-        .set_limit(Some((8.0 * streams * stream_bytes_per_s) as u64));
-    world.hub.budget.note_shortage(at(world.now_ms));
+    world.limit(Some((8.0 * streams * stream_bytes_per_s) as u64));
+    world.hub.control.budget.note_shortage(at(world.now_ms));
     // Every tab asks for all of every segment.
     let ask = |world: &mut World| {
         let want = ToNode::Want(world.segment.number, stream(1).data_shards()).encode();
@@ -291,7 +302,7 @@ fn two_slow_lines_of_three_are_not_taken_for_a_short_uplink() {
         world.viewers[0].downlink = 0.5;
         world.viewers[1].downlink = 0.75;
         assert_eq!(world.run(60)[2], 1.0);
-        assert_eq!(world.hub.budget.uplink.budget(), None);
+        assert_eq!(world.capacity(), None);
     }
 }
 
@@ -313,7 +324,7 @@ fn the_last_reading_of_a_dead_line_does_not_hide_a_short_uplink() {
         world.viewers[0].downlink = 0.001;
         world.uplink = 1.2;
         world.run(2);
-        assert!(world.hub.budget.uplink.budget().is_some());
+        assert!(world.capacity().is_some());
     }
 }
 
@@ -324,47 +335,24 @@ fn the_idle_paths_of_tabs_that_wait_hide_no_congestion() {
         world.viewers[0].downlink = 0.5;
         world.viewers[1].downlink = 0.5;
         world.run(2);
-        let now = at(world.now_ms);
         for session in world.hub.sessions.values_mut().skip(2) {
-            (session.waits, session.path) = (waits, Path::default());
+            (session.place.waits, session.path) = (waits, Delays::default());
             // It has carried only headers.
             for ms in (1..=8).rev().map(|ago| world.now_ms - ago * SEGMENT_MS) {
                 session.path.begin(at(ms), at(ms));
                 session.path.acknowledge(at(ms + 50), ms + 25);
             }
         }
-        (0..2).for_each(|_| world.hub.measure(now));
-        assert_eq!(world.hub.budget.uplink.is_congested(now), waits);
-    }
-}
-
-#[test]
-fn fluent_paths_hide_no_congestion_if_they_are_few_or_carry_little() {
-    for (fluent, is_congested) in [
-        (vec![2.0; 4], false),
-        (vec![2.0; 3], true),
-        (vec![0.5; 4], true),
-    ] {
-        let path = |bytes_per_s: f64, lags: bool| Reading {
-            bytes_per_s,
-            lags,
-            ..Reading::default()
-        };
-        let mut paths: Vec<Reading> = fluent.iter().map(|it| path(*it, false)).collect();
-        paths.resize(10, path(1.0, true));
-        let load = Load {
-            carried: paths.iter().map(|it| it.bytes_per_s).sum(),
-            paths,
-            fluent,
-        };
-        let mut uplink = Uplink::default();
-        (0..2).for_each(|_| uplink.update(at(0), &load, false));
-        assert_eq!(
-            uplink.is_congested(at(0)),
-            is_congested,
-            "{:?}",
-            load.fluent
-        );
+        for ms in [0, SEGMENT_MS] {
+            world
+                .hub
+                .sessions
+                .values_mut()
+                .skip(2)
+                .for_each(|it| it.place.waits = waits);
+            world.hub.steer(at(world.now_ms + ms));
+        }
+        assert_eq!(world.capacity().is_some(), waits);
     }
 }
 
@@ -455,29 +443,9 @@ fn a_newcomer_that_fills_its_buffer_does_not_make_the_uplink_look_short() {
             }
         }
         world.run(3);
-        let streams = world.hub.budget.uplink.budget().unwrap() / (4 * SEGMENT_BYTES) as f64;
+        let streams = 0.85 * world.capacity().unwrap();
         assert!(streams > 4.0, "{streams}");
     }
-}
-
-#[test]
-fn one_reading_never_sets_the_capacity() {
-    let mut uplink = Uplink::default();
-    let mut read = |lags, carried| {
-        let path = Reading {
-            lags,
-            ..Reading::default()
-        };
-        let load = Load {
-            paths: vec![path; 2],
-            fluent: Vec::new(),
-            carried,
-        };
-        uplink.update(at(0), &load, false);
-        uplink.measured()
-    };
-    assert_eq!([read(true, 5.0), read(false, 9.0)], [None; 2]);
-    assert_eq!([read(true, 20.0), read(true, 12.0)], [None, Some(20.0)]);
 }
 
 #[test]
@@ -489,7 +457,7 @@ fn a_queue_that_stands_is_congestion_while_pages_go_out_unpaced() {
             world.hub.count_download(usize::from(has_pages) * 10_000);
             world.step();
         }
-        assert_eq!(world.hub.budget.measured().is_some(), has_pages);
+        assert_eq!(world.capacity().is_some(), has_pages);
     }
 }
 
@@ -497,7 +465,7 @@ fn a_queue_that_stands_is_congestion_while_pages_go_out_unpaced() {
 fn a_newcomer_gets_a_backlog_only_from_spare_upload() {
     let mut world = World::new(0, 1000.0, 2);
     assert_eq!(world.hub.backlog(at(world.now_ms)), Duration::MAX);
-    world.hub.set_limit(Some(5 * 32 * SEGMENT_BYTES as u64));
+    world.limit(Some(5 * 32 * SEGMENT_BYTES as u64));
     world.run(4);
     assert_eq!(world.hub.backlog(at(world.now_ms)).as_secs(), 5);
     world.hub.count_download(10 * SEGMENT_BYTES);
@@ -523,163 +491,20 @@ fn a_crowd_gets_no_backlog_even_while_the_uplink_is_unknown() {
 }
 
 #[test]
-fn a_mild_overload_after_a_step_up_evicts_nobody_until_the_trial_is_over() {
-    for seed in SEEDS {
-        for (before, uplink, evicts) in [(24, 2.6, false), (24, 1.8, true), (40, 2.6, true)] {
-            let mut world = World::new(seed, 20.0, 3);
-            for rate in [before, 32] {
-                (world.hub).note_rate(at(world.now_ms), rate * SEGMENT_BYTES as u64, true);
-            }
-            world.uplink = uplink;
-            let any_waits = |world: &World| world.hub.sessions.values().any(|it| it.waits);
-            world.run(5);
-            assert_eq!(any_waits(&world), evicts, "from {before}, at {uplink}");
-            world.run(10);
-            assert!(any_waits(&world));
-        }
-    }
-}
-
-#[test]
-fn the_upload_limit_and_other_traffic_count_during_that_trial() {
-    let stream = 32 * SEGMENT_BYTES as u64;
-    for (limit, others) in [(Some(2 * stream), 0), (None, 2 * stream)] {
-        let mut world = World::new(0, 20.0, 3);
-        for rate in [stream / 2, stream] {
-            world.hub.note_rate(at(world.now_ms), rate, true);
-        }
-        world.uplink = 2.6;
-        world.run(5);
-        assert!(world.hub.sessions.values().all(|it| !it.waits));
-        world.hub.set_limit(limit);
-        world.hub.set_other_traffic(others);
-        world.run(1);
-        let any_waits = world.hub.sessions.values().any(|it| it.waits);
-        assert!(any_waits, "{limit:?}, {others}");
-    }
-}
-
-#[test]
-fn a_queue_that_drains_does_not_lower_a_known_capacity() {
-    for seed in SEEDS {
-        let mut world = World::new(seed, 20.0, 3);
-        world
-            .hub
-            .note_rate(at(world.now_ms), 32 * SEGMENT_BYTES as u64, true);
-        let lagging = Reading {
-            lags: true,
-            ..Reading::default()
-        };
-        let capacity = (20 * 4 * SEGMENT_BYTES) as f64;
-        let overload = Load {
-            paths: vec![lagging; 2],
-            fluent: Vec::new(),
-            carried: capacity,
-        };
-        // The queue outlasts the time for which a capacity is not measured again.
-        for queue_ms in (0..600).rev().step_by(2) {
-            if queue_ms > 580 {
-                (world.hub.budget.uplink).update(at(world.now_ms), &overload, false);
-            }
-            world.foreign_queue_ms = queue_ms;
-            world.step();
-        }
-        assert!(world.hub.budget.measured() >= Some(capacity));
-    }
-}
-
-#[test]
-fn a_tab_that_lags_alone_sets_the_budget_while_a_newcomer_cannot_be_measured() {
-    for seed in SEEDS {
-        let mut world = World::new(seed, 100.0, 0);
-        world.uplink = 0.7;
-        world.join();
-        world.join();
-        world.viewers[1].latency_ms = 10_000;
-        world.viewers[1].is_local = true;
-        (0..2).for_each(|id| world.hub.set_address(id, id));
-        world.run(4);
-        assert!(world.hub.supply(at(world.now_ms)).budget.is_some());
-    }
-}
-
-/// Tabs at public addresses that play on a fast uplink.
-fn public_tabs(seed: u64, tabs: u64) -> World {
-    let mut world = World::new(seed, 20.0, tabs as usize);
-    (0..tabs).for_each(|id| world.hub.set_address(id, id));
-    world
-}
-
-/// Whether the rate control is told of an overload at any step of this time.
-fn shows_overload(world: &mut World, seconds: u64) -> bool {
-    (0..100 * seconds).any(|_| {
-        world.step();
-        world.hub.supply(at(world.now_ms)).is_overloaded
-    })
-}
-
-#[test]
-fn an_uplink_that_falls_below_one_stream_is_an_overload() {
-    for (seed, tabs) in SEEDS.flat_map(|seed| (1..=3).map(move |tabs| (seed, tabs))) {
-        let mut world = public_tabs(seed, tabs);
-        let stream = (4 * SEGMENT_BYTES) as f64;
-        (world.uplink, world.hub.budget.carried) = (0.6, 5.0 * stream);
-        assert!(shows_overload(&mut world, 6), "{tabs} tabs");
-        world.run(1);
-        assert!(world.hub.budget.carried < 1.5 * stream, "{tabs} tabs");
-    }
-}
-
-#[test]
-fn a_low_capacity_is_an_overload_only_once_the_paths_have_fallen_behind_for_a_while() {
-    for (carried, plans, is_overloaded) in [(5e5, 7, true), (5e5, 6, false), (1e6, 40, false)] {
-        let mut adapting = Adapting::default();
-        (1..=plans).for_each(|plan| adapting.note_stream(at(250 * plan), 1e6, carried, Some(5e5)));
-        let shown = adapting.is_overloaded(at(250 * plans));
-        assert_eq!(shown, is_overloaded, "{carried} for {plans} plans");
-    }
-}
-
-#[test]
-fn a_slow_downlink_is_no_overload_of_an_uplink_that_is_known() {
-    for seed in SEEDS {
-        let mut world = public_tabs(seed, 3);
-        world.uplink = 2.6;
-        world.run(10);
-        assert!(world.hub.budget.measured().is_some());
-        let served = world.hub.sessions.iter().find(|(_, it)| !it.waits);
-        world.viewers[*served.unwrap().0 as usize].downlink = 0.3;
-        assert!(!shows_overload(&mut world, 20));
-    }
-}
-
-#[test]
-fn a_capacity_that_keeps_the_rate_low_ages() {
-    for (is_lowered, seconds, grows) in [(false, 90, false), (true, 25, false), (true, 90, true)] {
-        let mut uplink = Uplink::default();
-        let lagging = Reading {
-            lags: true,
-            ..Reading::default()
-        };
-        let load = Load {
-            paths: vec![lagging; 2],
-            fluent: Vec::new(),
-            carried: 100.0,
-        };
-        (0..2).for_each(|_| uplink.update(at(0), &load, false));
-        (0..seconds).for_each(|second| uplink.age(at(1000 * second), is_lowered));
-        assert_eq!(uplink.measured() > Some(150.0), grows);
-    }
-}
-
-#[test]
 fn one_address_counts_for_no_more_than_all_others_and_its_page_only_until_it_connects() {
-    let (mut hub, adaptive) = (Hub::default(), stream(1).in_quality(Some(ADAPTIVE)));
+    let (mut hub, adaptive) = (
+        Hub::default(),
+        stream(1).in_quality(Some(Rendition::Top.quality())),
+    );
     (0..6).for_each(|address| hub.note_page(at(0), address));
     for id in 0..54 {
         hub.join(at(0), id, (), adaptive);
         hub.set_address(id, id.min(4));
     }
-    let audience = [0, 10_000].map(|ms| hub.supply(at(ms)).audience());
+    hub.node.encoder = Some(Encoder::default());
+    let audience = [0, 10_000].map(|ms| {
+        hub.plan(at(ms));
+        hub.decided().viewers
+    });
     assert_eq!(audience, [4 + 4 + 1, 4 + 4]);
 }

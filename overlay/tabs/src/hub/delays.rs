@@ -2,6 +2,7 @@
 //!
 //! A tab answers each header with its clock. That acknowledges everything before the header, and gives its one-way delay.
 
+use crate::control::{FLUENT, Reading};
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::VecDeque;
 
@@ -33,20 +34,8 @@ struct Sample {
     delay_ms: i64,
 }
 
-/// The state of a path.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Reading {
-    pub queue: Duration,
-    /// Whether it carries less than it is offered.
-    pub lags: bool,
-    /// Whether its queue is shrinking. It then carries more than it is offered, and so more than this reading says.
-    pub drains: bool,
-    /// What it carries; never more than was sent, whatever the tab claims.
-    pub bytes_per_s: f64,
-}
-
 #[derive(Default)]
-pub(super) struct Path {
+pub(super) struct Delays {
     sent_bytes: u64,
     in_flight: VecDeque<Header>,
     samples: VecDeque<Sample>,
@@ -56,7 +45,7 @@ pub(super) struct Path {
     empty: Option<(i64, Duration)>,
 }
 
-impl Path {
+impl Delays {
     pub fn count_sent(&mut self, bytes: usize) {
         self.sent_bytes += bytes as u64;
     }
@@ -111,7 +100,7 @@ impl Path {
             .is_some_and(|(_, shortest)| shortest > LAN_ROUND_TRIP)
     }
 
-    /// What a path carries that is too new to be [read](Path::read). It fills a player's buffer, and so takes the most.
+    /// What a path carries that is too new to be [read](Delays::read). It fills a player's buffer, and so takes the most.
     pub fn first_bytes_per_s(&self, now: Time) -> Option<f64> {
         let (first, last) = self.samples.front().zip(self.samples.back())?;
         let age = now.since(first.header.sent).max(RECENT);
@@ -119,8 +108,8 @@ impl Path {
             .then(|| last.header.bytes_before as f64 / age.as_secs_f64())
     }
 
-    /// Its state, if it has carried live video lately.
-    pub fn read(&self, now: Time) -> Option<Reading> {
+    /// Its state, if it has carried live video lately. A queue that is longer than `standing` counts as a lag, unless it drains.
+    pub fn read(&self, now: Time, standing: Duration) -> Option<Reading> {
         let mut samples = self.samples.iter().rev().peekable();
         let last = samples
             .next()
@@ -145,10 +134,15 @@ impl Path {
             .since(first.header.offered)
             .as_secs_f64()
             + growth_ms.max(0) as f64 / 1000.0;
+        let queue = Duration::from_millis(queue_ms as u64).min(FLIGHT);
+        // What is sent while a queue drains is less than the path carries.
+        let stands = queue > standing && growth_ms >= -GROWTH_MS;
         Some(Reading {
-            queue: Duration::from_millis(queue_ms as u64).min(FLIGHT),
-            drains: growth_ms < -GROWTH_MS,
-            lags: !has_fallen && (grows || queue_ms > LONG_QUEUE_MS),
+            queue,
+            lags: stands || !has_fallen && (grows || queue_ms > LONG_QUEUE_MS),
+            is_saturated: queue_ms > 2 * QUEUE_MS,
+            // The reading of a full path is out of date.
+            is_fluent: queue < FLUENT && self.is_remote() && !self.is_full(),
             bytes_per_s: (last.header.bytes_before - first.header.bytes_before) as f64 / seconds,
         })
     }

@@ -5,7 +5,7 @@
 //! * **back-off**: a step up fails → back at once, and the next waits twice as long.
 //! * **return**: nobody reports any more → the encoder's own stream.
 
-use super::steps::Steps;
+use super::{backoff::Backoff, ladder::Steps};
 use hamlet_overlay::base::time::{Duration, Time};
 
 /// A shorter shortage ends by itself, as when a crowd arrives or relays fail. A shorter break does not end one.
@@ -17,8 +17,7 @@ const PLANNED: f64 = 0.7;
 /// One step goes no lower than to this share, since an outage shows nothing of the upload.
 const STEEPEST: f64 = 0.2;
 /// The rest before a step up, at first and at most. One that fails costs the viewers about three seconds.
-const HOLD: Duration = Duration::from_secs(60);
-const LONGEST_HOLD: Duration = Duration::from_secs(480);
+const RESTS: Backoff = Backoff::new(60, 480);
 /// A step up has stood its trial after this time. So long reports may also be missing, as while an encoder reconnects.
 const TRIAL: Duration = Duration::from_secs(15);
 
@@ -30,7 +29,7 @@ pub struct StreamRateControl {
     /// The rate that was last sent, and since when.
     sent: (Option<u64>, Time),
     is_on_trial: bool,
-    hold: Duration,
+    backoff: Backoff,
     /// When the audience last reported, last carried all after such a break, and last did not.
     reported_at: Time,
     carried_at: Time,
@@ -45,7 +44,7 @@ impl StreamRateControl {
             rate: None,
             sent: (None, Time::ZERO),
             is_on_trial: false,
-            hold: HOLD,
+            backoff: RESTS,
             reported_at: Time::ZERO,
             carried_at: Time::ZERO,
             short_at: Time::ZERO,
@@ -68,11 +67,11 @@ impl StreamRateControl {
         self.reported_at = carried_percent.map_or(self.reported_at, |_| now);
         let is_needless = self.rate.is_some_and(|it| it >= own_bits_per_s);
         if is_needless || self.reported_at + TRIAL <= now {
-            (self.rate, self.is_on_trial, self.hold) = (None, false, HOLD);
+            (self.rate, self.is_on_trial, self.backoff) = (None, false, RESTS);
         }
         let steps = Steps {
             floor: self.floor,
-            own: own_bits_per_s as f64,
+            own: own_bits_per_s,
         };
         match carried_percent.filter(|it| *it < 100) {
             Some(percent) => self.fall(now, steps, f64::from(percent) / 100.0),
@@ -88,13 +87,14 @@ impl StreamRateControl {
 
     fn fall(&mut self, now: Time, steps: Steps, carried: f64) {
         self.short_at = now;
-        let present = self.rate.map_or(steps.own, |it| it as f64);
+        let present = self.rate.unwrap_or(steps.own);
         let is_in_effect = self.sent.0 == self.rate && self.sent.1 + RECOVERS <= now;
         if std::mem::take(&mut self.is_on_trial) {
-            self.hold = LONGEST_HOLD.min(2 * self.hold);
-            self.rate = steps.within(present - 1.0);
+            self.backoff.double();
+            self.rate = steps.highest(|it| it < present);
         } else if is_in_effect && self.carried_at + LASTS <= now {
-            self.rate = steps.within(present * STEEPEST.max(PLANNED * carried));
+            self.rate =
+                steps.highest(|it| it as f64 <= present as f64 * STEEPEST.max(PLANNED * carried));
         }
     }
 
@@ -104,10 +104,10 @@ impl StreamRateControl {
         }
         let has_stood = self.is_on_trial && self.sent.0 == self.rate && self.sent.1 + TRIAL <= now;
         if has_stood {
-            (self.is_on_trial, self.hold) = (false, HOLD);
+            (self.is_on_trial, self.backoff) = (false, RESTS);
         }
         if let Some(rate) = self.rate
-            && (has_stood || !self.is_on_trial && self.short_at + self.hold <= now)
+            && (has_stood || !self.is_on_trial && self.short_at + self.backoff.rest <= now)
         {
             (self.rate, self.is_on_trial) = (steps.all().find(|it| *it > rate), true);
         }
@@ -117,7 +117,7 @@ impl StreamRateControl {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{adaptive::FLOOR_BITS_PER_S, tests::at};
+    use crate::{control::FLOOR_BITS_PER_S, tests::at};
 
     const OWN: u64 = 6_000_000;
 
