@@ -75,7 +75,11 @@ impl Estimate {
         }
     }
 
+    /// A line that carries clearly more than its last queue has shown has changed, so its back-off begins anew.
     pub fn note_carried(&mut self, rate: f64) {
+        if self.state != State::Probing && rate > SAME * self.found {
+            self.backoff.reset();
+        }
         (self.proven, self.rate) = (self.proven.max(rate), self.rate.max(rate));
     }
 
