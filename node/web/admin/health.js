@@ -19,7 +19,9 @@ export const size = (bytes) => (bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` :
 /** @param {Health} health */
 function bitrate(health) {
   const { bits_per_s: own, lowered_bits_per_s: lowered, for_nodes_bits_per_s: kept, low_tabs: low } = health;
-  const slow = low ? `; ${rate(health.low_bits_per_s)} for ${low} of ${health.tabs} tabs, on slow lines or by choice` : "";
+  const slow = low
+    ? `; ${rate(health.low_bits_per_s)} for ${low} of ${health.tabs} tabs, on slow lines or by choice`
+    : "";
   if (lowered === null) return [rate(own), `as published${slow}`];
   const nodes = kept ? ` and ${rate(kept)} are kept for viewers who run a node` : "";
   return [rate(lowered), `lowered from ${rate(own)}, since the upload is short${nodes}${slow}`];

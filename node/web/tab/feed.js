@@ -146,7 +146,11 @@ export class Feed {
   /** The playout delay that is enough if nothing has to be waited for: no other node, no other tab, no change of quality or rate. */
   get enoughDelayMs() {
     const isDirect =
-      this.#sockets?.count === 1 && this.#isAtSource && !this.#hasPaired && this.qualities.playing === null && this.rendition !== "low";
+      this.#sockets?.count === 1 &&
+      this.#isAtSource &&
+      !this.#hasPaired &&
+      this.qualities.playing === null &&
+      this.rendition !== "low";
     const lengths = this.#cuts.slice(1).map((cut, at) => cut - this.#cuts[at]);
     return isDirect && !this.isShort && lengths.length ? Math.max(...lengths) + MARGIN_MS : Number.POSITIVE_INFINITY;
   }

@@ -13,9 +13,13 @@ class Socket {
   onmessage = null;
   isClosed = false;
 
-  /** @param {URL} url */
-  constructor(url) {
+  /**
+   * @param {URL} url
+   * @param {string[]} protocols
+   */
+  constructor(url, protocols) {
     this.url = new URL(url);
+    this.protocols = protocols;
     sockets.push(this);
     setImmediate(() => this.onopen?.());
   }
@@ -48,12 +52,19 @@ test("a relay helps while the node asks it to, and its viewer allows that", { ti
   for (const [at, end] of ends.entries()) {
     for (const helps of [true, true]) ask(helps);
     await until(() => sockets.length === at + 2);
-    const { url } = sockets[at + 1];
-    assert.deepEqual(["helper", "ticket", "player"].map((name) => url.searchParams.get(name)), ["true", "abc", null]);
+    const { url, protocols } = sockets[at + 1];
+    assert.deepEqual(
+      ["helper", "ticket", "player"].map((name) => url.searchParams.get(name)),
+      ["true", null, null],
+    );
+    assert.deepEqual(protocols, ["hamlet.ticket", "abc"]);
     end();
     await until(() => sockets[at + 1].isClosed);
   }
   ask(true);
   await setTimeout(100);
-  assert.deepEqual(sockets.map((it) => it.isClosed), [false, true, true]);
+  assert.deepEqual(
+    sockets.map((it) => it.isClosed),
+    [false, true, true],
+  );
 });

@@ -281,7 +281,7 @@ fn prft(reference: Reference, reference_track_id: u32) -> Prft {
 /// The codecs as browsers know them (RFC 6381).
 pub fn codecs(video: Option<&h264::Config>, audio: Option<&aac::Config>) -> String {
     let names = [
-        video.map(|config| config.codec.to_lowercase()),
+        video.map(|config| config.codec.to_ascii_lowercase()),
         audio.map(aac::Config::codec),
     ];
     names.into_iter().flatten().collect::<Vec<_>>().join(",")

@@ -96,7 +96,10 @@ impl Speed {
             return;
         }
         let rate = self.stream.bytes_per_s();
-        self.stream_peak = (self.stream_peak * (1.0 - FADING)).clamp(rate, PEAK * rate);
+        // `clamp` would add the formatting of floats to the page, for its panic.
+        self.stream_peak = (self.stream_peak * (1.0 - FADING))
+            .max(rate)
+            .min(PEAK * rate);
         if self.samples.len() < LEAST_SAMPLES {
             return;
         }
