@@ -330,7 +330,8 @@ mod tests {
             });
             figures.first_frame_p95_ms.unwrap()
         };
-        assert!(first_frame_ms(250_000_000) < 2000 && first_frame_ms(20_000_000) > 5000);
+        let [with_room, without] = [250_000_000, 20_000_000].map(first_frame_ms);
+        assert!(with_room < 2000 && without > 5000, "{with_room} {without}");
     }
 
     #[test]
@@ -398,16 +399,17 @@ mod tests {
         audience.run(|| false).rates
     }
 
+    /// Whether the stream's own rate returns in this time. It may fall again later, when a fourth phone comes to replace one.
+    fn is_back(rates: &[(f64, u64)], within: std::ops::Range<f64>) -> bool {
+        (rates.iter()).any(|it| within.contains(&it.0) && it.1 == 4_000_000)
+    }
+
     #[test]
     fn the_rate_follows_an_uplink_that_falls_and_returns_however_long_that_has_lasted() {
         for (seed, end) in (1..=8).zip([30, 70, 130, 250].into_iter().cycle()) {
             let rates = rates_with_dips(seed, &[(10, end)]);
-            let (fallen, back) = (rates[1], rates[rates.len() - 1]);
-            assert!(fallen.0 < 16.0 && fallen.1 <= 1_300_000, "{rates:?}");
-            assert!(
-                back.0 < end as f64 + 30.0 && back.1 == 4_000_000,
-                "{rates:?}"
-            );
+            assert!(rates[1].0 < 16.0 && rates[1].1 <= 1_300_000, "{rates:?}");
+            assert!(is_back(&rates, end as f64..end as f64 + 30.0), "{rates:?}");
         }
     }
 
@@ -415,8 +417,7 @@ mod tests {
     fn the_rate_is_soon_back_after_two_short_dips() {
         for seed in 1..=8 {
             let rates = rates_with_dips(seed, &[(10, 12), (20, 22)]);
-            let back = rates[rates.len() - 1];
-            assert!(back.0 < 42.0 && back.1 == 4_000_000, "{rates:?}");
+            assert!(is_back(&rates, 22.0..42.0), "{rates:?}");
         }
     }
 

@@ -78,7 +78,10 @@ impl Rates {
         }
         self.has_crowd = top.has_crowd() && self.top.rate.is_some();
         let is_within_reach = |it| top.planned(it + it / 3, 0.0) < WITHIN_REACH * left;
-        self.lacks_upload = before.is_some_and(is_within_reach) && !fits(own) && !self.has_crowd;
+        // The stream itself returns as soon as it just fits, so the search goes on until it has room to spare.
+        let tried = before.or(self.top.is_on_trial(now).then_some(own));
+        let has_room = top.planned(own, 1.0) <= for_video;
+        self.lacks_upload = tried.is_some_and(is_within_reach) && !has_room && !self.has_crowd;
         self.falls_until = match (before, self.top.rate, encoder.top_bits_per_s) {
             (None, Some(_), None) => now + FALLS_WITHIN,
             (_, Some(_), None) => self.falls_until,

@@ -22,6 +22,8 @@ pub(super) const FULL: Duration = Duration::from_millis(600);
 const HORIZON: Duration = Duration::from_millis(750);
 /// How long a change takes to show in the paths. The lag of a single tab has to last as long, since a lost packet causes one.
 const FEEDBACK: Duration = Duration::from_millis(1250);
+/// Just after congestion TCP waits for its timeouts, so paths carry less than the uplink could. This share of it is kept at least.
+const KEPT: f64 = 0.6;
 /// A queue of this length ends a probe. Playback has room for a few times as much.
 pub(super) const PROBE_QUEUE: Duration = Duration::from_millis(80);
 /// A probe without padding stalls video if it fails, and so rests so many times as long.
@@ -174,13 +176,15 @@ impl Uplink {
         } else {
             FEEDBACK
         };
-        let Some((_, before)) = before.filter(|it| {
-            it.0 + lasts <= now && !self.is_congested(now) && self.padded_at + FEEDBACK <= now
-        }) else {
+        let is_settled = !self.is_congested(now) && self.padded_at + FEEDBACK <= now;
+        let Some((_, before)) = before.filter(|it| it.0 + lasts <= now && is_settled) else {
             return;
         };
-        (self.carried, self.congested_until, self.needed_at) =
-            (carried.max(before), now + FEEDBACK, now);
+        let last = self
+            .known()
+            .filter(|_| now < self.congested_until + FEEDBACK);
+        self.carried = carried.max(before).max(KEPT * last.unwrap_or(0.0));
+        (self.congested_until, self.needed_at) = (now + FEEDBACK, now);
         if !are_several {
             return self.guess.limit(now, self.carried);
         }
@@ -202,6 +206,10 @@ impl Uplink {
         is_urgent: bool,
     ) -> Option<f64> {
         self.needed_at = now;
+        // Padding would hide it if the capacity that was just measured is too high.
+        if now < self.congested_until + 2 * FEEDBACK {
+            return None;
+        }
         let is_fast = is_urgent && !self.is_measured();
         let is_guessed = self
             .guess()
@@ -221,7 +229,8 @@ impl Uplink {
                 RESTS_WITHOUT_PADDING
             },
         )?;
-        if held_back(padded, |it| it.queue > PROBE_QUEUE).is_some_and(|it| it > addresses) {
+        let queued = held_back(padded, |it| it.queue > PROBE_QUEUE || it.is_saturated);
+        if queued.is_some_and(|it| it > addresses) {
             estimate.end_probe(now);
             return None;
         }

@@ -128,19 +128,23 @@ impl Delays {
             last.delay_ms - before.delay_ms,
         ];
         let grows = queue_ms > QUEUE_MS && steps_ms.iter().all(|it| *it > GROWTH_MS / 2);
-        let seconds = last
-            .header
-            .offered
-            .since(first.header.offered)
-            .as_secs_f64()
-            + growth_ms.max(0) as f64 / 1000.0;
+        // A header that is overdue shows a queue before it is answered.
+        let waiting = self.in_flight.front().zip(self.round_trip);
+        let overdue = waiting.map(|(it, round_trip)| now.since(it.offered + round_trip));
+        let overdue_ms = overdue
+            .filter(|it| *it > FLIGHT)
+            .unwrap_or_default()
+            .as_millis() as i64;
+        let slower_ms = growth_ms.max(overdue_ms - (first.delay_ms - base_ms));
+        let offered = last.header.offered.since(first.header.offered);
+        let seconds = offered.as_secs_f64() + slower_ms.max(0) as f64 / 1000.0;
         let queue = Duration::from_millis(queue_ms as u64).min(FLIGHT);
         // What is sent while a queue drains is less than the path carries.
         let stands = queue > standing && growth_ms >= -GROWTH_MS;
         Some(Reading {
             queue,
             lags: stands || !has_fallen && (grows || queue_ms > LONG_QUEUE_MS),
-            is_saturated: queue_ms > 2 * QUEUE_MS,
+            is_saturated: queue_ms.max(overdue_ms) > 2 * QUEUE_MS,
             // The reading of a full path is out of date.
             is_fluent: queue < FLUENT && self.is_remote() && !self.is_full(),
             bytes_per_s: (last.header.bytes_before - first.header.bytes_before) as f64 / seconds,
