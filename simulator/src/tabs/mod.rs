@@ -324,11 +324,14 @@ mod tests {
     #[test]
     fn a_backlog_spares_newcomers_the_wait_for_a_keyframe_if_the_uplink_has_room() {
         let first_frame_ms = |node_bits_per_s| {
-            let figures = honest(|it| {
-                (it.crowd, it.keyframes) = (0.5, Duration::from_secs(8));
-                it.node_bits_per_s = node_bits_per_s;
-            });
-            figures.first_frame_p95_ms.unwrap()
+            let of_seed = |seed| {
+                let figures = honest(|it| {
+                    (it.crowd, it.keyframes) = (0.5, Duration::from_secs(8));
+                    (it.seed, it.node_bits_per_s) = (seed, node_bits_per_s);
+                });
+                figures.first_frame_p95_ms.unwrap()
+            };
+            (1..=4).map(of_seed).sum::<u64>() / 4
         };
         let [with_room, without] = [250_000_000, 20_000_000].map(first_frame_ms);
         assert!(with_room < 2000 && without > 5000, "{with_room} {without}");
