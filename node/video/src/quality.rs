@@ -21,15 +21,13 @@ use hamlet_overlay::{
     },
     io::Segment,
 };
-pub use hamlet_tabs::stream::Quality;
 use hamlet_tabs::stream::Stream;
+pub use hamlet_tabs::stream::{AUDIO, Quality};
 use mpeg2ts_reader::mpegts_crc::sum32;
 use serde::{Deserialize, Serialize};
 
 /// The id of a transport stream whose programs are qualities.
 pub(crate) const TRANSPORT_STREAM_ID: u16 = u16::from_be_bytes(*b"HQ");
-/// The quality without video.
-pub const AUDIO: Quality = 1;
 /// The most qualities, with that one.
 pub(crate) const MAX_QUALITIES: usize = 5;
 

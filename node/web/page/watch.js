@@ -77,7 +77,7 @@ function show(state) {
   byId('replay').hidden = !(timeline.kept || channel?.lastShow) || !(isOver || state.state === 'ended');
   showStatus(video, state, isOver && channel?.nextShow ? `${channel.nextShow} ${t('It starts here by itself.')}` : between);
   controls.show(state);
-  if (sharing.feed) sharing.feed.qualities.isMuted = video.muted;
+  if (sharing.feed) sharing.feed.isMuted = video.muted;
   sharing.show(state, video.readyState > 0);
   byId('checks').hidden = !state.verified || !isSecureContext;
   const recording = state.replay && !timeline.isRewound && timeline.kept;

@@ -226,7 +226,7 @@ export class Playout {
       if (place > video.currentTime + 0.5 && !(place < wanted && isLineSlow)) return this.#jump(place);
     }
     if (KEEPS_RATE) return;
-    if (this.#feed?.qualities.isCongested && session.ahead(video.currentTime) < LOW_BUFFER_S) {
+    if (this.#feed?.qualities.isCongested && !this.#feed.pinned && session.ahead(video.currentTime) < LOW_BUFFER_S) {
       video.playbackRate = RATE_CONGESTED;
       return;
     }

@@ -19,6 +19,8 @@ const SILENCE_MS = 8000;
 const MARGIN_MS = 450;
 /** Stalls are reported at most this often. */
 const STALLS_MS = 5000;
+/** The numbers of the renditions among the qualities. */
+const RENDITIONS = { top: 2, low: 3 };
 const NO_BYTES = new Uint8Array();
 
 /**
@@ -86,14 +88,13 @@ export class Feed {
   /** The rendition that the node sends, and whether the viewer may choose one. @type {Rendition | null} */
   rendition = null;
   adapts = false;
-  /** @type {Rendition | null} */
+  /** @type {number | Rendition | null} */
   #pinned = null;
+  #isMuted = false;
   /** The second feed of a strong relay, and what ends its work. @type {Feed | undefined} */
   #helper;
   /** @type {AbortController | null} */
   #helping = null;
-  /** The quality that the node has been asked for. @type {number | null} */
-  #wanted = null;
   /** Whether the node is the source, whether another tab has ever relayed, and when the last segments were cut. */
   #isAtSource = false;
   #hasPaired = false;
@@ -133,14 +134,20 @@ export class Feed {
     if (mode !== "relay") this.#helping?.abort();
   }
 
-  /** The rendition that the viewer has chosen; null leaves that to the node. */
+  /** The quality or rendition that the viewer has chosen; null leaves that to the node. */
   get pinned() {
     return this.#pinned;
   }
 
   set pinned(pin) {
     this.#pinned = pin;
-    this.#sockets?.send(JSON.stringify({ pin }));
+    this.#sockets?.send(JSON.stringify({ pin: typeof pin === "string" ? RENDITIONS[pin] : pin }));
+  }
+
+  /** A muted tab never gets audio only, unless its viewer chooses that. @param {boolean} muted */
+  set isMuted(muted) {
+    if (muted !== this.#isMuted && this.qualities.playing) this.#sockets?.send(JSON.stringify({ muted }));
+    this.#isMuted = muted;
   }
 
   /** The playout delay that is enough if nothing has to be waited for: no other node, no other tab, no change of quality or rate. */
@@ -234,7 +241,7 @@ export class Feed {
     if (this.#invalid.has(address.origin)) throw this.#forgery(address.origin);
     const url = new URL(`live.ws${address.search}`, address);
     url.protocol = url.protocol.replace("http", "ws");
-    const quality = this.#wanted ?? this.qualities.chosen ?? this.qualities.playing;
+    const quality = Number(this.#pinned) || this.qualities.playing;
     if (quality !== null) url.searchParams.set("quality", String(quality));
     url.searchParams.set("version", String(VERSION));
     this.#cuts = [];
@@ -293,19 +300,19 @@ export class Feed {
    * @param {URL} url
    */
   #onText(message, url) {
-    const { quality, is_source, version, sent_ms, left, status, error } = message;
+    const { quality, is_source, version, sent_ms, status, error } = message;
     this.#heard = performance.now();
     if (error) this.#end(refusal({ status: Number(status) }, String(error)));
     else if (sent_ms !== undefined) this.qualities.arrives(Number(sent_ms));
-    else if (left !== undefined) this.qualities.padding(Number(left));
     else if (quality !== undefined && version !== VERSION) {
       // The verifier would take its messages for forgeries.
       this.#sockets?.close();
       this.#end(failure("failed", "This page and the node run different versions of Hamlet; reload the page."));
     } else if (quality !== undefined) {
-      [this.#wanted, this.#isAtSource] = [null, is_source === true];
+      this.#isAtSource = is_source === true;
       this.rendition = /** @type {Rendition | null} */ (message.rendition ?? null);
-      this.qualities.begins(quality ? Number(quality) : null);
+      this.qualities.playing = quality ? Number(quality) : null;
+      if (quality && this.#isMuted) this.#sockets?.send(JSON.stringify({ muted: true }));
       this.#tell(Input.quality);
       this.#tell(Input[this.#mode]);
     } else this.#onHeartbeat(message, url);
@@ -316,15 +323,14 @@ export class Feed {
    * @param {URL} url
    */
   #onHeartbeat(heartbeat, url) {
-    const { stun_host, stun_port, waits, bottleneck, room_bits_per_s, session, extra_sockets } = heartbeat;
+    const { stun_host, stun_port, bottleneck, is_short, session, extra_sockets } = heartbeat;
     // More sockets would only add to the load that makes the tab lag.
     if (session && !this.load.isSaturated) this.#sockets?.widen(String(session), Number(extra_sockets));
     this.#channels.iceServers = stun_port ? [{ urls: `stun:${stun_host ?? url.hostname}:${Number(stun_port)}` }] : [];
-    this.isShort = typeof (room_bits_per_s ?? heartbeat.lowered_bits_per_s) === "number";
+    this.isShort = is_short === true || "lowered_bits_per_s" in heartbeat;
     this.adapts = heartbeat.adapts === true;
     this.bottleneck = bottleneck ? String(bottleneck) : null;
-    this.qualities.uplink(waits === true, Number(room_bits_per_s ?? Number.POSITIVE_INFINITY));
-    if (waits) this.#adapt();
+    this.qualities.hearsNode();
     if (!heartbeat.helps) this.#helping?.abort();
     else if (!this.#helping && this.#mode === "relay") this.#help(url);
   }
@@ -348,25 +354,6 @@ export class Feed {
     await relay().catch(() => {});
     helper.close();
     this.#helping = null;
-  }
-
-  /** @param {number} cutUnixMs */
-  #onSegment(cutUnixMs) {
-    this.#cuts = [...this.#cuts.slice(-15), cutUnixMs];
-    this.#adapt();
-  }
-
-  /** Asks for another quality, or for a probe, if one is due. */
-  #adapt() {
-    const { qualities } = this;
-    if (this.#wanted === null) {
-      this.#wanted = qualities.change();
-      const wish = this.#wanted ? { quality: this.#wanted } : { probe: qualities.probe() };
-      // Its relays have the old quality, and what they owe has to come before the new.
-      if (wish.quality) this.#tell(Input.server);
-      if (wish.quality || wish.probe) this.#sockets?.send(JSON.stringify(wish));
-    }
-    if (this.#wanted && qualities.isSlow) this.#end(failure("connecting", "Changing to a lower quality."));
   }
 
   /**
@@ -422,7 +409,7 @@ export class Feed {
         this.#wakePlayer();
         break;
       case "segment":
-        this.#onSegment(Number(new TextDecoder().decode(bytes)));
+        this.#cuts = [...this.#cuts.slice(-15), Number(new TextDecoder().decode(bytes))];
         break;
       case "about":
         this.about = { title: new TextDecoder().decode(bytes), audience: pair };

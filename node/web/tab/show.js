@@ -65,8 +65,7 @@ export class Show {
     elements.quality.addEventListener("change", () => {
       if (!feed) return;
       const { value } = elements.quality;
-      feed.qualities.chosen = Number(value) || null;
-      if (feed.rendition) feed.pinned = RENDITIONS.find((it) => it === value) ?? null;
+      feed.pinned = Number(value) || (RENDITIONS.find((it) => it === value) ?? null);
     });
   }
 
@@ -106,9 +105,8 @@ export class Show {
     const choices = hasRenditions ? RENDITIONS : offered.map(({ quality }) => Number(quality)).reverse();
     menu.hidden = choices.length < 2;
     if (!feed) return;
-    const { qualities } = feed;
-    qualities.offered = offered;
-    const [chosen, playing] = hasRenditions ? [feed.pinned, feed.rendition] : [qualities.chosen, qualities.playing];
+    feed.qualities.offered = offered;
+    const [chosen, playing] = [feed.pinned, hasRenditions ? feed.rendition : feed.qualities.playing];
     if (menu.dataset.choices !== choices.join()) {
       menu.dataset.choices = choices.join();
       const options = choices.map((choice) => new Option(name(choice), String(choice), false, choice === chosen));

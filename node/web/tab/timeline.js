@@ -247,7 +247,7 @@ export class Timeline {
         ? new Replay(this.#video, {
             ...options,
             fingerprint: feed.fingerprint,
-            quality: feed.qualities.chosen,
+            quality: Number(feed.pinned) || null,
             ladder: this.#ladder,
             load: feed.load,
           })

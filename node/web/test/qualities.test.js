@@ -4,6 +4,7 @@ import { Load } from "../tab/load.js";
 import { AUDIO, Qualities } from "../tab/qualities.js";
 
 const SEGMENT_MS = 250;
+const FLUENT = { isCongested: false, isSlow: false };
 
 /** A tab with a clock of its own, which has played a quality for three seconds. */
 class Tab {
@@ -25,12 +26,12 @@ class Tab {
     });
     this.qualities = new Qualities(new Load(() => this.reports++));
     this.qualities.offered = [AUDIO, 360, 720].map((quality, at) => ({ quality, bits_per_s: [1e5, 8e5, 3e6][at] }));
-    this.qualities.begins(playing);
-    assert.equal(this.receive(12, SEGMENT_MS), null);
+    this.qualities.playing = playing;
+    assert.deepEqual(this.receive(12, SEGMENT_MS), FLUENT);
   }
 
   /**
-   * Receives segments until it wants another quality, which it returns.
+   * Receives segments, and returns what it then knows of its line.
    * @param {number} segments
    * @param {number} everyMs
    */
@@ -39,10 +40,9 @@ class Tab {
       for (const end = this.#now + everyMs; this.#now < end; this.#now += 50) this.#tick();
       this.#sent += SEGMENT_MS;
       this.qualities.arrives(this.#sent);
-      const change = this.qualities.change();
-      if (change) return change;
     }
-    return null;
+    const { isCongested, isSlow } = this.qualities;
+    return { isCongested, isSlow };
   }
 
   /**
@@ -55,39 +55,22 @@ class Tab {
   }
 }
 
-test("a busy processor changes no quality, and is reported", (context) => {
+test("a busy processor is no queue, and is reported", (context) => {
   const tab = new Tab(context, 720);
   for (const ms of [1000, 3000, 12_000]) {
-    assert.equal(tab.freeze(ms), null);
-    assert.equal(tab.receive(2, SEGMENT_MS), null);
+    assert.deepEqual(tab.freeze(ms), FLUENT);
+    assert.deepEqual(tab.receive(2, SEGMENT_MS), FLUENT);
   }
   assert.equal(tab.reports, 3);
 });
 
-test("a slow line lowers the video, also in a busy tab", (context) => {
+test("a slow line shows as a queue, also in a busy tab", (context) => {
   const tab = new Tab(context, 720);
   tab.freeze(2000);
-  assert.equal(tab.receive(3, 500), 360);
+  assert.deepEqual(tab.receive(3, 500), { isCongested: true, isSlow: false });
+  assert.deepEqual(tab.receive(8, 500), { isCongested: true, isSlow: true });
 });
 
-test("a tab falls to audio only once it is no longer busy", (context) => {
-  const tab = new Tab(context, 360);
-  tab.freeze(1000);
-  assert.equal(tab.receive(16, 500), null);
-  assert.equal(tab.receive(16, 500), AUDIO);
-});
-
-test("a muted tab keeps the lowest video, at full speed", (context) => {
-  const tab = new Tab(context, 360);
-  tab.qualities.isMuted = true;
-  assert.equal(tab.receive(40, 500), null);
-  assert.deepEqual([tab.qualities.isSlow, tab.qualities.isCongested], [true, false]);
-});
-
-test("muting ends audio only, unless the viewer chose it", (context) => {
-  const { qualities } = new Tab(context, AUDIO);
-  qualities.isMuted = true;
-  assert.equal(qualities.change(), 360);
-  qualities.chosen = AUDIO;
-  assert.equal(qualities.change(), null);
+test("the lowest video plays at full speed on any line", (context) => {
+  assert.deepEqual(new Tab(context, 360).receive(40, 500), { isCongested: false, isSlow: true });
 });

@@ -19,6 +19,9 @@ pub type Fingerprint = [u8; 16];
 /// The number of one of the encodings in a stream.
 pub type Quality = u16;
 
+/// The quality without video.
+pub const AUDIO: Quality = 1;
+
 /// What a source gives its own tabs. The [rate](crate::control) of each moves within one domain, so pairs outlast a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -8,7 +8,6 @@
 //! | a [`Heartbeat`] | every second, since scripts do not see pings; every five while other tabs bring everything |
 //! | `{"sent_ms": …}` | before each segment; the tab learns the queuing delay of its downlink from it |
 //! | `{"via": …}` | in place of a shard that comes on an extra [socket](Sockets) |
-//! | `{"padding": …, "left": …}` | [`PADDINGS`] in a row, as a probe |
 //! | `{"status": …, "error": …}` | if the node ends the session, since scripts cannot read an HTTP error |
 
 use crate::{
@@ -35,6 +34,7 @@ use hamlet_http::{
 use hamlet_overlay::{base::time::Time, network::view::SegmentNumber};
 use hamlet_peer::storage::data::Ticket;
 use hamlet_tabs::{
+    control::Qualities,
     hub::{Bottleneck, Condition},
     message::{MAX_TO_NODE_BYTES, VERSION},
     stream::{Rendition, Stream},
@@ -62,9 +62,6 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 const DETACHED_CHECKS: u8 = 5;
 /// How long a tab may send nothing, or take nothing.
 const TIMEOUT: Duration = Duration::from_secs(8);
-/// A probe has this many messages, and at most this many bytes.
-const PADDINGS: usize = 8;
-const MAX_PROBE_BYTES: usize = 256 << 10;
 /// The rate limit on a tab's requests: their interval, and the burst.
 const REQUEST_EVERY: Duration = Duration::from_millis(250);
 const REQUESTS_AT_ONCE: u32 = 8;
@@ -81,8 +78,8 @@ struct Heartbeat {
     /// Whether nothing of the uplink is left for the tab.
     waits: bool,
     bottleneck: Option<Bottleneck>,
-    /// The highest rate that the uplink has for it, if that was short lately.
-    room_bits_per_s: Option<u64>,
+    /// Whether the uplink was short lately.
+    is_short: bool,
     /// The rate that it gets, while that is lower than the stream's own.
     #[serde(skip_serializing_if = "Option::is_none")]
     lowered_bits_per_s: Option<u64>,
@@ -99,12 +96,10 @@ struct Heartbeat {
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum TabRequest {
-    /// This quality, from the next keyframe on.
-    Quality(Quality),
-    /// This rendition, or whichever the node finds best.
-    Pin(Option<Rendition>),
-    /// This many bytes of padding, to measure its downlink with.
-    Probe(usize),
+    /// This quality or [rendition](Rendition::quality), or whichever the node finds best.
+    Pin(Option<Quality>),
+    /// That it get video in any case, or no longer.
+    Muted(bool),
     /// That its delays be put down to its processor.
     Busy,
     /// That it be counted as rebuffering.
@@ -226,9 +221,9 @@ struct Session<'a> {
     stun: Option<StunAddress>,
     begun: Time,
     lagged_at: Option<Time>,
-    /// The state of the rate limit on its requests, and the quality that it gets from the next keyframe on.
+    /// The state of the rate limit on its requests.
     request_at: Instant,
-    wanted: Option<Quality>,
+    is_muted: bool,
 }
 
 /// A tab's part in one quality.
@@ -238,10 +233,8 @@ struct Feed {
     link: LinkName,
     stream: Stream,
     is_source: bool,
-    /// The rendition that it moves to at that one's next keyframe.
-    moves_to: Option<(Rendition, Player<Proven>)>,
-    /// The keyframe with which another quality begins, once all before it is sent.
-    ends_at: Option<SegmentNumber>,
+    /// The quality that it moves to at that one's next keyframe.
+    moves_to: Option<(Quality, Player<Proven>)>,
 }
 
 async fn serve(
@@ -282,7 +275,7 @@ async fn serve(
         begun: streaming.tabs().now(),
         lagged_at: None,
         request_at: Instant::now(),
-        wanted: None,
+        is_muted: false,
     };
     drop(streaming);
     session.send_heartbeat(Condition::default());
@@ -293,28 +286,21 @@ async fn serve(
     let (mut checks, mut heard) = (interval(CHECK_EVERY), Instant::now());
     checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        if let Some(keyframe) = feed.ends_at.filter(|_| !feed.member.has_video()) {
-            // Its share of the uplink is free for the next quality.
-            drop(feed.member);
-            let wanted = session.wanted.take();
-            feed = session.feed(wanted, Duration::ZERO).await?;
-            feed.player = feed.player.past(keyframe.saturating_sub(1));
-        }
         tokio::select! {
             biased;
-            _ = checks.tick() => session.check(&feed, heard)?,
-            played = feed.player.next(), if feed.ends_at.is_none() => {
+            _ = checks.tick() => {
+                session.check(&feed, heard)?;
+                session.tell_qualities(&feed).await;
+            }
+            played = feed.player.next() => {
                 let segment = played.ok_or(End::Closed)?.piece;
-                match session.wanted.is_some() && segment.random_access {
-                    true => feed.ends_at = Some(segment.coded.number),
-                    false => feed.member.offer(&segment.coded, segment.bytes),
-                }
+                feed.member.offer(&segment.coded, segment.bytes);
                 session.prepare_move(&mut feed, segment.coded.number).await;
             }
             Some(played) = async { feed.moves_to.as_mut()?.1.next().await } => {
-                if let Some((rendition, player)) = feed.moves_to.take_if(|_| played.piece.random_access) {
+                if let Some((quality, player)) = feed.moves_to.take_if(|_| played.piece.random_access) {
                     feed.player.continue_as(player);
-                    feed.link.1 = Some(rendition.quality());
+                    feed.link.1 = Some(quality);
                     feed.member.change(feed.link, feed.stream.in_quality(feed.link.1));
                     feed.member.offer(&played.piece.coded, played.piece.bytes);
                     session.greet(&feed);
@@ -343,7 +329,7 @@ impl Session<'_> {
         let stream = streaming.stream_for_tabs(number).ok_or(Refusal::Foreign)?;
         let playback = streaming.playback();
         let proven = match self.is_helper {
-            true => (playback.rendition(number, Rendition::Low, 0).await)
+            true => (playback.quality(number, Rendition::Low.quality(), 0).await)
                 .map(|it| (it, Some(Rendition::Low.quality()))),
             false => playback.proven(number, wanted, behind).await.ok(),
         };
@@ -379,7 +365,6 @@ impl Session<'_> {
             stream,
             is_source: source == Some(streaming.handle().id()),
             moves_to: None,
-            ends_at: None,
         };
         self.greet(&feed);
         Ok(feed)
@@ -392,47 +377,45 @@ impl Session<'_> {
         self.sockets.send_json(text);
     }
 
-    /// Reads the rendition that the tab belongs in, if it has another, after this segment.
+    /// Tells the hub which qualities the tab can get, if the stream has any.
+    async fn tell_qualities(&mut self, feed: &Feed) -> Option<()> {
+        feed.link
+            .1
+            .filter(|_| Rendition::of(feed.link.1).is_none())?;
+        let streaming = self.streaming.upgrade()?;
+        let (_, offered) = streaming.playback().show(self.ticket.terms.stream).await;
+        feed.member.set_qualities(Qualities {
+            offered: offered
+                .iter()
+                .map(|it| (it.quality, it.bits_per_s))
+                .collect(),
+            is_muted: self.is_muted,
+        });
+        Some(())
+    }
+
+    /// Reads the quality that the tab belongs in, if it has another, after this segment.
     async fn prepare_move(&mut self, feed: &mut Feed, after: SegmentNumber) -> Option<()> {
-        let present = Rendition::of(feed.link.1)?;
-        let placed = feed
-            .member
-            .condition()
-            .rendition
-            .filter(|it| *it != present);
+        let present = feed.link.1?;
+        let placed = feed.member.condition().quality.filter(|it| *it != present);
         feed.moves_to.take_if(|it| Some(it.0) != placed);
         let placed = placed.filter(|_| feed.moves_to.is_none())?;
-        let streaming = self.streaming.upgrade()?;
-        let player = streaming
-            .playback()
-            .rendition(self.ticket.terms.stream, placed, after);
-        feed.moves_to = Some((placed, player.await?));
+        let (streaming, stream) = (self.streaming.upgrade()?, self.ticket.terms.stream);
+        let player = streaming.playback().quality(stream, placed, after).await?;
+        feed.moves_to = Some((placed, player));
         Some(())
     }
 
     fn grant(&mut self, member: &Member, request: &str) -> Result<(), End> {
         let now = Instant::now();
         self.request_at = self.request_at.max(now) + REQUEST_EVERY;
-        // A tab awaits one probe before it asks for the next.
-        let has_room = self
-            .sockets
-            .unflushed()
-            .is_none_or(|(_, bytes)| bytes < 2 * MAX_PROBE_BYTES);
         let request = serde_json::from_str(request).ok();
         match request.filter(|_| self.request_at <= now + REQUEST_EVERY * REQUESTS_AT_ONCE) {
             Some(TabRequest::Busy) => member.note_busy(),
             Some(TabRequest::Stalled) => member.note_stall(),
-            Some(TabRequest::Pin(rendition)) => member.pin(rendition),
-            Some(TabRequest::Quality(quality)) => self.wanted = Some(quality),
-            Some(TabRequest::Probe(bytes @ ..=MAX_PROBE_BYTES)) if has_room => {
-                self.charge(bytes)?;
-                let padding = " ".repeat(bytes / PADDINGS);
-                for left in (0..PADDINGS).rev() {
-                    self.sockets
-                        .send_json(json!({ "padding": padding, "left": left }));
-                }
-            }
-            _ => return Err(End::Closed),
+            Some(TabRequest::Pin(quality)) => member.pin(quality),
+            Some(TabRequest::Muted(is_muted)) => self.is_muted = is_muted,
+            None => return Err(End::Closed),
         }
         Ok(())
     }
@@ -458,7 +441,7 @@ impl Session<'_> {
         let is_stuck = self
             .sockets
             .unflushed()
-            .is_some_and(|(since, _)| since.elapsed() > TIMEOUT);
+            .is_some_and(|since| since.elapsed() > TIMEOUT);
         let is_needless = self.is_helper && self.tabs.plan().low_bits_per_s.is_none();
         if is_stuck || is_needless || heard.elapsed() > TIMEOUT {
             return Err(End::Closed);
@@ -500,10 +483,7 @@ impl Session<'_> {
             stun_port: self.stun.as_ref().map(|it| it.port),
             waits: condition.waits,
             bottleneck: condition.bottleneck,
-            room_bits_per_s: self
-                .tabs
-                .spare_bits_per_s()
-                .map(|it| it.saturating_add(condition.bits_per_s)),
+            is_short: self.tabs.spare_bits_per_s().is_some(),
             lowered_bits_per_s: (self.streaming.upgrade())
                 .and_then(|it| it.adaptive()?.lowering(Rendition::Top).lowered()),
             helps: condition.helps,

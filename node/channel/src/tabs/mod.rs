@@ -13,11 +13,11 @@ use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
 use hamlet_peer::driver::Clock;
 use hamlet_tabs::{
     coded::Coded,
-    control::{Node, Plan},
+    control::{Node, Plan, Qualities},
     hub::{Condition, Hub, Outgoing, Summary},
     message::VERSION,
     planner::{TabId, Violation},
-    stream::{Quality, Rendition, Stream},
+    stream::{Quality, Stream},
 };
 use serde::{Deserialize, Serialize};
 use sockets::Switchboard;
@@ -298,8 +298,13 @@ impl Member {
             .with(|it, now| it.hub.change(now, self.id, link, stream));
     }
 
-    pub fn pin(&self, rendition: Option<Rendition>) {
-        self.tabs.with(|it, _| it.hub.pin(self.id, rendition));
+    pub fn pin(&self, quality: Option<Quality>) {
+        self.tabs.with(|it, _| it.hub.pin(self.id, quality));
+    }
+
+    pub fn set_qualities(&self, qualities: Qualities) {
+        self.tabs
+            .with(|it, _| it.hub.set_qualities(self.id, qualities));
     }
 
     pub fn note_helper(&self) {
@@ -312,10 +317,6 @@ impl Member {
 
     pub fn note_stall(&self) {
         self.tabs.with(|it, now| it.hub.note_stall(now, self.id));
-    }
-
-    pub fn has_video(&self) -> bool {
-        self.tabs.with(|it, _| it.hub.has_video(self.id))
     }
 
     /// Waits for the next message to send to it.

@@ -134,9 +134,9 @@ impl<'a> Sockets<'a> {
             .map(|it| (it.secret, it.room.num_permits()))
     }
 
-    /// Since when the first socket has not taken all, and how many bytes it was given in that time.
-    pub fn unflushed(&self) -> Option<(Instant, usize)> {
-        self.unflushed
+    /// Since when the first socket has not taken all.
+    pub fn unflushed(&self) -> Option<Instant> {
+        self.unflushed.map(|it| it.0)
     }
 
     /// Queues a message for the first socket.

@@ -170,6 +170,19 @@ impl Stream {
             .map_or(&self.segments, |it| &it.segments[Rendition::Top as usize])
     }
 
+    /// The segments for tabs, in a quality or rendition.
+    fn proven(&self, quality: Option<Quality>, handle: &PeerHandle) -> Channel<Proven> {
+        let begin = || match self.adaptive.get().zip(Rendition::of(quality)) {
+            Some((adaptive, it)) => proven::begin_adaptive(adaptive.clone(), it, handle),
+            None => proven::begin(&self.segments, handle.clone(), quality),
+        };
+        self.show()
+            .proven
+            .entry(quality)
+            .or_insert_with(begin)
+            .clone()
+    }
+
     fn show(&self) -> std::sync::MutexGuard<'_, Show> {
         self.show.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -218,38 +231,26 @@ impl Playback {
         behind: Duration,
     ) -> Result<(Player<Proven>, Option<Quality>), Stopped> {
         let stream = self.stream(stream).await?;
-        let mut show = stream.show();
-        let quality = show.qualities.choose(wanted);
-        let adaptive = stream.adaptive.get().filter(|_| quality.is_none());
-        let begin = || match adaptive {
-            Some(adaptive) => {
-                proven::begin_adaptive(adaptive.clone(), Rendition::Top, &self.handle)
-            }
-            None => proven::begin(&stream.segments, self.handle.clone(), quality),
-        };
-        let quality = quality.or(adaptive.map(|_| Rendition::Top.quality()));
-        let proven = show.proven.entry(quality).or_insert_with(begin);
+        let rendition = stream.adaptive.get().map(|_| Rendition::Top.quality());
+        let quality = stream.show().qualities.choose(wanted).or(rendition);
         let viewer = Some(stream.wanted.viewers.enter());
-        Ok((Player::new(proven, behind, viewer), quality))
+        let proven = stream.proven(quality, &self.handle);
+        Ok((Player::new(&proven, behind, viewer), quality))
     }
 
-    /// A reader of one rendition of the peer's own stream, after this segment. It counts as no viewer.
-    pub async fn rendition(
+    /// A reader of a quality or rendition after this segment, if the stream has that. It counts as no viewer.
+    pub async fn quality(
         &self,
         stream: StreamNumber,
-        rendition: Rendition,
+        quality: Quality,
         after: SegmentNumber,
     ) -> Option<Player<Proven>> {
-        let stream = self.stream(stream).await.ok()?;
-        let adaptive = stream.adaptive.get()?;
-        let begin = || proven::begin_adaptive(adaptive.clone(), rendition, &self.handle);
-        let mut show = stream.show();
-        Some(Player::after(
-            show.proven
-                .entry(Some(rendition.quality()))
-                .or_insert_with(begin),
-            after,
-        ))
+        let (stream, quality) = (self.stream(stream).await.ok()?, Some(quality));
+        let is_there = match Rendition::of(quality) {
+            Some(_) => stream.adaptive.get().is_some(),
+            None => stream.show().qualities.choose(quality) == quality,
+        };
+        is_there.then(|| Player::after(&stream.proven(quality, &self.handle), after))
     }
 
     /// Receives the peer's own stream for good, and lets its rate for viewers be lowered.

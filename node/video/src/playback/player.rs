@@ -250,12 +250,6 @@ impl<T: Piece> Player<T> {
         }
     }
 
-    /// The same reader, if it has had everything up to this piece.
-    pub fn past(self, last: u64) -> Self {
-        let last = Some(last);
-        Player { last, ..self }
-    }
-
     /// Goes on where another reader is, and still counts as the same viewer.
     pub fn continue_as(&mut self, other: Self) {
         (self.window, self.last) = (other.window, other.last);

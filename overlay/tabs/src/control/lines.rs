@@ -1,13 +1,13 @@
-//! The downlinks of tabs, and the rendition that each tab belongs in. Rates are in bytes per second.
+//! The downlinks of tabs, which decide the rendition or quality of each. Rates are in bytes per second.
 //!
 //! * **report**: a tab says what its line carries, and the uplink is not in doubt for a moment → that is the line's capacity.
 //! * **stranded**: a tab still starves after the time to find relays → its line counts as too slow.
-//! * **placement**: a tab gets the best rendition that its line carries.
+//! * **qualities**: no rate falls if all lag, so a report counts at once.
 //! * **probing**: one line after the other gets padding from what the uplink has to spare, until it has a queue or carries enough.
 //! * **expiry**: nothing has confirmed a line's limit for minutes → it is forgotten, and kept twice as long the next time.
 
 use super::{backoff::Backoff, estimate::Estimate, path::Path, uplink::PROBE_QUEUE};
-use crate::{planner::TabId, stream::Rendition::Top};
+use crate::{planner::TabId, stream::Rendition::Low};
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ const MOST_REPORTED: f64 = 1.3;
 const WAIT: Duration = Duration::from_secs(1);
 /// Reports within this time from over two thirds of the viewers show the uplink, and no line.
 const TOGETHER: Duration = Duration::from_secs(8);
-const RESTS: Backoff = Backoff::new(8, 60);
+const RESTS: Backoff = Backoff::new(8, 8);
 /// A limit that is forgotten wrongly stalls its viewer for some seconds.
 const KEPT: Backoff = Backoff::new(45, 900);
 /// A probe that has shown nothing in this time gives way to the next.
@@ -43,13 +43,14 @@ const UNKNOWN: Line = Line {
 };
 
 impl Line {
-    fn update(&mut self, now: Time, report: Option<f64>, is_uplink_in_doubt: bool) {
+    /// A report counts after this wait, or not at all.
+    fn update(&mut self, now: Time, report: Option<f64>, wait: Option<Duration>) {
         let since = self.report.map_or(now, |it| it.0);
         if let Some(rate) = report {
             (self.report, self.reported_at) = (Some((since, rate)), now);
         }
-        self.report.take_if(|_| is_uplink_in_doubt);
-        if let Some((_, rate)) = self.report.take_if(|_| since + WAIT <= now) {
+        self.report.take_if(|_| wait.is_none());
+        if let Some((_, rate)) = self.report.take_if(|_| Some(now.since(since)) >= wait) {
             if self.estimate.rate().is_none() {
                 self.kept.double();
             }
@@ -77,27 +78,33 @@ impl Lines {
         for path in paths.iter_mut() {
             let Some(id) = path.tab else { continue };
             let is_stranded = path.starves() && !path.is_pairing(now);
-            let stranded = (is_stranded && path.rendition == Some(Top)).then_some(path.stream);
+            let stranded = (is_stranded && path.rendition != Some(Low)).then_some(path.stream);
             let most = MOST_REPORTED * path.stream;
             let report = path.report.map(|it| it.min(most)).or(stranded);
-            let report = report.filter(|_| path.stream > 0.0);
+            let report = report.filter(|_| path.stream > 0.0 && path.best.is_some());
             if let Some(mut line) = before.remove(&id).or(report.map(|_| UNKNOWN)) {
-                line.update(now, report, is_uplink_in_doubt || is_common);
+                let wait = match path.rendition {
+                    Some(_) => (!is_uplink_in_doubt && !is_common).then_some(WAIT),
+                    None => Some(Duration::ZERO),
+                };
+                line.update(now, report, wait);
                 path.place.line = line.estimate.rate();
                 self.lines.insert(id, line);
             }
         }
     }
 
-    /// Gives one line padding, up to `spare`, unless all carry `enough`.
-    pub fn probe(&mut self, now: Time, paths: &mut [Path], enough: f64, spare: f64) -> Option<()> {
+    /// Gives one line padding, up to `spare`, unless all carry the best that there is.
+    pub fn probe(&mut self, now: Time, paths: &mut [Path], spare: f64) -> Option<()> {
         let probed = self.probed.take();
         let is_due = |path: &&mut Path| {
             let id = path.tab.filter(|id| probed.is_none_or(|it| it.0 == *id));
             let estimate = id.and_then(|it| self.lines.get(&it)).map(|it| it.estimate);
             let rate = estimate.and_then(|mut it| it.probe(now, 1));
             let is_affordable = rate.is_some_and(|it| it - path.stream <= spare);
-            is_affordable && path.takes_padding && path.place.line < Some(enough)
+            is_affordable
+                && path.takes_padding
+                && path.place.line < path.best.map(|it| HEADROOM * it)
         };
         let path = paths.iter_mut().find(is_due)?;
         let (id, since) = (path.tab?, probed.map_or(now, |it| it.1));

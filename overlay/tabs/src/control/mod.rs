@@ -7,6 +7,7 @@
 //! | `estimate`, `uplink`, `lines` | the capacity of a line: the node's, and those of tabs |
 //! | `budget` | how the capacity is shared |
 //! | `demand`, `ladder`, `rates` | what a rendition needs, and its rate |
+//! | `qualities` | which of a stream's fixed qualities a tab gets |
 //! | `admission` | which tabs are served |
 //! | `helpers` | which relays help the low rendition |
 //! | `nodes` | the rate of the stream itself, which follows the reports of other nodes |
@@ -22,6 +23,7 @@ mod lines;
 mod nodes;
 mod path;
 mod progress;
+mod qualities;
 mod rates;
 #[cfg(test)]
 mod tests;
@@ -30,6 +32,7 @@ mod uplink;
 pub use nodes::StreamRateControl;
 pub use path::Reading;
 pub use progress::Progress;
+pub use qualities::Qualities;
 pub(crate) use {
     admission::NEWCOMER,
     budget::{Budget, Traffic},
@@ -40,7 +43,7 @@ pub(crate) use {
 use crate::{planner::PLAN_EVERY, stream::Rendition};
 use hamlet_overlay::base::time::{Duration, Time};
 use ladder::Steps;
-use lines::{HEADROOM, Lines};
+use lines::Lines;
 use rates::Rates;
 use std::collections::BTreeSet;
 use uplink::PROBE_QUEUE;
@@ -216,14 +219,9 @@ impl Control {
             let mut free: Vec<&mut Path> = paths.iter_mut().filter(is_free).collect();
             let each = (rate.min(most) - budget.taken()).max(0.0) / free.len() as f64;
             free.iter_mut().for_each(|it| it.place.padding = each);
-        } else if let Some(encoder) = node.encoder {
+        } else {
             let spare = budget.uplink.capacity().map_or(most, |it| it.min(most)) - budget.taken();
-            self.lines.probe(
-                now,
-                paths,
-                HEADROOM * encoder.own_bits_per_s as f64 / 8.0,
-                spare,
-            );
+            self.lines.probe(now, paths, spare);
         }
     }
 }

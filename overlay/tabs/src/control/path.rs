@@ -58,6 +58,8 @@ pub(crate) struct Path {
     pub rendition: Option<Rendition>,
     pub pinned: Option<Rendition>,
     pub is_helper: bool,
+    /// The rate of the best rendition or quality, if there is a choice.
+    pub best: Option<f64>,
     /// The rate of its stream, and the shares of that which the node sends while it is served and while it waits.
     pub stream: f64,
     pub served_share: f64,

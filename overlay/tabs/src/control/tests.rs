@@ -28,6 +28,7 @@ impl Show {
             tab: Some(id),
             address: Some(id),
             rendition: Some(Rendition::Top),
+            best: Some(bytes(OWN)),
             served_share: 1.0,
             needs_node: true,
             ..Path::default()

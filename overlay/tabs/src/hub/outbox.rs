@@ -93,10 +93,6 @@ impl Outbox {
         self.has_overflowed
     }
 
-    pub fn has_video(&self) -> bool {
-        !self.offers.is_empty() || self.begun.iter().any(|it| !it.unsent.is_empty())
-    }
-
     pub fn offer(&mut self, offer: Offer) {
         self.needs_keyframe &= !offer.coded.random_access;
         if !self.needs_keyframe {

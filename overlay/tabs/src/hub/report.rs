@@ -1,7 +1,10 @@
 //! What viewers and the streamer are told.
 
 use super::{Audience, Hub, Session};
-use crate::{planner::TabId, stream::Rendition};
+use crate::{
+    planner::TabId,
+    stream::{Quality, Rendition},
+};
 use hamlet_overlay::base::time::{Duration, Time};
 use serde::Serialize;
 
@@ -43,8 +46,8 @@ pub struct Condition {
     pub is_detached: bool,
     /// Whether it is the [streamer's](Hub::join_on_host), so that what it gets is no upload.
     pub is_own: bool,
-    /// The rendition that it is to [change](Hub::change) to, if it has another.
-    pub rendition: Option<Rendition>,
+    /// The quality or rendition that it is to [change](Hub::change) to, if it has another.
+    pub quality: Option<Quality>,
     /// Whether it is to run a second tab, which relays the low rendition and plays nothing.
     pub helps: bool,
     /// What has held it back lately, if anything has.
@@ -129,7 +132,8 @@ impl<K: Copy + Ord> Hub<K> {
             is_detached: session.headers_withheld > 0 && bottleneck.is_none(),
             is_own: self.own_tab == Some(id),
             helps: session.place.helps,
-            rendition: session.place.rendition,
+            quality: (session.place.rendition.map(Rendition::quality))
+                .or_else(|| session.qualities.place(session.place.line, session.pinned)),
             bottleneck,
         })
     }

@@ -148,13 +148,14 @@ impl<K: Copy + Ord> Hub<K> {
         }
         self.loading.retain(|_, at| now < *at + LOADS_WITHIN);
         let (arrivals, mut paths) = (self.loading.keys().copied().collect(), Vec::new());
+        let own = self.node.encoder.map(|it| it.own_bits_per_s as f64 / 8.0);
         for (&id, session) in &mut self.sessions {
             match self
                 .audiences
                 .get(&session.audience)
                 .filter(|_| self.own_tab != Some(id))
             {
-                Some(audience) => paths.push(session.measure(now, id, audience, standing)),
+                Some(audience) => paths.push(session.measure(now, id, audience, standing, own)),
                 None => (session.place, session.starves) = Default::default(),
             }
         }
@@ -182,7 +183,15 @@ impl<K> Session<K> {
         (audience.planner.share_from_node(id) + self.repaired_share).min(1.0)
     }
 
-    fn measure(&mut self, now: Time, id: TabId, audience: &Audience, standing: Duration) -> Path {
+    /// `own` is the rate of the encoder's stream, if renditions are made of that.
+    fn measure(
+        &mut self,
+        now: Time,
+        id: TabId,
+        audience: &Audience,
+        standing: Duration,
+        own: Option<f64>,
+    ) -> Path {
         let Audience {
             planner,
             rate,
@@ -197,6 +206,7 @@ impl<K> Session<K> {
             self.lagged_at = self.lagged_at.max(reading.lags.then_some(now));
             reading.is_fluent &= !is_recent(now, self.lagged_at);
         }
+        let pinned = Rendition::of(self.pinned);
         let is_carried = planner.is_carried(id);
         self.lacks_since = self.lacks_since.or(Some(now)).filter(|_| !is_carried);
         Path {
@@ -210,11 +220,12 @@ impl<K> Session<K> {
                 .filter(|_| has_headers)
                 .unwrap_or(0.0),
             takes_padding: !is_busy
-                && self.pinned != Some(Rendition::Low)
+                && pinned != Some(Rendition::Low)
                 && (self.address.is_some() || self.path.is_remote()),
             report: self.report.take().filter(|_| !is_busy),
             rendition: stream.rendition(),
-            pinned: self.pinned,
+            pinned,
+            best: stream.rendition().and(own).or(self.qualities.best_rate()),
             is_helper: self.is_helper,
             stream: rate.bytes_per_s(),
             served_share: self.served_share(id, audience),
