@@ -25,7 +25,7 @@ mod writer;
 pub use {
     outline::{LONGEST_PART, Part},
     retention::Retention,
-    show::Kept,
+    show::{Kept, SOUND_CHECK_MS},
 };
 
 use bytes::Bytes;

@@ -18,7 +18,7 @@ use std::{
 /// A show that begins within this time after another was split from it. Earlier releases took the two for one.
 pub(super) const SPLIT_MS: u64 = 120_000;
 /// A shorter show is a sound check.
-const SOUND_CHECK_MS: u64 = 60_000;
+pub const SOUND_CHECK_MS: u64 = 60_000;
 /// A longer time between two segments had no video.
 const GAP_MS: u64 = 4_000;
 

@@ -67,6 +67,35 @@ fn an_encoder_that_reconnects_is_one_show_which_is_over_later() {
 }
 
 #[test]
+fn a_show_is_announced_once_across_a_crash_and_a_restart_and_in_order() {
+    let mut live = Live::on(Host::this());
+    let note = r#"sleep 0.5; echo "$HAMLET_EVENT $HAMLET_SHOW $HAMLET_SOUND_CHECK" >>"$0.done""#;
+    let script = script(&live, note);
+    let done = |live: &Live| fs::read_to_string(live.town.path("on show.done")).unwrap_or_default();
+    let begin = |live: &mut Live, title, count| {
+        live.start(&["--clip", "--title", title, "--on-show", &script]);
+        wait("video", || {
+            (live.ask(&["channel"])["phase"] == "live").then_some(())
+        });
+        wait("the program", || {
+            (done(live).lines().count() >= count).then_some(())
+        });
+    };
+    begin(&mut live, "one", 1);
+    drop(live.process.take());
+    begin(&mut live, "one", 1);
+    live.stop();
+    assert_eq!(done(&live), "begin 1 \nend 1 true\n");
+    begin(&mut live, "one", 3);
+    drop(live.process.take());
+    begin(&mut live, "two", 5);
+    assert_eq!(
+        done(&live),
+        "begin 1 \nend 1 true\nresume 1 \nend 1 true\nbegin 2 \n"
+    );
+}
+
+#[test]
 fn a_shell_command_and_a_file_that_is_not_executable_are_refused() {
     let live = Live::on(Host::this());
     let (code, _, error) = run(live.town.on(0, &["live", "--on-show", CLIP]));

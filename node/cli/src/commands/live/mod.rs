@@ -25,6 +25,7 @@ use super::{
 use acme::Acme;
 use axum::http::Uri;
 use clap::{Arg, Args, builder::FalseyValueParser};
+use futures::future::OptionFuture;
 use hamlet_base::{
     error::{Failure, Kind},
     os::signals,
@@ -245,6 +246,8 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
         forwards_ports: forwarding.subscribe(),
     };
     let mut running = None;
+    let new_hook = |it| on_show::Hook::new(it, &arguments.folder.folder());
+    let mut hook = arguments.on_show.as_deref().map(new_hook);
     let channel = async {
         let (node, settings) =
             running.insert(arguments.start(http, address.port(), acme.as_ref()).await?);
@@ -255,7 +258,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
             }
         };
         tokio::select! {
-            ended = arguments.serve(node, settings, listener, &router, forwarding) => ended,
+            ended = arguments.serve(node, settings, listener, &router, forwarding, hook.as_mut()) => ended,
             never = renewal => never,
             () = node.parts().left.notified() => Ok(()),
         }
@@ -264,9 +267,11 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
         ended = channel => ended,
         interrupted = interrupted => interrupted.map_err(|error| Failure::new(Kind::Failed, error)),
     };
-    if let Some((node, _)) = running {
-        node.shutdown().await;
-    }
+    let shutdown = OptionFuture::from(running.map(|(node, _)| node.shutdown()));
+    tokio::join!(
+        shutdown,
+        OptionFuture::from(hook.map(on_show::Hook::finish))
+    );
     router.close().await;
     ended
 }
@@ -477,6 +482,7 @@ impl Arguments {
         listener: TcpListener,
         router: &Router,
         forwarding: watch::Sender<bool>,
+        hook: Option<&mut on_show::Hook>,
     ) -> Result<(), Failure> {
         let (folder, streaming) = (self.folder.folder(), &node.parts().streaming);
         let stream = addresses::own_stream(streaming)?;
@@ -586,7 +592,7 @@ impl Arguments {
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => never,
             never = router.follow(channel) => never,
-            never = on_show::follow(self.on_show.as_deref(), streaming, on_air) => never,
+            never = on_show::follow(hook, streaming, on_air) => never,
             never = main_link.renew(streaming) => never,
             never = checkup::run(streaming, channel) => never,
             never = checkup::watch_disk(&folder, channel) => never,
