@@ -48,15 +48,16 @@ export function mountChat({ ownUrl, servingUrl, fingerprint, isChannel }) {
   // A phone is turned, or shows its keyboard.
   new ResizeObserver(([{ target }]) => target.scrollTo(0, target.scrollHeight)).observe(byId("messages"));
   onSubmit("chat-form", async () => {
-    author.name = name.value;
     remember(AUTHOR, author);
-    const sent = text.value;
+    const [sent, sentAs] = [text.value, name.value];
     const ticket = new URL(ownUrl).searchParams.get("ticket");
-    const body = JSON.stringify({ ...author, text: sent });
+    const body = JSON.stringify({ ...author, name: sentAs, text: sent });
     await request(`${site}/chat?ticket=${ticket}`, { method: "POST", body }).catch(({ message }) => {
       throw new Error(translate(message) || message);
     });
+    remember(AUTHOR, Object.assign(author, { name: sentAs }));
     text.value = text.value.replace(sent, "");
+    byId("messages").scrollTop = byId("messages").scrollHeight;
     return "";
   });
 

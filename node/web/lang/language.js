@@ -22,7 +22,10 @@ const languageOf = (tag) => tag.split("-")[0].toLowerCase();
  */
 export async function loadLanguage(preferred) {
   [locale, catalogue] = ["en", new Map()];
-  const tag = preferred.find((it) => ["en", ...LANGUAGES].includes(languageOf(it))) ?? "en";
+  const known = preferred.filter((it) => ["en", ...LANGUAGES].includes(languageOf(it)));
+  // The catalogue has simplified Chinese, which is the last choice for a reader of traditional.
+  const isTraditional = /^zh-(TW|HK|MO|Hant)/i.test(known[0]);
+  const tag = known.find((it) => !isTraditional || languageOf(it) !== "zh") ?? known[0] ?? "en";
   if (languageOf(tag) === "en") return;
   const answer = await fetch(new URL(`${languageOf(tag)}.json`, import.meta.url)).catch(() => null);
   const entries = answer?.ok && (await answer.json().catch(() => null));

@@ -16,6 +16,7 @@ import { Recordings } from '../viewer/recordings.js';
 import { share } from '../viewer/share.js';
 import { showStatus } from '../viewer/status.js';
 import { offerTelevision } from '../viewer/television.js';
+import { scene } from '../viewer/viewing.js';
 import { way } from './way.js';
 
 const [video, stage, says] = ['video', 'stage', 'says'].map(byId);
@@ -70,12 +71,13 @@ function show(state) {
   if (!controls) return;
   const between = betweenShows(state);
   // During a dropout the last frame stays.
-  const isOver = Boolean(between) && state.about.phase !== 'interrupted';
+  const isOver = ['over', 'no show'].includes(scene(state));
+  stage.classList.toggle('still', scene(state) !== 'video');
   stage.classList.toggle('empty', isOver || !(video.src || video.firstChild || state.replay));
   stage.classList.toggle('between', isOver);
   document.body.classList.toggle('forbidden', Boolean(state.forbidden));
   byId('replay').hidden = !(timeline.kept || channel?.lastShow) || !(isOver || state.state === 'ended');
-  showStatus(video, state, isOver && channel?.nextShow ? `${channel.nextShow} ${t('It starts here by itself.')}` : between);
+  showStatus(video, state, timeline.isRewound, isOver && channel?.nextShow ? `${channel.nextShow} ${t('It starts here by itself.')}` : between);
   controls.show(state);
   if (sharing.feed) sharing.feed.isMuted = video.muted;
   sharing.show(state, video.readyState > 0);
@@ -102,7 +104,7 @@ if (ticket && !sharing.isDamaged) {
   url.searchParams.set('ticket', ticket);
   url.searchParams.set('player', playerNumber());
   const { feed } = sharing;
-  const mountLive = (onState, hls) => mountPlayer(video, { url: url.href, delayMs: DELAY_MS, onState, feed, sites: { others, first }, hls });
+  const mountLive = (onState, hls, paused) => mountPlayer(video, { url: url.href, delayMs: DELAY_MS, onState, feed, sites: { others, first }, hls, paused });
   const elements = { slider: byId('position'), elapsed: byId('elapsed'), live: byId('live') };
   // Scripts can ask it for its figures.
   window.player = timeline = new Timeline(video, { feed, channel, ownUrl: url.href, mountLive, onState: show, elements });

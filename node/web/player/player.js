@@ -56,7 +56,7 @@ const BOTTLENECKS = new Map([
   ["device", ["This device is too busy for the stream.", "Close other tabs and programs."]],
 ]);
 
-/// Plays `url` in `video` until `close` is called; with `hls`, by the browser's own player. Calls `onState` with the result of `state()` at every change and about five times a second:
+/// Plays `url` in `video` until `close` is called; with `hls`, by the browser's own player; with `paused`, only once the viewer starts it. Calls `onState` with the result of `state()` at every change and about five times a second:
 ///
 /// | field | meaning |
 /// | --- | --- |
@@ -84,8 +84,9 @@ const BOTTLENECKS = new Map([
 /// | `about` | the node's last answer to `live.json` |
 /// | `verified`, `sharing` | with a `feed` (`tab/feed.js`): whether all that the video element is fed is verified, and what the tab has got and given |
 /// | `unverified` | why it is not: the `link` names no source, the `browser` cannot check, or the `node` has no WebSocket; otherwise null |
-export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onState = () => {}, feed = null, sites, hls = false }) {
+export function mountPlayer(video, { url, delayMs = 1500, adaptive = true, onState = () => {}, feed = null, sites, hls = false, paused = false }) {
   const player = new Player(video, new Nodes(url, sites), delayMs / 1000, adaptive, onState, feed);
+  player.isHeld = paused;
   if (hls || !Source) player.playNatively();
   else player.run();
   return {
@@ -122,8 +123,13 @@ class Player {
       this.playout.onPlaying(this.session);
     });
     on("loadeddata", () => (this.firstPicture ??= now()));
-    on("play", () => this.playout.goLive(this.session));
+    on("play", () => {
+      this.isHeld = false;
+      this.playout.goLive(this.session);
+    });
     on("pause", () => {
+      // The viewer's pause outlasts a new connection.
+      this.isHeld = !video.ended;
       this.pausedAt = this.session?.wallClock(video.currentTime);
       this.tick();
     });
@@ -186,7 +192,7 @@ class Player {
     const { video } = this;
     // A playlist ends with its show, and the next show has its own.
     if (video.ended) return this.about.state === "playing" ? this.playNatively() : this.say("silent", this.about.says ?? "The show has ended.");
-    if (!video.error && (video.currentTime !== this.progress.at || (video.paused && (video.readyState > 0 || this.blocked)))) {
+    if (!video.error && (video.currentTime !== this.progress.at || (video.paused && (video.readyState > 0 || this.blocked || this.isHeld)))) {
       this.progress = { at: video.currentTime, since: now() };
       return video.paused ? this.say("paused", "Paused.") : this.say("playing");
     }
@@ -338,6 +344,7 @@ class Player {
   }
 
   async begin() {
+    if (this.isHeld) return;
     const heldBack = await autoplay(this.video);
     this.blocked = heldBack === "blocked";
     this.status.muted ||= heldBack === "muted";

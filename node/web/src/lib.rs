@@ -100,6 +100,7 @@ const ASSETS: &[(&str, &str)] = assets!["":
     "/viewer/status.js",
     "/viewer/storage.js",
     "/viewer/television.js",
+    "/viewer/viewing.js",
 ];
 
 /// The scripts that other sites embed, and what these import.

@@ -51,7 +51,7 @@ export class Replay {
   #keyframe = null;
   /** Where the next keyframe belongs, while it is loaded again in another quality. @type {number | null} */
   #splice = null;
-  /** Why nothing more comes, if nothing does. @type {{ state: string, message: string, forbidden?: boolean } | null} */
+  /** Why nothing more comes, if nothing does. @type {{ state: string, message: string, forbidden?: boolean, isGone?: boolean } | null} */
   #stop = null;
 
   /**
@@ -183,7 +183,7 @@ export class Replay {
         return { place: Number(answer.headers.get("x-hamlet-place")), bytes };
       }
       if (answer.headers.get("x-hamlet-show") === "missing") {
-        this.#stop = { state: "waiting", message: "This recording is hidden or was removed." };
+        this.#stop = { state: "waiting", message: "This recording is hidden or was removed.", isGone: true };
         this.#backoff.fail();
       } else if (answer.status === 204) this.#stop = { state: "ended", message: "The stored video ends here." };
       else {

@@ -2,6 +2,7 @@
 
 import { write } from "../channel/dom.js";
 import { locale, t } from "../lang/language.js";
+import { scene } from "../viewer/viewing.js";
 import { AUDIO } from "./qualities.js";
 
 /**
@@ -29,13 +30,12 @@ function ending(unixMs, nowUnixMs) {
  * What a channel's page says during a dropout and between shows; otherwise empty.
  * @param {State} state
  */
-export function betweenShows({ state, replay, about, now_unix_ms }) {
-  const isChannel = typeof about.title === "string";
-  if (replay || !isChannel || !["waiting", "stalled", "silent"].includes(state)) return "";
-  if (about.phase === "interrupted") return t("The show is interrupted. Please wait: it goes on here by itself.");
-  if (about.ended_unix_ms)
-    return `${ending(about.ended_unix_ms, now_unix_ms)} ${t("The next one starts here by itself.")}`;
-  return about.state === "waiting_for_stream" ? t("Nobody is live yet. The video starts here by itself.") : "";
+export function betweenShows(state) {
+  const shown = scene(state);
+  if (shown === "interrupted") return t("The show is interrupted. Please wait: it goes on here by itself.");
+  if (shown === "no show") return t("Nobody is live yet. The video starts here by itself.");
+  if (shown !== "over") return "";
+  return `${ending(Number(state.about.ended_unix_ms), state.now_unix_ms)} ${t("The next one starts here by itself.")}`;
 }
 
 /** @typedef {import("./feed.js").Rendition} Rendition */

@@ -1,14 +1,13 @@
-// Moves between the live stream and stored video: the slider, the signed time, and the button "Live".
+// Drives the viewer's state machine: it mounts the live player or that of a recording, and shows the slider and the button "Live".
 
 import { duration, write } from "../channel/dom.js";
 import { dateLocales, t } from "../lang/language.js";
 import { autoplay, Source } from "../player-buffer.js";
+import { isOnAir, isRunning, LIVE, step } from "../viewer/viewing.js";
 import { HlsReplay, playlistOf, playsHls } from "./hls-replay.js";
 import { Ladder } from "./ladder.js";
 import { Replay } from "./replay.js";
 
-/** What is this near to the end of a running show is watched live. */
-const NEAR_LIVE_MS = 4000;
 const STEP_MS = 10_000;
 
 /**
@@ -36,12 +35,13 @@ const STEP_MS = 10_000;
  * @property {number | null} [now_unix_ms] The node's clock.
  * @property {number | null} frames
  * @property {boolean} [replay]
+ * @property {boolean} [isGone] Whether the recording is hidden or removed.
  * @property {boolean} [forbidden] Whether the node refuses the ticket.
  *
  * @typedef {{ state: () => State, close: () => void, goLive?: () => void, seek?: (unixMs: number) => boolean }} Player
  * @typedef {object} Options
  * @property {import("./feed.js").Feed | null} feed
- * @property {(onState: () => void, hls: boolean) => Player} mountLive
+ * @property {(onState: () => void, hls: boolean, paused: boolean) => Player} mountLive
  * @property {import("../channel/channel.js").Channel | null} channel
  * @property {string} ownUrl The `live.mp4` of the page's own node.
  * @property {(state: State) => void} onState
@@ -56,12 +56,6 @@ export function timeOfDay(unixMs) {
     timeStyle: "medium",
   });
 }
-
-/**
- * A channel knows of a show's end before its stream counts as silent.
- * @param {About} about
- */
-const isOnAir = (about) => about.state === "playing" && !about.ended_unix_ms;
 
 /**
  * Where the slider stands, and the text beside it. Between shows that is the beginning of the last one.
@@ -81,11 +75,8 @@ export class Timeline {
   #options;
   /** @type {Player | null} */
   #player = null;
-  /** The show that is replayed. @type {About["kept"]} */
-  #replayed = null;
+  #viewing = LIVE;
   #isDragged = false;
-  /** Whether the viewer has paused. The element's own flag is also set while a new source loads. */
-  #isPaused = false;
   /** Whether a television set plays, or is being chosen. */
   #isRemote = false;
   #ladder = new Ladder();
@@ -113,15 +104,13 @@ export class Timeline {
       event.preventDefault();
       this.step(steps);
     });
-    for (const change of ["play", "pause"]) {
-      video.addEventListener(change, () => {
-        this.#isPaused = change === "pause";
-      });
-    }
+    // The element's own flag is also set while a new source loads, and at the end of a playlist.
+    video.addEventListener("pause", () => video.ended || this.#tell("paused"));
+    video.addEventListener("play", () => this.#tell("played"));
     live.addEventListener("click", () => this.goLive());
     addEventListener("pagehide", () => this.#leave());
     addEventListener("pageshow", () => this.#comeBack?.());
-    this.goLive();
+    this.#mountLive();
   }
 
   /** @returns {State | undefined} */
@@ -165,41 +154,65 @@ export class Timeline {
 
   close() {
     const player = this.#player;
-    [this.#player, this.#replayed, this.#comeBack] = [null, null, null];
+    [this.#player, this.#comeBack] = [null, null];
     player?.close();
   }
 
   /** A page in the back/forward cache would keep its connections, and so its seat and its place in the audience. */
   #leave() {
-    const [state, kept] = [this.state(), this.#replayed];
+    const [state, { isStored, show, unixMs }] = [this.state(), this.#viewing];
     if (!state) return;
     this.close();
     this.#comeBack = () =>
-      kept ? this.#replay(state.source_unix_ms ?? 0, kept, new URL(state.url), state.about) : this.goLive();
+      isStored && show ? this.#replay(unixMs ?? 0, show, new URL(state.url), state.about) : this.#mountLive();
+  }
+
+  #mountLive() {
+    this.close();
+    this.#offerAirPlay(new URL(this.#options.ownUrl));
+    this.#player = this.#options.mountLive(() => this.#show(), this.#isRemote, this.#viewing.isPaused);
+  }
+
+  /**
+   * Hands the state machine an input, and carries out what it wants.
+   * @param {import("../viewer/viewing.js").Input} input
+   */
+  #tell(input, state = this.state()) {
+    if (!state) return null;
+    const [before, { channel, ownUrl }] = [this.#viewing, this.#options];
+    const about = this.canReplay ? state.about : { ...state.about, kept: null };
+    const [viewing, action] = step(before, input, { ...state, about });
+    this.#viewing = viewing;
+    if (action === "live" && before.isStored) this.#mountLive();
+    else if (typeof action === "string") {
+      this.#player?.goLive?.();
+      this.#video.play().catch(() => {});
+    } else if (action && !(before.show?.number === action.show.number && this.#player?.seek?.(action.unixMs))) {
+      // If the streamer's node records, it alone says what is public.
+      const url = new URL(channel?.about?.shows ? ownUrl : state.url);
+      if (action.show.number) url.searchParams.set("show", String(action.show.number));
+      this.#replay(action.unixMs, action.show, url, state.about);
+    }
+    return action;
   }
 
   goLive() {
-    if (this.#player?.goLive) {
-      this.#player.goLive();
-      this.#video.play().catch(() => {});
-      return;
-    }
-    this.close();
-    this.#offerAirPlay(new URL(this.#options.ownUrl));
-    this.#player = this.#options.mountLive(() => this.#show(), this.#isRemote);
+    this.#tell("live");
   }
 
   /** What can be replayed. */
   get kept() {
-    const state = this.state();
-    const isEarlier = this.#replayed && this.#replayed.number !== state?.about.kept?.number;
-    return (this.canReplay && (isEarlier ? this.#replayed : state?.about.kept)) || null;
+    return this.#viewing.show;
   }
 
   /** Whether it replays the show that is live now. */
   get isRewound() {
-    const state = this.state();
-    return Boolean(state?.replay && isOnAir(state.about) && this.#replayed?.number === state.about.kept?.number);
+    return this.#viewing.isStored && isRunning(this.kept, this.state()?.about ?? {});
+  }
+
+  /** Whether the viewer has paused, and not the browser. */
+  get isPaused() {
+    return this.#viewing.isPaused;
   }
 
   /**
@@ -207,40 +220,30 @@ export class Timeline {
    * @param {About["kept"]} [kept]
    */
   playFrom(unixMs, kept) {
-    this.#isPaused = false;
+    this.#tell("played");
     this.seek(unixMs, kept);
   }
 
   /**
    * What is paused stays so, unless this leads to the live edge.
    * @param {number} unixMs
-   * @param {About["kept"]} kept
+   * @param {About["kept"]} show
    */
-  seek(unixMs, kept = this.kept) {
-    const [{ channel, ownUrl }, state] = [this.#options, this.state()];
-    if (!kept || !state) return;
-    // If the streamer's node records, it alone says what is public.
-    const [about, url] = [state.about, new URL(channel?.about?.shows ? ownUrl : state.url)];
-    if (kept.number) url.searchParams.set("show", String(kept.number));
-    const isRunning = about.state === "playing" && kept.number === about.kept?.number;
-    if (isRunning && unixMs > kept.to_unix_ms - NEAR_LIVE_MS) return this.goLive();
-    this.#replay(unixMs, kept, url, about);
+  seek(unixMs, show = this.kept) {
+    if (show) this.#tell({ unixMs, show });
   }
 
   /**
-   * @param {number} unixMs
+   * @param {number} atUnixMs
    * @param {NonNullable<About["kept"]>} kept
    * @param {URL} url
    * @param {About} about
    */
-  #replay(unixMs, kept, url, about) {
+  #replay(atUnixMs, kept, url, about) {
     const { feed } = this.#options;
-    const atUnixMs = Math.min(Math.max(unixMs, kept.from_unix_ms), kept.to_unix_ms);
-    if (kept.number === this.#replayed?.number && this.#player?.seek?.(atUnixMs)) return;
     this.close();
-    this.#replayed = kept;
     this.#offerAirPlay(url);
-    const start = () => this.#isPaused || autoplay(this.#video);
+    const start = () => this.isPaused || autoplay(this.#video);
     const options = { url, about, atUnixMs, start, onState: () => this.#show() };
     this.#player =
       feed && this.#canVerify
@@ -261,17 +264,12 @@ export class Timeline {
 
   /** Plays on from the frame at which it was paused, if that is stored. A recording that has ended begins anew. */
   resume() {
-    const state = this.state();
-    if (state?.replay && state.state === "ended") this.playFrom(0);
-    else if (this.kept && !state?.replay && state?.source_unix_ms) this.playFrom(state.source_unix_ms);
-    else this.#video.play().catch(() => {});
+    this.#tell("resume");
   }
 
   #show() {
     const state = this.state();
-    if (!state) return;
-    // At a higher speed, it has caught up. A playlist ends earlier than the show.
-    if (state.state === "ended" && state.verified && this.isRewound) return this.goLive();
+    if (!state || this.#tell("report", state)) return;
     const [{ slider, elapsed, live }, { kept }] = [this.#options.elements, this];
     slider.hidden = elapsed.hidden = !kept;
     live.hidden = !(kept && isOnAir(state.about)) && !state.replay;

@@ -43,6 +43,8 @@ for (const language of LANGUAGES) {
       ...foreignSentences().filter((sentence) => !translate(sentence.replace(/\{\w+\}/g, "7"))),
     ];
     assert.deepEqual(missing, []);
+    const room = readFileSync(new URL("../../channel/src/chat/room.rs", FOLDER), "utf8");
+    assert.ok(room.includes(`"${entries.Streamer}"`), "the badge is no name for a viewer");
     const said = new Set([...ownTexts(), ...foreignSentences()].map(shape));
     assert.deepEqual(
       Object.keys(entries).filter((key) => !said.has(shape(key))),
@@ -55,6 +57,8 @@ for (const language of LANGUAGES) {
 test("a viewer loads the first language that there is, and no file for English", async (context) => {
   assert.deepEqual(await speak(context, "ja", "pt-BR", "de"), ["pt.json"]);
   assert.deepEqual([locale, t("Show {number}", { number: 3 })], ["pt-BR", "Transmissão 3"]);
+  assert.deepEqual(await speak(context, "zh-TW", "zh"), ["zh.json"]);
+  assert.deepEqual(await speak(context, "zh-TW", "zh", "en"), []);
   assert.deepEqual(await speak(context, "en-GB", "de"), []);
   assert.equal(t("Show {number}", { number: "$& {x}" }), "Show $& {x}");
 });

@@ -152,6 +152,8 @@ export class Controls {
     const video = this.#video;
     if (video.muted && video.volume === 0) this.#setVolume(0.5);
     else video.muted = !video.muted;
+    // A click lets a video start that the browser has held back.
+    if (video.paused && video.readyState > 0 && !video.ended && !this.#timeline.isPaused) this.#timeline.resume();
   }
 
   #toggleFull() {

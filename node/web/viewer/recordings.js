@@ -1,6 +1,7 @@
 // Recordings on the page: the one that the address names, where the viewer left each, their speed, and links to a moment.
 
 import { byId, duration, field, write } from "../channel/dom.js";
+import { readLink } from "../channel/link.js";
 import { t } from "../lang/language.js";
 import { share } from "./share.js";
 import { notice } from "./status.js";
@@ -50,6 +51,11 @@ export class Recordings {
     this.#channel = channel;
     this.#stream = stream;
     this.#wanted = link.show ? link : null;
+    addEventListener("popstate", () => {
+      const named = readLink(location.href);
+      if (named.show) this.#wanted = named;
+      else timeline.goLive();
+    });
     byId("replay").onclick = () => this.play(channel?.lastShow);
     byId("moment").onclick = () => share(`?show=${timeline.kept?.number}&t=${this.#second}`);
   }
@@ -71,9 +77,12 @@ export class Recordings {
     if (this.#wanted) return this.#playWanted(state, this.#wanted);
     const kept = state.replay ? this.#timeline.kept : null;
     const [search, speed] = [kept?.number ? `?show=${kept.number}` : "", Number(field("speed").value)];
-    // A reload then resumes.
-    if (search !== location.search && (search || /[?&]show=/.test(location.search)))
-      history.replaceState(null, "", location.pathname + search + location.hash);
+    // A reload then resumes, and Back leads from a recording to the live stream.
+    const wasLive = !/[?&]show=/.test(location.search);
+    const change = wasLive && !this.#timeline.isRewound ? "pushState" : "replaceState";
+    if (search !== location.search && (search || !wasLive))
+      history[change](null, "", location.pathname + search + location.hash);
+    if (!kept) field("speed").value = "1";
     byId("speed").hidden = !kept;
     byId("moment").hidden = !search;
     if (!kept || !state.source_unix_ms) return;

@@ -42,9 +42,10 @@ export function explain({ state, message, note }) {
 /**
  * @param {HTMLVideoElement} video
  * @param {State} state
+ * @param {boolean} isRewound
  * @param {string} between What to say between shows.
  */
-export function showStatus(video, state, between) {
+export function showStatus(video, state, isRewound, between) {
   const plays = state.state === "playing" || state.state === "paused";
   if (performance.now() > noticeUntil) {
     const isAudio = video.readyState > 1 && !video.videoWidth;
@@ -57,6 +58,6 @@ export function showStatus(video, state, between) {
   const seconds = typeof delayMs === "number" && (delayMs / 1000).toLocaleString(locale, digits);
   write(byId("delay"), seconds ? t("{seconds} s behind live", { seconds }) : "");
   const replay = state.replay && [t("Replay of {time}", { time: timeOfDay(state.source_unix_ms ?? 0) })];
-  if (replay && state.about.state === "playing") replay.push(t("the show is live now"));
+  if (replay && isRewound) replay.push(t("the show is live now"));
   write(byId("time"), replay ? replay.join(" · ") : plays ? translate(state.shortage) : "");
 }

@@ -40,6 +40,8 @@ const MAX_SLOW_S: u16 = 600;
 const MAX_BANS: usize = 1_000;
 /// The authors of this many messages are remembered, so that the streamer can ban during a flood.
 const AUTHORS: usize = 10 * LENGTH;
+/// The streamer's badge, in all languages of the page.
+const BADGES: [&str; 5] = ["Streamer", "صاحب البث", "Diffuseur", "Ведучий", "主播"];
 
 /// What a viewer sends.
 #[derive(Deserialize)]
@@ -85,6 +87,8 @@ pub enum Refusal {
     TooSoon(u64),
     #[error("The chat is too busy; try again in a moment.")]
     Busy,
+    #[error("The chat is off.")]
+    Off,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -262,11 +266,8 @@ impl Room {
     ) -> Result<(), Refusal> {
         let name = line(&post.name, MAX_NAME).ok_or(Refusal::Name)?;
         let text = line(&post.text, MAX_TEXT).ok_or(Refusal::Text)?;
-        if [streamer, "streamer"]
-            .map(skeleton)
-            .iter()
-            .any(|it| !it.is_empty() && *it == skeleton(&name))
-        {
+        let mut reserved = BADGES.into_iter().chain([streamer]).map(skeleton);
+        if reserved.any(|it| !it.is_empty() && it == skeleton(&name)) {
             return Err(Refusal::Reserved);
         }
         let hash = Domain::Payload.hash_one(post.token.as_bytes());

@@ -149,17 +149,14 @@ pub(super) async fn post(
         ));
     }
     let channel = streaming.own_channel()?;
-    let Err(why) = channel.chat()?.post(
-        channel.now_unix_ms(),
-        &channel.name(),
-        &read(body)?,
-        from.map(|it| it.0.0),
-    ) else {
+    let (now, name, post) = (channel.now_unix_ms(), channel.name(), read(body)?);
+    let room = channel.chat().map_err(|_| Refusal::Off);
+    let Err(why) = room.and_then(|mut it| it.post(now, &name, &post, from.map(|it| it.0.0))) else {
         return Ok(StatusCode::NO_CONTENT.into_response());
     };
     let status = match why {
         Refusal::Name | Refusal::Reserved | Refusal::Text => StatusCode::UNPROCESSABLE_ENTITY,
-        Refusal::Banned | Refusal::Muted(_) => StatusCode::FORBIDDEN,
+        Refusal::Banned | Refusal::Muted(_) | Refusal::Off => StatusCode::FORBIDDEN,
         Refusal::TooSoon(_) | Refusal::Busy => StatusCode::TOO_MANY_REQUESTS,
     };
     sleep(REFUSAL_DELAY).await;

@@ -19,6 +19,7 @@ mod recipes;
 mod recordings;
 mod replay;
 mod rival;
+mod second_events;
 mod secrets;
 mod shows;
 mod stored;
