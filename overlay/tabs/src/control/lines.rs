@@ -19,7 +19,9 @@ const MOST_REPORTED: f64 = 1.3;
 const WAIT: Duration = Duration::from_secs(1);
 /// Reports within this time from over two thirds of the viewers show the uplink, and no line.
 const TOGETHER: Duration = Duration::from_secs(8);
-const RESTS: Backoff = Backoff::new(8, 8);
+const RESTS: Backoff = Backoff::new(8, 60);
+/// Qualities are far apart, so a tab loses more while it waits for a better one.
+const RESTS_AMONG_QUALITIES: Backoff = Backoff::new(4, 8);
 /// A limit that is forgotten wrongly stalls its viewer for some seconds.
 const KEPT: Backoff = Backoff::new(45, 900);
 /// A probe that has shown nothing in this time gives way to the next.
@@ -34,15 +36,17 @@ struct Line {
     kept: Backoff,
 }
 
-const UNKNOWN: Line = Line {
-    report: None,
-    reported_at: Time::ZERO,
-    estimate: Estimate::unknown(RESTS),
-    confirmed_at: Time::ZERO,
-    kept: KEPT,
-};
-
 impl Line {
+    fn of(path: &Path) -> Line {
+        Line {
+            report: None,
+            reported_at: Time::ZERO,
+            estimate: Estimate::unknown(path.rendition.map_or(RESTS_AMONG_QUALITIES, |_| RESTS)),
+            confirmed_at: Time::ZERO,
+            kept: KEPT,
+        }
+    }
+
     /// A report counts after this wait, or not at all.
     fn update(&mut self, now: Time, report: Option<f64>, wait: Option<Duration>) {
         let since = self.report.map_or(now, |it| it.0);
@@ -82,7 +86,7 @@ impl Lines {
             let most = MOST_REPORTED * path.stream;
             let report = path.report.map(|it| it.min(most)).or(stranded);
             let report = report.filter(|_| path.stream > 0.0 && path.best.is_some());
-            if let Some(mut line) = before.remove(&id).or(report.map(|_| UNKNOWN)) {
+            if let Some(mut line) = before.remove(&id).or(report.map(|_| Line::of(path))) {
                 let wait = match path.rendition {
                     Some(_) => (!is_uplink_in_doubt && !is_common).then_some(WAIT),
                     None => Some(Duration::ZERO),
