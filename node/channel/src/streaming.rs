@@ -15,7 +15,10 @@ use hamlet_base::{
 };
 use hamlet_overlay::network::{genesis::Network, view::StreamNumber};
 use hamlet_peer::{
-    config::uri::{self, StreamUri, WrongStream},
+    config::{
+        Origin,
+        uri::{self, StreamUri, WrongStream},
+    },
     driver::{PeerHandle, PeerStatus, Stopped, tally::Tally},
     storage::data::Folder,
 };
@@ -104,6 +107,14 @@ impl Streaming {
         let text = "this node has no channel; run it with `hamlet live`";
         self.channel()
             .ok_or_else(|| Failure::new(Kind::Refused, text))
+    }
+
+    /// Makes this the site that the channel's links, tickets and chat name.
+    pub fn set_site(&self, site: &Origin) -> Result<(), Failure> {
+        let is_new = self.tickets().site().is_ok_and(|before| before != *site);
+        self.own_channel()?.note_site(site, is_new);
+        self.tickets().set_site(site.clone());
+        Ok(())
     }
 
     /// Lets the rate of the channel's stream follow what its viewers can get.

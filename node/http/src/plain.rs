@@ -6,7 +6,8 @@ use crate::{
 };
 use axum::{
     extract::{ConnectInfo, Request, State},
-    http::{HeaderMap, StatusCode, Uri, header, uri::Authority},
+    http::{HeaderMap, StatusCode, header, uri::Authority},
+    middleware::Next,
     response::{IntoResponse, Redirect, Response},
 };
 use hamlet_base::error::Kind;
@@ -20,6 +21,10 @@ use std::{
 #[derive(Clone, Copy)]
 pub(super) struct Encrypted;
 
+/// Marks a plain request from another host to a server that has a certificate.
+#[derive(Clone, Copy)]
+pub(super) struct Upgradable;
+
 /// Marks a request that has crossed the Internet unencrypted, unless `--plain-http` allows that.
 #[derive(Clone, Copy)]
 pub struct Exposed;
@@ -30,6 +35,8 @@ pub struct Route {
     /// Whether a reverse proxy that does not say is taken to speak HTTPS.
     pub proxy_encrypts: bool,
     pub allows_plain_http: bool,
+    /// Whether the certificate names only the public address of a NAT, which its LAN may not reach. Plain HTTP within the LAN is then not redirected.
+    pub serves_lan_plainly: bool,
 }
 
 impl Route {
@@ -82,10 +89,20 @@ pub fn refusal_of_link() -> Refused {
     with_status(StatusCode::FORBIDDEN, Kind::Refused, text)
 }
 
-/// Sends a client to the same address with HTTPS.
-pub(super) async fn redirect(headers: HeaderMap, uri: Uri) -> Response {
-    let path = uri.path_and_query().map_or("/", |it| it.as_str());
-    match host(&headers) {
+/// Middleware that sends what is [`Upgradable`] to the same address with HTTPS.
+pub(super) async fn redirect(
+    State(route): State<Arc<Route>>,
+    ConnectInfo(from): ConnectInfo<SocketAddr>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if request.extensions().get::<Upgradable>().is_none()
+        || route.serves_lan_plainly && !route.is_exposed(from.ip(), request.headers())
+    {
+        return next.run(request).await;
+    }
+    let path = request.uri().path_and_query().map_or("/", |it| it.as_str());
+    match host(request.headers()) {
         Some(host) => Redirect::temporary(&format!("https://{host}{path}")).into_response(),
         None => StatusCode::BAD_REQUEST.into_response(),
     }
@@ -124,6 +141,7 @@ mod tests {
                 proxies: TrustedProxies::new(vec!["10.0.0.1/32".parse().unwrap()]),
                 proxy_encrypts,
                 allows_plain_http: false,
+                serves_lan_plainly: false,
             };
             let lines = headers.lines().filter_map(|it| it.split_once(": "));
             let map = lines.map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));

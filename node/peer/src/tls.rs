@@ -23,6 +23,8 @@ use tokio_rustls::{
         ServerConfig,
         crypto::aws_lc_rs,
         pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+        server::{ClientHello, ResolvesServerCert},
+        sign::CertifiedKey,
     },
 };
 
@@ -32,8 +34,10 @@ const LOOK: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_secs(60);
 /// The first byte of TLS.
 const HANDSHAKE: u8 = 0x16;
+/// The protocol that a certificate authority names when it checks the challenge TLS-ALPN-01 (RFC 8737).
+const ACME: &[u8] = b"acme-tls/1";
 
-fn read(files: &CertificateFiles) -> Result<TlsAcceptor, Failure> {
+fn read(files: &CertificateFiles) -> Result<Arc<CertifiedKey>, Failure> {
     let wrong = |path: &PathBuf, error: &dyn std::fmt::Display| {
         let text = format!(
             "{}: {error}; name PEM files that the node may read",
@@ -52,13 +56,9 @@ fn read(files: &CertificateFiles) -> Result<TlsAcceptor, Failure> {
     }
     let key = PrivateKeyDer::from_pem_file(&files.key);
     let key = key.map_err(|error| wrong(&files.key, &error))?;
-    let provider = Arc::new(aws_lc_rs::default_provider());
-    let mut config = ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
-        .map_err(|error| wrong(&files.certificate, &error))?;
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(Arc::new(config).into())
+    let certified = CertifiedKey::from_der(chain, key, &aws_lc_rs::default_provider());
+    let certified = certified.map_err(|error| wrong(&files.certificate, &error))?;
+    Ok(certified.into())
 }
 
 /// When the files were last changed.
@@ -72,43 +72,123 @@ pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
-/// The certificate in a pair of files, which may be replaced while the node runs.
-pub struct Certificate(watch::Receiver<TlsAcceptor>);
+#[derive(Debug, Default)]
+struct Keys {
+    own: Option<Arc<CertifiedKey>>,
+    challenge: Option<Arc<CertifiedKey>>,
+}
+
+#[derive(Debug)]
+struct Resolver(watch::Receiver<Keys>);
+
+impl ResolvesServerCert for Resolver {
+    /// By ALPN alone: browsers send no server name for an IP address.
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        match hello.alpn().is_some_and(|named| named.eq([ACME])) {
+            true => self.0.borrow().challenge.clone(),
+            false => self.0.borrow().own.clone(),
+        }
+    }
+}
+
+/// Gives servers their [`Certificate`], and replaces or withdraws it while they run. At first it has none.
+#[derive(Clone, Default)]
+pub struct Keyring(watch::Sender<Keys>);
+
+impl Keyring {
+    /// # Errors
+    /// If the cryptography lacks what TLS needs.
+    pub fn certificate(&self) -> Result<Certificate, Failure> {
+        let mut config = ServerConfig::builder_with_provider(aws_lc_rs::default_provider().into())
+            .with_safe_default_protocol_versions()
+            .map_err(|error| Failure::new(Kind::Failed, error))?
+            .with_no_client_auth()
+            .with_cert_resolver(Arc::new(Resolver(self.0.subscribe())));
+        config.alpn_protocols = vec![b"http/1.1".to_vec(), ACME.to_vec()];
+        Ok(Certificate {
+            keys: self.0.subscribe(),
+            acceptor: Arc::new(config).into(),
+        })
+    }
+
+    /// Serves the certificate in these files from now on. It blocks.
+    ///
+    /// # Errors
+    /// If they are no certificate with its key. The one before then stays.
+    #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+    pub fn load(&self, files: &CertificateFiles) -> Result<(), Failure> {
+        let own = Some(read(files)?);
+        self.0.send_modify(|keys| keys.own = own);
+        Ok(())
+    }
+
+    pub fn withdraw(&self) {
+        self.0.send_modify(|keys| *keys = Keys::default());
+    }
+
+    /// Shows this certificate to an authority that checks the challenge TLS-ALPN-01, and to nobody else.
+    ///
+    /// # Errors
+    /// If the key cannot sign.
+    pub fn set_challenge(
+        &self,
+        certificate: CertificateDer<'static>,
+        key: &PrivateKeyDer<'_>,
+    ) -> Result<(), Failure> {
+        let key = aws_lc_rs::sign::any_supported_type(key);
+        let key = key.map_err(|error| Failure::new(Kind::Failed, error))?;
+        // `from_der` would reject the challenge's critical extension.
+        let challenge = Some(CertifiedKey::new(vec![certificate], key).into());
+        self.0.send_modify(|keys| keys.challenge = challenge);
+        Ok(())
+    }
+}
+
+/// What a server shows to its clients. It may change while the node runs.
+#[derive(Clone)]
+pub struct Certificate {
+    keys: watch::Receiver<Keys>,
+    acceptor: TlsAcceptor,
+}
 
 impl Certificate {
+    /// The one in a pair of files, which are read again when they change.
+    ///
     /// # Errors
     /// If the files are no certificate with its key.
     #[expect(clippy::disallowed_methods, reason = "only at the start")]
     pub fn read(files: CertificateFiles) -> Result<Certificate, Failure> {
-        let known = changed(&files);
-        let (sender, acceptor) = watch::channel(read(&files)?);
-        spawn_vital("the certificate", follow(files, known, sender));
-        Ok(Certificate(acceptor))
+        let (known, keyring) = (changed(&files), Keyring::default());
+        keyring.load(&files)?;
+        let certificate = keyring.certificate()?;
+        spawn_vital("the certificate", follow(files, known, keyring));
+        Ok(certificate)
+    }
+
+    /// Whether there is one now.
+    pub fn is_there(&self) -> bool {
+        self.keys.borrow().own.is_some()
     }
 
     /// The acceptor for a new connection.
     pub fn acceptor(&self) -> TlsAcceptor {
-        self.0.borrow().clone()
+        self.acceptor.clone()
     }
 }
 
 /// Reads the files again whenever they have changed, for as long as the certificate is used.
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-async fn follow(
-    files: CertificateFiles,
-    mut known: [Option<SystemTime>; 2],
-    acceptor: watch::Sender<TlsAcceptor>,
-) {
+async fn follow(files: CertificateFiles, mut known: [Option<SystemTime>; 2], keyring: Keyring) {
     let mut failed: Option<(_, Instant)> = None;
-    while timeout(LOOK, acceptor.closed()).await.is_err() {
+    while timeout(LOOK, keyring.0.closed()).await.is_err() {
         let (looked, again) = (files.clone(), files.clone());
         let now = blocking(move || changed(&looked)).await;
         if now == known || failed.is_some_and(|(then, at)| then == now && at.elapsed() < RETRY) {
             continue;
         }
-        match blocking(move || read(&again)).await {
-            Ok(new) => {
-                acceptor.send_replace(new);
+        let keyring = keyring.clone();
+        match blocking(move || keyring.load(&again)).await {
+            Ok(()) => {
                 known = now;
                 tracing::info!(certificate = %files.certificate.display(), "a new certificate");
             }
@@ -230,7 +310,7 @@ mod tests {
         let (heard, ()) = tokio::join!(hears(at, first), serve(&mut secured));
         assert_eq!(heard.unwrap(), "hello");
         let second = renew(&files);
-        secured.0.changed().await.unwrap();
+        secured.keys.changed().await.unwrap();
         let (heard, ()) = tokio::join!(hears(at, second), serve(&mut secured));
         assert_eq!(heard.unwrap(), "hello");
         let key = folder.path().join("nothing");

@@ -23,6 +23,8 @@ pub const DELAY_MS: &str = "(async () => {
     return delays.sort((a, b) => a - b)[12];
 })()";
 
+pub const ACME_DIRECTORY: &str = "HAMLET_ACME_DIRECTORY";
+
 pub struct Live {
     pub process: Option<Process>,
     /// What it has printed.
@@ -66,6 +68,10 @@ impl Live {
             }
         } else if self.maps_ports {
             command.env_remove("HAMLET_NO_UPNP");
+        }
+        // No test may come near the real certificate authority.
+        if !self.host.variables.iter().any(|it| it.0 == ACME_DIRECTORY) {
+            command.env(ACME_DIRECTORY, "https://localhost:14000/dir");
         }
         self.host.runs(command)
     }

@@ -38,17 +38,25 @@ impl Viewer {
 
     /// The same on another host.
     pub async fn on(host: &Host, link: &str, early: &str) -> Viewer {
-        Viewer::with(host, &[], link, early).await
+        Viewer::with(host, Command::new(tool("chromium")), link, early).await
     }
 
     /// The same with a browser that accepts any certificate.
     pub async fn trusting(host: &Host, link: &str, early: &str) -> Viewer {
-        Viewer::with(host, &["--ignore-certificate-errors"], link, early).await
+        let mut chromium = Command::new(tool("chromium"));
+        chromium.arg("--ignore-certificate-errors");
+        Viewer::with(host, chromium, link, early).await
     }
 
-    async fn with(host: &Host, options: &[&str], link: &str, early: &str) -> Viewer {
-        let mut chromium = Command::new(tool("chromium"));
-        chromium.args(options);
+    /// The same with one that trusts the root certificates in `.pki/nssdb` of this home folder.
+    pub async fn with_roots(host: &Host, home: &Path, link: &str) -> Viewer {
+        let mut chromium = Command::new(tool("env"));
+        chromium.arg(format!("HOME={}", home.display()));
+        chromium.arg(tool("chromium"));
+        Viewer::with(host, chromium, link, SMALL).await
+    }
+
+    async fn with(host: &Host, chromium: Command, link: &str, early: &str) -> Viewer {
         let command = host.runs(chromium);
         let words = [command.get_program()]
             .into_iter()

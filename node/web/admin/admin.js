@@ -27,7 +27,12 @@ const ONCE = "once-";
  * @property {boolean | null} adaptive_rate
  * @property {number | null} free_bytes
  * @property {boolean} reached_from_outside
- * @property {string} outside
+ * @property {string} outside Who can reach the channel, and what to do next.
+ * @property {{ has_failed: boolean }} reach
+ * @property {string | null} lan Its site in the LAN, if the LAN may not reach the other.
+ * @property {boolean} is_asked Whether the streamer has yet to answer.
+ * @property {string | null} if_certified What follows if it gets a certificate for its IP address; null if it cannot.
+ * @property {boolean | null} accepts_terms
  * @property {string | null} caution What limits a link without HTTPS.
  * @property {string | null} if_forwarded What follows if the router forwards the ports; null if there is none.
  * @property {boolean | null} forwards_ports Null until the streamer has answered.

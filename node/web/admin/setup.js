@@ -1,7 +1,7 @@
-// What it takes to go live: the stream key, a preview, the consent to forward ports, and whether outsiders can connect.
+// What it takes to go live: the stream key, a preview, the consent to forward ports and to get a certificate, and whether outsiders can connect.
 
 import { byId, field, make, report, write } from "../channel/dom.js";
-import { ownAddressOf } from "./sharing.js";
+import { addressOf, ownAddressOf } from "./sharing.js";
 
 /** Where the preview is loaded from. */
 let embed = "";
@@ -27,27 +27,42 @@ function togglePreview() {
 export function mountSetup(change) {
   byId("show-key").onclick = () => report(byId("key-says"), () => toggleKey(change));
   byId("show-preview").onclick = togglePreview;
-  const answer = (/** @type {string} */ says, /** @type {boolean} */ isAllowed) =>
-    report(byId(says), async () => void (await change({ forward_ports: isAllowed })));
-  byId("consent-yes").onclick = () => answer("consent-says", true);
-  byId("consent-no").onclick = () => answer("consent-says", false);
-  byId("forward-ports").onchange = () => answer("forward-says", field("forward-ports").checked);
+  const answer = (/** @type {string} */ says, /** @type {object} */ given, done = "") =>
+    report(byId(says), () => change(given).then(() => done));
+  byId("consent-yes").onclick = () => answer("consent-says", { open: true });
+  byId("consent-no").onclick = () => answer("consent-says", { open: false });
+  byId("forward-ports").onchange = () => answer("forward-says", { forward_ports: field("forward-ports").checked });
+  byId("certificate").onchange = () => answer("forward-says", { certificate: field("certificate").checked });
+  byId("try-again").onclick = () =>
+    answer("forward-says", { certificate: true }, "Asked again. That takes up to a minute.");
 }
 
 /** @param {import("./admin.js").Overview} overview */
 export function showSetup(overview) {
-  const { reached_from_outside: isReached, outside } = overview;
-  const { if_forwarded: ifForwarded, forwards_ports: forwards } = overview;
-  byId("consent").hidden = !ifForwarded || forwards !== null;
-  write(byId("if-forwarded"), ifForwarded ?? "");
+  const { reached_from_outside: isReached, outside, reach } = overview;
+  const { if_forwarded: ifForwarded, if_certified: ifCertified } = overview;
+  byId("consent").hidden = !overview.is_asked;
+  write(byId("question"), ifForwarded ? "Open this channel to the Internet?" : "Give this channel an https link?");
+  write(byId("if-agreed"), `${ifForwarded ?? ""} ${ifCertified ?? ""}`);
   byId("forwarding").hidden = !ifForwarded;
-  field("forward-ports").checked = Boolean(forwards);
+  field("forward-ports").checked = Boolean(overview.forwards_ports);
+  byId("certifying").hidden = !ifCertified;
+  field("certificate").checked = Boolean(overview.accepts_terms);
+  write(byId("if-certified"), overview.accepts_terms ? "" : (ifCertified ?? ""));
+  byId("try-again").hidden = !(reach.has_failed && ifCertified && overview.accepts_terms);
+  const link = addressOf(overview, "./");
+  const lan = overview.lan && link && `${overview.lan}/${new URL(link).hash}`;
+  write(byId("lan"), lan ? `If the link does not open in your own network, use ${lan} there.` : "");
   write(byId("caution"), overview.caution?.replace(/^./, (it) => it.toUpperCase()) ?? "");
   const before = embed;
   embed = ownAddressOf(overview, "embed");
   if (embed !== before) byId("preview").querySelector("iframe")?.setAttribute("src", embed);
-  write(byId("reach"), isReached ? "Outsiders can connect." : "No outsider has connected yet.");
-  byId("reach").classList.toggle("warn", !isReached);
-  const check = "To check, open your link on a phone with Wi-Fi turned off.";
-  write(byId("outside"), isReached ? "Somebody on the Internet has opened your page." : `${outside} ${check}`);
+  const visits = isReached ? "Outsiders can connect." : "No outsider has connected yet.";
+  write(byId("reach"), reach.has_failed ? "This needs attention." : visits);
+  byId("reach").classList.toggle("warn", reach.has_failed || !isReached);
+  const check = `${outside} To check, open your link on a phone with Wi-Fi turned off.`;
+  write(
+    byId("outside"),
+    reach.has_failed ? outside : isReached ? "Somebody on the Internet has opened your page." : check,
+  );
 }

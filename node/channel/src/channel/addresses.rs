@@ -15,7 +15,9 @@ pub struct Addresses {
     pub admin: String,
     /// The page's address on the Internet, if the router forwards one.
     pub forwarded: Option<String>,
-    /// What to do so that others reach the channel, in a few lines.
+    /// Its address in the LAN, if the LAN may not reach `watch`.
+    pub lan: Option<String>,
+    /// Who can reach the channel, and what to do next.
     pub outside: String,
     /// When the link of a private channel expires.
     pub link_until_unix_s: Option<u32>,
@@ -39,7 +41,8 @@ impl Addresses {
             sources: setup.sources,
             admin: format!("{}/admin#{}", setup.own_site, channel.admin_key()),
             forwarded: setup.forwarded.map(|it| format!("{it}/{fragment}")),
-            outside: setup.outside,
+            lan: setup.lan.map(|it| format!("{it}/{fragment}")),
+            outside: setup.reach.to_string(),
             link_until_unix_s,
             private: channel.is_private(),
             caution: setup.caution.map(str::to_owned),

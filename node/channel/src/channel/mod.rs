@@ -3,6 +3,7 @@
 pub mod addresses;
 pub(crate) mod health;
 pub(crate) mod profile;
+pub mod reach;
 mod stored;
 #[cfg(test)]
 mod weeks;
@@ -22,6 +23,7 @@ use hamlet_transport::swarm::is_local;
 use hamlet_video::{ingest::Input, show::Phase};
 use health::Samples;
 use profile::Identity;
+use reach::{Question, Reach};
 use serde::{Deserialize, Serialize};
 use std::{
     fmt,
@@ -51,6 +53,8 @@ pub struct Options {
     pub new_keys: bool,
     /// Whether the streamer has agreed in advance that the router forwards its ports.
     pub forward_ports: bool,
+    /// The same for a certificate, and its authority's terms.
+    pub accepts_terms: bool,
 }
 
 /// What a token that works once opens.
@@ -81,13 +85,13 @@ pub struct Setup {
     pub own_site: String,
     /// What limits its link, if that has no HTTPS.
     pub caution: Option<&'static str>,
-    /// What follows if the streamer lets the router forward its ports; `None` if there is none to ask.
-    pub if_forwarded: Option<String>,
+    pub question: Question,
     /// The port of its pages, unless `--web-listen` leaves out `localhost`.
     pub localhost_port: Option<u16>,
-    /// What to do so that others reach the channel, and its site on the Internet if the router forwards one.
-    pub outside: String,
+    pub reach: Reach,
+    /// Its site on the Internet if the router forwards one, and that in the LAN if the LAN may not reach the other.
     pub forwarded: Option<String>,
+    pub lan: Option<String>,
     pub free_bytes: Option<u64>,
 }
 
@@ -114,6 +118,7 @@ pub struct ChannelStatus {
     pub audience: u32,
     /// Whether somebody on the Internet has connected to its page.
     pub reached_from_outside: bool,
+    pub reach: Reach,
     /// Whether the tabs of its page may relay to each other.
     pub tabs_relay: bool,
     /// Whether it takes a link to watch.
@@ -154,6 +159,7 @@ struct State {
     heard: Option<Instant>,
     audience: u32,
     reached_from_outside: bool,
+    accepts_terms: Option<bool>,
     /// The id of the tickets that its page gives out.
     ticket_id: u64,
     /// The tokens that work once and are unused, with what they open and when they were made.
@@ -212,6 +218,10 @@ impl Channel {
         forwarding.send_replace(options.forward_ports || stored.forwards_ports == Some(true));
         let state = State {
             ticket_id: stored.derive_id("ticket id"),
+            accepts_terms: options
+                .accepts_terms
+                .then_some(true)
+                .or(stored.accepts_terms),
             stored,
             is_saved,
             heard: None,
@@ -247,6 +257,7 @@ impl Channel {
     }
 
     pub fn status(&self) -> ChannelStatus {
+        let reach = self.setup().reach.clone();
         let state = self.state();
         let since_end = state
             .stored
@@ -268,6 +279,7 @@ impl Channel {
             ended_unix_ms: state.stored.ended_unix_ms.filter(|_| !state.live),
             audience: state.audience,
             reached_from_outside: state.reached_from_outside,
+            reach,
             tabs_relay: self.relays,
             private: self.is_private(),
         }
@@ -396,24 +408,6 @@ impl Channel {
             .extract_if(.., |it| is_same_key(token, &it.0))
             .next()?;
         (at.elapsed() < PASS_TIMEOUT).then_some(pass)
-    }
-
-    /// Whether the router may forward the channel's ports; `None` until the streamer has answered.
-    pub fn forwards_ports(&self) -> Option<bool> {
-        let is_answered = self.state().stored.forwards_ports.is_some();
-        Some(*self.forwarding.borrow()).filter(|it| *it || is_answered)
-    }
-
-    /// Signals each answer.
-    pub fn answers(&self) -> watch::Receiver<bool> {
-        self.forwarding.subscribe()
-    }
-
-    /// Remembers whether the router may forward the channel's ports. It takes effect at once, and then blocks.
-    pub fn answer(&self, is_allowed: bool) -> Result<(), Failure> {
-        self.change(|stored| stored.forwards_ports = Some(is_allowed));
-        self.forwarding.send_replace(is_allowed);
-        self.save_change()
     }
 
     pub fn is_on(&self, switch: Switch) -> bool {

@@ -6,7 +6,7 @@ use hamlet_base::error::{Failure, Kind};
 use hamlet_overlay::base::hash::Domain;
 use hamlet_peer::storage::data::{PrivateFileError, read_private};
 use serde::{Deserialize, Serialize};
-use std::{io, path::Path};
+use std::{io, net::IpAddr, ops::Not, path::Path};
 
 const FORMAT: u32 = 1;
 
@@ -35,6 +35,14 @@ pub(super) struct Stored {
     /// The streamer's answer whether the router may forward the channel's ports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forwards_ports: Option<bool>,
+    /// The same for a certificate for its IP address, and so for the authority's terms.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepts_terms: Option<bool>,
+    /// The IP address that its https links name, and whether it has ever had such links.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certified: Option<IpAddr>,
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub was_certified: bool,
     pub ended_unix_ms: Option<u64>,
 }
 
@@ -75,6 +83,9 @@ impl Stored {
                     offer_shows: None,
                     adaptive_rate: None,
                     forwards_ports: None,
+                    accepts_terms: None,
+                    certified: None,
+                    was_certified: false,
                     ended_unix_ms: None,
                 });
             }

@@ -195,6 +195,7 @@ impl Weeks {
             relays: self.shows.pick(&[true, false]),
             fixed_rate: false,
             forward_ports: false,
+            accepts_terms: false,
             // A node that cannot store new keys does not start.
             new_keys: self.shows.pick(&[true, false, false]) && !self.is_full,
         };

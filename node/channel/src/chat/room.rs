@@ -195,11 +195,10 @@ fn skeleton(name: &str) -> String {
 }
 
 impl Room {
-    /// The chat of the channel at this site, still closed; without bans, if its file is damaged.
+    /// The chat of a channel, still closed; without bans, if its file is damaged.
     #[expect(clippy::disallowed_methods, reason = "only at the start")]
     pub fn open(
         path: PathBuf,
-        site: String,
         source: (Stream, Ed25519Signer),
         history: watch::Sender<History>,
         diagnoses: &Diagnoses,
@@ -218,7 +217,7 @@ impl Room {
             }
         }
         Room {
-            site,
+            site: String::new(),
             path,
             stored,
             is_saved: true,
@@ -232,6 +231,15 @@ impl Room {
             slow_until: 0,
             damaged,
         }
+    }
+
+    /// Tells the pages of other nodes where to post.
+    pub(crate) fn set_site(&mut self, site: String) {
+        self.history.send_if_modified(|it| {
+            let rules = it.rules.as_mut().filter(|it| it.site != site);
+            rules.map(|it| it.site.clone_from(&site)).is_some()
+        });
+        self.site = site;
     }
 
     /// Whether its file is damaged, and it has not been opened since.

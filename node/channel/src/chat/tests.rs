@@ -15,7 +15,7 @@ pub(crate) fn open(folder: &Path) -> (Room, watch::Sender<History>) {
     );
     let source = (Stream::new(Hash([2; 32]), signer.id(), 16, 40), signer);
     let (path, diagnoses) = (folder.join("chat.json"), Default::default());
-    let mut room = Room::open(path, String::new(), source, history.clone(), &diagnoses);
+    let mut room = Room::open(path, source, history.clone(), &diagnoses);
     room.set_open(true);
     (room, history)
 }

@@ -128,7 +128,7 @@ fn is_from_channel(streaming: &Streaming, headers: &HeaderMap) -> Result<bool, F
         .chosen()
         .into_iter()
         .filter_map(|(_, site)| site.ok())
-        .chain([tickets.site()?.clone()]);
+        .chain([tickets.site()?]);
     let is_same = origin
         .split_once("://")
         .is_some_and(|(_, host)| Some(host) == text(header::HOST));

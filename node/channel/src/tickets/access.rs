@@ -162,7 +162,7 @@ impl Tickets {
     /// Its ticket, which only this node accepts.
     pub(crate) fn own_ticket(&self) -> Option<Ticket> {
         let (stream, id) = self.state().access.own_link()?;
-        let site = self.setup.site.as_ref()?.to_string();
+        let site = self.site().ok()?.to_string();
         let terms = Terms {
             id,
             stream,

@@ -72,7 +72,7 @@ pub struct Setup {
     pub publishers: Vec<Publisher>,
     /// The peer's key.
     pub signer: Ed25519Signer,
-    /// The node's web address, if it is known.
+    /// The node's web address at the start, if it is known.
     pub site: Option<Origin>,
     /// What viewers may take, before the upload for other peers is subtracted. With a number of viewers the node offers to serve that many for sources.
     pub room: Room,
@@ -96,6 +96,7 @@ pub struct Tickets {
 
 #[derive(Default)]
 struct State {
+    site: Option<Origin>,
     access: Access,
     sessions: Sessions,
     /// Those who watch stored video. They get what the others leave.
@@ -211,7 +212,10 @@ impl Tickets {
     /// If its file is there and cannot be read.
     pub fn open(setup: Setup) -> Result<Tickets, Failure> {
         let notices = notices::read(&setup.path)?.into_iter();
-        let mut state = State::default();
+        let mut state = State {
+            site: setup.site.clone(),
+            ..State::default()
+        };
         state.access.notices = notices.map(|it| (it.ticket.name(), it)).collect();
         Ok(Tickets {
             budget: setup.room.bits_per_s.map(Budget::new),
@@ -231,13 +235,16 @@ impl Tickets {
     }
 
     /// The node's web address.
-    pub fn site(&self) -> Result<&Origin, Failure> {
+    pub fn site(&self) -> Result<Origin, Failure> {
         let text =
             "the node's web address is unknown: set site in hamlet.toml, or name it with --at";
-        self.setup
-            .site
-            .as_ref()
-            .ok_or_else(|| Failure::new(Kind::Configuration, text))
+        let site = self.state().site.clone();
+        site.ok_or_else(|| Failure::new(Kind::Configuration, text))
+    }
+
+    /// Names this address in new tickets.
+    pub(crate) fn set_site(&self, site: Origin) {
+        self.state().site = Some(site);
     }
 
     /// Sets the nodes that serve this node's channel, and whether those on the Internet have to speak HTTPS.
@@ -249,7 +256,7 @@ impl Tickets {
     /// Each of them, with the site at which it serves now, or why it does not.
     pub fn chosen(&self) -> Vec<(PeerId, Result<Origin, &'static str>)> {
         let state = self.state();
-        let site = |node| match state.offers.get(node).zip(self.setup.site.as_ref()) {
+        let site = |node| match state.offers.get(node).zip(state.site.as_ref()) {
             None => Err("it is not connected, or runs without --viewers and --site"),
             Some((offer, page)) if !offer.is_usable_from(page) => {
                 Err("this page has HTTPS, and its --site has not")
@@ -363,6 +370,18 @@ impl Tickets {
         Ticket::sign(self.setup.network, &self.setup.signer, terms)
     }
 
+    /// The same with another id, and so another secret, for this node's present site.
+    pub(crate) fn reissued(&self, ticket: &Ticket, id: u64) -> Ticket {
+        let mut terms = Terms {
+            id,
+            ..ticket.terms.clone()
+        };
+        if let Ok(site) = self.site() {
+            terms.hosts[0].site = site.to_string();
+        }
+        Ticket::sign(self.setup.network, &self.setup.signer, terms)
+    }
+
     /// The same for all nodes that the streamer has chosen. Revoking it tells each of them, also one that is away.
     fn with_chosen_nodes(&self, ticket: &Ticket) -> Ticket {
         let chosen = self
@@ -386,7 +405,7 @@ impl Tickets {
 
     /// This node and those that may stand beside it in a ticket, each with its full viewer limit.
     fn hosts(&self, wanted: &Wanted, relays: bool) -> Result<Vec<Host>, Failure> {
-        let site = wanted.site.as_ref().map_or_else(|| self.site(), Ok)?;
+        let site = wanted.site.clone().map_or_else(|| self.site(), Ok)?;
         let source = self.source(wanted.stream);
         let source =
             source.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;
@@ -415,7 +434,7 @@ impl Tickets {
         if self.state().needs_https {
             offers.retain(|_, offer| !offer.site.is_exposed());
         }
-        offers.retain(|_, offer| source.stream == self.me() && offer.is_usable_from(site));
+        offers.retain(|_, offer| source.stream == self.me() && offer.is_usable_from(&site));
         if let Some(with) = &wanted.with {
             if let Some(node) = with.iter().find(|node| !offers.contains_key(node)) {
                 let text = format!(
@@ -454,7 +473,7 @@ impl Tickets {
         let room = self.room();
         let share = self.state().rates.share(stream, source.max_bits_per_s);
         Some(Offer {
-            site: self.setup.site.clone()?,
+            site: self.site().ok()?,
             viewer_limit: room.viewers.map(|_| room.viewer_limit(share.planned))?,
         })
     }

@@ -11,6 +11,13 @@ const HIDDEN: &str = "…";
 /// Prints them with their secrets.
 #[expect(clippy::disallowed_methods, reason = "it is listed itself")]
 pub(super) fn print(addresses: &Addresses) -> Result<(), Failure> {
+    print_link(addresses)?;
+    output::print(&rest(addresses))
+}
+
+/// The same for those of the viewers' page.
+#[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+pub(super) fn print_link(addresses: &Addresses) -> Result<(), Failure> {
     let caution = addresses.caution.as_ref().map(|it| format!(" ({it})"));
     let Addresses { watch, .. } = addresses;
     output::print(&format!(
@@ -23,18 +30,23 @@ pub(super) fn print(addresses: &Addresses) -> Result<(), Failure> {
     if let Some(link) = addresses.forwarded.as_ref().filter(|it| *it != watch) {
         output::print(&format!("Internet  {link} (for viewers elsewhere)\n"))?;
     }
-    output::print(&rest(addresses))
+    if let Some(link) = &addresses.lan {
+        output::print(&format!(
+            "LAN       {link} (if that does not open in your own network)\n"
+        ))?;
+    }
+    Ok(())
 }
 
-/// Prints them for a log, which is kept and passed around: without their secrets, and with the command that shows those.
-#[expect(clippy::disallowed_methods, reason = "it is listed itself")]
-pub(super) fn print_for_log(mut addresses: Addresses, folder: &Folder) -> Result<(), Failure> {
+/// Leaves out their secrets, since a log is kept and passed around.
+pub(super) fn for_log(mut addresses: Addresses) -> Addresses {
     let Addresses {
         watch,
         playlist,
         admin,
         sources,
         forwarded,
+        lan,
         ..
     } = &mut addresses;
     let server = sources.encoder_server.as_mut();
@@ -42,17 +54,34 @@ pub(super) fn print_for_log(mut addresses: Addresses, folder: &Folder) -> Result
         .into_iter()
         .chain(server)
         .chain(forwarded)
+        .chain(lan)
     {
         if let Some(at) = address.find(['#', '?']) {
             address.replace_range(at + 1.., HIDDEN);
         }
     }
     sources.encoder_key = sources.encoder_key.take().map(|_| HIDDEN.to_owned());
-    print(&addresses)?;
+    addresses
+}
+
+#[expect(clippy::disallowed_methods, reason = "it is listed itself")]
+pub(super) fn print_where_secrets_are(folder: &Folder) -> Result<(), Failure> {
     output::print(&format!(
         "secrets   They are not logged. This prints them: hamlet channel --addresses --folder {}\n",
         folder.path().display()
     ))
+}
+
+/// Breaks a text into lines that fit beside the names in a terminal of 80 columns.
+pub(super) fn wrap(text: &str) -> String {
+    let mut lines = Vec::<String>::new();
+    for word in text.split(' ') {
+        match lines.last_mut().filter(|it| it.len() + word.len() < 70) {
+            Some(line) => line.extend([" ", word]),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines.join("\n          ")
 }
 
 /// The lines after the link.
@@ -85,10 +114,7 @@ fn rest(addresses: &Addresses) -> String {
         (Some(server), None) => format!("encoder   {server}\n"),
         (None, _) => String::new(),
     };
-    let (studio, outside) = (
-        &sources.studio,
-        addresses.outside.replace('\n', "\n          "),
-    );
+    let (studio, outside) = (&sources.studio, wrap(&addresses.outside));
     format!(
         "{access}HLS       {playlist}\njoin      hamlet node --join {join}{invitation}\n{encoder}camera    {studio} (keep it secret)\nadmin     {admin} (keep it secret)\noutside   {outside}\n"
     )

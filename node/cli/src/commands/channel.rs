@@ -63,7 +63,8 @@ fn text(status: &ChannelStatus) -> String {
         true => "private; `hamlet link --list` shows its links",
         false => "public",
     };
+    let reach = addresses::wrap(&status.reach.to_string());
     format!(
-        "title     {title}\nshow      {show}\naudience  {audience}\naccess    {access}\noutside   {outside}\n"
+        "title     {title}\nshow      {show}\naudience  {audience}\naccess    {access}\noutside   {outside}\n          {reach}\n"
     )
 }

@@ -10,7 +10,7 @@ use hamlet_base::{
     diagnosis::{Diagnosis, Reason},
     error::{Failure, Kind},
 };
-use hamlet_channel::tabs::TabsStatus;
+use hamlet_channel::{channel::reach::Reach, tabs::TabsStatus};
 use hamlet_peer::config::LogSettings;
 use hamlet_runtime::status::{Halted, Status, StreamStatus};
 use hamlet_transport::require_files_for;
@@ -82,12 +82,14 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     };
     let channel = node.channel(None).await.ok();
     let (tabs_relay, is_between_shows) = channel
+        .as_ref()
         .map(|it| (it.tabs_relay, !it.live))
         .unwrap_or_default();
     let diagnoses = node.diagnoses().await?;
     let findings: Vec<Finding> = [links(&status)]
         .into_iter()
         .chain(seen.findings())
+        .chain(channel.map(|it| reach(it.reach)))
         .chain([files()])
         .chain(videos(&status.streams))
         .chain(
@@ -211,6 +213,14 @@ fn links(status: &Status) -> Finding {
             Finding::wrong("links", found, remedy)
         }
         _ => Finding::fine("links", found),
+    }
+}
+
+/// Who can reach a channel's page.
+fn reach(reach: Reach) -> Finding {
+    match reach.has_failed {
+        true => Finding::wrong("outside", reach.says, reach.next_step),
+        false => Finding::fine("outside", reach.to_string()),
     }
 }
 

@@ -4,7 +4,7 @@
 
 use super::{admission::Permit, limits::Limits};
 use crate::{
-    plain::{self, Encrypted, Route},
+    plain::{Encrypted, Route, Upgradable},
     proxy::{OnHost, is_forwarded},
     visitor::Visitor,
 };
@@ -16,14 +16,13 @@ use axum::{
     response::Response,
 };
 use hamlet_base::os::sockets;
-use hamlet_peer::tls::{self, Stream};
+use hamlet_peer::tls::{self, Certificate, Stream};
 use hamlet_transport::swarm::is_local;
 use http_body_util::BodyExt;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use std::{io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 use tokio::{net::TcpStream, sync::watch, time::timeout};
-use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt;
 
 /// The most that is buffered in each direction, and so the longest head of a request.
@@ -39,7 +38,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    pub(super) async fn serve(self, socket: TcpStream, tls: Option<TlsAcceptor>) {
+    pub(super) async fn serve(self, socket: TcpStream, tls: Option<Certificate>) {
         let (from, permit) = (self.from, self.permit.clone());
         if let Err(error) = configure(&socket, self.limits.stall_timeout) {
             tracing::debug!(%from, %error, "cannot set the options of a connection");
@@ -52,28 +51,28 @@ impl Connection {
         }
     }
 
-    async fn run(mut self, socket: TcpStream, tls: Option<TlsAcceptor>) -> io::Result<()> {
+    async fn run(mut self, socket: TcpStream, tls: Option<Certificate>) -> io::Result<()> {
         let peer = self.from.ip();
         let is_on_host = peer.to_canonical().is_loopback() || peer == socket.local_addr()?.ip();
-        let Some(acceptor) = tls else {
-            return self.answer(Box::new(socket), is_on_host, false).await;
+        let Some(certificate) = tls else {
+            return self.answer(Box::new(socket), is_on_host, false, None).await;
         };
-        let handshake = tls::handshake(socket, acceptor);
+        let handshake = tls::handshake(socket, certificate.acceptor());
         let (stream, is_encrypted) = tokio::select! {
             stream = timeout(self.limits.handshake_timeout, handshake) => stream??,
             _ = self.stopped.changed() => return Ok(()),
         };
-        if !is_encrypted && !peer.to_canonical().is_loopback() {
-            self.routes = Router::new().fallback(plain::redirect);
-        }
-        self.answer(stream, is_on_host, is_encrypted).await
+        let unused = (!is_encrypted && !peer.to_canonical().is_loopback()).then_some(certificate);
+        self.answer(stream, is_on_host, is_encrypted, unused).await
     }
 
+    /// `unused` is the certificate that a client on another host has not asked for.
     async fn answer(
         mut self,
         stream: Box<dyn Stream>,
         is_on_host: bool,
         is_encrypted: bool,
+        unused: Option<Certificate>,
     ) -> io::Result<()> {
         let stream = sockets::with_write_timeout(stream, self.limits.stall_timeout);
         let service = service_fn(move |mut request: Request<Incoming>| {
@@ -81,6 +80,9 @@ impl Connection {
             request.extensions_mut().insert(self.permit.clone());
             if is_encrypted {
                 request.extensions_mut().insert(Encrypted);
+            }
+            if unused.as_ref().is_some_and(Certificate::is_there) {
+                request.extensions_mut().insert(Upgradable);
             }
             if is_on_host && !is_forwarded(request.headers()) {
                 request.extensions_mut().insert(OnHost);

@@ -74,14 +74,15 @@ impl Server {
     }
 
     /// Serves a channel's viewers, by HTTPS if there is a certificate. Its page may stand in pages of these sites.
+    /// The routes of `challenges` are neither guarded nor redirected.
     pub fn open_for_viewers(
         listener: TcpListener,
-        files: Option<CertificateFiles>,
+        certificate: Option<Certificate>,
         sites: &[Origin],
         route: Route,
         routes: Router,
+        challenges: Router,
     ) -> Result<Server, Failure> {
-        let certificate = files.map(Certificate::read).transpose()?;
         let address = listener
             .local_addr()
             .map_err(|error| Failure::new(Kind::Failed, error))?;
@@ -96,9 +97,14 @@ impl Server {
                 Arc::from(sites),
                 guard::for_viewers,
             ))
-            .layer(middleware::map_request_with_state(route, plain::mark))
+            .layer(middleware::map_request_with_state(
+                route.clone(),
+                plain::mark,
+            ))
             .layer(middleware::from_fn(ticket_header::take))
-            .layer(middleware::from_fn(people::answer));
+            .layer(middleware::from_fn(people::answer))
+            .layer(middleware::from_fn_with_state(route, plain::redirect));
+        let routes = challenges.merge(routes);
         let (limits, url) = (Limits::of_process(), format!("http://{address}"));
         Ok(Server::spawn(
             listener,
@@ -109,12 +115,16 @@ impl Server {
         ))
     }
 
-    /// Serves these routes to everybody, by plain HTTP.
-    pub fn open_public(listener: TcpListener, routes: Router) -> io::Result<Server> {
+    /// Serves these routes to everybody, by plain HTTP, and by HTTPS too if there is a certificate.
+    pub fn open_public(
+        listener: TcpListener,
+        certificate: Option<Certificate>,
+        routes: Router,
+    ) -> io::Result<Server> {
         let address = listener.local_addr()?;
         Ok(Server::spawn(
             listener,
-            None,
+            certificate,
             Limits::for_files(PUBLIC_FILES),
             routes,
             (address, format!("http://{address}")),
@@ -137,6 +147,7 @@ impl Server {
             proxies: TrustedProxies::new(Vec::new()),
             proxy_encrypts: true,
             allows_plain_http: visitors.is_some_and(|it| it.plain_http),
+            serves_lan_plainly: false,
         });
         let url = match certificate {
             Some(_) => https_url(address, name),
@@ -150,9 +161,13 @@ impl Server {
             // Inside the guard: a request that is refused, or whose body is still awaited, does not protect its connection.
             .layer(middleware::from_fn(connection::mark_busy))
             .layer(middleware::from_fn_with_state(guard, guard::guard))
-            .layer(middleware::map_request_with_state(route, plain::mark))
+            .layer(middleware::map_request_with_state(
+                route.clone(),
+                plain::mark,
+            ))
             .layer(middleware::from_fn(ticket_header::take))
-            .layer(middleware::from_fn(people::answer));
+            .layer(middleware::from_fn(people::answer))
+            .layer(middleware::from_fn_with_state(route, plain::redirect));
         Ok(Server::spawn(
             listener,
             certificate,
@@ -254,8 +269,7 @@ async fn accept(
             routes: routes.clone(),
             stopped: unstopped.clone(),
         };
-        let tls = certificate.as_ref().map(Certificate::acceptor);
-        connections.spawn(connection.serve(socket, tls));
+        connections.spawn(connection.serve(socket, certificate.clone()));
         // In a burst, requests that are there are read before their connections count as silent, and evicted ones close.
         yield_now().await;
     }

@@ -43,7 +43,10 @@ pub use build::{dialled, ip_towards, is_loopback, on_own_network, socket_of};
 pub use handshakes::host;
 pub use multiaddress::with_tcp;
 pub use nat::lan::{is_local, outbound_ips};
-pub use nat::{outside::is_carrier_grade, port_mapping::PortMappings};
+pub use nat::{
+    outside::is_carrier_grade,
+    port_mapping::{BriefMapping, PortMappings, external_ip},
+};
 pub use twin::REMEDY;
 pub use version::{Protocols, UPGRADE, protocol_names};
 

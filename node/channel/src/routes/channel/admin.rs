@@ -6,6 +6,7 @@ use crate::{
     channel::{
         Channel, Pass, Switch,
         profile::{MAX_PICTURE_BYTES, Profile},
+        reach::Answer,
     },
     chat::{Cursor, Moderation},
     recordings::Switches,
@@ -99,6 +100,10 @@ enum Change {
     },
     /// Answers whether the router may forward the channel's ports.
     ForwardPorts(bool),
+    /// The same for a certificate for its IP address, and the authority's terms. To agree again tries again.
+    Certificate(bool),
+    /// Answers both, as far as they apply.
+    Open(bool),
     /// Creates or replaces the moderators' link, or revokes it.
     Moderators(bool),
     Link {
@@ -185,9 +190,14 @@ async fn overview(streaming: &Streaming, channel: &Channel) -> Result<Value, Fai
     all["audiences"] = json!(channel.samples().audience);
     all["shows"] = json!(archive.map(|it| it.shows()));
     all["reached_from_outside"] = status.reached_from_outside.into();
-    all["outside"] = setup.outside.replace('\n', " ").into();
+    all["outside"] = setup.reach.to_string().into();
+    all["reach"] = json!(setup.reach);
+    all["lan"] = setup.lan.into();
     all["caution"] = setup.caution.into();
-    all["if_forwarded"] = setup.if_forwarded.into();
+    all["if_forwarded"] = setup.question.if_forwarded.into();
+    all["if_certified"] = setup.question.if_certified.into();
+    all["is_asked"] = channel.question().is_some().into();
+    all["accepts_terms"] = channel.accepts_terms().into();
     all["forwards_ports"] = channel.forwards_ports().into();
     all["free_bytes"] = setup.free_bytes.into();
     all["links"] = json!(private::list(streaming).ok());
@@ -252,7 +262,24 @@ pub(super) async fn change(
             }
             blocking(move || channel.switch(name, on)).await?;
         }
-        Change::ForwardPorts(is_allowed) => blocking(move || channel.answer(is_allowed)).await?,
+        Change::ForwardPorts(agrees) => {
+            let given = Answer {
+                forwards_ports: Some(agrees),
+                ..Answer::default()
+            };
+            blocking(move || channel.answer(given)).await?;
+        }
+        Change::Certificate(agrees) => {
+            let given = Answer {
+                accepts_terms: Some(agrees),
+                ..Answer::default()
+            };
+            blocking(move || channel.answer(given)).await?;
+        }
+        Change::Open(agrees) => {
+            let given = channel.setup().question.answered(agrees);
+            blocking(move || channel.answer(given)).await?;
+        }
         Change::Moderators(exist) => blocking(move || channel.set_moderators(exist)).await?,
         Change::Link {
             name,

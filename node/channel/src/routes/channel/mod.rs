@@ -224,7 +224,7 @@ pub fn current_addresses(streaming: &Streaming) -> Result<Addresses, Failure> {
     let link = main
         .as_ref()
         .and_then(|it| Some((it.link.split_once('#')?.1, it.until_unix_s)));
-    Ok(Addresses::of(channel, tickets.site()?, link))
+    Ok(Addresses::of(channel, &tickets.site()?, link))
 }
 
 #[expect(clippy::disallowed_methods, reason = "off the runtime")]

@@ -78,7 +78,7 @@ fn encoder_server(listening: &Address, host: &Host, certified: Option<&str>) -> 
 }
 
 impl Arguments {
-    /// Tells the channel its addresses, for the admin page and for commands.
+    /// Tells the channel its addresses, for the admin page and for commands. They depend on its site.
     pub(super) fn note_addresses(
         &self,
         streaming: &Streaming,
@@ -103,7 +103,10 @@ impl Arguments {
         let key = encoder
             .filter(|it| it.protocol == Protocol::Rtmp)
             .and_then(Address::secret);
-        let certified = settings.tls_cert.as_ref().and(settings.site.as_ref());
+        let site = streaming.tickets().site()?;
+        // One that the settings lack comes from a certificate for the IP address.
+        let has_certificate = settings.tls_cert.is_some() || secure.is_none() && site.is_secure();
+        let certified = has_certificate.then_some(site);
         let certified = certified.and_then(|it| it.to_string().parse::<Uri>().ok());
         let certified = certified.as_ref().and_then(Uri::host);
         let server = |address| encoder_server(address, &host, certified);
@@ -112,14 +115,10 @@ impl Arguments {
             encoder_key: key.map(str::to_owned),
             studio: format!("{own_site}/studio#{}", channel.studio_ticket()),
         };
-        let caution = match self.is_kept_local(settings, channel.is_private()) {
-            true => Some("this network only, not encrypted"),
-            false => secure.is_none().then_some("not encrypted"),
-        };
         let is_on_localhost = self.web_ip().is_none_or(|it| it.is_loopback());
         let mut setup = channel.setup();
         (setup.sources, setup.join, setup.own_site) = (sources, join.to_string(), own_site);
-        (setup.caution, setup.localhost_port) = (caution, is_on_localhost.then_some(web_port));
+        setup.localhost_port = is_on_localhost.then_some(web_port);
         Ok(())
     }
 }

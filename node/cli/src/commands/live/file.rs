@@ -91,7 +91,7 @@ pub(crate) fn check(path: &Path) -> Result<Vec<String>, Failure> {
         .filter(|it| it.is_absolute() && !it.exists());
     let input = input.map(|it| format!("there is no input {}", it.display()));
     Ok(arguments
-        .acme_name(&settings)
+        .check_acme(&settings)
         .err()
         .map(|it| it.error)
         .into_iter()

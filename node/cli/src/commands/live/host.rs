@@ -12,7 +12,7 @@ use std::{
 use tokio::net::lookup_host;
 
 /// Where others reach this machine.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Host {
     Ip(IpAddr),
     Name(String),

@@ -39,7 +39,11 @@ impl FromStr for WebAddress {
 impl Arguments {
     pub(super) fn web_port(&self) -> u16 {
         let named = self.web_listen.and_then(|it| it.port).or(self.web_port);
-        named.unwrap_or(if self.acme { 443 } else { 8480 })
+        named.unwrap_or(if self.acme_name().is_some() {
+            443
+        } else {
+            8480
+        })
     }
 
     /// The one address on which the page is served, unless it is served on all.

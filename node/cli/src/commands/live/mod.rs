@@ -2,34 +2,27 @@
 
 mod acme;
 mod addresses;
+mod announce;
 mod checkup;
-mod consent;
 #[allow(clippy::disallowed_methods)]
 pub(super) mod file;
 mod host;
 mod listen;
 mod main_link;
 mod on_show;
-mod router;
+mod reach;
 mod shows;
 
 use super::{
-    addresses::{print, print_for_log},
-    diagnoses,
-    folder::FolderArguments,
-    logs,
-    node::ServingArguments,
-    output,
-    source::SourceArguments,
+    diagnoses, folder::FolderArguments, logs, node::ServingArguments, source::SourceArguments,
 };
-use acme::Acme;
+use acme::{Challenge, Named, Store};
 use axum::http::Uri;
 use clap::{Arg, Args, builder::FalseyValueParser};
 use futures::future::OptionFuture;
 use hamlet_base::{
     error::{Failure, Kind},
     os::signals,
-    tasks::blocking,
 };
 use hamlet_channel::{
     channel::{Channel, Options, Switch, parse_title},
@@ -56,7 +49,7 @@ use hamlet_runtime::{
     status::{Status, StreamStatus},
 };
 use hamlet_tabs::control::FLOOR_BITS_PER_S;
-use hamlet_transport::swarm::explain;
+use hamlet_transport::swarm::{explain, is_local};
 use hamlet_video::{
     ingest::{
         ffmpeg::{Ffmpeg, FfmpegError},
@@ -69,20 +62,25 @@ use host::Host;
 use ipnet::IpNet;
 use listen::WebAddress;
 use main_link::MainLink;
-use router::Router;
+use reach::{Layout, Reachability, Router, consent};
 use shows::Shows;
 use std::{
     collections::BTreeMap,
     future::pending,
-    io::{self, IsTerminal},
+    io,
     net::{Ipv4Addr, SocketAddr, UdpSocket},
     path::{Path, PathBuf},
+    time::Duration,
 };
 use tokio::{net::TcpListener, sync::watch};
 use tracing::{info, warn};
 
 /// A lower upload limit or rate, in bits per second, has most likely lost its unit.
 const LEAST_UPLOAD: u64 = 100_000;
+
+/// How long the addresses wait for the router's first answer, and `--on-show` for the https link. A later link is printed.
+const PRINT_TIMEOUT: Duration = Duration::from_secs(1);
+const ON_SHOW_TIMEOUT: Duration = Duration::from_secs(30);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -107,7 +105,7 @@ const FOR_STREAMERS: [(&str, &str); 13] = [
     ("chat", "Let viewers chat"),
     ("keep_shows", "Record, and keep this many shows"),
     ("host", "Name or IP address that viewers open"),
-    ("acme", "Get a certificate for HTTPS at --host"),
+    ("acme", "Get a certificate, for an https link"),
     ("rtmp", "Address for OBS on another machine"),
     ("folder", "Data folder of the channel"),
     ("upload_limit", "Highest upload, such as 20Mbit"),
@@ -139,7 +137,7 @@ fn shorten_help(option: Arg) -> Arg {
 /// The first time, this creates a network that anybody may join, unless it is --private. It runs the node until Ctrl-C, serves the channel's page, and
 /// publishes the input. It also takes an encoder such as OBS, and a browser with a camera: whoever begins to send takes over until it stops. Between
 /// shows the page says when the last one ended. The same command always gives the same addresses. Their secrets are printed only to a terminal;
-/// `hamlet channel --addresses` shows them too. Behind a router, it asks once whether to open the channel to the Internet.
+/// `hamlet channel --addresses` shows them too. Behind a router, it asks once whether to open the channel to the Internet, with an https link.
 ///
 /// Inputs are those of `hamlet publish`. The admin page that it prints has the show's health, your profile and moderation. Options can also stand in
 /// hamlet.toml, below `[live]`: see `hamlet config example`.
@@ -160,7 +158,7 @@ pub(super) struct Arguments {
     /// Open the admin page in a browser
     #[arg(long)]
     open: bool,
-    /// Open the channel to the Internet without the question: ask the router to forward its ports
+    /// Open the channel to the Internet without the question: ask the router to forward its ports. For HTTPS, use --acme
     #[arg(long, env = "HAMLET_FORWARD_PORTS", value_parser = FalseyValueParser::new())]
     forward_ports: bool,
     /// Let viewers chat; you moderate on the admin page
@@ -186,7 +184,7 @@ pub(super) struct Arguments {
     /// IP address or DNS name at which others reach this machine [default: its own IP address]
     #[arg(long, value_name = "HOST")]
     host: Option<Host>,
-    /// Serve HTTPS: get and renew a certificate for --host from Let's Encrypt, whose terms of service you thereby accept. Needs port 80
+    /// Serve HTTPS: get and renew a certificate from Let's Encrypt, whose terms of service you thereby accept, and who publishes it. One for a DNS name in --host needs port 80. Otherwise it is for your public IP address, needs port 443 or 80 for a moment, and implies --forward-ports
     #[arg(long)]
     acme: bool,
     /// ACME directory of the certificate authority
@@ -195,7 +193,7 @@ pub(super) struct Arguments {
     /// Reverse proxy whose X-Forwarded-For names the viewer: an IP address, or a network such as 10.0.0.0/8. May be repeated
     #[arg(long, env = "HAMLET_TRUSTED_PROXY", value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_network)]
     trusted_proxy: Vec<IpNet>,
-    /// Port of the channel's page: TCP, and UDP for STUN [default: 8480; 443 with --acme]
+    /// Port of the channel's page: TCP, and UDP for STUN [default: 8480; 443 with --acme for a DNS name]
     #[arg(long, value_name = "PORT")]
     web_port: Option<u16>,
     /// Serve the page only on this IP address, for example 127.0.0.1 behind a reverse proxy. STUN stays on all [default: all addresses]
@@ -226,7 +224,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     let interrupted = signals::interrupted();
     refuse_running(&arguments.folder.folder())?;
     arguments.refuse_shared_port()?;
-    let is_private = arguments.is_private()?;
+    arguments.is_private()?;
     let misnamed = arguments.folder.config_path().with_added_extension("txt");
     if misnamed.exists() {
         warn!("{} is not read; save it without .txt", misnamed.display());
@@ -234,13 +232,8 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     let acme = arguments.acme()?;
     let (listener, address) = arguments.listen()?;
     let forwarding = watch::Sender::new(false);
-    let router = Router::of(
-        &arguments,
-        address.port(),
-        is_private,
-        forwarding.subscribe(),
-    )
-    .await?;
+    let layout = Layout::of(&arguments, address.port()).await?;
+    let router = Router::new(&layout, acme.is_some());
     let http = Http::ForCommands {
         of_viewers: address,
         forwards_ports: forwarding.subscribe(),
@@ -249,8 +242,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     let new_hook = |it| on_show::Hook::new(it, &arguments.folder.folder());
     let mut hook = arguments.on_show.as_deref().map(new_hook);
     let channel = async {
-        let (node, settings) =
-            running.insert(arguments.start(http, address.port(), acme.as_ref()).await?);
+        let (node, settings) = running.insert(arguments.start(http, &layout, acme.as_ref()).await?);
         let renewal = async {
             match &acme {
                 Some(acme) => acme.renew(node.parts().streaming.diagnoses()).await,
@@ -258,7 +250,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
             }
         };
         tokio::select! {
-            ended = arguments.serve(node, settings, listener, &router, forwarding, hook.as_mut()) => ended,
+            ended = arguments.serve(node, settings, listener, (&layout, &router), forwarding, hook.as_mut()) => ended,
             never = renewal => never,
             () = node.parts().left.notified() => Ok(()),
         }
@@ -304,26 +296,25 @@ impl Arguments {
         Ok(is_private)
     }
 
-    /// Whether the page is kept from the Internet: a private channel leaves its own network only encrypted.
-    fn is_kept_local(&self, settings: &Settings, is_private: bool) -> bool {
-        let is_secure = settings.site.as_ref().is_some_and(|it| it.is_secure());
-        let has_https = is_secure || self.acme || settings.tls_cert.is_some();
-        is_private && !has_https && !settings.visitors.plain_http
-    }
-
     fn settings(&self) -> Result<Settings, Failure> {
         Ok(Settings::resolve(&self.overrides, self.folder.config()?))
     }
 
-    fn acme(&self) -> Result<Option<Acme>, Failure> {
+    fn acme_store(&self) -> Store {
+        Store::of(&self.folder.folder(), &self.acme_directory)
+    }
+
+    /// What keeps the certificate for a DNS name, if there is to be one.
+    fn acme(&self) -> Result<Option<Named>, Failure> {
         let settings = self.settings()?;
-        let Some(name) = self.acme_name(&settings)? else {
+        self.check_acme(&settings)?;
+        let Some(name) = self.acme_name() else {
             return Ok(None);
         };
         let site = settings
             .site
             .unwrap_or(self.host().site(self.web_port(), true)?);
-        Acme::start(&self.folder.folder(), name, &self.acme_directory, site).map(Some)
+        Named::start(self.acme_store(), name, site).map(Some)
     }
 
     /// Otherwise the second would blame another program.
@@ -337,7 +328,7 @@ impl Arguments {
                 (!self.source.clip && self.source.input.is_none())
                     .then(|| self.rtmp.map_or(self.rtmp_port, |it| it.port())),
             ),
-            ("--acme", self.acme.then_some(acme::CHALLENGE_PORT)),
+            ("--acme", self.acme_name().map(|_| Challenge::Http.port())),
         ];
         let mut taken = BTreeMap::new();
         for (option, port) in ports {
@@ -353,16 +344,33 @@ impl Arguments {
         Ok(())
     }
 
-    /// The name for which a certificate is to be ordered.
-    fn acme_name(&self, settings: &Settings) -> Result<Option<&str>, Failure> {
+    /// The DNS name for which a certificate is to be ordered.
+    fn acme_name(&self) -> Option<&str> {
+        match &self.host {
+            Some(Host::Name(name)) if self.acme => Some(name),
+            _ => None,
+        }
+    }
+
+    /// Refuses `--acme` beside options with which it cannot work.
+    fn check_acme(&self, settings: &Settings) -> Result<(), Failure> {
         let has_certificate = settings.certificate()?.is_some();
+        let is_indirect = settings.site.is_some()
+            || !self.trusted_proxy.is_empty()
+            || self.web_ip().is_some_and(|it| it.is_loopback());
         let problem = match &self.host {
-            _ if !self.acme => return Ok(None),
+            _ if !self.acme => return Ok(()),
             _ if has_certificate => {
                 "acme (on the command line or in hamlet.toml) gets a certificate of its own; leave it out, or tls_cert and tls_key"
             }
-            Some(Host::Name(name)) => return Ok(Some(name)),
-            _ => "--acme needs this machine's DNS name, for example --host tv.example.org",
+            Some(Host::Name(_)) => return Ok(()),
+            Some(Host::Ip(ip)) if is_local(*ip) => {
+                "--acme certifies only a DNS name or a public IP address; name one with --host, or leave --host out"
+            }
+            _ if is_indirect => {
+                "--acme certifies the IP address at which viewers reach this node directly; leave it out behind a reverse proxy, or name a DNS name with --host"
+            }
+            _ => return Ok(()),
         };
         Err(Failure::new(Kind::Configuration, problem))
     }
@@ -372,8 +380,8 @@ impl Arguments {
     async fn start(
         &self,
         http: Http,
-        web_port: u16,
-        acme: Option<&Acme>,
+        layout: &Layout,
+        acme: Option<&Named>,
     ) -> Result<(Node, Settings), Failure> {
         let (folder, host) = (self.folder.folder(), self.host());
         // First, since it fails on a wrong DNS record, which the genesis would keep.
@@ -429,14 +437,7 @@ impl Arguments {
             );
         }
         self.warn_of_bypass(&settings);
-        if settings.site.is_none() {
-            let bound = self.web_ip().filter(|_| self.host.is_none()).map(Host::Ip);
-            let mut named = bound.unwrap_or(host.clone());
-            if self.is_kept_local(&settings, self.is_private()?) {
-                named = named.within_lan().await;
-            }
-            settings.site = Some(named.site(web_port, settings.tls_cert.is_some())?);
-        }
+        settings.site = Some(layout.site.clone());
         if settings.addresses.is_empty() && self.host.is_some() {
             settings.addresses = host.multiaddresses(port).into();
         }
@@ -452,18 +453,13 @@ impl Arguments {
         Ok(Ed25519Signer::from_secret(&key.secret()))
     }
 
-    fn chat(&self, streaming: &Streaming, settings: &Settings) -> Result<Room, Failure> {
+    fn chat(&self, streaming: &Streaming) -> Result<Room, Failure> {
         let (folder, number) = (self.folder.folder(), addresses::own_stream(streaming)?);
         let stream = streaming.stream_for_tabs(number);
         let stream =
             stream.ok_or_else(|| Failure::new(Kind::Refused, "there is no such stream"))?;
         Ok(Room::open(
             folder.chat(),
-            settings
-                .site
-                .as_ref()
-                .map(ToString::to_string)
-                .unwrap_or_default(),
             (stream, self.signer()?),
             streaming.chats().of(number),
             streaming.diagnoses(),
@@ -480,7 +476,7 @@ impl Arguments {
         node: &Node,
         settings: &Settings,
         listener: TcpListener,
-        router: &Router,
+        (layout, router): (&Layout, &Router),
         forwarding: watch::Sender<bool>,
         hook: Option<&mut on_show::Hook>,
     ) -> Result<(), Failure> {
@@ -512,20 +508,21 @@ impl Arguments {
             offer_shows: self.serving.offer_shows,
             fixed_rate: self.fixed_rate,
             new_keys: self.new_keys,
-            forward_ports: self.forward_ports,
+            forward_ports: self.forward_ports || layout.must_certify,
+            accepts_terms: layout.must_certify,
         };
         let (channel, recordings) = Channel::open(
             &folder,
             stream,
             options,
             forwarding,
-            self.chat(streaming, settings)?,
+            self.chat(streaming)?,
             streaming.diagnoses(),
         )?;
         let channel = streaming.open_channel(channel);
-        let tickets = streaming.tickets().clone();
-        let needs_https = channel.is_private() && !settings.visitors.plain_http;
-        tickets.choose(self.with.clone(), needs_https);
+        let tickets = streaming.tickets();
+        let reach = Reachability::new(layout, router, streaming, &self.acme_store())?;
+        tickets.choose(self.with.clone(), layout.needs_https);
         if channel.is_private() {
             tickets.set_own_link(stream, channel.own_link_id());
         }
@@ -542,10 +539,14 @@ impl Arguments {
         // The first viewer need not wait for it.
         streaming.playback().receive(stream).await?;
         streaming.publisher().prepare();
-        let certificate = settings.certificate()?.map(Certificate::read).transpose()?;
-        let is_guarded = certificate.is_some() || channel.is_private();
+        let certificate = match settings.certificate()? {
+            Some(files) => Some(Certificate::read(files)?),
+            None if layout.may_certify => Some(reach.responder.keyring.certificate()?),
+            None => None,
+        };
+        let is_guarded = layout.has_certificate || layout.must_certify || channel.is_private();
         let encryption = Encryption {
-            certificate,
+            certificate: certificate.clone(),
             is_required: is_guarded && !settings.visitors.plain_http,
         };
         let shows = Shows::open(self, node, channel, recordings, encryption).await?;
@@ -557,42 +558,52 @@ impl Arguments {
             proxies: TrustedProxies::new(self.trusted_proxy.clone()),
             proxy_encrypts: settings.site.as_ref().is_some_and(|it| it.is_secure()),
             allows_plain_http: settings.visitors.plain_http,
+            serves_lan_plainly: layout.may_certify,
         };
+        let challenges = reach.responder.routes();
         let _server =
-            Server::open_for_viewers(listener, settings.certificate()?, sites, route, routes)?;
-        let main_link = MainLink::of(streaming);
-        self.note_addresses(streaming, settings, router.web_port, shows.encoder())?;
-        router.begin(channel).await;
+            Server::open_for_viewers(listener, certificate, sites, route, routes, challenges)?;
+        let (main_link, encoder) = (MainLink::of(streaming), shows.encoder().cloned());
+        let note_addresses =
+            || self.note_addresses(streaming, settings, layout.web_port, encoder.as_ref());
+        note_addresses()?;
         if self.open {
             addresses::open_admin_page(channel)?;
         }
-        let json = self.json.clone();
-        let (addresses, named) = (channel::current_addresses(streaming)?, folder.clone());
-        // A terminal that is paused holds up no show.
-        let printed = blocking(move || {
-            // The link is to outlast a crash from when it is printed. A failure has become a diagnosis.
-            let _ = tickets.save();
-            match json {
-                Some(path) => output::json(&path, &addresses),
-                None if io::stdout().is_terminal() => print(&addresses),
-                None => print_for_log(addresses, &named),
-            }
-        });
-        let asked = async {
-            if let Err(failure) = printed.await {
-                return failure;
-            }
+        let announced = async {
+            reach.settled(PRINT_TIMEOUT).await;
+            let (mut outcome, mut printed) = (reach.outcome(), None);
+            note_addresses()?;
+            self.announce(streaming, &mut printed).await?;
+            let again = async {
+                while outcome.changed().await.is_ok() {
+                    let announced = async {
+                        note_addresses()?;
+                        self.announce(streaming, &mut printed).await
+                    };
+                    if let Err(failure) = announced.await {
+                        warn!("{failure}");
+                    }
+                }
+            };
             let may_read = self.source.input.as_deref() != Some(Path::new("-"));
-            consent::ask(channel, may_read).await
+            tokio::select! {
+                () = again => Ok(()),
+                never = consent::ask(channel, may_read) => never,
+            }
         };
         let status = async || Status::of(node.parts(), "").await.ok();
         let on_air = shows.on_air();
+        let on_show = async {
+            reach.settled(ON_SHOW_TIMEOUT).await;
+            on_show::follow(hook, streaming, on_air).await
+        };
         tokio::select! {
-            failure = asked => Err(failure),
+            failed = announced => failed,
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => never,
-            never = router.follow(channel) => never,
-            never = on_show::follow(hook, streaming, on_air) => never,
+            failure = reach.run(self.acme_store()) => Err(failure),
+            never = on_show => never,
             never = main_link.renew(streaming) => never,
             never = checkup::run(streaming, channel) => never,
             never = checkup::watch_disk(&folder, channel) => never,

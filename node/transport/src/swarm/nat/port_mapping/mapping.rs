@@ -12,7 +12,7 @@ use tokio::time::Instant;
 /// The lifetime that is asked for, in seconds, and the longest that is relied on.
 const LIFETIME_S: u32 = 20 * 60;
 /// Three transmissions in 1.75 s, after which the next protocol is tried.
-const RETRANSMISSION: TimeoutConfig = TimeoutConfig {
+pub(super) const RETRANSMISSION: TimeoutConfig = TimeoutConfig {
     initial_timeout: Duration::from_millis(250),
     max_retries: 2,
     max_retry_timeout: None,

@@ -5,12 +5,15 @@
 //! the host has left, expire by themselves unless the gateway grants only permanent ones.
 
 mod announcements;
+mod brief;
 mod mapping;
 mod route;
 mod schedule;
 #[cfg(test)]
 mod tests;
 mod upnp;
+
+pub use brief::{BriefMapping, external_ip};
 
 use super::outside::is_private;
 use crate::TransportKind;

@@ -41,7 +41,7 @@ impl Connection {
     ) -> io::Result<Connection> {
         let handshake = async {
             if begins_handshake(&socket).await? {
-                let certificate = encryption.certificate.as_ref().ok_or_else(|| {
+                let certificate = encryption.certificate().ok_or_else(|| {
                     io::Error::new(io::ErrorKind::InvalidData, "this node has no certificate")
                 })?;
                 let socket = certificate.acceptor().accept(socket).await?;

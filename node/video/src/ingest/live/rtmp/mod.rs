@@ -44,8 +44,12 @@ pub struct Encryption {
 }
 
 impl Encryption {
+    fn certificate(&self) -> Option<&Certificate> {
+        self.certificate.as_ref().filter(|it| it.is_there())
+    }
+
     fn refusal(&self) -> String {
-        let remedy = match self.certificate {
+        let remedy = match self.certificate() {
             Some(_) => "send to rtmps://",
             None => "send by SRT with a passphrase, or give the channel a certificate",
         };

@@ -1,0 +1,161 @@
+//! Who can reach a channel: its ports at the router, a certificate for its IP address, and the link that follows from these.
+
+mod certificate;
+pub(super) mod consent;
+mod layout;
+mod router;
+mod situation;
+mod validation;
+
+pub(super) use layout::Layout;
+pub(super) use router::Router;
+pub(super) use situation::Outcome;
+
+use super::acme::{Responder, Store};
+use certificate::{Keeper, State};
+use hamlet_base::error::Failure;
+use hamlet_channel::{channel::Channel, streaming::Streaming};
+use situation::Situation;
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
+use tracing::{info, warn};
+
+/// How long an https link waits for the port that the router grants.
+const ROUTER_TIMEOUT: Duration = Duration::from_secs(6);
+/// How often the time is looked at.
+const TICK: Duration = Duration::from_secs(1);
+
+/// Keeps a channel's ports, certificate and links in step.
+pub(super) struct Reachability<'a> {
+    layout: &'a Layout,
+    router: &'a Router,
+    streaming: &'a Streaming,
+    channel: &'a Arc<Channel>,
+    /// For the channel's servers.
+    pub responder: Responder,
+    certificate: watch::Sender<State>,
+    outcome: watch::Sender<Outcome>,
+}
+
+impl<'a> Reachability<'a> {
+    /// Tells the channel how it is reached before anything is tried.
+    pub fn new(
+        layout: &'a Layout,
+        router: &'a Router,
+        streaming: &'a Streaming,
+        store: &Store,
+    ) -> Result<Reachability<'a>, Failure> {
+        let channel = streaming.own_channel()?;
+        channel.setup().question = consent::question(layout, &store.directory);
+        let mut situation = situation(layout, router, channel, &State::default());
+        situation.awaits_router = situation.opens_web_port();
+        let outcome = situation.outcome();
+        show(streaming, &outcome)?;
+        Ok(Reachability {
+            layout,
+            router,
+            streaming,
+            channel,
+            responder: Responder::default(),
+            certificate: watch::Sender::default(),
+            outcome: watch::Sender::new(outcome),
+        })
+    }
+
+    /// Changes after the channel's addresses have.
+    pub fn outcome(&self) -> watch::Receiver<Outcome> {
+        self.outcome.subscribe()
+    }
+
+    /// Waits until no better link is on its way, or for this long.
+    pub async fn settled(&self, limit: Duration) {
+        let mut outcome = self.outcome();
+        let _ = tokio::time::timeout(limit, outcome.wait_for(|it| !it.is_pending)).await;
+    }
+
+    pub async fn run(&self, store: Store) -> Failure {
+        let keeper = Keeper {
+            layout: self.layout,
+            router: self.router,
+            responder: &self.responder,
+            store,
+            streaming: self.streaming,
+            channel: self.channel,
+            state: &self.certificate,
+        };
+        tokio::select! {
+            never = keeper.run() => never,
+            failure = self.follow() => failure,
+        }
+    }
+
+    /// Opens and closes the web port, keeps the channel's addresses up to date, and logs what changes.
+    async fn follow(&self) -> Failure {
+        let (mut mapping, mut answers) = (self.router.mapping(), self.channel.answers());
+        let (mut certificate, mut opened) = (self.certificate.subscribe(), None);
+        let mut logged = self.outcome.borrow().reach.clone();
+        loop {
+            let state = certificate.borrow_and_update().clone();
+            let mut situation = situation(self.layout, self.router, self.channel, &state);
+            let is_open = situation.opens_web_port();
+            self.router.set_open(is_open);
+            opened = is_open.then(|| opened.unwrap_or_else(Instant::now));
+            situation.awaits_router = situation.mapping.is_none()
+                && opened.is_some_and(|it| it.elapsed() < ROUTER_TIMEOUT);
+            let (outcome, before) = (situation.outcome(), self.outcome.borrow().clone());
+            if outcome != before {
+                if let Err(failure) = show(self.streaming, &outcome) {
+                    return failure;
+                }
+                self.outcome.send_replace(outcome.clone());
+            }
+            if !situation.awaits_router && outcome.reach != logged {
+                logged = outcome.reach;
+                match logged.has_failed {
+                    true => warn!("{logged}"),
+                    false => info!("{logged}"),
+                }
+            }
+            tokio::select! {
+                () = sleep(TICK) => {}
+                Ok(()) = certificate.changed() => {}
+                Ok(()) = mapping.changed() => {}
+                Ok(()) = answers.changed() => {}
+            }
+        }
+    }
+}
+
+fn situation<'a>(
+    layout: &'a Layout,
+    router: &Router,
+    channel: &Channel,
+    certificate: &State,
+) -> Situation<'a> {
+    let wants_certificate = layout.may_certify && channel.accepts_terms() == Some(true);
+    let mapping = *router.mapping().borrow();
+    Situation {
+        layout,
+        now: SystemTime::now(),
+        may_forward: channel.forwards_ports() == Some(true),
+        certificate: wants_certificate.then(|| certificate.clone()),
+        was_certified: channel.was_certified(),
+        mapping: mapping.filter(|it| !it.ip().is_unspecified()),
+        awaits_router: false,
+    }
+}
+
+fn show(streaming: &Streaming, outcome: &Outcome) -> Result<(), Failure> {
+    streaming.set_site(&outcome.site)?;
+    let mut setup = streaming.own_channel()?.setup();
+    setup.forwarded = outcome.forwarded.as_ref().map(ToString::to_string);
+    setup.lan = outcome.lan.as_ref().map(ToString::to_string);
+    (setup.caution, setup.reach) = (outcome.caution, outcome.reach.clone());
+    Ok(())
+}
