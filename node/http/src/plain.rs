@@ -46,7 +46,7 @@ impl Route {
         let is_proxied = is_trusted || is_local(peer) && is_forwarded(headers);
         let is_encrypted = match headers.get("x-forwarded-proto") {
             Some(scheme) => scheme.as_bytes().starts_with(b"https"),
-            None => self.proxy_encrypts,
+            None => self.proxy_encrypts || self.proxies.has_tunnel(),
         };
         let is_outside = match is_proxied && !is_trusted {
             true => true,

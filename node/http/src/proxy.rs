@@ -6,6 +6,7 @@ use std::{
     net::{IpAddr, SocketAddr},
     sync::Once,
 };
+use tokio::sync::watch;
 use tracing::warn;
 
 pub const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
@@ -23,6 +24,8 @@ pub fn is_forwarded(headers: &HeaderMap) -> bool {
 /// The reverse proxies whose `X-Forwarded-For` counts.
 pub struct TrustedProxies {
     networks: Vec<IpNet>,
+    /// Whether a tunnel's program on this machine is one of them now.
+    has_tunnel: watch::Receiver<bool>,
     warned: Once,
 }
 
@@ -48,13 +51,23 @@ impl TrustedProxies {
     pub fn new(networks: Vec<IpNet>) -> TrustedProxies {
         TrustedProxies {
             networks,
+            has_tunnel: watch::channel(false).1,
             warned: Once::new(),
         }
     }
 
-    pub(super) fn trusts(&self, ip: IpAddr) -> bool {
+    /// Trusts the loopback addresses too, while this is true.
+    pub fn with_tunnel(self, has_tunnel: watch::Receiver<bool>) -> TrustedProxies {
+        TrustedProxies { has_tunnel, ..self }
+    }
+
+    pub(super) fn has_tunnel(&self) -> bool {
+        *self.has_tunnel.borrow()
+    }
+
+    pub fn trusts(&self, ip: IpAddr) -> bool {
         let ip = ip.to_canonical();
-        self.networks.iter().any(|it| it.contains(&ip))
+        self.networks.iter().any(|it| it.contains(&ip)) || ip.is_loopback() && self.has_tunnel()
     }
 
     /// The last address on a request's way that is not a trusted proxy's. Those before it are the client's own words.
@@ -78,6 +91,17 @@ impl TrustedProxies {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn this_machine_is_trusted_only_while_it_has_a_tunnel() {
+        let (tunnel, has_tunnel) = watch::channel(false);
+        let proxies = TrustedProxies::new(Vec::new()).with_tunnel(has_tunnel);
+        let trusted =
+            || ["127.0.0.1", "::1", "192.168.1.2"].map(|it| proxies.trusts(it.parse().unwrap()));
+        assert_eq!(trusted(), [false; 3]);
+        tunnel.send_replace(true);
+        assert_eq!(trusted(), [true, true, false]);
+    }
 
     #[test]
     fn only_what_a_trusted_proxy_has_added_counts() {

@@ -30,7 +30,9 @@ const ONCE = "once-";
  * @property {string} outside Who can reach the channel, and what to do next.
  * @property {{ has_failed: boolean }} reach
  * @property {string | null} lan Its site in the LAN, if the LAN may not reach the other.
- * @property {boolean} is_asked Whether the streamer has yet to answer.
+ * @property {[heading: string, text: string] | null} question Null once the streamer has answered.
+ * @property {boolean} may_tunnel
+ * @property {string | null} tunnel
  * @property {string | null} if_certified What follows if it gets a certificate for its IP address; null if it cannot.
  * @property {boolean | null} accepts_terms
  * @property {string | null} caution What limits a link without HTTPS.

@@ -1,10 +1,16 @@
-// What it takes to go live: the stream key, a preview, the consent to forward ports and to get a certificate, and whether outsiders can connect.
+// What it takes to go live: the stream key, a preview, the consent to forward ports and to get a certificate, a tunnel, and whether outsiders can connect.
 
-import { byId, field, make, report, write } from "../channel/dom.js";
+import { byId, field, make, onSubmit, report, write } from "../channel/dom.js";
 import { addressOf, ownAddressOf } from "./sharing.js";
 
 /** Where the preview is loaded from. */
 let embed = "";
+let isPrivate = false;
+/** @type {string | null} */
+let tunnel = null;
+
+const TRUST =
+  "Trust this tunnel with your private channel? Unless its provider leaves TLS to this machine, it can read the video, the chat and the links.";
 
 /** @param {import("./admin.js").Change} change */
 async function toggleKey(change) {
@@ -33,6 +39,11 @@ export function mountSetup(change) {
   byId("consent-no").onclick = () => answer("consent-says", { open: false });
   byId("forward-ports").onchange = () => answer("forward-says", { forward_ports: field("forward-ports").checked });
   byId("certificate").onchange = () => answer("forward-says", { certificate: field("certificate").checked });
+  onSubmit("tunnel-form", async () => {
+    const site = field("tunnel").value.trim();
+    if (!site || !isPrivate || confirm(TRUST)) await change({ tunnel: site });
+    return "";
+  });
   byId("try-again").onclick = () =>
     answer("forward-says", { certificate: true }, "Asked again. That takes up to a minute.");
 }
@@ -41,15 +52,21 @@ export function mountSetup(change) {
 export function showSetup(overview) {
   const { reached_from_outside: isReached, outside, reach } = overview;
   const { if_forwarded: ifForwarded, if_certified: ifCertified } = overview;
-  byId("consent").hidden = !overview.is_asked;
-  write(byId("question"), ifForwarded ? "Open this channel to the Internet?" : "Give this channel an https link?");
-  write(byId("if-agreed"), `${ifForwarded ?? ""} ${ifCertified ?? ""}`);
+  const [heading, text] = overview.question ?? ["", ""];
+  byId("consent").hidden = !heading;
+  write(byId("question"), heading);
+  write(byId("if-agreed"), text);
+  isPrivate = Boolean(overview.links);
+  byId("tunnel-form").hidden = !overview.may_tunnel;
+  // What is being typed stays.
+  if (tunnel !== overview.tunnel) field("tunnel").value = overview.tunnel ?? "";
+  tunnel = overview.tunnel;
   byId("forwarding").hidden = !ifForwarded;
   field("forward-ports").checked = Boolean(overview.forwards_ports);
-  byId("certifying").hidden = !ifCertified;
+  byId("certifying").hidden = !ifCertified || Boolean(tunnel);
   field("certificate").checked = Boolean(overview.accepts_terms);
   write(byId("if-certified"), overview.accepts_terms ? "" : (ifCertified ?? ""));
-  byId("try-again").hidden = !(reach.has_failed && ifCertified && overview.accepts_terms);
+  byId("try-again").hidden = !(reach.has_failed && ifCertified && overview.accepts_terms && !tunnel);
   const link = addressOf(overview, "./");
   const lan = overview.lan && link && `${overview.lan}/${new URL(link).hash}`;
   write(byId("lan"), lan ? `If the link does not open in your own network, use ${lan} there.` : "");

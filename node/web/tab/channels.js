@@ -27,6 +27,8 @@ export class Channels {
   #tell;
   /** @type {RTCIceServer[]} */
   iceServers = [];
+  /** @type {unknown} Its public address, if there is no STUN. */
+  address;
 
   /** @param {Tell} tell */
   constructor(tell) {
@@ -117,8 +119,13 @@ export class Channels {
     channel.onclose = end;
     channel.onmessage = ({ data }) => this.#try(pair, async () => this.#receive(pair, its, data));
     connection.ondatachannel = () => this.#tell(Input.closed, pair);
-    connection.onicecandidate = ({ candidate }) =>
-      candidate?.candidate && this.#try(pair, async () => this.#signal(pair, its, place, { candidate }));
+    /** @param {RTCIceCandidateInit} candidate */
+    const offer = (candidate) => this.#try(pair, async () => this.#signal(pair, its, place, { candidate }));
+    connection.onicecandidate = ({ candidate }) => {
+      if (candidate?.candidate) offer(candidate);
+      if (this.address && candidate?.protocol === "udp")
+        offer({ candidate: `candidate:0 1 udp 1 ${this.address} ${candidate.port} typ srflx`, sdpMLineIndex: 0 });
+    };
     connection.onconnectionstatechange = () => connection.connectionState === "failed" && end();
     if (its.isRelay) await this.#describe(pair, its, place);
   }

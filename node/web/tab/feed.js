@@ -327,6 +327,7 @@ export class Feed {
     // More sockets would only add to the load that makes the tab lag.
     if (session && !this.load.isSaturated) this.#sockets?.widen(String(session), Number(extra_sockets));
     this.#channels.iceServers = stun_port ? [{ urls: `stun:${stun_host ?? url.hostname}:${Number(stun_port)}` }] : [];
+    this.#channels.address = heartbeat.address;
     this.isShort = is_short === true || "lowered_bits_per_s" in heartbeat;
     this.adapts = heartbeat.adapts === true;
     this.bottleneck = bottleneck ? String(bottleneck) : null;

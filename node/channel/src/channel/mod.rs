@@ -5,6 +5,7 @@ pub(crate) mod health;
 pub(crate) mod profile;
 pub mod reach;
 mod stored;
+pub mod tunnel;
 #[cfg(test)]
 mod weeks;
 
@@ -18,7 +19,10 @@ use hamlet_base::{
 };
 use hamlet_media::ts::trailer::{About, MAX_TITLE_BYTES};
 use hamlet_overlay::{base::hash::Domain, network::view::StreamNumber};
-use hamlet_peer::storage::data::{Folder, write_private};
+use hamlet_peer::{
+    config::Origin,
+    storage::data::{Folder, write_private},
+};
 use hamlet_transport::swarm::is_local;
 use hamlet_video::{ingest::Input, show::Phase};
 use health::Samples;
@@ -86,6 +90,8 @@ pub struct Setup {
     /// What limits its link, if that has no HTTPS.
     pub caution: Option<&'static str>,
     pub question: Question,
+    /// Whether a tunnel may serve the page: no option names another site or a certificate.
+    pub may_tunnel: bool,
     /// The port of its pages, unless `--web-listen` leaves out `localhost`.
     pub localhost_port: Option<u16>,
     pub reach: Reach,
@@ -160,6 +166,9 @@ struct State {
     audience: u32,
     reached_from_outside: bool,
     accepts_terms: Option<bool>,
+    /// The tunnel of this run, and whether the streamer has refused to trust it.
+    tunnel: Option<Origin>,
+    refuses_tunnel: bool,
     /// The id of the tickets that its page gives out.
     ticket_id: u64,
     /// The tokens that work once and are unused, with what they open and when they were made.
@@ -222,6 +231,8 @@ impl Channel {
                 .accepts_terms
                 .then_some(true)
                 .or(stored.accepts_terms),
+            tunnel: None,
+            refuses_tunnel: false,
             stored,
             is_saved,
             heard: None,

@@ -32,6 +32,7 @@ impl fmt::Display for Reach {
 pub struct Question {
     pub if_forwarded: Option<String>,
     pub if_certified: Option<String>,
+    pub if_tunnelled: Option<String>,
 }
 
 /// What the streamer agrees to or refuses. `None` leaves the earlier answer.
@@ -39,6 +40,7 @@ pub struct Question {
 pub struct Answer {
     pub forwards_ports: Option<bool>,
     pub accepts_terms: Option<bool>,
+    pub trusts_tunnel: Option<bool>,
 }
 
 impl Channel {
@@ -53,8 +55,14 @@ impl Channel {
         self.state().accepts_terms
     }
 
-    /// The question, while it is open. It is asked once: any answer or option settles it.
+    /// The question, while it is open. It is asked once: any answer or option settles it. With a tunnel, only that is in question.
     pub fn question(&self) -> Option<Question> {
+        if self.tunnel().is_some() {
+            return self.tunnel_question().map(|it| Question {
+                if_tunnelled: Some(it),
+                ..Question::default()
+            });
+        }
         let question = self.setup().question.clone();
         let is_open = self.forwards_ports().is_none() && self.accepts_terms().is_none();
         (is_open && (question.if_forwarded.is_some() || question.if_certified.is_some()))
@@ -74,6 +82,12 @@ impl Channel {
         });
         if answer.accepts_terms.is_some() {
             self.state().accepts_terms = answer.accepts_terms;
+        }
+        if let Some(trusts) = answer.trusts_tunnel {
+            let state = &mut *self.state();
+            let trusted = state.tunnel.as_ref().filter(|_| trusts);
+            state.stored.trusted_tunnel = trusted.map(ToString::to_string);
+            (state.refuses_tunnel, state.is_saved) = (!trusts, false);
         }
         self.forwarding
             .send_modify(|it| *it = answer.forwards_ports.unwrap_or(*it));
@@ -107,11 +121,26 @@ impl Channel {
 }
 
 impl Question {
+    pub fn heading(&self) -> &'static str {
+        match (&self.if_tunnelled, &self.if_forwarded) {
+            (Some(_), _) => "Trust this tunnel with your private channel?",
+            (_, Some(_)) => "Open this channel to the Internet?",
+            _ => "Give this channel an https link?",
+        }
+    }
+
+    /// All that follows, in a few lines.
+    pub fn text(&self) -> String {
+        let parts = [&self.if_forwarded, &self.if_certified, &self.if_tunnelled];
+        Vec::from_iter(parts.into_iter().flatten().map(String::as_str)).join("\n")
+    }
+
     /// The answer to all that it asks.
     pub fn answered(&self, agrees: bool) -> Answer {
         Answer {
             forwards_ports: self.if_forwarded.as_ref().map(|_| agrees),
             accepts_terms: self.if_certified.as_ref().map(|_| agrees),
+            trusts_tunnel: self.if_tunnelled.as_ref().map(|_| agrees),
         }
     }
 }

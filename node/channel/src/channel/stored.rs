@@ -1,6 +1,6 @@
 //! `channel.json`: the title, the keys, and the switches of the admin page.
 
-use super::parse_title;
+use super::{parse_title, tunnel::parse_tunnel};
 use data_encoding::HEXLOWER;
 use hamlet_base::error::{Failure, Kind};
 use hamlet_overlay::base::hash::Domain;
@@ -43,6 +43,11 @@ pub(super) struct Stored {
     pub certified: Option<IpAddr>,
     #[serde(default, skip_serializing_if = "Not::not")]
     pub was_certified: bool,
+    /// The tunnel that was entered on the admin page, and the last one whose provider the streamer has agreed to trust.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tunnel: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trusted_tunnel: Option<String>,
     pub ended_unix_ms: Option<u64>,
 }
 
@@ -86,6 +91,8 @@ impl Stored {
                     accepts_terms: None,
                     certified: None,
                     was_certified: false,
+                    tunnel: None,
+                    trusted_tunnel: None,
                     ended_unix_ms: None,
                 });
             }
@@ -115,6 +122,7 @@ impl Stored {
         {
             return Err("a key needs at least 16 letters and digits".to_owned());
         }
+        self.tunnel.as_deref().map(parse_tunnel).transpose()?;
         Ok(Stored {
             title: parse_title(&self.title)?,
             ..self

@@ -47,6 +47,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::{
     future::poll_fn,
+    net::IpAddr,
     sync::{Arc, Weak},
     task::{Context, Poll},
     time::Duration,
@@ -75,6 +76,9 @@ const RELOAD: &str = "This page and the node run different versions of Hamlet; r
 struct Heartbeat {
     stun_host: Option<String>,
     stun_port: Option<u16>,
+    /// Without STUN, the tab's public IPv4 address. It offers that with its own ports, which most NATs keep.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    address: Option<IpAddr>,
     /// Whether nothing of the uplink is left for the tab.
     waits: bool,
     bottleneck: Option<Bottleneck>,
@@ -481,6 +485,7 @@ impl Session<'_> {
         let heartbeat = Heartbeat {
             stun_host: self.stun.as_ref().and_then(|it| it.host.clone()),
             stun_port: self.stun.as_ref().map(|it| it.port),
+            address: (self.from.map(|it| it.0)).filter(|it| it.is_ipv4() && self.stun.is_none()),
             waits: condition.waits,
             bottleneck: condition.bottleneck,
             is_short: self.tabs.spare_bits_per_s().is_some(),

@@ -28,7 +28,7 @@ use std::{
     net::{IpAddr, SocketAddr},
     sync::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     task::{Context, Poll, Waker},
     time::Duration,
@@ -51,6 +51,8 @@ pub struct Tabs {
     stun_address: Option<SocketAddr>,
     stun: OnceCell<Option<Stun>>,
     announced_stun: OnceLock<StunAddress>,
+    /// Whether the page's host is another machine, which passes no UDP on.
+    is_tunnelled: AtomicBool,
 }
 
 #[derive(Default)]
@@ -101,6 +103,7 @@ impl Tabs {
             stun_address,
             stun: OnceCell::new(),
             announced_stun: OnceLock::new(),
+            is_tunnelled: AtomicBool::new(false),
         }
     }
 
@@ -109,8 +112,15 @@ impl Tabs {
         self.announced_stun.get_or_init(|| address.clone());
     }
 
+    pub fn set_tunnelled(&self, is_tunnelled: bool) {
+        self.is_tunnelled.store(is_tunnelled, Relaxed);
+    }
+
     /// Where tabs find STUN. The node's own server is started now if it is not running.
     pub async fn stun(&self) -> Option<StunAddress> {
+        if self.is_tunnelled.load(Relaxed) {
+            return self.announced_stun.get().cloned();
+        }
         let start = async || Stun::start(self.stun_address?);
         let own = self.stun.get_or_init(start).await.as_ref();
         let own = own.map(|it| StunAddress {
@@ -229,7 +239,8 @@ impl Tabs {
         let (summary, plan) = (self.summary(), self.plan());
         let stun = self.stun.get().and_then(Option::as_ref);
         let unreached = stun.filter(|it| {
-            summary.pairable > 0 && !it.was_reached() && self.announced_stun.get().is_none()
+            let is_used = self.announced_stun.get().is_none() && !self.is_tunnelled.load(Relaxed);
+            summary.pairable > 0 && !it.was_reached() && is_used
         });
         TabsStatus {
             watching: summary.tabs,

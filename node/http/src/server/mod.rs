@@ -74,7 +74,7 @@ impl Server {
     }
 
     /// Serves a channel's viewers, by HTTPS if there is a certificate. Its page may stand in pages of these sites.
-    /// The routes of `challenges` are neither guarded nor redirected.
+    /// The routes of `challenges`, with which the node proves where it is, are neither guarded nor redirected.
     pub fn open_for_viewers(
         listener: TcpListener,
         certificate: Option<Certificate>,

@@ -2,7 +2,7 @@
 
 mod adaptive;
 mod admin;
-mod chat;
+pub mod chat;
 mod claims;
 mod controls;
 mod crowd;

@@ -1,6 +1,6 @@
 //! A certificate for the IP address.
 
-use super::{Capture, Home, World, finding, move_to, shows, stays_at_home};
+use super::{Capture, Home, LIFETIME_S, World, finding, move_to, shows, stays_at_home};
 use crate::{
     links::channel::private::ticket_of,
     support::{
@@ -11,8 +11,6 @@ use crate::{
     },
 };
 
-/// That of Let's Encrypt's certificates for addresses.
-const LIFETIME_S: u32 = 160 * 3600;
 const HIGH_PORTS: &str = "1024-65535";
 const SITE: &str = "https://203.0.114.1:8480";
 

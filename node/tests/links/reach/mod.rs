@@ -1,6 +1,7 @@
-//! An https link from a home, with Pebble as the certificate authority and miniupnpd as the router.
+//! An https link from a home, with Pebble as the certificate authority, miniupnpd as the router and Caddy as a tunnel.
 
 mod address;
+mod tunnel;
 
 use crate::support::{
     hosts::{Host, Internet, Nat},
@@ -11,6 +12,9 @@ use crate::support::{
 };
 use serde_json::{Value, json};
 use std::{fs, process::Command};
+
+/// That of Let's Encrypt's certificates for addresses.
+const LIFETIME_S: u32 = 160 * 3600;
 
 /// A certificate authority on a switch that leads nowhere else.
 struct World {
@@ -63,7 +67,8 @@ impl World {
              curl -sf --retry 60 --retry-delay 1 --retry-all-errors --cacert own.pem https://{ip}:15000/roots/0 -o root.pem
              cat own.pem root.pem >trusted.pem
              certutil -d sql:.pki/nssdb -N --empty-password
-             certutil -d sql:.pki/nssdb -A -n Pebble -t C,, -i root.pem",
+             certutil -d sql:.pki/nssdb -A -n Pebble -t C,, -i root.pem
+             certutil -d sql:.pki/nssdb -A -n Own -t P,, -i own.pem",
             town.path("")
         ));
         World {

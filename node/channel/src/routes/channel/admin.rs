@@ -102,8 +102,10 @@ enum Change {
     ForwardPorts(bool),
     /// The same for a certificate for its IP address, and the authority's terms. To agree again tries again.
     Certificate(bool),
-    /// Answers both, as far as they apply.
+    /// Answers the open question, or else those two, as far as they apply.
     Open(bool),
+    /// The address of a tunnel, whose provider is thereby trusted. An empty one is none.
+    Tunnel(String),
     /// Creates or replaces the moderators' link, or revokes it.
     Moderators(bool),
     Link {
@@ -196,7 +198,13 @@ async fn overview(streaming: &Streaming, channel: &Channel) -> Result<Value, Fai
     all["caution"] = setup.caution.into();
     all["if_forwarded"] = setup.question.if_forwarded.into();
     all["if_certified"] = setup.question.if_certified.into();
-    all["is_asked"] = channel.question().is_some().into();
+    all["question"] = json!(
+        channel
+            .question()
+            .map(|it| [it.heading().to_owned(), it.text()])
+    );
+    all["may_tunnel"] = setup.may_tunnel.into();
+    all["tunnel"] = channel.tunnel().map(|it| it.0.to_string()).into();
     all["accepts_terms"] = channel.accepts_terms().into();
     all["forwards_ports"] = channel.forwards_ports().into();
     all["free_bytes"] = setup.free_bytes.into();
@@ -277,9 +285,12 @@ pub(super) async fn change(
             blocking(move || channel.answer(given)).await?;
         }
         Change::Open(agrees) => {
-            let given = channel.setup().question.answered(agrees);
+            let asked = channel.question();
+            let given =
+                (asked.unwrap_or_else(|| channel.setup().question.clone())).answered(agrees);
             blocking(move || channel.answer(given)).await?;
         }
+        Change::Tunnel(site) => blocking(move || channel.set_tunnel(&site)).await?,
         Change::Moderators(exist) => blocking(move || channel.set_moderators(exist)).await?,
         Change::Link {
             name,

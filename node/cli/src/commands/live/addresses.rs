@@ -104,8 +104,9 @@ impl Arguments {
             .filter(|it| it.protocol == Protocol::Rtmp)
             .and_then(Address::secret);
         let site = streaming.tickets().site()?;
-        // One that the settings lack comes from a certificate for the IP address.
-        let has_certificate = settings.tls_cert.is_some() || secure.is_none() && site.is_secure();
+        // A secure site that is neither a proxy's nor a tunnel's has a certificate for the IP address.
+        let is_own = secure.is_none() && channel.tunnel().is_none();
+        let has_certificate = settings.tls_cert.is_some() || is_own && site.is_secure();
         let certified = has_certificate.then_some(site);
         let certified = certified.and_then(|it| it.to_string().parse::<Uri>().ok());
         let certified = certified.as_ref().and_then(Uri::host);

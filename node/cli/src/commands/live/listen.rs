@@ -37,6 +37,14 @@ impl FromStr for WebAddress {
 }
 
 impl Arguments {
+    /// A tunnel's program connects from this machine.
+    fn web_listen(&self) -> Option<WebAddress> {
+        self.web_listen.or(self.tunnel.as_ref().map(|_| WebAddress {
+            ip: Ipv4Addr::LOCALHOST.into(),
+            port: None,
+        }))
+    }
+
     pub(super) fn web_port(&self) -> u16 {
         let named = self.web_listen.and_then(|it| it.port).or(self.web_port);
         named.unwrap_or(if self.acme_name().is_some() {
@@ -48,7 +56,7 @@ impl Arguments {
 
     /// The one address on which the page is served, unless it is served on all.
     pub(super) fn web_ip(&self) -> Option<IpAddr> {
-        self.web_listen
+        self.web_listen()
             .map(|it| it.ip)
             .filter(|it| !it.is_unspecified())
     }
@@ -60,7 +68,7 @@ impl Arguments {
             let text = "--web-listen and --web-port name different ports; leave one out";
             return Err(Failure::new(Kind::Configuration, text));
         }
-        let (listener, option) = match self.web_listen {
+        let (listener, option) = match self.web_listen() {
             Some(at) => (sockets::listen((at.ip, port).into()), "--web-listen"),
             None => (listen_everywhere(port), "--web-port"),
         };

@@ -7,6 +7,7 @@ mod checkup;
 #[allow(clippy::disallowed_methods)]
 pub(super) mod file;
 mod host;
+mod https;
 mod listen;
 mod main_link;
 mod on_show;
@@ -25,20 +26,16 @@ use hamlet_base::{
     os::signals,
 };
 use hamlet_channel::{
-    channel::{Channel, Options, Switch, parse_title},
+    channel::{Channel, Options, Switch, parse_title, tunnel::parse_tunnel},
     chat::Room,
     routes::channel,
     streaming::Streaming,
     tickets::most_viewers,
 };
-use hamlet_http::{
-    Server,
-    plain::Route,
-    proxy::{TrustedProxies, parse_network},
-};
+use hamlet_http::{Server, plain::Route, proxy::parse_network};
 use hamlet_overlay::base::identity::{Ed25519Signer, PeerId};
 use hamlet_peer::{
-    config::{ConfigFile, LogSettings, Overrides, Rate, Settings, network::Admit},
+    config::{ConfigFile, LogSettings, Origin, Overrides, Rate, Settings, network::Admit},
     storage::data::{Folder, FolderError, SecretKey, genesis},
     tls::Certificate,
 };
@@ -87,6 +84,7 @@ Examples:
   hamlet live --title 'Friday night'        waits for OBS, or for a browser with a camera
   hamlet live --chat --keep-shows 5         with a chat and recordings
   hamlet live --private                     only for those who have a secret link
+  hamlet live --tunnel https://desk.example.net    without an open port
   hamlet live --clip                        a test video
   hamlet live film.mp4 --qualities 720p,360p --keep 2h
   hamlet live --host tv.example.org --acme --rtmp 0.0.0.0:1935     on a server";
@@ -190,6 +188,9 @@ pub(super) struct Arguments {
     /// ACME directory of the certificate authority
     #[arg(long, env = "HAMLET_ACME_DIRECTORY", value_name = "URL", default_value = acme::LETS_ENCRYPT, value_parser = acme::parse_directory)]
     acme_directory: Uri,
+    /// Public https address of a tunnel whose program runs on this machine, and leads to the page's port. The page is then served only on 127.0.0.1, unless --web-listen says otherwise
+    #[arg(long, env = "HAMLET_TUNNEL", value_name = "URL", value_parser = parse_tunnel)]
+    tunnel: Option<Origin>,
     /// Reverse proxy whose X-Forwarded-For names the viewer: an IP address, or a network such as 10.0.0.0/8. May be repeated
     #[arg(long, env = "HAMLET_TRUSTED_PROXY", value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_network)]
     trusted_proxy: Vec<IpNet>,
@@ -224,6 +225,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     let interrupted = signals::interrupted();
     refuse_running(&arguments.folder.folder())?;
     arguments.refuse_shared_port()?;
+    arguments.refuse_second_site()?;
     arguments.is_private()?;
     let misnamed = arguments.folder.config_path().with_added_extension("txt");
     if misnamed.exists() {
@@ -340,6 +342,18 @@ impl Arguments {
                     format!("{other} and {option} both have port {port}; each needs its own"),
                 ));
             }
+        }
+        Ok(())
+    }
+
+    /// The parser does not see the node's settings in the file.
+    fn refuse_second_site(&self) -> Result<(), Failure> {
+        let settings = self.settings()?;
+        if self.tunnel.is_some()
+            && (self.acme || settings.site.is_some() || settings.tls_cert.is_some())
+        {
+            let text = "a tunnel is the channel's site, and has its own certificate; leave out tunnel, or else acme, site and tls_cert (on the command line or in hamlet.toml)";
+            return Err(Failure::new(Kind::Configuration, text));
         }
         Ok(())
     }
@@ -521,7 +535,7 @@ impl Arguments {
         )?;
         let channel = streaming.open_channel(channel);
         let tickets = streaming.tickets();
-        let reach = Reachability::new(layout, router, streaming, &self.acme_store())?;
+        let reach = Reachability::new(layout, router, streaming, self)?;
         tickets.choose(self.with.clone(), layout.needs_https);
         if channel.is_private() {
             tickets.set_own_link(stream, channel.own_link_id());
@@ -555,12 +569,12 @@ impl Arguments {
             &settings.visitors.origins,
         );
         let route = Route {
-            proxies: TrustedProxies::new(self.trusted_proxy.clone()),
+            proxies: reach.tunnel.proxies(),
             proxy_encrypts: settings.site.as_ref().is_some_and(|it| it.is_secure()),
             allows_plain_http: settings.visitors.plain_http,
             serves_lan_plainly: layout.may_certify,
         };
-        let challenges = reach.responder.routes();
+        let challenges = reach.responder.routes().merge(reach.tunnel.routes());
         let _server =
             Server::open_for_viewers(listener, certificate, sites, route, routes, challenges)?;
         let (main_link, encoder) = (MainLink::of(streaming), shows.encoder().cloned());
@@ -602,7 +616,7 @@ impl Arguments {
             failed = announced => failed,
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => never,
-            failure = reach.run(self.acme_store()) => Err(failure),
+            failure = reach.run() => Err(failure),
             never = on_show => never,
             never = main_link.renew(streaming) => never,
             never = checkup::run(streaming, channel) => never,

@@ -1,17 +1,15 @@
 //! HTTPS to the certificate authority. The ACME library does not pass on the `Retry-After` of a refusal, so it is noted here.
 
+use super::super::https;
 use axum::http::{Request, header::RETRY_AFTER};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use hyper_rustls::HttpsConnectorBuilder;
-use hyper_util::{client::legacy, rt::TokioExecutor};
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use std::{
     sync::Arc,
     time::{Duration, SystemTime},
 };
 use tokio::sync::watch;
-use tokio_rustls::rustls::crypto::aws_lc_rs;
 
 /// No limit of Let's Encrypt lasts longer.
 const LONGEST_WAIT: Duration = Duration::from_secs(7 * 86_400);
@@ -26,15 +24,7 @@ pub(super) struct Client {
 impl Client {
     /// It blocks, since it reads the system's root certificates.
     pub fn new() -> Result<Client, Error> {
-        let roots = HttpsConnectorBuilder::new()
-            .with_provider_and_platform_verifier(aws_lc_rs::default_provider());
-        let connector = roots
-            .map_err(|it| Error::Other(it.into()))?
-            .https_only()
-            .enable_http1()
-            .build();
-        let https: legacy::Client<_, BodyWrapper<Bytes>> =
-            legacy::Client::builder(TokioExecutor::new()).build(connector);
+        let https = https::client::<BodyWrapper<Bytes>>().map_err(|it| Error::Other(it.into()))?;
         Ok(Client {
             https: Arc::new(https),
             wait: watch::Sender::new(None),

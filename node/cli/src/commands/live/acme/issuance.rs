@@ -1,7 +1,7 @@
 //! The steps to one new certificate. One that was issued is fetched and stored, not ordered again.
 
 use super::{
-    super::host::Host,
+    super::{host::Host, https::causes},
     challenge::{Challenge, Responder},
     client::Client,
     store::Store,
@@ -14,10 +14,7 @@ use instant_acme::{
     Account, AuthorizationStatus, Error, Identifier, NewAccount, NewOrder, Order, OrderStatus,
     RetryPolicy, RevocationReason, RevocationRequest,
 };
-use std::{
-    iter,
-    time::{Duration, SystemTime},
-};
+use std::time::{Duration, SystemTime};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
@@ -254,8 +251,7 @@ impl Issuance {
 
     /// A refusal is a failure of the configuration, so that a service does not restart into the authority's rate limits.
     fn explain(&self, error: &Error) -> NoCertificate {
-        let causes = iter::successors(Some(error as &dyn std::error::Error), |it| (*it).source());
-        let causes = Vec::from_iter(causes.map(ToString::to_string)).join(": ");
+        let causes = causes(error);
         let problem = match error {
             Error::Api(problem) => problem.r#type.as_deref(),
             _ => None,

@@ -47,6 +47,11 @@ pub(super) struct State {
     pub failure: Option<String>,
 }
 
+/// A tunnel brings its own.
+pub(super) fn wants_certificate(layout: &Layout, channel: &Channel) -> bool {
+    layout.may_certify && channel.accepts_terms() == Some(true) && channel.tunnel().is_none()
+}
+
 pub(super) struct Keeper<'a> {
     pub layout: &'a Layout,
     pub router: &'a Router,
@@ -95,7 +100,7 @@ impl Keeper<'_> {
 
     /// While a router is silent or offline, the `last` address stays.
     async fn look_up(&self, last: Address) -> Address {
-        if !self.layout.may_certify || self.channel.accepts_terms() != Some(true) {
+        if !wants_certificate(self.layout, self.channel) {
             return Address::NotLookedUp;
         }
         let found = match (self.layout.named_ip, Host::this()) {

@@ -32,6 +32,7 @@ pub(super) fn question(layout: &Layout, directory: &str) -> Question {
     Question {
         if_forwarded: layout.has_router.then_some(if_forwarded),
         if_certified: layout.may_certify.then_some(if_certified),
+        if_tunnelled: None,
     }
 }
 
@@ -54,13 +55,8 @@ pub(crate) async fn ask(channel: &Arc<Channel>, may_read: bool) -> ! {
         }
         pending().await
     }
-    let heading = match asked.if_forwarded {
-        Some(_) => "Open this channel to the Internet?",
-        None => "Give this channel an https link?",
-    };
-    let parts = [&asked.if_forwarded, &asked.if_certified];
-    let parts = Vec::from_iter(parts.into_iter().flatten().map(String::as_str)).join("\n");
-    let question = format!("\n{heading}\n{parts}\nType y or n, and press Enter.");
+    let (heading, text) = (asked.heading(), asked.text());
+    let question = format!("\n{heading}\n{text}\nType y or n, and press Enter.");
     let typed = async {
         loop {
             let question = question.clone();
@@ -81,7 +77,7 @@ pub(crate) async fn ask(channel: &Arc<Channel>, may_read: bool) -> ! {
         }
         _ = answers.changed() => {}
     }
-    info!("your answer holds now and at each start; the admin page changes it");
+    info!("the admin page changes your answer");
     pending().await
 }
 

@@ -29,6 +29,8 @@ pub(crate) struct Layout {
     /// Whether it can get one for its IP address instead, and whether `--acme` demands that.
     pub may_certify: bool,
     pub must_certify: bool,
+    /// Whether no option names a site or a certificate, so that a tunnel can.
+    pub may_tunnel: bool,
     pub is_private: bool,
     /// Whether its page must not cross the Internet unencrypted.
     pub needs_https: bool,
@@ -80,6 +82,7 @@ impl Layout {
             has_certificate,
             may_certify: may_certify && may_learn_ip,
             must_certify: may_certify && arguments.acme,
+            may_tunnel: settings.site.is_none() && !has_certificate,
             is_private,
             needs_https: is_private && !settings.visitors.plain_http,
         })

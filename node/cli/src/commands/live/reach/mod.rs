@@ -1,21 +1,25 @@
-//! Who can reach a channel: its ports at the router, a certificate for its IP address, and the link that follows from these.
+//! Who can reach a channel: its ports at the router, a certificate for its IP address, a tunnel, and the link that follows from these.
 
 mod certificate;
 pub(super) mod consent;
 mod layout;
 mod router;
 mod situation;
+mod tunnel;
 mod validation;
 
 pub(super) use layout::Layout;
 pub(super) use router::Router;
 pub(super) use situation::Outcome;
 
-use super::acme::{Responder, Store};
-use certificate::{Keeper, State};
+use super::{
+    Arguments,
+    acme::{Responder, Store},
+};
+use certificate::{Keeper, State, wants_certificate};
 use hamlet_base::error::Failure;
 use hamlet_channel::{channel::Channel, streaming::Streaming};
-use situation::Situation;
+use situation::{Situation, Tunnelled};
 use std::{
     sync::Arc,
     time::{Duration, SystemTime},
@@ -25,6 +29,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 use tracing::{info, warn};
+use tunnel::{Checked, Tunnel};
 
 /// How long an https link waits for the port that the router grants.
 const ROUTER_TIMEOUT: Duration = Duration::from_secs(6);
@@ -39,6 +44,8 @@ pub(super) struct Reachability<'a> {
     channel: &'a Arc<Channel>,
     /// For the channel's servers.
     pub responder: Responder,
+    pub tunnel: Tunnel,
+    store: Store,
     certificate: watch::Sender<State>,
     outcome: watch::Sender<Outcome>,
 }
@@ -49,11 +56,14 @@ impl<'a> Reachability<'a> {
         layout: &'a Layout,
         router: &'a Router,
         streaming: &'a Streaming,
-        store: &Store,
+        arguments: &Arguments,
     ) -> Result<Reachability<'a>, Failure> {
-        let channel = streaming.own_channel()?;
+        let (channel, store) = (streaming.own_channel()?, arguments.acme_store());
+        if layout.may_tunnel {
+            channel.allow_tunnel(arguments.tunnel.clone());
+        }
         channel.setup().question = consent::question(layout, &store.directory);
-        let mut situation = situation(layout, router, channel, &State::default());
+        let mut situation = situation(layout, router, channel, &State::default(), None);
         situation.awaits_router = situation.opens_web_port();
         let outcome = situation.outcome();
         show(streaming, &outcome)?;
@@ -63,6 +73,8 @@ impl<'a> Reachability<'a> {
             streaming,
             channel,
             responder: Responder::default(),
+            tunnel: Tunnel::new(layout.web_port, arguments.trusted_proxy.clone())?,
+            store,
             certificate: watch::Sender::default(),
             outcome: watch::Sender::new(outcome),
         })
@@ -79,18 +91,19 @@ impl<'a> Reachability<'a> {
         let _ = tokio::time::timeout(limit, outcome.wait_for(|it| !it.is_pending)).await;
     }
 
-    pub async fn run(&self, store: Store) -> Failure {
+    pub async fn run(&self) -> Failure {
         let keeper = Keeper {
             layout: self.layout,
             router: self.router,
             responder: &self.responder,
-            store,
+            store: self.store.clone(),
             streaming: self.streaming,
             channel: self.channel,
             state: &self.certificate,
         };
         tokio::select! {
             never = keeper.run() => never,
+            never = self.tunnel.follow(self.channel) => never,
             failure = self.follow() => failure,
         }
     }
@@ -99,10 +112,12 @@ impl<'a> Reachability<'a> {
     async fn follow(&self) -> Failure {
         let (mut mapping, mut answers) = (self.router.mapping(), self.channel.answers());
         let (mut certificate, mut opened) = (self.certificate.subscribe(), None);
+        let mut tunnel = self.tunnel.checked.subscribe();
         let mut logged = self.outcome.borrow().reach.clone();
         loop {
+            let checked = tunnel.borrow_and_update().clone();
             let state = certificate.borrow_and_update().clone();
-            let mut situation = situation(self.layout, self.router, self.channel, &state);
+            let mut situation = situation(self.layout, self.router, self.channel, &state, checked);
             let is_open = situation.opens_web_port();
             self.router.set_open(is_open);
             opened = is_open.then(|| opened.unwrap_or_else(Instant::now));
@@ -125,6 +140,7 @@ impl<'a> Reachability<'a> {
             tokio::select! {
                 () = sleep(TICK) => {}
                 Ok(()) = certificate.changed() => {}
+                Ok(()) = tunnel.changed() => {}
                 Ok(()) = mapping.changed() => {}
                 Ok(()) = answers.changed() => {}
             }
@@ -137,14 +153,20 @@ fn situation<'a>(
     router: &Router,
     channel: &Channel,
     certificate: &State,
+    checked: Option<Checked>,
 ) -> Situation<'a> {
-    let wants_certificate = layout.may_certify && channel.accepts_terms() == Some(true);
+    let tunnel = channel.tunnel().map(|(site, is_trusted)| match checked {
+        _ if !is_trusted => Tunnelled::Untrusted,
+        Some(checked) if checked.site == site => Tunnelled::Checked(checked),
+        _ => Tunnelled::Unchecked(site),
+    });
     let mapping = *router.mapping().borrow();
     Situation {
         layout,
         now: SystemTime::now(),
         may_forward: channel.forwards_ports() == Some(true),
-        certificate: wants_certificate.then(|| certificate.clone()),
+        certificate: wants_certificate(layout, channel).then(|| certificate.clone()),
+        tunnel,
         was_certified: channel.was_certified(),
         mapping: mapping.filter(|it| !it.ip().is_unspecified()),
         awaits_router: false,
@@ -153,6 +175,7 @@ fn situation<'a>(
 
 fn show(streaming: &Streaming, outcome: &Outcome) -> Result<(), Failure> {
     streaming.set_site(&outcome.site)?;
+    streaming.tabs().set_tunnelled(outcome.is_tunnelled);
     let mut setup = streaming.own_channel()?.setup();
     setup.forwarded = outcome.forwarded.as_ref().map(ToString::to_string);
     setup.lan = outcome.lan.as_ref().map(ToString::to_string);

@@ -6,8 +6,8 @@ use super::{
     super::host::Host,
     certificate::{Address, State},
     layout::Layout,
+    tunnel::Checked,
 };
-use hamlet_base::diagnosis::{Diagnosis, Reason};
 use hamlet_channel::channel::reach::Reach;
 use hamlet_peer::config::Origin;
 use hamlet_transport::swarm::{is_carrier_grade, is_local};
@@ -16,7 +16,15 @@ use std::{
     time::SystemTime,
 };
 
-const ELSEWHERE: &str = "Ask your provider for a public IPv4 address, or send OBS to a small server that runs `hamlet live --acme --rtmp 0.0.0.0:1935`.";
+const LOCAL_ONLY: &str = "this network only, not encrypted";
+const ELSEWHERE: &str =
+    "Use a tunnel (--tunnel, or the admin page), or ask your provider for a public IPv4 address.";
+
+pub(super) enum Tunnelled {
+    Untrusted,
+    Unchecked(Origin),
+    Checked(Checked),
+}
 
 /// How things stand at one moment.
 pub(super) struct Situation<'a> {
@@ -26,6 +34,7 @@ pub(super) struct Situation<'a> {
     /// `None` unless the streamer wants a certificate for the IP address.
     pub certificate: Option<State>,
     pub was_certified: bool,
+    pub tunnel: Option<Tunnelled>,
     /// The router's address for the web port, and whether it has only just been asked for one.
     pub mapping: Option<SocketAddr>,
     pub awaits_router: bool,
@@ -39,16 +48,24 @@ pub(crate) struct Outcome {
     pub lan: Option<Origin>,
     pub caution: Option<&'static str>,
     pub reach: Reach,
+    /// Whether `site` is a tunnel's.
+    pub is_tunnelled: bool,
     /// Whether a better link is on its way.
     pub is_pending: bool,
 }
 
 impl Situation<'_> {
     pub fn opens_web_port(&self) -> bool {
-        self.layout.maps_web_port && self.may_forward && !self.is_kept_local()
+        self.layout.maps_web_port
+            && self.may_forward
+            && self.tunnel.is_none()
+            && !self.is_kept_local()
     }
 
     pub fn outcome(&self) -> Outcome {
+        if let Some(tunnel) = &self.tunnel {
+            return self.through(tunnel);
+        }
         let Layout { site, lan_site, .. } = self.layout;
         // The router may grant another port.
         let is_local = self.is_kept_local() || self.certified().is_some() && self.awaits_router;
@@ -57,7 +74,7 @@ impl Situation<'_> {
         let site = certified.unwrap_or_else(|| if is_local { lan_site } else { site }.clone());
         Outcome {
             caution: match is_local {
-                true => Some("this network only, not encrypted"),
+                true => Some(LOCAL_ONLY),
                 false => (!site.is_secure()).then_some("not encrypted"),
             },
             site,
@@ -65,6 +82,40 @@ impl Situation<'_> {
             lan: has_lan_link.then(|| lan_site.clone()),
             reach: self.reach(),
             is_pending: self.is_ordering() || self.awaits_router,
+            is_tunnelled: false,
+        }
+    }
+
+    /// A tunnel's link is shown once it has worked, and then stays.
+    fn through(&self, tunnel: &Tunnelled) -> Outcome {
+        let (site, reach) = match tunnel {
+            Tunnelled::Untrusted => (None, Reach {
+                says: "There is no link for the Internet, since the tunnel's provider may be able to read this private channel.".to_owned(),
+                next_step: "If you trust it, agree or enter the tunnel on the admin page.".to_owned(),
+                has_failed: true,
+            }),
+            Tunnelled::Unchecked(site) => (None, Reach {
+                says: format!("Hamlet is checking that {site} leads to this channel, and then shows its link."),
+                ..Reach::default()
+            }),
+            Tunnelled::Checked(Checked { site, failure: None, .. }) => (Some(site), Reach {
+                says: format!("Viewers come through the tunnel at {site}/"),
+                ..Reach::default()
+            }),
+            Tunnelled::Checked(Checked { site, has_worked, failure: Some(failure) }) => {
+                let (cause, next_step) = sentences(failure);
+                let says = format!("The tunnel does not work: {cause}");
+                (has_worked.then_some(site), Reach { says, next_step, has_failed: true })
+            }
+        };
+        Outcome {
+            site: site.unwrap_or(&self.layout.lan_site).clone(),
+            forwarded: None,
+            lan: None,
+            caution: site.is_none().then_some(LOCAL_ONLY),
+            reach,
+            is_tunnelled: site.is_some(),
+            is_pending: matches!(tunnel, Tunnelled::Unchecked(_)),
         }
     }
 
@@ -136,15 +187,15 @@ impl Situation<'_> {
         let state = self.certificate.as_ref()?;
         let text = match state.address {
             Address::Unknown if self.layout.has_router && self.may_forward => {
-                "your router tells no public address, which a certificate needs; switch UPnP on in the router, or name that address with --host. If the router's own page shows a private one, or one from 100.64 to 100.127, you are behind carrier-grade NAT, and need a server"
+                "your router tells no public address, which a certificate needs; switch UPnP on in the router, or name that address with --host. If the router's own page shows a private one, or one from 100.64 to 100.127, you are behind carrier-grade NAT, and need a tunnel"
             }
             Address::Unknown => {
                 "a certificate needs your public address; name it with --host, or let Hamlet ask your router"
             }
             _ => state.failure.as_ref()?,
         };
-        let Diagnosis { says, remedy, .. } = Diagnosis::of(Reason::Certificate, text);
-        Some((sentence(&says), sentence(&remedy)))
+        let (cause, remedy) = sentences(text);
+        Some((capitalised(&cause), remedy))
     }
 
     /// What to say if the address of the router, or of this machine, is behind a NAT that Hamlet cannot ask.
@@ -206,7 +257,7 @@ impl Situation<'_> {
                 }.to_owned(),
                 match layout.may_certify {
                     true => for_https,
-                    false => "Add --acme with your public address or DNS name as --host, or name a reverse proxy with an https --site.",
+                    false => "Add --acme with your public address or DNS name as --host, or use --tunnel.",
                 }.to_owned(),
             ),
             _ if layout.has_proxy => (
@@ -218,7 +269,7 @@ impl Situation<'_> {
             ),
             _ if layout.is_on_loopback => (
                 "Only this machine reaches the page (--web-listen).".to_owned(),
-                "Others need a reverse proxy, which you name with --site and --trusted-proxy.".to_owned(),
+                "Others need a tunnel (--tunnel), or a reverse proxy, which you name with --site and --trusted-proxy.".to_owned(),
             ),
             (Some(site), ..) => (
                 format!("Your router forwards {site}/ to this channel."),
@@ -248,11 +299,18 @@ impl Situation<'_> {
     }
 }
 
-/// A clause of an error as a sentence.
-fn sentence(clause: &str) -> String {
-    let mut letters = clause.trim_end_matches('.').chars();
+/// Divides an error at its last semicolon: into the end of a sentence, and the remedy as a sentence.
+fn sentences(error: &str) -> (String, String) {
+    let (cause, remedy) = error
+        .rsplit_once("; ")
+        .unwrap_or((error, "the log may say more"));
+    (format!("{cause}."), capitalised(remedy) + ".")
+}
+
+fn capitalised(text: &str) -> String {
+    let mut letters = text.chars();
     let first = letters.next().map(|it| it.to_ascii_uppercase());
-    first.into_iter().chain(letters).chain(['.']).collect()
+    first.into_iter().chain(letters).collect()
 }
 
 #[cfg(test)]
@@ -279,6 +337,7 @@ mod tests {
             has_certificate: false,
             may_certify: true,
             must_certify,
+            may_tunnel: true,
             is_private,
             needs_https: is_private,
         }
@@ -292,6 +351,7 @@ mod tests {
             may_forward: true,
             certificate: state,
             was_certified,
+            tunnel: None,
             mapping: Some((PUBLIC, 8481).into()),
             awaits_router: false,
         };

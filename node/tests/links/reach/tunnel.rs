@@ -1,0 +1,148 @@
+//! A tunnel, from behind two NATs.
+
+use super::{Capture, LIFETIME_S, World, finding, shows, stays_at_home};
+use crate::{
+    links::channel::chat::submit,
+    support::{
+        hosts::Nat,
+        live::Live,
+        tools::tool,
+        town::{Process, run, wait},
+        viewer::Viewer,
+    },
+};
+use std::{fs, process::Command};
+
+impl World {
+    fn channel_behind_two_nats(&mut self) -> Live {
+        let router = self.internet.home(Nat::Symmetric);
+        let host = self.internet.behind(&router, Nat::PortRestricted);
+        self.channel_on(host)
+    }
+
+    fn tunnel_site(&self) -> String {
+        format!("https://{}", self.authority.outside)
+    }
+
+    /// The provider's end of a tunnel, with these further lines for its proxy. A Unix socket stands for the connection between the ends.
+    fn provider(&self, lines: &str) -> Process {
+        let [certificate, key, socket, file] =
+            ["own.pem", "key.pem", "tunnel", "Caddyfile"].map(|it| self.town.path(it));
+        let socket = socket.display();
+        let configuration = format!(
+            "{{\nadmin off\nauto_https off\n}}\n:443 {{\ntls {certificate:?} {key:?}\nreverse_proxy unix/{socket} {{\n{lines}\n}}\n}}\n"
+        );
+        fs::write(&file, configuration).unwrap();
+        let mut command = Command::new(tool("caddy"));
+        command.args(["run", "--config"]).arg(file);
+        command.env("HOME", self.town.path(""));
+        self.town.start("caddy", self.authority.runs(command))
+    }
+
+    /// Its program at the streamer's.
+    fn agent(&self, live: &Live) -> Process {
+        let socket = self.town.path("tunnel");
+        let mut command = Command::new(tool("socat"));
+        command.arg(format!(
+            "UNIX-LISTEN:{},fork,unlink-early,backlog=512",
+            socket.display()
+        ));
+        command.arg("TCP:127.0.0.1:8480,nodelay");
+        self.town.start("socat", live.host.runs(command))
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "is run by `.ci/long reach`"]
+async fn a_private_channel_asks_and_then_its_tabs_relay_without_stun() {
+    let mut world = World::new(LIFETIME_S);
+    let (mut live, site) = (world.channel_behind_two_nats(), world.tunnel_site());
+    let _tunnel = (world.provider(""), world.agent(&live));
+    let capture = Capture::at(&world.authority);
+    let words = ["--private", "--clip", "--tunnel", &site];
+    live.start(&words);
+    stays_at_home(&live);
+    assert!(live.address("outside").contains("If you trust it"));
+    let mut admin = Viewer::on(&live.host, live.address("admin"), "").await;
+    admin.says("if-agreed", "can also read the video").await;
+    admin.click("consent-yes").await;
+    let link = shows(&mut live, "watch", &format!("{site}/#"));
+    drop(admin);
+    live.start(&words);
+    assert_eq!(shows(&mut live, "watch", &site), link);
+    assert!(
+        live.host
+            .sh("ss -Hltn 'sport = 8480'")
+            .contains("127.0.0.1:8480")
+    );
+
+    let mut viewers = Vec::new();
+    for _ in 0..3 {
+        let home = world.internet.home(Nat::PortRestricted);
+        viewers.push(world.playing(&home, &link).await);
+    }
+    wait("the tabs to feed each other", || {
+        let tabs = live.ask(&["status"])["tabs"].take();
+        (tabs["watching"] == 3 && tabs["from_peers_ratio"].as_f64() > Some(0.5)).then_some(())
+    });
+    viewers[0].says("sharing", "Verified").await;
+    assert_eq!(live.ask(&["channel"])["reached_from_outside"], true);
+    capture.lacks_ticket_of(&link);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "is run by `.ci/long reach`"]
+async fn a_tunnel_from_the_admin_page_gets_its_link_once_it_works_and_keeps_it() {
+    let mut world = World::new(LIFETIME_S);
+    let (mut live, site) = (world.channel_behind_two_nats(), world.tunnel_site());
+    live.start(&[]);
+    let mut admin = Viewer::on(&live.host, live.address("admin"), "").await;
+    admin
+        .until("document.getElementById('tunnel').checkVisibility()")
+        .await;
+    submit(&mut admin, &[("tunnel", "http://tv.example")]).await;
+    admin.says("tunnel-form", "the https address").await;
+    submit(
+        &mut admin,
+        &[("tunnel", &format!(" {}/ ", world.authority.outside))],
+    )
+    .await;
+    admin
+        .says("outside", "point it at http://127.0.0.1:8480")
+        .await;
+
+    let provider = world.provider("header_up -X-Forwarded-For");
+    shows(&mut live, "outside", "502 Bad Gateway");
+    let agent = world.agent(&live);
+    shows(&mut live, "outside", "which adds X-Forwarded-For");
+    stays_at_home(&live);
+    drop(provider);
+    let _provider = world.provider("");
+    let link = shows(&mut live, "watch", &site);
+    assert_eq!(world.status(&link), 200);
+
+    live.start(&[]);
+    assert_eq!(shows(&mut live, "watch", &site), link);
+    assert_eq!(finding(&live)["is_fine"], true);
+    drop(agent);
+    shows(&mut live, "outside", "The tunnel does not work");
+    assert!(live.address("watch") == link && finding(&live)["is_fine"] == false);
+    submit(&mut admin, &[("tunnel", "")]).await;
+    shows(&mut live, "watch", "http://10.0.");
+}
+
+#[test]
+#[ignore = "is run by `.ci/long reach`"]
+fn a_tunnel_that_leads_to_another_channel_or_has_a_rival_is_refused() {
+    let mut world = World::new(LIFETIME_S);
+    let [mut other, mut live] = [(); 2].map(|()| world.channel_behind_two_nats());
+    let site = world.tunnel_site();
+    other.start(&[]);
+    let _tunnel = (world.provider(""), world.agent(&other));
+    live.start(&["--tunnel", &site]);
+    shows(&mut live, "outside", "another channel answers");
+    stays_at_home(&live);
+    live.stop();
+    let (code, _, error) = run(live.command(&["--tunnel", &site, "--acme"]));
+    assert!(code == 3 && error.contains("leave out tunnel"), "{error}");
+}
