@@ -18,3 +18,4 @@ mod client;
 pub mod commands;
 pub mod demo;
 mod flow;
+mod front;

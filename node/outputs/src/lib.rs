@@ -21,12 +21,13 @@ const OUTPUTS: [&str; 8] = [
     "csv", "json", "keep", "output", "plot", "receipt", "report", "save",
 ];
 /// What a node stores in its data folder, beside databases, counts of starts and earlier geneses.
-const STORED: [&str; 18] = [
+const STORED: [&str; 19] = [
     "acme",
     "amendments",
     "channel.json",
     "chat.json",
     "control.json",
+    "front.json",
     "genesis.toml",
     "hamlet.toml",
     "key",

@@ -33,7 +33,7 @@ use hamlet_peer::{
     driver::{self, DriverConfig, Stopped},
     storage::data::{Folder, PrivateFileError, Reservation, genesis},
 };
-use hamlet_transport::swarm::{explain, ip_towards};
+use hamlet_transport::swarm::{explain, ip_towards, passed::Passed};
 use hamlet_video::ingest;
 use prometheus_client::registry::Registry;
 use std::{
@@ -53,6 +53,8 @@ pub enum Http {
     ForCommands {
         of_viewers: SocketAddr,
         forwards_ports: watch::Receiver<bool>,
+        /// The peers that come through its front.
+        passed: Passed,
     },
     Off,
 }
@@ -114,6 +116,9 @@ impl Node {
             Http::ForCommands { forwards_ports, .. } => forwards_ports.clone(),
             _ => watch::channel(true).1,
         });
+        if let Http::ForCommands { passed, .. } = &http {
+            config.passed = passed.clone();
+        }
         config.publish_from = numbers.next();
         config.cluster = settings.cluster;
         config.watch_only = settings.watch_only;

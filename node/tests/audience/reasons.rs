@@ -88,6 +88,7 @@ fn a_viewer_and_a_newcomer_are_told_that_the_source_runs_another_version() {
         upload_bits_per_s: None,
         relay_bits_per_s: None,
         asks_router: None,
+        passed: Default::default(),
         prefer: TransportKind::Quic,
         shape: LinkShape::default(),
         visitors: Some(fs::read_to_string(folder.genesis()).unwrap().into()),

@@ -3,9 +3,9 @@
 #![cfg(target_os = "linux")]
 
 mod emulator;
-mod film;
-mod line;
-mod network;
+pub mod film;
+pub mod line;
+pub mod network;
 mod player;
 mod rivals;
 mod score;

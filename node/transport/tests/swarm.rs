@@ -55,6 +55,7 @@ fn config(
         upload_bits_per_s: None,
         relay_bits_per_s: None,
         asks_router: None,
+        passed: Default::default(),
         prefer,
         shape: LinkShape::default(),
         visitors: None,

@@ -58,6 +58,11 @@ pub fn concerns_one_datagram(error: &io::Error) -> bool {
         || matches!(error.raw_os_error(), Some(WSAEMSGSIZE | WSAENETRESET))
 }
 
+/// Limits what the system holds of each connection of this listener, and so its window.
+pub fn limit_receive_buffer(listener: &TcpListener, bytes: usize) -> io::Result<()> {
+    SockRef::from(listener).set_recv_buffer_size(bytes)
+}
+
 /// Has the system end a connection that acknowledges nothing. Only Linux keeps to the timeout; others count their probes and retransmissions.
 pub fn set_dead_peer_timeout(socket: &TcpStream, timeout: Duration) -> io::Result<()> {
     let socket = SockRef::from(socket);

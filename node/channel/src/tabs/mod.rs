@@ -6,7 +6,7 @@ mod sockets;
 mod stun;
 
 pub(crate) use sockets::{Closed, Sockets};
-pub use stun::StunAddress;
+pub use stun::{Stun, StunAddress};
 
 use crate::{channel::health::Delivery, pacer::Pacer};
 use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
@@ -33,7 +33,6 @@ use std::{
     task::{Context, Poll, Waker},
     time::Duration,
 };
-use stun::Stun;
 use tokio::sync::OnceCell;
 
 /// The stream and [audience](crate::tickets::audience_of) of a link's ticket, and the quality that its tabs play.

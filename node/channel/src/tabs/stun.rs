@@ -54,7 +54,7 @@ impl FromStr for StunAddress {
 }
 
 /// A STUN server, until it is dropped.
-pub(super) struct Stun {
+pub struct Stun {
     port: u16,
     was_reached: Arc<AtomicBool>,
     _task: JoinSet<()>,

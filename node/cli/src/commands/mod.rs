@@ -11,6 +11,7 @@ mod doctor;
 mod evidence;
 mod flow;
 mod folder;
+mod front;
 mod invite;
 mod keygen;
 mod learn;
@@ -65,7 +66,10 @@ const EXAMPLES: &str = "  \
   hamlet demo           runs a small network in one process, with a video";
 
 const GROUPS: [(&str, &str); 6] = [
-    ("Stream video", "live channel shows publish watch link"),
+    (
+        "Stream video",
+        "live channel front shows publish watch link",
+    ),
     (
         "Run a node",
         "node status doctor peers leave config folder keygen",
@@ -93,6 +97,7 @@ into hamlet.toml in its data folder: see `hamlet config example`.";
 enum Command {
     Live(Box<live::file::CommandLine>),
     Channel(channel::Arguments),
+    Front(front::Arguments),
     Shows(shows::Arguments),
     Demo(demo::Arguments),
     #[command(subcommand)]
@@ -158,6 +163,7 @@ impl Command {
         match self {
             Command::Live(arguments) => live::run(log, arguments).await,
             Command::Channel(arguments) => channel::run(log, arguments).await,
+            Command::Front(arguments) => front::run(log, arguments).await,
             Command::Shows(arguments) => shows::run(log, arguments).await,
             Command::Demo(arguments) => demo::run(log, arguments).await,
             Command::Network(arguments) => network::run(log, arguments).await,

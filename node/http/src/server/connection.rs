@@ -30,6 +30,8 @@ const BUFFER_BYTES: usize = 64 << 10;
 
 pub(super) struct Connection {
     pub from: SocketAddr,
+    /// Whether `from` is another machine's word.
+    pub is_passed: bool,
     pub permit: Arc<Permit>,
     pub limits: Limits,
     pub routes: Router,
@@ -53,7 +55,8 @@ impl Connection {
 
     async fn run(mut self, socket: TcpStream, tls: Option<Certificate>) -> io::Result<()> {
         let peer = self.from.ip();
-        let is_on_host = peer.to_canonical().is_loopback() || peer == socket.local_addr()?.ip();
+        let is_on_host = !self.is_passed
+            && (peer.to_canonical().is_loopback() || peer == socket.local_addr()?.ip());
         let Some(certificate) = tls else {
             return self.answer(Box::new(socket), is_on_host, false, None).await;
         };

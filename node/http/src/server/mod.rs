@@ -20,11 +20,12 @@ use hamlet_peer::{
     config::{CertificateFiles, HostName, Origin, uri::StreamUri},
     tls::Certificate,
 };
+use hamlet_transport::swarm::is_local;
 use limits::Limits;
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::{
-    net::TcpListener,
-    sync::watch,
+    net::{TcpListener, TcpStream},
+    sync::{mpsc, watch},
     task::{JoinSet, yield_now},
     time::{sleep, timeout},
 };
@@ -42,6 +43,7 @@ pub struct Server {
     address: SocketAddr,
     url: String,
     stop: watch::Sender<()>,
+    passed: mpsc::Sender<(TcpStream, SocketAddr)>,
     task: JoinSet<()>,
 }
 
@@ -185,17 +187,24 @@ impl Server {
         (address, url): (SocketAddr, String),
     ) -> Server {
         let (stop, stopped) = watch::channel(());
+        let (passed, arriving) = mpsc::channel(1);
         let mut task = JoinSet::new();
         task.spawn(hamlet_base::tasks::vital(
             "HTTP",
-            accept(listener, certificate, limits, routes, stopped),
+            accept(listener, arriving, certificate, limits, routes, stopped),
         ));
         Server {
             address,
             url,
             stop,
+            passed,
             task,
         }
+    }
+
+    /// Takes connections that another machine has passed on, each with its client's public address. None of them counts as local.
+    pub fn passed(&self) -> mpsc::Sender<(TcpStream, SocketAddr)> {
+        self.passed.clone()
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -233,6 +242,7 @@ fn https_url(address: SocketAddr, name: Option<&HostName>) -> String {
 /// Accepts connections until `stopped` changes, then waits for them to end. Dropping the future closes them all.
 async fn accept(
     listener: TcpListener,
+    mut passed: mpsc::Receiver<(TcpStream, SocketAddr)>,
     certificate: Option<Certificate>,
     limits: Limits,
     routes: Router,
@@ -244,12 +254,14 @@ async fn accept(
     let unstopped = stopped.clone();
     let mut connections = JoinSet::new();
     loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
+        let (accepted, is_passed) = tokio::select! {
+            accepted = listener.accept() => (accepted, false),
+            Some(passed) = passed.recv() => (Ok(passed), true),
             Some(_) = connections.join_next() => continue,
             _ = stopped.changed() => break,
         };
         let (socket, from) = match accepted {
+            Ok((_, from)) if is_passed && is_local(from.ip()) => continue,
             Ok(accepted) => accepted,
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => continue,
             Err(error) => {
@@ -264,6 +276,7 @@ async fn accept(
         };
         let connection = Connection {
             from,
+            is_passed,
             permit,
             limits,
             routes: routes.clone(),

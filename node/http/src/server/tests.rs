@@ -284,6 +284,31 @@ async fn stopping_lets_a_response_finish_and_then_closes_everything() {
     tokio::join!(site.server.stop(), clients);
 }
 
+#[tokio::test]
+async fn a_passed_connection_has_its_clients_address_and_never_a_local_one() {
+    let site = Site::start(usual(), None).await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    for (from, is_served) in [
+        ("203.0.113.9", true),
+        ("127.0.0.1", false),
+        ("192.168.1.9", false),
+    ] {
+        let mut client = TcpStream::connect(listener.local_addr().unwrap())
+            .await
+            .unwrap();
+        let (socket, _) = listener.accept().await.unwrap();
+        let address = SocketAddr::new(from.parse().unwrap(), 9);
+        site.server.passed().send((socket, address)).await.unwrap();
+        if is_served {
+            let request = site.head("GET /") + "\r\n";
+            client.write_all(request.as_bytes()).await.unwrap();
+            receive(&mut client, &format!("from {from}")).await;
+        } else {
+            assert!(closes(&mut client, TIMEOUT / 2).await, "{from}");
+        }
+    }
+}
+
 #[test]
 fn the_https_url_names_the_host_and_an_unusual_port() {
     let url = |at: &str, name: &str| https_url(at.parse().unwrap(), Some(&name.parse().unwrap()));

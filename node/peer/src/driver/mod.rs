@@ -51,7 +51,7 @@ use hamlet_overlay::{
 };
 use hamlet_transport::{
     LinkShape, Transport, TransportError, TransportKind,
-    swarm::{Swarm, SwarmConfig, protocol_names, with_tcp},
+    swarm::{Swarm, SwarmConfig, passed::Passed, protocol_names, with_tcp},
 };
 use peer_cache::PeerCache;
 use run::probation::Probation;
@@ -120,6 +120,8 @@ pub struct DriverConfig {
     pub relay_bits_per_s: Option<u64>,
     /// While this is true, the router is asked to forward the ports.
     pub asks_router: Option<tokio::sync::watch::Receiver<bool>>,
+    /// Connections that come by way of another machine.
+    pub passed: Passed,
     /// Which protocol is tried first.
     pub prefer: TransportKind,
     /// Makes this peer's links worse, for demonstrations.
@@ -214,6 +216,7 @@ impl DriverConfig {
             upload_bits_per_s: None,
             relay_bits_per_s: Some(RELAY_BITS_PER_S),
             asks_router: None,
+            passed: Passed::default(),
             prefer: TransportKind::default(),
             shape: LinkShape::default(),
             fault: None,
@@ -251,6 +254,7 @@ impl DriverConfig {
             upload_bits_per_s: self.upload_bits_per_s,
             relay_bits_per_s: self.relay_bits_per_s.filter(|_| !self.watch_only),
             asks_router: self.asks_router.clone(),
+            passed: self.passed.clone(),
             prefer: self.prefer,
             shape: self.shape,
             visitors: (self.network.genesis().admission != Admission::Closed)

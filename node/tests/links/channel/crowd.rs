@@ -288,7 +288,7 @@ fn unbundle(mut bytes: Bytes) -> Vec<Bytes> {
 }
 
 /// The processor time of a process in seconds, and its peak memory in MB.
-fn usage(process: u32) -> (f64, f64) {
+pub fn usage(process: u32) -> (f64, f64) {
     let read = |file| fs::read_to_string(format!("/proc/{process}/{file}")).unwrap();
     let ticks: f64 = read("stat")
         .split(' ')

@@ -5,7 +5,7 @@ mod admin;
 pub mod chat;
 mod claims;
 mod controls;
-mod crowd;
+pub mod crowd;
 mod guests;
 mod hls;
 mod home;

@@ -1,6 +1,7 @@
 //! An https link from a home, with Pebble as the certificate authority, miniupnpd as the router and Caddy as a tunnel.
 
 mod address;
+mod front;
 mod tunnel;
 
 use crate::support::{
@@ -17,12 +18,12 @@ use std::{fs, process::Command};
 const LIFETIME_S: u32 = 160 * 3600;
 
 /// A certificate authority on a switch that leads nowhere else.
-struct World {
+struct World<I = Internet> {
     _pebble: Process,
     authority: Host,
     /// Has `trusted.pem` with the certificates of Pebble's own server and of its root, and the browsers' home folder.
     town: Town,
-    internet: Internet,
+    internet: I,
 }
 
 /// A channel behind a router.
@@ -35,11 +36,9 @@ struct Home {
 /// Records all that passes a host's cable.
 struct Capture(Process, Town);
 
-impl World {
-    fn new(lifetime_s: u32) -> World {
-        let (mut internet, town) = (Internet::new(), Town::at(free_ports(1), 1));
-        let authority = internet.public();
-        let ip = &authority.outside;
+impl<I> World<I> {
+    fn on(internet: I, authority: Host, lifetime_s: u32) -> World<I> {
+        let (ip, town) = (&authority.outside, Town::at(free_ports(1), 1));
         let made = rcgen::generate_simple_self_signed([ip.clone()]).unwrap();
         let [certificate, key, file] = ["own.pem", "key.pem", "pebble"].map(|it| town.path(it));
         fs::write(&certificate, made.cert.pem()).unwrap();
@@ -88,6 +87,36 @@ impl World {
         Live::on(host)
     }
 
+    /// A Chromium on this host that trusts Pebble's root, and plays this link.
+    async fn playing(&self, host: &Host, link: &str) -> Viewer {
+        let mut viewer = Viewer::with_roots(host, &self.town.path(""), link).await;
+        viewer.until(PLAYS).await;
+        viewer
+    }
+
+    /// The status with which an address answers a client on the Internet that trusts Pebble's root; 0 for none.
+    fn status(&self, address: &str) -> u16 {
+        let trusted = self.town.path("trusted.pem");
+        let script = format!(
+            "curl -s -m 5 --cacert {trusted:?} -o /dev/null -w '%{{http_code}}' '{address}' || true"
+        );
+        self.authority.sh(&script).parse().unwrap()
+    }
+}
+
+impl World {
+    fn new(lifetime_s: u32) -> World {
+        let mut internet = Internet::new();
+        let authority = internet.public();
+        World::on(internet, authority, lifetime_s)
+    }
+
+    fn channel_behind_two_nats(&mut self) -> Live {
+        let router = self.internet.home(Nat::Symmetric);
+        let host = self.internet.behind(&router, Nat::PortRestricted);
+        self.channel_on(host)
+    }
+
     /// A home whose router grants these external ports, each a number or a range.
     fn home(&mut self, ports: &[&str]) -> Home {
         let mut router = self.internet.public();
@@ -126,22 +155,6 @@ impl World {
             live,
             router,
         }
-    }
-
-    /// A Chromium on this host that trusts Pebble's root, and plays this link.
-    async fn playing(&self, host: &Host, link: &str) -> Viewer {
-        let mut viewer = Viewer::with_roots(host, &self.town.path(""), link).await;
-        viewer.until(PLAYS).await;
-        viewer
-    }
-
-    /// The status with which an address answers a client on the Internet that trusts Pebble's root; 0 for none.
-    fn status(&self, address: &str) -> u16 {
-        let trusted = self.town.path("trusted.pem");
-        let script = format!(
-            "curl -s -m 5 --cacert {trusted:?} -o /dev/null -w '%{{http_code}}' '{address}' || true"
-        );
-        self.authority.sh(&script).parse().unwrap()
     }
 }
 

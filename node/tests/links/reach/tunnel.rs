@@ -14,12 +14,6 @@ use crate::{
 use std::{fs, process::Command};
 
 impl World {
-    fn channel_behind_two_nats(&mut self) -> Live {
-        let router = self.internet.home(Nat::Symmetric);
-        let host = self.internet.behind(&router, Nat::PortRestricted);
-        self.channel_on(host)
-    }
-
     fn tunnel_site(&self) -> String {
         format!("https://{}", self.authority.outside)
     }

@@ -90,7 +90,9 @@ pub fn build(
     muxer.set_max_num_streams(STREAMS_PER_CONNECTION as usize);
     let counting = counters.clone();
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
-        .map(move |socket, _| {
+        .or_transport(config.passed.clone())
+        .map(move |either, _| {
+            let socket = either.into_inner();
             notice_silence(&socket.0);
             sockets::tune_for_live(&socket.0);
             CountingTcp {

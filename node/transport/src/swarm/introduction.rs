@@ -91,6 +91,7 @@ async fn fetch(secret: [u8; 32], peer: PeerId, address: &str) -> io::Result<Stri
         upload_bits_per_s: None,
         relay_bits_per_s: None,
         asks_router: None,
+        passed: Default::default(),
         prefer: build::kind(&address),
         shape: LinkShape::default(),
         visitors: Some("".into()),

@@ -28,6 +28,7 @@ mod multiaddress;
 mod names;
 mod nat;
 mod neighbour;
+pub mod passed;
 mod plain_udp;
 mod quic;
 mod send_buffer;
@@ -101,6 +102,8 @@ pub struct SwarmConfig {
     pub relay_bits_per_s: Option<u64>,
     /// While this is true, the router is asked to forward the ports.
     pub asks_router: Option<tokio::sync::watch::Receiver<bool>>,
+    /// Connections that come by way of another machine.
+    pub passed: passed::Passed,
     /// Which protocol is tried first.
     pub prefer: TransportKind,
     /// Makes every link worse.

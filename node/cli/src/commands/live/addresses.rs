@@ -78,6 +78,16 @@ fn encoder_server(listening: &Address, host: &Host, certified: Option<&str>) -> 
 }
 
 impl Arguments {
+    /// Where nodes reach the channel through its front, which passes only TCP on.
+    pub(super) fn front_multiaddress(&self) -> Option<String> {
+        let (host, port) = self.front.as_ref()?.at.rsplit_once(':')?;
+        let [_, tcp] = host
+            .parse::<Host>()
+            .ok()?
+            .multiaddresses(port.parse().ok()?);
+        Some(tcp)
+    }
+
     /// Tells the channel its addresses, for the admin page and for commands. They depend on its site.
     pub(super) fn note_addresses(
         &self,
@@ -91,7 +101,7 @@ impl Arguments {
         let join = Contact {
             network: Some(streaming.handle().network().id()),
             peer: streaming.handle().id(),
-            address,
+            address: self.front_multiaddress().unwrap_or(address),
         };
         // Browsers give the camera only to pages of HTTPS or of their own machine, and keys are safe only there.
         let secure = settings.site.as_ref().filter(|it| it.is_secure());
@@ -104,8 +114,8 @@ impl Arguments {
             .filter(|it| it.protocol == Protocol::Rtmp)
             .and_then(Address::secret);
         let site = streaming.tickets().site()?;
-        // A secure site that is neither a proxy's nor a tunnel's has a certificate for the IP address.
-        let is_own = secure.is_none() && channel.tunnel().is_none();
+        // A secure site that is not another machine's has a certificate for the IP address.
+        let is_own = secure.is_none() && channel.tunnel().is_none() && self.front.is_none();
         let has_certificate = settings.tls_cert.is_some() || is_own && site.is_secure();
         let certified = has_certificate.then_some(site);
         let certified = certified.and_then(|it| it.to_string().parse::<Uri>().ok());

@@ -13,7 +13,7 @@ use tokio::net::lookup_host;
 
 /// Where others reach this machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Host {
+pub(crate) enum Host {
     Ip(IpAddr),
     Name(String),
 }
@@ -52,6 +52,14 @@ impl Host {
     pub fn this() -> Host {
         let [v4, v6] = outbound_ips();
         Host::Ip(v4.or(v6).unwrap_or(Ipv4Addr::LOCALHOST.into()))
+    }
+
+    /// That address, if it is behind a NAT.
+    pub fn behind_nat() -> Option<IpAddr> {
+        match Host::this() {
+            Host::Ip(ip) if is_local(ip) && !ip.is_loopback() => Some(ip),
+            _ => None,
+        }
     }
 
     pub async fn is_local(&self) -> bool {

@@ -6,7 +6,7 @@ mod announce;
 mod checkup;
 #[allow(clippy::disallowed_methods)]
 pub(super) mod file;
-mod host;
+pub(super) mod host;
 mod https;
 mod listen;
 mod main_link;
@@ -17,6 +17,7 @@ mod shows;
 use super::{
     diagnoses, folder::FolderArguments, logs, node::ServingArguments, source::SourceArguments,
 };
+use crate::front::{FrontAddress, Takers};
 use acme::{Challenge, Named, Store};
 use axum::http::Uri;
 use clap::{Arg, Args, builder::FalseyValueParser};
@@ -46,7 +47,7 @@ use hamlet_runtime::{
     status::{Status, StreamStatus},
 };
 use hamlet_tabs::control::FLOOR_BITS_PER_S;
-use hamlet_transport::swarm::{explain, is_local};
+use hamlet_transport::swarm::{explain, is_local, passed::Passed};
 use hamlet_video::{
     ingest::{
         ffmpeg::{Ffmpeg, FfmpegError},
@@ -191,6 +192,14 @@ pub(super) struct Arguments {
     /// Public https address of a tunnel whose program runs on this machine, and leads to the page's port. The page is then served only on 127.0.0.1, unless --web-listen says otherwise
     #[arg(long, env = "HAMLET_TUNNEL", value_name = "URL", value_parser = parse_tunnel)]
     tunnel: Option<Origin>,
+    /// Let viewers come through a friend's `hamlet front`, which prints this secret address. The channel needs no open port, and gets a certificate for the front's IP address
+    #[arg(
+        long,
+        env = "HAMLET_FRONT",
+        value_name = "ADDRESS",
+        hide_env_values = true
+    )]
+    front: Option<FrontAddress>,
     /// Reverse proxy whose X-Forwarded-For names the viewer: an IP address, or a network such as 10.0.0.0/8. May be repeated
     #[arg(long, env = "HAMLET_TRUSTED_PROXY", value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_network)]
     trusted_proxy: Vec<IpNet>,
@@ -236,7 +245,9 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
     let forwarding = watch::Sender::new(false);
     let layout = Layout::of(&arguments, address.port()).await?;
     let router = Router::new(&layout, acme.is_some());
+    let passed = Passed::default();
     let http = Http::ForCommands {
+        passed: passed.clone(),
         of_viewers: address,
         forwards_ports: forwarding.subscribe(),
     };
@@ -252,7 +263,7 @@ pub(super) async fn run(log: &LogSettings, given: &file::CommandLine) -> Result<
             }
         };
         tokio::select! {
-            ended = arguments.serve(node, settings, listener, (&layout, &router), forwarding, hook.as_mut()) => ended,
+            ended = arguments.serve(node, settings, (listener, passed), (&layout, &router), forwarding, hook.as_mut()) => ended,
             never = renewal => never,
             () = node.parts().left.notified() => Ok(()),
         }
@@ -355,13 +366,20 @@ impl Arguments {
             let text = "a tunnel is the channel's site, and has its own certificate; leave out tunnel, or else acme, site and tls_cert (on the command line or in hamlet.toml)";
             return Err(Failure::new(Kind::Configuration, text));
         }
+        let has_proxy = self.tunnel.is_some() || !self.trusted_proxy.is_empty();
+        if self.front.is_some()
+            && (has_proxy || settings.site.is_some() || settings.tls_cert.is_some())
+        {
+            let text = "a front is the channel's site, and its address is certified; leave out front, or else tunnel, trusted_proxy, site and tls_cert (on the command line or in hamlet.toml)";
+            return Err(Failure::new(Kind::Configuration, text));
+        }
         Ok(())
     }
 
     /// The DNS name for which a certificate is to be ordered.
     fn acme_name(&self) -> Option<&str> {
         match &self.host {
-            Some(Host::Name(name)) if self.acme => Some(name),
+            Some(Host::Name(name)) if self.acme && self.front.is_none() => Some(name),
             _ => None,
         }
     }
@@ -377,6 +395,7 @@ impl Arguments {
             _ if has_certificate => {
                 "acme (on the command line or in hamlet.toml) gets a certificate of its own; leave it out, or tls_cert and tls_key"
             }
+            _ if self.front.is_some() => return Ok(()),
             Some(Host::Name(_)) => return Ok(()),
             Some(Host::Ip(ip)) if is_local(*ip) => {
                 "--acme certifies only a DNS name or a public IP address; name one with --host, or leave --host out"
@@ -452,6 +471,9 @@ impl Arguments {
         }
         self.warn_of_bypass(&settings);
         settings.site = Some(layout.site.clone());
+        if settings.addresses.is_empty() {
+            settings.addresses.extend(self.front_multiaddress());
+        }
         if settings.addresses.is_empty() && self.host.is_some() {
             settings.addresses = host.multiaddresses(port).into();
         }
@@ -489,7 +511,7 @@ impl Arguments {
         &self,
         node: &Node,
         settings: &Settings,
-        listener: TcpListener,
+        (listener, passed): (TcpListener, Passed),
         (layout, router): (&Layout, &Router),
         forwarding: watch::Sender<bool>,
         hook: Option<&mut on_show::Hook>,
@@ -522,7 +544,7 @@ impl Arguments {
             offer_shows: self.serving.offer_shows,
             fixed_rate: self.fixed_rate,
             new_keys: self.new_keys,
-            forward_ports: self.forward_ports || layout.must_certify,
+            forward_ports: self.forward_ports || layout.must_certify && !layout.has_front,
             accepts_terms: layout.must_certify,
         };
         let (channel, recordings) = Channel::open(
@@ -575,7 +597,7 @@ impl Arguments {
             serves_lan_plainly: layout.may_certify,
         };
         let challenges = reach.responder.routes().merge(reach.tunnel.routes());
-        let _server =
+        let server =
             Server::open_for_viewers(listener, certificate, sites, route, routes, challenges)?;
         let (main_link, encoder) = (MainLink::of(streaming), shows.encoder().cloned());
         let note_addresses =
@@ -606,6 +628,10 @@ impl Arguments {
                 never = consent::ask(channel, may_read) => never,
             }
         };
+        let takers = Takers {
+            pages: server.passed(),
+            peers: passed.sender(),
+        };
         let status = async || Status::of(node.parts(), "").await.ok();
         let on_air = shows.on_air();
         let on_show = async {
@@ -616,7 +642,7 @@ impl Arguments {
             failed = announced => failed,
             failure = shows.publish() => Err(failure),
             never = diagnoses::log(status, matters) => never,
-            failure = reach.run() => Err(failure),
+            failure = reach.run(takers) => Err(failure),
             never = on_show => never,
             never = main_link.renew(streaming) => never,
             never = checkup::run(streaming, channel) => never,

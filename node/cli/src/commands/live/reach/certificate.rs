@@ -12,6 +12,7 @@ use super::{
     router::Router,
     validation::Validation,
 };
+use crate::front::{Dialer, Link};
 use hamlet_base::{error::Failure, tasks::blocking};
 use hamlet_channel::{channel::Channel, routes::links::private::replace_all, streaming::Streaming};
 use hamlet_peer::config::CertificateFiles;
@@ -55,6 +56,7 @@ pub(super) fn wants_certificate(layout: &Layout, channel: &Channel) -> bool {
 pub(super) struct Keeper<'a> {
     pub layout: &'a Layout,
     pub router: &'a Router,
+    pub front: Option<&'a Dialer>,
     pub responder: &'a Responder,
     pub store: Store,
     pub streaming: &'a Streaming,
@@ -66,6 +68,7 @@ impl Keeper<'_> {
     /// Starts over whenever the address or the consent changes.
     pub async fn run(&self) -> ! {
         let (mut answers, mut mapping) = (self.channel.answers(), self.router.mapping());
+        let mut front = link_of(self.front);
         let mut address = self.look_up(Address::NotLookedUp).await;
         loop {
             self.responder.keyring.withdraw();
@@ -79,6 +82,7 @@ impl Keeper<'_> {
                         () = sleep(LOOK_EVERY) => {}
                         Ok(()) = answers.changed() => {}
                         Ok(()) = mapping.changed() => {}
+                        Ok(()) = front.changed() => {}
                     }
                     let found = self.look_up(address).await;
                     if found != address {
@@ -104,6 +108,7 @@ impl Keeper<'_> {
             return Address::NotLookedUp;
         }
         let found = match (self.layout.named_ip, Host::this()) {
+            _ if let Some(front) = self.front => front.link().borrow().at.map(|it| it.ip()),
             (Some(ip), _) => Some(ip),
             (_, Host::Ip(own)) if !is_local(own) => Some(own),
             _ if !self.asks_router() => return Address::Unknown,
@@ -207,10 +212,11 @@ impl Keeper<'_> {
     async fn obtain(&self, ip: IpAddr) {
         let mut issuance = Issuance::new(&self.store, Host::Ip(ip));
         loop {
-            let mut answers = self.channel.answers();
+            let (mut answers, mut front) = (self.channel.answers(), link_of(self.front));
             let validation = Validation {
                 layout: self.layout,
                 router: self.router,
+                front: self.front,
                 responder: self.responder,
                 asks_router: self.asks_router(),
             };
@@ -232,7 +238,13 @@ impl Keeper<'_> {
             tokio::select! {
                 () = sleep(pause.max(least) - asked) => {}
                 Ok(()) = answers.changed() => {}
+                Ok(()) = front.changed(), if least.is_zero() => {}
             }
         }
     }
+}
+
+/// Without a front it never changes.
+pub(super) fn link_of(front: Option<&Dialer>) -> watch::Receiver<Link> {
+    front.map_or_else(|| watch::channel(Link::default()).1, Dialer::link)
 }

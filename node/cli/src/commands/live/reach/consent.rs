@@ -25,9 +25,14 @@ pub(super) fn question(layout: &Layout, directory: &str) -> Question {
         LETS_ENCRYPT => ("Let's Encrypt", " (https://letsencrypt.org/repository/)"),
         other => (other, ""),
     };
+    let whose = if layout.has_front {
+        "the front's"
+    } else {
+        "your"
+    };
     let if_forwarded = format!("Hamlet would ask your router to forward {ports}.\n{who}");
     let if_certified = format!(
-        "For an https link, Hamlet would get a certificate for your public IP address\nfrom {authority}, and open port 443 or 80 for a moment each time.\nYou thereby accept its terms{terms}.\nThe address and the dates are published for good, in Certificate Transparency logs."
+        "For an https link, Hamlet would get a certificate for {whose} public IP address\nfrom {authority}, and open port 443 or 80 there for a moment each time.\nYou thereby accept its terms{terms}.\nThe address and the dates are published for good, in Certificate Transparency logs."
     );
     Question {
         if_forwarded: layout.has_router.then_some(if_forwarded),

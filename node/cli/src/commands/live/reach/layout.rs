@@ -22,11 +22,12 @@ pub(crate) struct Layout {
     pub has_router: bool,
     pub maps_web_port: bool,
     pub has_proxy: bool,
+    pub has_front: bool,
     /// Whether the page is served only to this machine.
     pub is_on_loopback: bool,
     /// Whether the options bring a certificate: in files, or for a DNS name.
     pub has_certificate: bool,
-    /// Whether it can get one for its IP address instead, and whether `--acme` demands that.
+    /// Whether it can get one for its IP address instead, or for its front's, and whether `--acme` demands that.
     pub may_certify: bool,
     pub must_certify: bool,
     /// Whether no option names a site or a certificate, so that a tunnel can.
@@ -46,11 +47,8 @@ impl Layout {
             Some(host) => host.is_local().await,
             None => false,
         };
-        let behind_nat = match Host::this() {
-            Host::Ip(ip) if is_local(ip) && !ip.is_loopback() => Some(ip),
-            _ => None,
-        };
-        let has_router = settings.upnp && !is_for_lan && behind_nat.is_some();
+        let (behind_nat, has_front) = (Host::behind_nat(), arguments.front.is_some());
+        let has_router = settings.upnp && !is_for_lan && behind_nat.is_some() && !has_front;
         let is_direct = !has_proxy && !is_on_loopback && settings.site.is_none();
         let has_certificate = arguments.acme_name().is_some() || settings.tls_cert.is_some();
 
@@ -78,11 +76,12 @@ impl Layout {
             has_router,
             maps_web_port: has_router && is_direct,
             has_proxy,
+            has_front,
             is_on_loopback,
             has_certificate,
-            may_certify: may_certify && may_learn_ip,
-            must_certify: may_certify && arguments.acme,
-            may_tunnel: settings.site.is_none() && !has_certificate,
+            may_certify: may_certify && may_learn_ip || has_front,
+            must_certify: (may_certify || has_front) && arguments.acme,
+            may_tunnel: settings.site.is_none() && !has_certificate && !has_front,
             is_private,
             needs_https: is_private && !settings.visitors.plain_http,
         })

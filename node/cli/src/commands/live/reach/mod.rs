@@ -1,4 +1,4 @@
-//! Who can reach a channel: its ports at the router, a certificate for its IP address, a tunnel, and the link that follows from these.
+//! Who can reach a channel: its ports at the router, a certificate for its IP address, a tunnel or a front, and the link that follows from these.
 
 mod certificate;
 pub(super) mod consent;
@@ -16,11 +16,13 @@ use super::{
     Arguments,
     acme::{Responder, Store},
 };
-use certificate::{Keeper, State, wants_certificate};
+use crate::front::{Dialer, Link, Takers};
+use certificate::{Keeper, State, link_of, wants_certificate};
 use hamlet_base::error::Failure;
 use hamlet_channel::{channel::Channel, streaming::Streaming};
 use situation::{Situation, Tunnelled};
 use std::{
+    future::pending,
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -45,6 +47,7 @@ pub(super) struct Reachability<'a> {
     /// For the channel's servers.
     pub responder: Responder,
     pub tunnel: Tunnel,
+    front: Option<Dialer>,
     store: Store,
     certificate: watch::Sender<State>,
     outcome: watch::Sender<Outcome>,
@@ -63,7 +66,14 @@ impl<'a> Reachability<'a> {
             channel.allow_tunnel(arguments.tunnel.clone());
         }
         channel.setup().question = consent::question(layout, &store.directory);
-        let mut situation = situation(layout, router, channel, &State::default(), None);
+        let mut situation = situation(
+            layout,
+            router,
+            channel,
+            &State::default(),
+            None,
+            Link::default(),
+        );
         situation.awaits_router = situation.opens_web_port();
         let outcome = situation.outcome();
         show(streaming, &outcome)?;
@@ -74,6 +84,7 @@ impl<'a> Reachability<'a> {
             channel,
             responder: Responder::default(),
             tunnel: Tunnel::new(layout.web_port, arguments.trusted_proxy.clone())?,
+            front: arguments.front.clone().map(Dialer::new),
             store,
             certificate: watch::Sender::default(),
             outcome: watch::Sender::new(outcome),
@@ -91,10 +102,11 @@ impl<'a> Reachability<'a> {
         let _ = tokio::time::timeout(limit, outcome.wait_for(|it| !it.is_pending)).await;
     }
 
-    pub async fn run(&self) -> Failure {
+    pub async fn run(&self, takers: Takers) -> Failure {
         let keeper = Keeper {
             layout: self.layout,
             router: self.router,
+            front: self.front.as_ref(),
             responder: &self.responder,
             store: self.store.clone(),
             streaming: self.streaming,
@@ -104,7 +116,27 @@ impl<'a> Reachability<'a> {
         tokio::select! {
             never = keeper.run() => never,
             never = self.tunnel.follow(self.channel) => never,
+            never = self.dial(takers) => never,
             failure = self.follow() => failure,
+        }
+    }
+
+    /// Lets viewers in through the front, from when the streamer agrees to a certificate.
+    async fn dial(&self, takers: Takers) -> ! {
+        let Some(front) = &self.front else {
+            pending().await
+        };
+        if let Ok(stun) = front.address.at.parse() {
+            self.streaming.tabs().announce_stun(&stun);
+        }
+        let mut answers = self.channel.answers();
+        let is_wanted = || wants_certificate(self.layout, self.channel);
+        loop {
+            while !is_wanted() && answers.changed().await.is_ok() {}
+            tokio::select! {
+                never = front.run(&takers) => never,
+                () = async { while is_wanted() && answers.changed().await.is_ok() {} } => {}
+            }
         }
     }
 
@@ -113,11 +145,20 @@ impl<'a> Reachability<'a> {
         let (mut mapping, mut answers) = (self.router.mapping(), self.channel.answers());
         let (mut certificate, mut opened) = (self.certificate.subscribe(), None);
         let mut tunnel = self.tunnel.checked.subscribe();
+        let mut front = link_of(self.front.as_ref());
         let mut logged = self.outcome.borrow().reach.clone();
         loop {
             let checked = tunnel.borrow_and_update().clone();
+            let link = front.borrow_and_update().clone();
             let state = certificate.borrow_and_update().clone();
-            let mut situation = situation(self.layout, self.router, self.channel, &state, checked);
+            let mut situation = situation(
+                self.layout,
+                self.router,
+                self.channel,
+                &state,
+                checked,
+                link,
+            );
             let is_open = situation.opens_web_port();
             self.router.set_open(is_open);
             opened = is_open.then(|| opened.unwrap_or_else(Instant::now));
@@ -141,6 +182,7 @@ impl<'a> Reachability<'a> {
                 () = sleep(TICK) => {}
                 Ok(()) = certificate.changed() => {}
                 Ok(()) = tunnel.changed() => {}
+                Ok(()) = front.changed() => {}
                 Ok(()) = mapping.changed() => {}
                 Ok(()) = answers.changed() => {}
             }
@@ -154,6 +196,7 @@ fn situation<'a>(
     channel: &Channel,
     certificate: &State,
     checked: Option<Checked>,
+    link: Link,
 ) -> Situation<'a> {
     let tunnel = channel.tunnel().map(|(site, is_trusted)| match checked {
         _ if !is_trusted => Tunnelled::Untrusted,
@@ -167,6 +210,7 @@ fn situation<'a>(
         may_forward: channel.forwards_ports() == Some(true),
         certificate: wants_certificate(layout, channel).then(|| certificate.clone()),
         tunnel,
+        front: layout.has_front.then_some(link),
         was_certified: channel.was_certified(),
         mapping: mapping.filter(|it| !it.ip().is_unspecified()),
         awaits_router: false,

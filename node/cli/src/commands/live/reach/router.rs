@@ -43,11 +43,8 @@ impl Router {
 
     /// Has exactly the challenge's port forwarded to this one, until `end_challenge`. Returns whether the router has agreed.
     pub(super) async fn forward_challenge(&self, challenge: Challenge, to: u16) -> bool {
-        let (Ok(external), Ok(internal)) = (challenge.port().try_into(), to.try_into()) else {
-            return false;
-        };
         let mut brief = self.brief.lock().await;
-        *brief = BriefMapping::request(external, internal).await;
+        *brief = BriefMapping::request(challenge.port(), to).await;
         brief.is_some()
     }
 

@@ -8,6 +8,7 @@ use super::{
     layout::Layout,
     tunnel::Checked,
 };
+use crate::front::Link;
 use hamlet_channel::channel::reach::Reach;
 use hamlet_peer::config::Origin;
 use hamlet_transport::swarm::{is_carrier_grade, is_local};
@@ -17,8 +18,8 @@ use std::{
 };
 
 const LOCAL_ONLY: &str = "this network only, not encrypted";
-const ELSEWHERE: &str =
-    "Use a tunnel (--tunnel, or the admin page), or ask your provider for a public IPv4 address.";
+const SETTING_UP: &str = "Only your own network can watch for now. Hamlet is setting up HTTPS, and then shows the link for the Internet.";
+const ELSEWHERE: &str = "Use a friend's front (--front) or a tunnel (--tunnel), or ask your provider for a public IPv4 address.";
 
 pub(super) enum Tunnelled {
     Untrusted,
@@ -35,6 +36,7 @@ pub(super) struct Situation<'a> {
     pub certificate: Option<State>,
     pub was_certified: bool,
     pub tunnel: Option<Tunnelled>,
+    pub front: Option<Link>,
     /// The router's address for the web port, and whether it has only just been asked for one.
     pub mapping: Option<SocketAddr>,
     pub awaits_router: bool,
@@ -66,6 +68,9 @@ impl Situation<'_> {
         if let Some(tunnel) = &self.tunnel {
             return self.through(tunnel);
         }
+        if let Some(link) = &self.front {
+            return self.by_front(link);
+        }
         let Layout { site, lan_site, .. } = self.layout;
         // The router may grant another port.
         let is_local = self.is_kept_local() || self.certified().is_some() && self.awaits_router;
@@ -83,6 +88,58 @@ impl Situation<'_> {
             reach: self.reach(),
             is_pending: self.is_ordering() || self.awaits_router,
             is_tunnelled: false,
+        }
+    }
+
+    /// A front's link is shown while its address has a certificate, even if the front is away.
+    fn by_front(&self, link: &Link) -> Outcome {
+        let at = link.at.filter(|it| self.certified() == Some(it.ip()));
+        let site = at.and_then(|it| Host::Ip(it.ip()).site(it.port(), true).ok());
+        let failed = |says: String, next_step: String| Reach {
+            says,
+            next_step,
+            has_failed: true,
+        };
+        let reach = match (&self.certificate, &link.failure, &site) {
+            (None, ..) => failed(
+                "There is no link for the Internet, since a front needs a certificate.".to_owned(),
+                "Agree to one on the admin page, or add --acme.".to_owned(),
+            ),
+            (_, Some(failure), _) => {
+                let (cause, remedy) = sentences(failure);
+                failed(format!("The front does not work: {cause}"), remedy)
+            }
+            (
+                Some(State {
+                    failure: Some(failure),
+                    ..
+                }),
+                ..,
+            ) => {
+                let (cause, remedy) = sentences(failure);
+                failed(
+                    format!("The front is connected, but there is {cause}"),
+                    remedy,
+                )
+            }
+            (.., Some(site)) => Reach {
+                says: format!("Viewers come through the front at {site}/"),
+                ..Reach::default()
+            },
+            _ => Reach {
+                says: SETTING_UP.to_owned(),
+                ..Reach::default()
+            },
+        };
+        let lan_site = &self.layout.lan_site;
+        Outcome {
+            forwarded: None,
+            lan: site.as_ref().map(|_| lan_site.clone()),
+            caution: site.is_none().then_some(LOCAL_ONLY),
+            is_tunnelled: false,
+            is_pending: site.is_none() && !reach.has_failed,
+            site: site.unwrap_or(lan_site.clone()),
+            reach,
         }
     }
 
@@ -172,8 +229,7 @@ impl Situation<'_> {
             return reach(says, next_step, self.may_forward);
         }
         if self.is_ordering() || self.certified().is_some() && self.awaits_router {
-            let says = "Only your own network can watch for now. Hamlet is setting up HTTPS, and then shows the link for the Internet.";
-            return reach(says.to_owned(), String::new(), false);
+            return reach(SETTING_UP.to_owned(), String::new(), false);
         }
         let (says, next_step) = self.way_in();
         match self.failure() {
@@ -187,7 +243,7 @@ impl Situation<'_> {
         let state = self.certificate.as_ref()?;
         let text = match state.address {
             Address::Unknown if self.layout.has_router && self.may_forward => {
-                "your router tells no public address, which a certificate needs; switch UPnP on in the router, or name that address with --host. If the router's own page shows a private one, or one from 100.64 to 100.127, you are behind carrier-grade NAT, and need a tunnel"
+                "your router tells no public address, which a certificate needs; switch UPnP on in the router, or name that address with --host. If the router's own page shows a private one, or one from 100.64 to 100.127, you are behind carrier-grade NAT, and need a front or a tunnel"
             }
             Address::Unknown => {
                 "a certificate needs your public address; name it with --host, or let Hamlet ask your router"
@@ -333,6 +389,7 @@ mod tests {
             has_router: true,
             maps_web_port: true,
             has_proxy: false,
+            has_front: false,
             is_on_loopback: false,
             has_certificate: false,
             may_certify: true,
@@ -352,6 +409,7 @@ mod tests {
             certificate: state,
             was_certified,
             tunnel: None,
+            front: None,
             mapping: Some((PUBLIC, 8481).into()),
             awaits_router: false,
         };

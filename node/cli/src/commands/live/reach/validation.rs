@@ -5,19 +5,22 @@ use super::{
     layout::Layout,
     router::Router,
 };
+use crate::front::Dialer;
 use hamlet_base::{
     error::{Failure, Kind},
     os::sockets::listen_everywhere,
 };
 use hamlet_http::Server;
 use hamlet_transport::swarm::explain;
-use std::collections::VecDeque;
+use std::{collections::VecDeque, net::IpAddr};
 
 const THEN: &str = "Then press \"Try again\" on the admin page, or start again";
 
 pub(super) struct Validation<'a> {
     pub layout: &'a Layout,
     pub router: &'a Router,
+    /// If there is one, it opens the ports, and this machine none.
+    pub front: Option<&'a Dialer>,
     /// The channel's own port has it too, for a rule that the streamer has added by hand.
     pub responder: &'a Responder,
     pub asks_router: bool,
@@ -33,20 +36,44 @@ impl Validation<'_> {
         let mut ways = VecDeque::from([(Challenge::Tls, true), (Challenge::Http, true)]);
         let (mut closed, mut cause) = (Vec::new(), None);
         while let Some((challenge, is_first)) = ways.pop_front() {
-            let (server, bound) = self.listen(challenge)?;
-            if is_first && let Err(why) = self.open(challenge, &server, bound).await {
+            let (_server, opened) = match self.front {
+                Some(front) => (None, open_at(front, challenge).await?),
+                None => {
+                    let (server, bound) = self.listen(challenge)?;
+                    let opened = match is_first {
+                        true => self.open(challenge, &server, bound).await,
+                        false => Ok(()),
+                    };
+                    (Some(server), opened)
+                }
+            };
+            if is_first && let Err(why) = opened {
                 closed.push((challenge.port().to_string(), why));
-                ways.extend(self.layout.behind_nat.map(|_| (challenge, false)));
+                ways.extend(self.entrance().1.map(|_| (challenge, false)));
                 continue;
             }
             let advanced = issuance.advance(challenge, self.responder).await;
-            self.router.end_challenge().await;
+            self.close().await;
             match advanced {
                 Err(NoCertificate::NotReached(why)) => cause = cause.or(Some(why)),
                 other => return other,
             }
         }
+        self.close().await;
         Err(NoCertificate::NotReached(self.explain(&closed, cause)))
+    }
+
+    async fn close(&self) {
+        self.front.inspect(|it| it.close());
+        self.router.end_challenge().await;
+    }
+
+    /// The port at which viewers come in, and the address of its machine if that is behind a NAT.
+    fn entrance(&self) -> (u16, Option<IpAddr>) {
+        match self.front.map(|it| it.link().borrow().clone()) {
+            Some(link) => (link.port, link.behind_nat),
+            None => (self.layout.web_port, self.layout.behind_nat),
+        }
     }
 
     /// A server that has nothing but the challenge: at its port, or else at any, with the reason.
@@ -82,8 +109,12 @@ impl Validation<'_> {
 
     /// `closed` has the ports that could not be opened, each with the reason.
     fn explain(&self, closed: &[(String, String)], cause: Option<String>) -> String {
-        let (port, is_all_closed) = (self.layout.web_port, closed.len() == 2);
-        let remedy = match self.layout.behind_nat {
+        let ((port, behind_nat), is_all_closed) = (self.entrance(), closed.len() == 2);
+        let (place, service) = match self.front {
+            Some(_) => ("tell whoever runs the front: ", "hamlet-front"),
+            None => ("", "hamlet-live"),
+        };
+        let remedy = match behind_nat {
             Some(own) if is_all_closed => {
                 format!("on your router, forward TCP port 443 to port {port} of {own}")
             }
@@ -91,15 +122,27 @@ impl Validation<'_> {
                 "if your provider does not block that port, this machine's firewall may: on your router, forward TCP port 443 to port {port} of {own}"
             ),
             None if is_all_closed => {
-                "free one of the two, or run the package's service hamlet-live, which may use them"
-                    .to_owned()
+                format!(
+                    "free one of the two, or run the package's service {service}, which may use them"
+                )
             }
             None => "open TCP port 443 or 80 in the firewall".to_owned(),
         };
-        let cause = cause.map(|it| format!("the authority does not reach this machine ({it})"));
+        let cause = cause.map(|it| format!("the authority does not get through ({it})"));
         let ports = Vec::from_iter(closed.iter().map(|it| it.0.as_str())).join(" or ");
         let closed = (closed.first()).map(|(_, why)| format!("cannot open port {ports} ({why})"));
         let tried = Vec::from_iter(closed.into_iter().chain(cause)).join(", and ");
-        format!("{tried}; {remedy}. {THEN}")
+        format!("{tried}; {place}{remedy}. {THEN}")
+    }
+}
+
+async fn open_at(front: &Dialer, challenge: Challenge) -> Result<Result<(), String>, Failure> {
+    match front.open(challenge.port()).await {
+        Some(true) => Ok(Ok(())),
+        Some(false) => Ok(Err("the front's system or router refuses".to_owned())),
+        None => Err(Failure::new(
+            Kind::Unreachable,
+            "no new certificate, since the front does not answer; the node waits, and tries again",
+        )),
     }
 }

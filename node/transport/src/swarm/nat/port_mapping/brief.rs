@@ -25,8 +25,9 @@ pub struct BriefMapping(Mapping, Port);
 
 impl BriefMapping {
     /// `None` if the gateway refuses, or grants another port. PCP and NAT-PMP know a mapping by its `internal` port, so no other may have that.
-    pub async fn request(external: NonZeroU16, internal: NonZeroU16) -> Option<BriefMapping> {
-        let port = (TransportKind::Tcp, internal);
+    pub async fn request(external: u16, internal: u16) -> Option<BriefMapping> {
+        let external = NonZeroU16::new(external)?;
+        let port = (TransportKind::Tcp, NonZeroU16::new(internal)?);
         let granted = Mapping::request(Route::current().await?, port, external).await;
         let granted = granted.inspect_err(
             |error| tracing::debug!(%external, %error, "the gateway does not map a port"),
