@@ -75,7 +75,7 @@ pub(super) fn print_where_secrets_are(folder: &Folder) -> Result<(), Failure> {
 /// Breaks a text into lines that fit beside the names in a terminal of 80 columns.
 pub(super) fn wrap(text: &str) -> String {
     let mut lines = Vec::<String>::new();
-    for word in text.split(' ') {
+    for word in text.split_whitespace() {
         match lines.last_mut().filter(|it| it.len() + word.len() < 70) {
             Some(line) => line.extend([" ", word]),
             None => lines.push(word.to_owned()),

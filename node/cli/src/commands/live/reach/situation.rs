@@ -317,10 +317,10 @@ impl Situation<'_> {
                 }.to_owned(),
             ),
             _ if layout.has_proxy => (
-                "Viewers come through your reverse proxy.".to_owned(),
+                format!("Point your reverse proxy at port {}.", layout.web_port),
                 format!(
-                    "Point your reverse proxy at port {}. Tabs that relay need that port for UDP, and viewers who run a node need --host and port {}.",
-                    layout.web_port, layout.peer_port
+                    "Tabs that relay need that port\nfor UDP, and viewers who run a node need --host and port {}.",
+                    layout.peer_port
                 ),
             ),
             _ if layout.is_on_loopback => (
