@@ -156,7 +156,8 @@ pub(super) async fn post(
     };
     let status = match why {
         Refusal::Name | Refusal::Reserved | Refusal::Text => StatusCode::UNPROCESSABLE_ENTITY,
-        Refusal::Banned | Refusal::Muted(_) | Refusal::Off => StatusCode::FORBIDDEN,
+        Refusal::Banned | Refusal::Muted(_) => StatusCode::FORBIDDEN,
+        Refusal::Off => StatusCode::NOT_FOUND,
         Refusal::TooSoon(_) | Refusal::Busy => StatusCode::TOO_MANY_REQUESTS,
     };
     sleep(REFUSAL_DELAY).await;
