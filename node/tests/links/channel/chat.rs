@@ -100,6 +100,15 @@ async fn a_viewer_at_a_friends_node_chats_and_replays_and_the_streamer_moderates
         "{page}"
     );
 
+    // A player leaves a node that has no video for it within seconds.
+    let entry: serde_json::Value =
+        serde_json::from_str(&ask(live.at(), "GET", "/channel.json").1).unwrap();
+    let ticket = entry["fragment"].as_str().unwrap().split('.').next();
+    let about = format!("/live.json?ticket={}", ticket.unwrap());
+    wait("video at the friend's node", || {
+        let answer = ask(&at, "GET", &about).1;
+        answer.contains("\"state\":\"playing\"").then_some(())
+    });
     let mut viewer = Viewer::open(live.address("watch"), &format!("{IMITATES}{SMALL}")).await;
     viewer
         .until(&format!(
