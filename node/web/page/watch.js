@@ -59,7 +59,8 @@ function playerNumber() {
 let hasChat = false;
 function showChat({ about }) {
   const isOpen = !isEmbedded && Boolean(about.chat || channel?.about?.chat);
-  byId('chat').hidden = !isOpen;
+  // A form that is not mounted yet would reload the page.
+  byId('chat').hidden = !isOpen || !(hasChat || about.state);
   if (hasChat || !isOpen || !about.state) return;
   hasChat = true;
   const servingUrl = () => (timeline.state()?.about.chat ? timeline.state().url : null);

@@ -32,6 +32,10 @@ async fn a_pause_outlasts_a_dropout_and_its_show_and_the_next_show_follows() {
     assert_eq!(viewer.until("[video.paused]").await, json!([true]));
     assert_eq!(viewer.until(paused).await, at);
 
+    // What is only a moment behind goes on live.
+    viewer
+        .until(&format!("player.kept.to_unix_ms > {at} + 8000"))
+        .await;
     viewer.click("start").await;
     viewer
         .until("player.isRewound && player.state().state === 'playing'")
