@@ -101,10 +101,10 @@ async fn a_viewer_at_a_friends_node_chats_and_replays_and_the_streamer_moderates
     );
 
     // A player leaves a node that has no video for it within seconds.
-    let entry: serde_json::Value =
-        serde_json::from_str(&ask(live.at(), "GET", "/channel.json").1).unwrap();
-    let ticket = entry["fragment"].as_str().unwrap().split('.').next();
-    let about = format!("/live.json?ticket={}", ticket.unwrap());
+    let entry = ask(live.at(), "GET", "/channel.json").1;
+    let (_, fragment) = entry.split_once("\"fragment\":\"").unwrap();
+    let (ticket, _) = fragment.split_once('.').unwrap();
+    let about = format!("/live.json?ticket={ticket}");
     wait("video at the friend's node", || {
         let answer = ask(&at, "GET", &about).1;
         answer.contains("\"state\":\"playing\"").then_some(())
