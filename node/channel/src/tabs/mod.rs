@@ -35,7 +35,7 @@ use std::{
 };
 use tokio::sync::OnceCell;
 
-/// The stream and [audience](crate::tickets::audience_of) of a link's ticket, and the quality that its tabs play.
+/// The stream and audience of a link's ticket, and the quality that its tabs play.
 pub type LinkName = ((StreamNumber, u64), Option<Quality>);
 
 /// The tabs of all links.
