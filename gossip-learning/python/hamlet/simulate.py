@@ -172,7 +172,7 @@ def learn(
         staleness: How much the step of an asynchronous peer counts. By default, `normalised`, for its length, so that
             peers with few rows or fast machines do not outweigh others. Or, as in FedAsync, by the τ merges that it has
             missed: in full, `constant`; divided by (τ + 1)^a, `polynomial:a=0.5`; or by a(τ - b) + 1, `hinge:a=10,b=4`.
-            FedBuff takes `polynomial` by default.
+            FedBuff's paper has `polynomial`.
         deadline_s: How long the server of FedAvg waits in a round. It averages the models that are back by then. With a
             clock and `message_loss` or a `trace` it needs one.
         byzantine: The share of the peers that are Byzantine, or a list of their numbers.
@@ -226,6 +226,5 @@ def learn(
     arguments.check_model(given, is_network(model))
     arguments.check_run(given)
     if "asynchronous" in given and isinstance(algorithm, str):
-        usual = _native.usual_staleness(algorithm)
-        given.setdefault("staleness", getattr(resume, "settings", {}).get("staleness", usual))
+        given.setdefault("staleness", getattr(resume, "settings", {}).get("staleness", "normalised"))
     return Experiment(given).run()

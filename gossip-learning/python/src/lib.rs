@@ -53,12 +53,6 @@ fn shuffled_rows(py: Python<'_>, rows: usize, seed: u64) -> Bound<'_, PyArray1<u
     PyArray1::from_vec(py, data::shuffled_rows(rows, seed))
 }
 
-/// The rule for stale steps of an algorithm if none is asked for.
-#[pyfunction]
-fn usual_staleness(algorithm: &str) -> &'static str {
-    plan::usual_staleness(Some(algorithm))
-}
-
 #[pymodule]
 fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add("VERSION", env!("CARGO_PKG_VERSION"))?;
@@ -70,6 +64,5 @@ fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(files::read_pings, module)?)?;
     module.add_function(wrap_pyfunction!(files::read_trace, module)?)?;
     module.add_function(wrap_pyfunction!(shuffled_rows, module)?)?;
-    module.add_function(wrap_pyfunction!(usual_staleness, module)?)?;
     module.add_function(wrap_pyfunction!(predict, module)?)
 }

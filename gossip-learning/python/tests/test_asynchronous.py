@@ -223,7 +223,7 @@ def test_a_client_that_leaves_misses_the_deadline_and_one_that_nobody_meets_is_n
     assert run.parameters[0, :2].tolist() == [2, 0] and run.curve["seconds"].tolist() == [3, 4]
     with pytest.warns(UserWarning, match="deadline: no honest client met it"):
         counting(2, algorithm="fedavg", rows_per_s=1, deadline_s=0.5, rounds=2)
-    with pytest.warns(UserWarning, match="deadline: most clients missed it"):
+    with pytest.warns(UserWarning, match="deadline: many clients missed it"):
         counting(3, algorithm="fedavg", rows_per_s=[1, 1, 9], deadline_s=0.5, rounds=2)
 
 

@@ -49,6 +49,7 @@ def towards_own_row(parameters: Any, rows: Any, mask: Any) -> Any:
 def test_fedbuff_is_a_plain_loop_over_events() -> None:
     X, steps_s = np.random.default_rng(1).normal(size=(7, 3)), np.sqrt([1, 2, 3, 5, 7, 11, 53])
     world: Any = {"deal": range(7), "start": np.zeros(3), "test": 0, "rows_per_s": 1 / steps_s, "seconds": 20.5}
+    world["staleness"] = "polynomial"
     run = hamlet.learn(towards_own_row, X, X[:, 0], algorithm="fedbuff", buffer_size=3, server_lr=0.8, **world)
 
     server, version, buffer = np.zeros(3), 0, []

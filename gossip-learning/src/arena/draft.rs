@@ -56,7 +56,7 @@ impl Arena {
         (clock.staleness).divisor(
             missed,
             length.max(least),
-            (self.merge_period(), self.pace()),
+            (self.timeline.usual, self.pace()),
         )
     }
 

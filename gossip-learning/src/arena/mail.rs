@@ -31,7 +31,11 @@ impl Arena {
         }
         let timeline = &self.timeline;
         let step = timeline.steps[from as usize];
-        let sent = self.after(from, step.due, step.rest());
+        let sent = self.after(
+            from,
+            step.due,
+            step.rest() * u64::from(!step.keeps_training()),
+        );
         let began = step.due.min(sent.saturating_sub(step.upload));
         let began = began.max(timeline.mailboxes[to as usize].busy_until);
         let received = began.saturating_add(nanos(clock.transfer_s(to, bytes)));

@@ -172,7 +172,7 @@ impl Arena {
             algorithm != Algorithm::Central || (settings.churn.is_none() && options.availability.is_none() && !options.is_asynchronous()),
                 "central training has one learner, which is always online: leave out churn and asynchronous";
             options.clock.as_ref().is_none_or(|clock| clock.until_s.is_none() || takes_time(clock)),
-                "a run that ends after some seconds needs training that takes time: give rows_per_s";
+                "a run that ends after some seconds needs training that takes time: give rows_per_s, or --rows-per-s";
             is_fedavg || options.clock.as_ref().is_none_or(|clock| clock.deadline_s.is_none()), "only FedAvg has a deadline";
             self.round == 0 || delay == settings.delay, "the run began with other delays: give the same as then";
         };
@@ -207,7 +207,7 @@ impl Arena {
             .is_some_and(|it| it.deadline_s.is_none());
         if matches!(options.algorithm, Algorithm::FedAvg(_)) && waits && may_lack {
             return Err(SettingsError::of(
-                "the server of FedAvg cannot tell a lost message or a client that has left from a slow one: give it a deadline_s",
+                "the server of FedAvg cannot tell a lost message or a client that has left from a slow one: give it a deadline_s, or --deadline-s",
             ));
         }
         Ok(())

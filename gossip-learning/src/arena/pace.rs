@@ -1,8 +1,8 @@
 //! How long the steps of asynchronous peers last, and whose turn it is.
 //!
-//! Under a defence each sender has one **turn** in each [pace](super::Staleness::Normalised), as it has one in a round on a live
-//! node. Honest peers wait for it. What others send out of turn takes its time on the receiver's downlink, and is refused. So speed
-//! gives nobody more votes, and a rule gets as many models for a merge as in a synchronous round.
+//! Under a defence each sender has one **turn** in each median step, as it has one in a round on a live node. Faster honest peers
+//! wait for it, and slower ones send their merged model while they train. What others send out of turn takes its time on the receiver's downlink, and is refused. So speed gives nobody more
+//! votes.
 
 use super::{
     Arena, World,
@@ -31,14 +31,6 @@ impl Arena {
     pub fn step_lengths(&self) -> (f64, f64) {
         let in_steps = |time: Nanos| time.max(1) as f64 / self.timeline.usual.max(1) as f64;
         (in_steps(self.pace()), in_steps(self.timeline.round))
-    }
-
-    /// How often peers merge, at least, while they take a long step.
-    pub(super) fn merge_period(&self) -> Nanos {
-        match self.pace.has_turns {
-            true => self.pace(),
-            false => self.timeline.usual,
-        }
     }
 
     /// The times in which a peer would train and upload at an honest pace.
@@ -82,24 +74,20 @@ impl Arena {
         world: World<'_>,
     ) -> Nanos {
         let busy = work.saturating_add(upload);
-        let least = if self.pace.has_turns && !self.byzantine[peer as usize] {
-            self.pace()
-        } else if busy == 0 || world.partition.rows(peer as usize).is_empty() {
-            // It has nothing to learn that takes time, and passes models on at the usual pace.
-            self.timeline.usual
-        } else {
-            0
-        };
+        let waits = self.pace.has_turns && !self.byzantine[peer as usize];
+        // One that has nothing to learn that takes time passes models on at the usual pace.
+        let is_idle = busy == 0 || world.partition.rows(peer as usize).is_empty();
+        let least = self.timeline.usual * u64::from(waits || is_idle);
         self.hastened(peer, busy.max(least))
     }
 
-    /// Notes which of these `senders` are out of turn: a turn is the step in which a pace ends.
+    /// Notes which of these `senders` are out of turn: a turn is the step in which a median one ends.
     pub(super) fn check_turns(&mut self, senders: &[u32], world: World<'_>) {
-        let pace = self.pace();
+        let turn = self.timeline.usual;
         let is_early = |peer: &u32| {
             let length = self.length(*peer, self.efforts(*peer, world), world);
             let due = self.timeline.steps[*peer as usize].due;
-            length < pace && due.saturating_sub(length) / pace == due / pace
+            length < turn && due.saturating_sub(length) / turn == due / turn
         };
         let senders = senders.iter().copied().filter(|_| self.pace.has_turns);
         let mut early: Vec<u32> = senders.filter(is_early).collect();

@@ -114,14 +114,16 @@ impl Arena {
             desk.merging.clear();
             (desk.merging).extend(turns.iter().filter(|peer| step(peer).due < horizon));
             desk.order.clone_from(&desk.merging);
+            let takes_turn =
+                |it: &Step| self.pace.has_turns && it.keeps_training() && it.upload <= it.part;
             desk.order
-                .retain(|peer| step(peer).left == step(peer).uploading);
+                .retain(|peer| step(peer).left == step(peer).uploading || takes_turn(step(peer)));
             desk.order.sort_by_key(|peer| step(peer).due);
             desk.merging.sort_unstable();
             timeline.ticks = timeline.ticks.saturating_add(1);
             self.check_turns(&desk.order, world);
             if self.route.is_some() {
-                for &peer in &desk.order {
+                for peer in self.trained(&desk.order) {
                     self.retime(peer, self.efforts(peer, world).1);
                 }
             }
@@ -130,6 +132,17 @@ impl Arena {
         }
         self.time.ended_s = seconds(end);
         Ok(())
+    }
+
+    /// Those of these senders whose training ends now. The others only take their [turn](super::pace).
+    pub(super) fn trained(&self, senders: &[u32]) -> Vec<u32> {
+        let goes_on = |peer: &u32| {
+            self.timeline
+                .steps
+                .get(*peer as usize)
+                .is_some_and(Step::keeps_training)
+        };
+        senders.iter().copied().filter(|it| !goes_on(it)).collect()
     }
 
     /// When this round ends. A peer that never comes again is due later than that.
@@ -173,7 +186,7 @@ impl Arena {
 
     /// Lets the step of a peer that is about to send have this `upload`: its messages were not known when it began.
     pub(super) fn retime(&mut self, peer: u32, upload: Nanos) {
-        let (upload, period) = (self.hastened(peer, upload), self.merge_period());
+        let (upload, period) = (self.hastened(peer, upload), self.timeline.usual);
         let step = &mut self.timeline.steps[peer as usize];
         if upload != step.upload {
             let rest = (step.rest().saturating_add(upload)).saturating_sub(step.upload);
@@ -200,7 +213,7 @@ impl Arena {
             self.timeline.has_throttled |= length < shortest;
             let parts = match self.options.is_buffered() || self.options.protocol.is_some() {
                 true => 1,
-                false => (length / self.merge_period()).max(1),
+                false => (length / self.timeline.usual).max(1),
             };
             step.part = length.max(shortest) / parts;
             step.left = parts - 1;

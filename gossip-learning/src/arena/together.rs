@@ -118,11 +118,14 @@ impl Arena {
     ) -> Result<(), E> {
         let mut slots = 0..self.planes.len();
         if self.options.trains_first() {
+            let trained = self.trained(&desk.order);
+            let senders = std::mem::replace(&mut desk.order, trained);
             for slot in slots.clone() {
                 let merged = self.take_up_drafts((slot, world), &desk.order);
                 self.learn_in_place((slot, world), trainer, (desk, room))?;
                 self.add_stale_steps(slot, merged);
             }
+            desk.order = senders;
         }
         self.exchange(world, hooks.forge(), (desk, &mut room.post), rng)?;
         self.keep_drafts(&room.post.came);

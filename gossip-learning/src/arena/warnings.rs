@@ -13,8 +13,7 @@ impl Arena {
     /// What a reader of the results so far has to know, each with its cause and a remedy.
     pub fn warnings(&self, world: World<'_>) -> Vec<String> {
         if self.tally.rounds == 0 {
-            let problem =
-                "seconds: the run ended within its first round, so nobody learned: take more";
+            let problem = "seconds: the run ended within its first round, which waits for the slowest peer, so nobody learned: take more";
             return Vec::from_iter(self.is_over().then(|| problem.into()));
         }
         let others = [
@@ -81,9 +80,10 @@ impl Arena {
         let (late, in_time) = (self.late_clients(), self.tally.honest);
         let problem = match in_time {
             0 => "no honest client met it, so the server learned nothing",
-            _ => "most clients missed it, so the server learned from the rows of the fastest",
+            _ => "many clients missed it, so the server learned from the rows of the fastest",
         };
-        (late > in_time).then(|| format!("deadline: {problem}: take a later one"))
+        (late as f64 > TOLERANCE * (late + in_time) as f64)
+            .then(|| format!("deadline: {problem}: take a later one"))
     }
 
     fn strained_pace(&self) -> Option<String> {

@@ -426,14 +426,6 @@ pub fn algorithm(
     word("algorithm", name, &words)
 }
 
-/// The rule for stale steps of an algorithm, by its name, if none is asked for.
-pub fn usual_staleness(algorithm: Option<&str>) -> &'static str {
-    match algorithm {
-        Some("fedbuff") => "polynomial:a=0.5",
-        _ => "normalised",
-    }
-}
-
 /// Reads `normalised`, `constant`, `polynomial[:a]` or `hinge[:a,b]`.
 ///
 /// # Errors

@@ -31,7 +31,8 @@ impl Group<'_> {
             ("asynchronous", Some(("true", _))) => name.to_owned(),
             ("train_first", Some(("true", _))) => "training first".to_owned(),
             // These go without saying.
-            ("staleness" | "train_first" | "deadline_s", None)
+            ("attack" | "defence", None) => format!("no {name}"),
+            ("staleness" | "train_first" | "deadline_s" | "byzantine", None)
             | ("staleness", Some(("normalised", _))) => String::new(),
             _ => format!("{} {}", name.replace('_', " "), value.unwrap_or("default")),
         }
@@ -140,7 +141,9 @@ pub fn settings(groups: &[&Group<'_>]) -> Vec<(String, String)> {
             let mut values: Vec<&str> = (groups.iter())
                 .map(|group| group.settings.get(name).map_or("default", String::as_str))
                 .collect();
-            values.dedup();
+            if values.iter().all(|it| *it == values[0]) {
+                values.truncate(1);
+            }
             (name.replace('_', " "), values.join("  |  "))
         })
         .collect();
@@ -167,7 +170,7 @@ pub fn remarks(groups: &[&Group<'_>]) -> Vec<String> {
         && runs().any(|run| run.is_judged_after_averaging())
     {
         remarks.push(
-            "Some runs are judged after training, and others after averaging, when models are better: give the first --train-first."
+            "Some runs are judged after training, and others after averaging, when models are better: give --train-first to those that run in rounds without it."
                 .to_owned(),
         );
     }

@@ -23,7 +23,8 @@ pub(crate) struct Timing {
     #[arg(long)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub asynchronous: bool,
-    /// End the run at this simulated time, in place of --rounds. A synchronous round that would end later does not count
+    /// End the run at this simulated time, in place of --rounds. A synchronous round that would end later does not count:
+    /// its row has the models of the round before
     #[arg(long, value_name = "SECONDS")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
@@ -39,7 +40,7 @@ pub(crate) struct Timing {
     bits_per_s: Option<String>,
     /// How much the step of an asynchronous peer counts: for its length (`normalised`), so that peers with few rows or fast
     /// machines do not outweigh others. Or by the merges that it has missed, as in FedAsync: `constant`, `polynomial[:a=0.5]`,
-    /// `hinge[:a=10,b=4]` [default: normalised, or polynomial for FedBuff]
+    /// `hinge[:a=10,b=4]`, of which `polynomial` is that of FedBuff's paper [default: normalised]
     #[arg(long, value_name = "RULE")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub staleness: Option<String>,
@@ -93,9 +94,8 @@ impl Timing {
 
     /// The same with what follows from the algorithm spelt out, as records have it.
     pub fn completed(mut self, options: &Options) -> Timing {
-        let algorithm = options.algorithm.as_deref();
-        self.asynchronous |= algorithm == Some("fedbuff");
-        self.or_staleness(plan::usual_staleness(algorithm))
+        self.asynchronous |= options.algorithm.as_deref() == Some("fedbuff");
+        self.or_staleness("normalised")
     }
 
     /// The algorithm of a run with these options.
