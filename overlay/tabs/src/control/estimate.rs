@@ -75,11 +75,12 @@ impl Estimate {
         }
     }
 
-    /// A line that carries clearly more than its last queue has shown has changed, so its back-off begins anew.
+    /// Whether the line has carried clearly more than its last queue has shown, without being probed.
+    pub fn is_disproved(&self) -> bool {
+        matches!(self.state, State::Limited { .. }) && self.proven > SAME * self.found
+    }
+
     pub fn note_carried(&mut self, rate: f64) {
-        if self.state != State::Probing && rate > SAME * self.found {
-            self.backoff.reset();
-        }
         (self.proven, self.rate) = (self.proven.max(rate), self.rate.max(rate));
     }
 

@@ -143,6 +143,9 @@ impl Uplink {
         self.detect_congestion(now, paths, carried, node.is_lowered());
         self.known.note_carried(self.carried);
         self.guess.note_carried(self.carried);
+        if self.guess.is_disproved() {
+            self.guess.assume(None);
+        }
     }
 
     fn assume(&mut self, capacity: Option<f64>) {

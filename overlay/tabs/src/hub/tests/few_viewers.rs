@@ -171,6 +171,24 @@ fn the_rate_keeps_close_to_an_uplink_that_has_fallen_and_returns_with_it() {
 }
 
 #[test]
+fn a_brief_lag_lowers_a_lowered_rate_no_further() {
+    for seed in SEEDS {
+        let mut show = Show::new(seed);
+        show.world.uplink = in_streams(2200);
+        let before = show.run(40).pop();
+        assert!(matches!(before, Some(1300..=2200)), "{before:?}");
+        show.world.uplink = in_streams(1100);
+        show.run(1);
+        show.world.uplink = in_streams(40_000);
+        let rates = show.run(10);
+        assert!(
+            rates.iter().min() >= before.as_ref(),
+            "{before:?} {rates:?}"
+        );
+    }
+}
+
+#[test]
 fn a_brief_lag_of_the_only_tab_lowers_nothing() {
     for seed in SEEDS {
         let mut show = Show::new(seed);
@@ -236,12 +254,8 @@ fn the_rate_of_a_slow_single_viewer_returns_when_a_player_comes() {
     let before = show.run(30).pop();
     assert!(before < Some(OWN));
     show.admit(&[30_000]);
-    // It may have been the uplink, so the two share that rate until more has been tried.
-    let rates = show.run(120);
-    assert!(
-        rates[20..].is_sorted() && rates.last() == Some(&OWN),
-        "{rates:?}"
-    );
+    let rates = show.run(35);
+    assert!(rates.is_sorted() && rates.last() == Some(&OWN), "{rates:?}");
 }
 
 #[test]
