@@ -304,6 +304,32 @@ fn the_demonstration_has_the_clusters_that_it_prints_and_drawn_parents() {
 }
 
 #[test]
+fn players_get_another_peer_when_theirs_is_silenced_or_killed() {
+    demonstrate(&["--peers=8"], |lines| {
+        let page = lines.split_whitespace().find(|it| it.contains("#token="));
+        let (url, token) = page.unwrap().split_once("/#token=").unwrap();
+        let client = Client {
+            address: url.strip_prefix("http://").unwrap().to_owned(),
+            token: Some(token.to_owned()),
+        };
+        for act in ["silence", "kill"] {
+            let key = client.json("/api/v1/status")["peer"].take();
+            let peers = client.json("/api/v1/network")["peers"].take();
+            let is_it = |it: &Value| key.as_str().unwrap().starts_with(it.as_str().unwrap());
+            let peer = peers.as_array().unwrap().iter().position(is_it).unwrap();
+            assert_eq!(
+                client
+                    .ask("POST", &format!("/api/v1/peers/{peer}/{act}"), &[])
+                    .0,
+                200
+            );
+            assert_ne!(client.json("/api/v1/status")["peer"], key);
+            assert_eq!(client.get("/player.js").0, 200);
+        }
+    });
+}
+
+#[test]
 fn people_silence_kill_and_bring_back_peers_of_a_demonstration() {
     let folder = tempfile::tempdir().unwrap();
     let json = folder.path().join("figures.json");
@@ -329,6 +355,7 @@ fn act(lines: &str) {
     };
     let network = stranger.json("/api/v1/network");
     assert!(network["me"].is_null());
+    assert!(lines.contains("8 peers in 2 clusters"), "{lines}");
     let source = network["streams"][0]["source"].as_u64().unwrap();
     let peer = (source + 1) % 8;
     let row = || -> Value {

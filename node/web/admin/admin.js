@@ -1,12 +1,13 @@
 // The admin page. The key behind the # of its address is the streamer's, or that of the moderators.
 
+import { ignoreSecondClicks } from "../channel/clicks.js";
 import { byId, field, report, request, write } from "../channel/dom.js";
 import { mountCopying } from "./copying.js";
 import { showAudience, showDiagnoses, showHealth } from "./health.js";
 import { mountChat, showChat } from "./moderation.js";
 import { mountProfile, showProfile } from "./profile.js";
 import { mountQrCode } from "./qr-code.js";
-import { showRecordings } from "./recordings.js";
+import { mountRecordings, pageOfShows, showRecordings } from "./recordings.js";
 import { mountSetup, showSetup } from "./setup.js";
 import { mountSharing, showSharing } from "./sharing.js";
 import { showVideo } from "./video.js";
@@ -24,6 +25,7 @@ const ONCE = "once-";
  * @property {{ reason: string, says: string, remedy: string }[]} diagnoses
  * @property {boolean} recording
  * @property {boolean} offer_shows
+ * @property {number} older_shows How many are older than those in `shows`.
  * @property {boolean | null} adaptive_rate
  * @property {number | null} free_bytes
  * @property {boolean} reached_from_outside
@@ -50,6 +52,8 @@ const ONCE = "once-";
 
 const headers = { "x-hamlet-key": location.hash.slice(1).replace(/[.,!)]+$/, "") };
 let asked = 0;
+/** Whether the last request for the node's state has failed. */
+let isUnknown = false;
 
 /** Trades the token with which `--open` has started the browser for the key, which a reload needs too. */
 async function redeem() {
@@ -82,12 +86,26 @@ function showAll(overview) {
   showProfile(overview, headers);
 }
 
+/** What the page shows is out of date from now on, or is no longer. @param {boolean} is */
+function setUnknown(is) {
+  if (is) write(byId("state"), "Unknown");
+  if (is) byId("state").classList.remove("live");
+  else if (isUnknown) for (const stale of document.querySelectorAll("#state, output.warn")) stale.replaceChildren();
+  byId("all").inert = isUnknown = is;
+}
+
 /** @param {boolean} hasActed */
 function refresh(hasActed) {
   const number = ++asked;
   return report(byId("trouble"), async () => {
     /** @type {Overview} */
-    const overview = await (await request("admin.json", { headers })).json();
+    const overview = await request(`admin.json${pageOfShows()}`, { headers })
+      .then((answer) => answer.json())
+      .catch((error) => {
+        setUnknown(true);
+        throw error;
+      });
+    setUnknown(false);
     if (number !== asked && !hasActed) return;
     const isStreamer = overview.role === "streamer";
     document.body.classList.toggle("moderator", !isStreamer);
@@ -107,10 +125,18 @@ for (const [id, name, says] of [
   ["offer-shows", "offer_shows", "stored-says"],
   ["adaptive-rate", "adaptive_rate", "rate-says"],
 ]) {
-  const switched = async () => void (await change({ switch: { name, on: field(id).checked } }));
+  const switched = async () => {
+    const on = field(id).checked;
+    // Only the node's answer moves the switch.
+    field(id).checked = !on;
+    if (name === "chat" && !on && !confirm("Switch the chat off? That deletes its messages.")) return;
+    await change({ switch: { name, on } });
+  };
   byId(id).onchange = () => report(byId(says), switched);
 }
 mountCopying();
+mountRecordings(() => refresh(true));
+ignoreSecondClicks();
 async function poll() {
   if (!document.hidden) await refresh(false);
   setTimeout(poll, ASK_EVERY_MS);

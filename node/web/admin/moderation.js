@@ -27,6 +27,8 @@ const REACTION_MS = 600;
 
 const pointer = { isDown: false, liftedAt: -STILL_MS, hasMissed: false };
 let movedAt = -REACTION_MS;
+/** What the menu was last set to. Setting it at each answer would disturb a choice. @type {number | null | undefined} */
+let slowS = null;
 /** @type {Chat["neighbours"]} */
 let neighbours = {};
 
@@ -82,11 +84,15 @@ function button(label, name, act) {
 /** @param {Change} change */
 export function mountChat(change) {
   onSubmit("say-form", async () => {
-    await change({ chat: { say: field("say").value } });
-    field("say").value = "";
+    const say = field("say").value;
+    await change({ chat: { say } }, () => {
+      field("say").value = field("say").value.replace(say, "");
+    });
   });
-  byId("slow").onchange = () =>
+  byId("slow").onchange = () => {
+    slowS = null;
     report(byId("chat-says"), async () => void (await change({ chat: { slow_s: Number(field("slow").value) } })));
+  };
   byId("lists").addEventListener("pointerdown", () => {
     Object.assign(pointer, { isDown: true, hasMissed: performance.now() < movedAt + REACTION_MS });
   });
@@ -118,7 +124,8 @@ export function showChat(state, change, hasActed) {
   neighbours = state.neighbours;
   for (const part of document.querySelectorAll(".with-chat")) part.toggleAttribute("hidden", !chat);
   field("chat-on").checked = chat;
-  if (document.activeElement !== byId("slow")) field("slow").value = String(history.rules?.slow_s);
+  if (slowS !== history.rules?.slow_s) field("slow").value = String(history.rules?.slow_s);
+  slowS = history.rules?.slow_s;
 
   const isHovered = matchMedia("(hover: hover)").matches && byId("lists").matches(":hover");
   const isPaused = isHovered || pointer.isDown || performance.now() < pointer.liftedAt + STILL_MS;

@@ -7,6 +7,21 @@ const LONGEST_SIDE = 1280;
 const PICTURE_BYTES = 300_000;
 
 /**
+ * What stands out from a picture's colours. JPEG has no transparency.
+ * @param {ImageBitmap} image
+ */
+function background(image) {
+  const pen = make("canvas", { width: 32, height: 32 }).getContext("2d");
+  pen?.drawImage(image, 0, 0, 32, 32);
+  const pixels = pen?.getImageData(0, 0, 32, 32).data ?? [];
+  let lightness = 0;
+  for (let at = 0; at < pixels.length; at += 4) {
+    lightness += pixels[at + 3] * (pixels[at] + pixels[at + 1] + pixels[at + 2] - 3 * 128);
+  }
+  return lightness > 0 ? "#0b0e13" : "#fff";
+}
+
+/**
  * A picture as a small JPEG. That also drops what a camera has noted, such as its position.
  * @param {File} file
  */
@@ -15,7 +30,11 @@ async function shrink(file) {
   for (let side = LONGEST_SIDE; image; side *= 0.8) {
     const scale = Math.min(1, side / Math.max(image.width, image.height));
     const canvas = make("canvas", { width: Math.ceil(image.width * scale), height: Math.ceil(image.height * scale) });
-    canvas.getContext("2d")?.drawImage(image, 0, 0, canvas.width, canvas.height);
+    const pen = canvas.getContext("2d");
+    if (!pen) break;
+    pen.fillStyle = background(image);
+    pen.fillRect(0, 0, canvas.width, canvas.height);
+    pen.drawImage(image, 0, 0, canvas.width, canvas.height);
     /** @type {Blob | null} */
     const blob = await new Promise((resolve) => canvas.toBlob(resolve, "image/jpeg", 0.8));
     if (!blob) break;
@@ -28,12 +47,13 @@ async function shrink(file) {
 export function mountProfile(change) {
   const save = (/** @type {object} */ wanted) => change(wanted).then(() => "Saved.");
   onSubmit("title-form", () => save({ title: field("title").value }));
-  onSubmit("profile-form", () => {
+  onSubmit("profile-form", async () => {
     const [name, description, links, planned] = ["name", "description", "addresses", "planned"].map(
       (id) => field(id).value,
     );
     const next_show_unix_ms = planned ? Math.max(new Date(planned).getTime(), 0) : null;
-    return save({ profile: { name, description, links: links.split("\n"), next_show_unix_ms } });
+    const saved = await save({ profile: { name, description, links: links.split("\n"), next_show_unix_ms } });
+    return (next_show_unix_ms ?? Infinity) < Date.now() ? "Saved, but the next show's time is in the past." : saved;
   });
   byId("file").onchange = async () => {
     const file = field("file").files?.[0];

@@ -11,6 +11,19 @@ import { addressOf } from "./sharing.js";
  * @typedef {import("../channel/channel.js").Recording} Recording
  */
 
+/** For each step to older shows, the number of the last one that was listed before it. @type {number[]} */
+const pages = [];
+let oldest = 0;
+
+/** The query that asks for the shows which the streamer has turned to. */
+export const pageOfShows = () => (pages.length ? `?before=${pages.at(-1)}` : "");
+
+/** @param {() => unknown} refresh */
+export function mountRecordings(refresh) {
+  byId("older").onclick = () => pages.at(-1) !== oldest && pages.push(oldest) && refresh();
+  byId("newer").onclick = () => pages.pop() && refresh();
+}
+
 /**
  * What viewers get of a show.
  * @param {Recording} show
@@ -56,6 +69,8 @@ async function act(action, number, change) {
  */
 export function showRecordings(overview, change) {
   const { shows, recording, free_bytes: free } = overview;
+  oldest = shows?.at(-1)?.number ?? 0;
+  [byId("newer").hidden, byId("older").hidden] = [!pages.length, !overview.older_shows];
   field("recording").checked = recording;
   field("offer-shows").checked = overview.offer_shows;
   write(byId("free"), free === null ? "" : `${size(free)} free on the disk`);

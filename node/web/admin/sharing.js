@@ -48,7 +48,7 @@ export function mountSharing(change) {
   const moderators = (/** @type {boolean} */ exist) => () =>
     report(byId("moderators-says"), async () => void (await change({ moderators: exist })));
   byId("add-moderators").onclick = moderators(true);
-  byId("revoke-moderators").onclick = moderators(false);
+  byId("revoke-moderators").onclick = () => confirm("Revoke the moderators' link?") && moderators(false)();
 }
 
 /**

@@ -43,7 +43,7 @@ function isSigned(verifier, { id, name, text, signed }) {
  */
 export function mountChat({ ownUrl, servingUrl, fingerprint, isChannel }) {
   const [author, name, text] = [rememberedAuthor(), field("chat-name"), field("chat-text")];
-  let site = ".";
+  let [site, wasLost] = [".", false];
   name.value = author.name;
   // A phone is turned, or shows its keyboard.
   new ResizeObserver(([{ target }]) => target.scrollTo(0, target.scrollHeight)).observe(byId("messages"));
@@ -73,11 +73,16 @@ export function mountChat({ ownUrl, servingUrl, fingerprint, isChannel }) {
   /** @type {Parameters<typeof follow>[1]} */
   const show = (messages, rules) => {
     showMessages(byId("messages"), messages);
+    if (wasLost) byId("chat-form").querySelector("output")?.replaceChildren();
+    wasLost = false;
     write(
       byId("chat-state"),
       rules?.slow_s ? t("Slow mode: one message in {seconds} s", { seconds: rules.slow_s }) : "",
     );
     if (rules && !isChannel) site = rules.site;
   };
-  follow(find, show, () => write(byId("chat-state"), t("Reconnecting …")));
+  follow(find, show, () => {
+    wasLost = true;
+    write(byId("chat-state"), t("Reconnecting …"));
+  });
 }

@@ -1,12 +1,13 @@
 // The parts for demonstrations only: a table of all peers, and buttons to make them fail.
 
+import { ignoreSecondClicks } from '../channel/clicks.js';
 import { post, token } from './feed.js';
 import { html } from './svg.js';
 import { count, percent, plural } from './text.js';
 
 /** The buttons for a peer in each state: request, text and explanation. */
 const ACTS = {
-  honest: [['silence', 'Silence it', 'It goes on receiving, but relays nothing'], ['kill', 'Kill it', 'It stops at once, without telling anybody']],
+  honest: [['silence', 'Silence it', 'It relays nothing, so its parents soon stop serving it'], ['kill', 'Kill it', 'It stops at once, without telling anybody']],
   silent: [['speak', 'Let it relay', 'It relays its share again'], ['kill', 'Kill it', 'It stops at once, without telling anybody']],
   dead: [['revive', 'Restart it', 'It comes back with the same key']],
 };
@@ -20,6 +21,7 @@ export class Demo {
     this.lines = new Map();
     this.late = [];
     this.#head();
+    ignoreSecondClicks();
   }
 
   #head() {
@@ -32,12 +34,13 @@ export class Demo {
   /** Takes a row for every peer. `front` is the peer that answers players, if a term can replace the clusters. */
   take(rows, focus, front) {
     Object.assign(this, { rows, front });
+    if (!rows.length) return this.stop();
     const honest = rows.filter(row => row.state === 'honest');
     const playing = honest.filter(row => row.plays).length;
     const number = state => rows.filter(row => row.state === state).length;
     const [silent, dead] = [number('silent'), number('dead')];
     const parts = [
-      playing === honest.length
+      playing === honest.length && playing > 0
         ? html('b', {}, `All ${count(honest.length)} honest peers are playing`)
         : html('span', { class: 'bad' }, `${count(playing)} of ${plural(honest.length, 'honest peer')} playing`),
       html('span', { class: 'count' }, `${silent} silent (${percent(silent / rows.length)}) · ${dead} gone`),
@@ -49,6 +52,12 @@ export class Demo {
     }
     this.#list(focus);
     this.#offer(focus);
+  }
+
+  /** Says that the demonstration has stopped, until rows come again. */
+  stop() {
+    this.said = this.offered = this.verdict.textContent = 'The demonstration has stopped';
+    this.acts.replaceChildren();
   }
 
   #list(focus) {

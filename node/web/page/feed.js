@@ -18,7 +18,7 @@ export function keepToken(text) {
 
 function headers() {
   const own = token();
-  return own ? { Authorization: `Bearer ${own}` } : {};
+  return own ? { Authorization: `Bearer ${encodeURI(own)}` } : {};
 }
 
 /** The node refused a request with this HTTP status. */

@@ -23,6 +23,8 @@ const page = {
   network: null,
   /** The number of the selected peer. */
   focus: null,
+  /** The peer of a demonstration whose video plays: the selected one, or an honest one in its place. */
+  shown: null,
   /** The number of the selected stream. */
   stream: 0,
   histories: new Map(),
@@ -93,6 +95,7 @@ async function begin() {
 function askToken() {
   byId('main').hidden = true;
   byId('login').hidden = false;
+  warn(token() ? 'This token is wrong, or no longer valid.' : '');
   byId('token').focus();
   byId('login').onsubmit = event => {
     event.preventDefault();
@@ -104,7 +107,7 @@ function askToken() {
 /** Selects a peer: plays its stream and shows its status. */
 function look(peer) {
   const demo = page.network.me === null;
-  page.focus = peer;
+  page.focus = page.shown = peer;
   page.status = null;
   page.replay.focus = peer;
   page.relations = [];
@@ -118,6 +121,8 @@ function look(peer) {
   page.feed = follow(demo ? `api/v1/events?peer=${peer}` : 'api/v1/events', take, (up, error) => {
     if (up) return found();
     page.picture.says('Reconnecting …', false);
+    if (demo) page.demo.stop();
+    else byId('verdict').textContent = 'not running, or not reachable';
     warn(error instanceof Refused ? error.message : `Cannot reach the ${demo ? 'demonstration' : 'node'}. If it was stopped, start it again; this page reconnects by itself.`);
   });
 }
@@ -207,7 +212,7 @@ function play() {
   const player = page.status?.streams[page.stream]?.player;
   if (!demo && !player) return;
   const query = demo ? `?stream=${page.network.streams[page.stream].key}` : new URL(player).search;
-  page.picture.play(demo ? `peers/${page.focus}/` : '', query).catch(() => {
+  page.picture.play(demo ? `peers/${page.shown}/` : '', query).catch(() => {
     page.picture.says('Cannot load the player; open live.ts in VLC or mpv instead.', false);
   });
 }
@@ -231,7 +236,7 @@ function takeStatus(status) {
   if (!demo) history(focus).add(sample(status, stream));
   page.panel.show(status, stream, history(focus));
   const { says, state, own, address, diagnosis } = status.streams[stream];
-  page.picture.says(says, state === 'live', diagnosis);
+  if (page.shown === focus) page.picture.says(says, state === 'live', diagnosis);
   if (page.forest !== status.streams[stream].reception.forest) {
     page.forest = !page.forest;
     tell(demo);
@@ -239,10 +244,11 @@ function takeStatus(status) {
   followRelations();
   const at = page.map.at.peers[focus];
   const slots = at && `slot${at.slots.length === 1 ? '' : 's'} ${at.slots.join(', ')}`;
-  const number = demo ? '' : `number ${focus} on the map · `;
+  const number = demo || !at ? '' : `number ${focus} on the map · `;
   const place = at ? `${called(at.cluster)}${page.forest ? '' : `, ${slots}`}` : 'no place in a cluster';
   byId('peer-role').textContent = `${number}${place} · ${network.peers[focus]}… · up for ${duration(status.running_ms)}`;
   if (demo) return;
+  warn(status.standstill.map(({ what, soon, why }) => `${what === 'stream' ? 'This peer’s stream' : 'Agreement'} ${soon ? 'will soon stop' : 'has stopped'}: ${why}.`).join(' '));
   byId('address').hidden = !address;
   if (address && byId('address-text').textContent !== address) byId('address-text').textContent = address;
   if (isOtherTerm(status.term) || status.epochs.some(isPast)) redraw().catch(() => {});
@@ -285,18 +291,30 @@ function takeNetwork({ peers, front, term, epochs }) {
       history(row.peer).add({ t: row.running_ms, received: row.received_bytes, sent: row.sent_bytes, restore: row.restore_ms, delay: row.delay_ms });
     }
     if (row.peer === page.focus && row.state === 'dead') {
-      page.picture.stop(`Peer ${row.peer} is gone. The others play on.`);
       page.panel.clear();
       Object.assign(page, { status: null, relations: [] });
       showRelations();
       byId('peer-role').textContent = '';
-      page.wasDead = row.peer;
-    } else if (row.peer === page.focus && page.wasDead === row.peer) {
-      page.wasDead = null;
-      play();
     }
   }
+  showVideo(peers);
   page.demo.take(peers, page.focus, term ? front : null);
+}
+
+/** Plays the video of the selected peer, unless that is silent or gone. */
+function showVideo(peers) {
+  const [selected, before] = [page.focus, page.shown].map(peer => peers.find(row => row.peer === peer));
+  if (!selected) return;
+  const works = row => row?.state === 'honest' || row?.state === 'source';
+  const other = () => peers.find(row => row.state === 'honest' && row.plays) ?? peers.find(works);
+  const shown = works(selected) ? selected : works(before) ? before : other();
+  const fate = selected.state === 'dead' ? 'is gone' : selected.plays ? 'relays nothing, which its partners are about to notice' : 'gives nothing, so its parents have stopped serving it';
+  const text = shown === selected ? '' : `Peer ${selected.peer} ${fate}. This is the video of peer ${shown.peer}.`;
+  byId('stand-in').hidden = !text;
+  if (byId('stand-in').textContent !== text) byId('stand-in').textContent = text;
+  if (shown === before) return;
+  page.shown = shown.peer;
+  play();
 }
 
 /** Offers a choice if there are several streams. */

@@ -36,6 +36,7 @@ const ASSETS: &[(&str, &str)] = assets!["":
     "/admin/sharing.js",
     "/admin/video.js",
     "/channel/channel.js",
+    "/channel/clicks.js",
     "/channel/clipboard.js",
     "/channel/dom.js",
     "/channel/link.js",

@@ -1,5 +1,6 @@
 // The page from which a browser publishes. The ticket for that stands behind the # of its address.
 
+import { ignoreSecondClicks } from "../channel/clicks.js";
 import { write } from "../channel/dom.js";
 import { Recorder } from "./recorder.js";
 import { Sound } from "./sound.js";
@@ -114,6 +115,7 @@ screen.addEventListener("click", () =>
   choose(() => navigator.mediaDevices.getDisplayMedia({ video: SIZE, audio: true })),
 );
 live.addEventListener("click", () => (recorder ? stop() : start()));
+ignoreSecondClicks();
 addEventListener("beforeunload", (event) => recorder && event.preventDefault());
 addEventListener("pagehide", () => stream && endCapture());
 addEventListener("hashchange", () => location.reload());

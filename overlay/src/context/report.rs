@@ -33,6 +33,8 @@ pub struct Report {
 pub struct StreamReport {
     /// The newest segment whose digest was verified.
     pub newest: Option<SegmentNumber>,
+    /// Bytes of the segments whose digests were verified, whether they are played here or only relayed.
+    pub announced_bytes: u64,
     /// Bytes published, at the source.
     pub published_bytes: u64,
     /// Segments published, at the source.

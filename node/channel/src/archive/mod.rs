@@ -373,7 +373,7 @@ impl Archive {
         let refuse = |why| Err(Failure::new(Kind::Input, format!("show {number} {why}")));
         match action {
             Action::Remove if show.pinned => return refuse("is pinned; unpin it first"),
-            Action::Remove if is_recorded => {
+            Action::Remove if is_recorded && self.is_recording() => {
                 return refuse("is being recorded; hide it, and remove it after its end");
             }
             Action::Pin | Action::Unpin => show.pinned = action == Action::Pin,

@@ -117,6 +117,9 @@ pub struct Health {
     pub fitting_bits_per_s: Option<u64>,
     #[serde(skip)]
     pub was_short: bool,
+    /// Whether the streamer has switched the adaptive rate off.
+    #[serde(skip)]
+    pub is_rate_fixed: bool,
     /// Whether this node has no room for one more tab.
     pub is_full: bool,
     #[serde(skip)]
@@ -205,8 +208,9 @@ impl Health {
             audience: self.is_full.then_some("This node is full. Raise --viewers or --upload-limit if you set them, or add a node with --with.")
                 .or(self.refuses_players.then_some("Only HLS players are refused: each costs a whole stream, and the upload or the share of their IP address is used up. Send them the page's link, or raise --upload-limit if you set it.")),
             rebuffering: (rebuffering as f64 > MOST_REBUFFERING * tabs as f64).then_some(match is_tight || self.was_short {
+                _ if self.is_rate_fixed => "Turn on \"Lower the bitrate\" on the admin page, so that each viewer gets a rate that plays.",
                 true => "Your uplink is the likely cause. Pause other uploads, or add a friend's node with --with.",
-                false => "Check the encoder for dropped frames. Tabs on slow lines get a lower rate, unless the rate is fixed.",
+                false => "Check the encoder for dropped frames. Otherwise the viewers' lines or devices are too slow.",
             }),
             saved: saves_little.then(|| match self.unreached_stun_port {
                 _ if !self.tabs_relay => "--server-only keeps viewers from relaying to each other.".to_owned(),

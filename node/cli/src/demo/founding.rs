@@ -106,12 +106,15 @@ const SMALLEST: usize = 4;
 
 fn parameters(options: &Options) -> Parameters {
     let usual = Parameters::for_peers(options.founders());
+    let founders = options.founders();
     if !options.moves() {
-        return usual;
+        return match options.has_terms() && founders < SMALLEST * usual.clusters_for(founders) {
+            true => Parameters::for_peers(8 * SMALLEST),
+            false => usual,
+        };
     }
     // If peers are only replaced, clusters split at nearly twice their size, and are large enough to tolerate a crash. There are enough slots for
     // newcomers in every cluster.
-    let founders = options.founders();
     let grows = options.most() > founders;
     let clusters = (founders / 4).clamp(1, 4);
     let g_max = match grows {

@@ -8,7 +8,7 @@
 //! | `GET /peers/N/…` | the routes of peer `N`, such as `/peers/N/live.ts` | – |
 //! | `POST /api/v1/peers/N/ACT` | `silence`, `speak`, `kill` or `revive` | yes |
 //!
-//! One of the receivers answers everything else, so that players can use a demonstration like a node.
+//! An honest receiver answers everything else, so that players can use a demonstration like a node.
 
 use super::peers::{Act, ControlRequest, PeerTable, Running, State};
 use axum::{
@@ -19,7 +19,11 @@ use axum::{
     routing::{any, get, post},
 };
 use hamlet_base::error::{Failure, Kind};
-use hamlet_http::{Token, guard::TokenInAddress, unauthorized};
+use hamlet_http::{
+    Token,
+    guard::{TokenInAddress, has_ticket},
+    unauthorized,
+};
 use hamlet_runtime::{
     peer_numbers::PeerNumber,
     routes::{
@@ -276,7 +280,22 @@ async fn one_peer(
 }
 
 async fn any_peer(Shared(state): Shared<ApiState>, request: Request) -> Response {
-    pass(&state, state.front, request).await
+    // A ticket holds only at the peer that has issued it.
+    let has_ticket = has_ticket(request.uri());
+    let all = state.table.all();
+    let in_state = |wanted| {
+        all.iter()
+            .filter(move |it| it.1.state == wanted)
+            .map(|it| *it.0)
+    };
+    let front = Some(state.front)
+        .filter(|it| has_ticket || in_state(State::Honest).any(|peer| peer == *it));
+    let peer = front.or_else(|| {
+        in_state(State::Honest)
+            .chain(in_state(State::Source))
+            .next()
+    });
+    pass(&state, peer.unwrap_or(state.front), request).await
 }
 
 /// Passes a request on to a peer.

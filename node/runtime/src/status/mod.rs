@@ -66,7 +66,7 @@ pub struct Status {
     pub sent_bytes: u64,
     /// Bytes received from peers.
     pub received_bytes: u64,
-    /// Bytes sent to peers, divided by the bytes of all streams received or published here; `None` before there are any.
+    /// Bytes sent to peers, divided by the bytes of all streams that pass through here; `None` before there are any.
     pub upload_ratio: Option<f64>,
     /// Messages from peers that were rejected, by reason.
     pub refused: BTreeMap<String, u64>,
@@ -298,7 +298,7 @@ impl Status {
         let stream_bytes: u64 = report
             .streams
             .values()
-            .map(|stream| stream.delivered_bytes.max(stream.published_bytes))
+            .map(|stream| stream.announced_bytes.max(stream.published_bytes))
             .sum();
         let sent_bytes = report.sent_bytes.values().sum();
         Ok(Status {

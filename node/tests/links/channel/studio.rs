@@ -16,7 +16,7 @@ use crate::{
 use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
 
 /// A camera that shows the time as [`DELAY_MS`] reads it, with noise below if `noisy` is set; and a microphone.
-const CAMERA: &str = "navigator.mediaDevices.getUserMedia = async ({ video }) => {
+pub const CAMERA: &str = "navigator.mediaDevices.getUserMedia = async ({ video }) => {
     if (!video) {
         const audio = new AudioContext();
         const [tone, microphone] = [audio.createOscillator(), audio.createMediaStreamDestination()];
@@ -67,7 +67,7 @@ const LISTEN: &str = "(() => {
     return true;
 })()";
 
-async fn go_live(publisher: &mut Viewer) {
+pub async fn go_live(publisher: &mut Viewer) {
     publisher.click("camera").await;
     publisher.says("says", "This is a preview").await;
     publisher.click("live").await;

@@ -1,6 +1,6 @@
 //! What the admin page reads and changes. Its requests carry the streamer's key, or that of the moderators.
 
-use super::{about, health::health, qr_code};
+use super::{about, health::health, parameter, qr_code};
 use crate::{
     archive::Action,
     channel::{
@@ -43,6 +43,9 @@ use std::{
     sync::Arc,
     time::Duration,
 };
+
+/// The most shows in one answer, which the page asks for again and again.
+const SHOWS: usize = 50;
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -143,10 +146,12 @@ pub(super) async fn key(
 pub(super) async fn show(
     State(streaming): State<Arc<Streaming>>,
     role: Role,
+    uri: Uri,
 ) -> Result<Response, Failure> {
     let channel = streaming.own_channel()?;
+    let before = parameter(&uri, "before").and_then(|it| it.parse().ok());
     let mut all = match role {
-        Role::Streamer => overview(&streaming, channel).await?,
+        Role::Streamer => overview(&streaming, channel, before).await?,
         Role::Moderator => json!({ "chat": channel.chat().is_ok() }),
     };
     let (chats, now) = (streaming.chats(), channel.now_unix_ms());
@@ -169,8 +174,12 @@ pub(super) async fn show(
     Ok(([NO_STORE], Json(all)).into_response())
 }
 
-/// What only the streamer sees.
-async fn overview(streaming: &Streaming, channel: &Channel) -> Result<Value, Failure> {
+/// What only the streamer sees, with the newest shows `before` this one.
+async fn overview(
+    streaming: &Streaming,
+    channel: &Channel,
+    before: Option<u64>,
+) -> Result<Value, Failure> {
     let (archive, health) = (
         streaming.archive(channel.stream()),
         health(streaming, channel).await?,
@@ -190,7 +199,13 @@ async fn overview(streaming: &Streaming, channel: &Channel) -> Result<Value, Fai
     all["health"] = json!(health);
     all["audience"] = status.audience.into();
     all["audiences"] = json!(channel.samples().audience);
-    all["shows"] = json!(archive.map(|it| it.shows()));
+    let mut shows = archive.map(|it| it.shows());
+    let older = shows.as_mut().map_or(0, |shows| {
+        shows.retain(|it| before.is_none_or(|before| it.number < before));
+        shows.split_off(shows.len().min(SHOWS)).len()
+    });
+    all["shows"] = json!(shows);
+    all["older_shows"] = older.into();
     all["reached_from_outside"] = status.reached_from_outside.into();
     all["outside"] = setup.reach.to_string().into();
     all["reach"] = json!(setup.reach);

@@ -1,7 +1,7 @@
 //! Gathers the figures of a show.
 
 use crate::{
-    channel::{Channel, health::Health},
+    channel::{Channel, Switch, health::Health},
     streaming::Streaming,
 };
 use hamlet_base::error::Failure;
@@ -51,6 +51,7 @@ pub async fn health(streaming: &Streaming, channel: &Channel) -> Result<Health, 
             .then(|| tickets.owed_to_peers()),
         fitting_bits_per_s,
         was_short,
+        is_rate_fixed: streaming.adaptive().is_some() && !channel.is_on(Switch::AdaptiveRate),
         store_trouble: streaming.store_trouble(),
         is_full: tickets.is_full(channel.stream(), channel.relays),
         refuses_players: tickets.refuses_players(),

@@ -111,7 +111,8 @@ async fn receive(
             _ => return None,
         };
         if writer.send(Ok(bytes)).await.is_err() {
-            return Some(
+            // If the node stops, the browser tries again until it is back.
+            return timeout(LINGER, studio.closed()).await.is_err().then_some(
                 "Another source has taken over, or the node cannot read this video. Its log says which.",
             );
         }
