@@ -239,15 +239,20 @@ impl Symptoms {
             )
         } else if let Some(fitting) = self.fitting {
             self.slow_uplink(fitting)
+        } else if self.denies {
+            let rate = self
+                .audience_carries
+                .map_or("a lower rate".to_owned(), |it| {
+                    format!("{}/s or less", rounded(it))
+                });
+            Reason::NoUpload.because(
+                "some viewers can get the stream only from this node, whose upload does not suffice for them",
+                &format!("raise --upload-limit if it is set, or encode at {rate}; `hamlet doctor` at a viewer says how others can reach it"),
+            )
         } else if let Some(fitting) = self.audience_carries {
             Reason::NoUpload.because(
                 "the viewers' uplinks do not carry the stream, so some viewers wait",
                 &format!("encode at {}/s or less; a channel that does not record can also lower its rate by itself", rounded(fitting)),
-            )
-        } else if self.denies {
-            Reason::NoUpload.because(
-                "some viewers can get the stream only from this node, whose upload does not suffice for them",
-                "raise --upload-limit if it is set, or encode at a lower rate; `hamlet doctor` at a viewer says how others can reach it",
             )
         } else {
             None

@@ -305,7 +305,8 @@ fn the_demonstration_has_the_clusters_that_it_prints_and_drawn_parents() {
 
 #[test]
 fn players_get_another_peer_when_theirs_is_silenced_or_killed() {
-    demonstrate(&["--peers=8"], |lines| {
+    demonstrate(&["--peers=12"], |lines| {
+        assert!(lines.contains("12 peers in 2 clusters"), "{lines}");
         let page = lines.split_whitespace().find(|it| it.contains("#token="));
         let (url, token) = page.unwrap().split_once("/#token=").unwrap();
         let client = Client {
@@ -355,7 +356,6 @@ fn act(lines: &str) {
     };
     let network = stranger.json("/api/v1/network");
     assert!(network["me"].is_null());
-    assert!(lines.contains("8 peers in 2 clusters"), "{lines}");
     let source = network["streams"][0]["source"].as_u64().unwrap();
     let peer = (source + 1) % 8;
     let row = || -> Value {
