@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from hamlet import _native, arguments
+from hamlet import arguments
 from hamlet.algorithm import Algorithm, PeerAlgorithm
 from hamlet.backdoor import Backdoor
 from hamlet.experiment import Experiment
