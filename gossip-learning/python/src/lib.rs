@@ -12,7 +12,7 @@ mod world;
 use hamlet_gossip_learning::{
     Row, data,
     model::Model,
-    plan::{self, Plan},
+    plan::Plan,
     stored,
 };
 use numpy::{PyArray1, PyArray2, PyReadonlyArray2, PyUntypedArrayMethods};

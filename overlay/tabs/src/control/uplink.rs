@@ -171,7 +171,8 @@ impl Uplink {
         let are_several = addresses.is_some_and(|it| it > SEVERAL);
         let is_alone =
             || read().all(|(path, it)| path.address.is_some() && (it.lags || it.is_saturated));
-        let is_suspected = is_short && (are_several || is_alone());
+        // A long queue shrinks for a moment whenever segments are dropped.
+        let is_suspected = (is_short || self.suspected.is_some()) && (are_several || is_alone());
         let before = self.suspected.take().filter(|_| is_suspected);
         self.suspected = is_suspected.then_some((before.map_or(now, |it| it.0), carried));
         let lasts = if lagging > 1 || read().all(|(path, it)| it.lags && path.tab.is_none()) {
@@ -179,8 +180,10 @@ impl Uplink {
         } else {
             FEEDBACK
         };
-        let is_settled = !self.is_congested(now) && self.padded_at + FEEDBACK <= now;
-        let Some((_, before)) = before.filter(|it| it.0 + lasts <= now && is_settled) else {
+        // A lag counts only once the queue that padding has left is gone.
+        let is_settled = !self.is_congested(now) && self.padded_at + FEEDBACK + lasts <= now;
+        let Some((_, before)) = before.filter(|it| it.0 + lasts <= now && is_short && is_settled)
+        else {
             return;
         };
         let last = self
