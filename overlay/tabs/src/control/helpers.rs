@@ -2,14 +2,14 @@
 //! therefore run a second tab in the low one, which plays nothing.
 
 use super::path::Path;
-use crate::{message::MAX_STREAMS, stream::Rendition};
+use crate::stream::Rendition;
 
 /// A smaller audience has few enough slow lines for the node.
 const AUDIENCE: usize = 100;
 /// A helper gives eight streams at most, takes one, and cannot reach every tab.
 const VIEWERS_EACH: usize = 4;
-/// A relay that offers so many streams has upload left, since it gives no more in any case.
-const STRONG: f64 = MAX_STREAMS as f64 - 1.0;
+/// A relay that offers so many streams of the top rendition has upload left for the low one. Even among slow uplinks, some do.
+const STRONG: f64 = 3.0;
 
 /// Decides who helps. Those that do go on, so that their pairs last.
 pub(super) fn choose(paths: &mut [Path]) {

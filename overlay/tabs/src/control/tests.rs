@@ -195,7 +195,7 @@ fn strong_relays_help_the_low_rendition_of_a_large_audience() {
         (0..10).for_each(|it| show.tabs[it].pinned = Some(Rendition::Low));
         for (number, tab) in show.tabs.iter_mut().enumerate() {
             (tab.is_carried, tab.offered) =
-                (true, bytes(OWN) * if number < 50 { 4.0 } else { 7.5 });
+                (true, bytes(OWN) * if number < 50 { 2.5 } else { 4.0 });
         }
         show.run(5);
         assert_eq!(show.count(|it| it.helps), helpers);
