@@ -118,7 +118,7 @@ export class Replay {
     clusters.forEach(({ number }) => this.#map.have(number, ''));
     const all = trace.slots.length === this.n ? '' : `, shards of ${trace.slots.length} of ${this.n} slots`;
     const took = plan.span_ms < 10 ? plan.span_ms.toFixed(1) : Math.round(plan.span_ms);
-    this.#onCaption(`segment ${trace.segment}${this.#still.matches ? '' : ' in slow motion'}: it took ${took} ms${all}`);
+    this.#onCaption(`one segment${this.#still.matches ? '' : ' in slow motion'}: it took ${took} ms${all}`);
     if (this.#still.matches) {
       this.#settle(Infinity);
       this.#lines();
