@@ -59,6 +59,8 @@ pub struct Options {
     pub forward_ports: bool,
     /// The same for a certificate, and its authority's terms.
     pub accepts_terms: bool,
+    /// Whether viewers come through a front, so that the certificate is for its address.
+    pub has_front: bool,
 }
 
 /// What a token that works once opens.
@@ -230,7 +232,7 @@ impl Channel {
             accepts_terms: options
                 .accepts_terms
                 .then_some(true)
-                .or(stored.accepts_terms),
+                .or(*stored.terms(options.has_front)),
             tunnel: None,
             refuses_tunnel: false,
             stored,

@@ -64,7 +64,8 @@ impl Channel {
             });
         }
         let question = self.setup().question.clone();
-        let is_open = self.forwards_ports().is_none() && self.accepts_terms().is_none();
+        let is_open = (self.options.has_front || self.forwards_ports().is_none())
+            && self.accepts_terms().is_none();
         (is_open && (question.if_forwarded.is_some() || question.if_certified.is_some()))
             .then_some(question)
     }
@@ -78,7 +79,8 @@ impl Channel {
     pub fn answer(&self, answer: Answer) -> Result<(), Failure> {
         self.change(|stored| {
             stored.forwards_ports = answer.forwards_ports.or(stored.forwards_ports);
-            stored.accepts_terms = answer.accepts_terms.or(stored.accepts_terms);
+            let terms = stored.terms(self.options.has_front);
+            *terms = answer.accepts_terms.or(*terms);
         });
         if answer.accepts_terms.is_some() {
             self.state().accepts_terms = answer.accepts_terms;

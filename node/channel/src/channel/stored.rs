@@ -38,6 +38,9 @@ pub(super) struct Stored {
     /// The same for a certificate for its IP address, and so for the authority's terms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepts_terms: Option<bool>,
+    /// The same for a front's address. Who agrees to that has not agreed to publish their own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepts_terms_at_front: Option<bool>,
     /// The IP address that its https links name, and whether it has ever had such links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certified: Option<IpAddr>,
@@ -65,6 +68,14 @@ impl Stored {
         u64::from_be_bytes(std::array::from_fn(|at| hash.0[at]))
     }
 
+    /// The answer about a certificate for a front's address, or else for the channel's own.
+    pub fn terms(&mut self, has_front: bool) -> &mut Option<bool> {
+        match has_front {
+            true => &mut self.accepts_terms_at_front,
+            false => &mut self.accepts_terms,
+        }
+    }
+
     pub fn replace_keys(&mut self) -> Result<(), Failure> {
         (self.stream_key, self.studio_ticket) = (random_key::<12>()?, random_key::<16>()?);
         (self.admin_key, self.moderator_key) = (random_key::<16>()?, None);
@@ -89,6 +100,7 @@ impl Stored {
                     adaptive_rate: None,
                     forwards_ports: None,
                     accepts_terms: None,
+                    accepts_terms_at_front: None,
                     certified: None,
                     was_certified: false,
                     tunnel: None,

@@ -196,6 +196,7 @@ impl Weeks {
             fixed_rate: false,
             forward_ports: false,
             accepts_terms: false,
+            has_front: false,
             // A node that cannot store new keys does not start.
             new_keys: self.shows.pick(&[true, false, false]) && !self.is_full,
         };

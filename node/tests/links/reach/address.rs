@@ -145,6 +145,11 @@ async fn a_router_that_grants_neither_port_needs_one_rule_by_hand() {
         assert_eq!(world.status(&plain), 200);
         let found = finding(&home.live);
         assert!(found["is_fine"] == false && found["remedy"].to_string().contains(&rule));
+        // Asked for 443 or 80, this router maps its first free port instead.
+        wait("the router to forward nothing else", || {
+            let rules = home.router.sh("nft -n list table inet filter");
+            (!rules.contains("dport 102")).then_some(())
+        });
 
         home.router.nft(&format!(
             "add rule ip router in iifname wan tcp dport {port} dnat to {own}:8480"

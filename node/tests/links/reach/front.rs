@@ -79,6 +79,31 @@ async fn a_private_channel_behind_two_nats_plays_through_a_friends_home_and_outl
     capture.lacks_ticket_of(&link);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "is run by `.ci/long reach`"]
+async fn who_agrees_to_a_certificate_for_a_front_is_asked_again_about_their_own_address() {
+    let mut world = World::new(LIFETIME_S);
+    let server = world.internet.public();
+    let (_front, address) = start_front(&world.town, &server, false);
+    let mut home = world.home(&["443", "1024-65535"]);
+    let (live, through_front) = (&mut home.live, ["--clip", "--front", &address]);
+    live.start(&through_front);
+    let mut admin = Viewer::on(&live.host, live.address("admin"), "").await;
+    admin.says("if-agreed", "the front's public").await;
+    admin.click("consent-yes").await;
+    let link = shows(live, "watch", "https://");
+    drop(admin);
+
+    live.start(&["--clip"]);
+    let mut admin = Viewer::on(&live.host, live.address("admin"), "").await;
+    admin.says("if-agreed", "your public IP address").await;
+    let is_unticked = "!document.getElementById('certificate').checked";
+    admin.until(is_unticked).await;
+
+    live.start(&through_front);
+    assert_eq!(shows(live, "watch", "https://"), link);
+}
+
 #[test]
 #[ignore = "is run by `.ci/long reach`"]
 fn a_front_serves_one_source_that_knows_its_key_and_its_secret() {

@@ -4,11 +4,13 @@ use super::{Capture, LIFETIME_S, World, finding, shows, stays_at_home};
 use crate::{
     links::channel::chat::submit,
     support::{
+        benchmark::target,
         hosts::Nat,
         live::Live,
         tools::tool,
         town::{Process, run, wait},
-        viewer::Viewer,
+        viewer::{PLAYS, Viewer},
+        wall_clock::{sleep_until, window},
     },
 };
 use std::{fs, process::Command};
@@ -139,4 +141,39 @@ fn a_tunnel_that_leads_to_another_channel_or_has_a_rival_is_refused() {
     live.stop();
     let (code, _, error) = run(live.command(&["--tunnel", &site, "--acme"]));
     assert!(code == 3 && error.contains("leave out tunnel"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "is a benchmark of `.ci/long tunnel`"]
+async fn benchmark_a_tunnel_carries_about_as_much_for_ten_tabs_as_for_three() {
+    let mut world = World::new(LIFETIME_S);
+    let (mut live, site) = (world.channel_behind_two_nats(), world.tunnel_site());
+    let _tunnel = (world.provider(""), world.agent(&live));
+    live.start(&["--clip", "--tunnel", &site]);
+    let link = shows(&mut live, "watch", &site);
+    let (mut viewers, mut rates) = (Vec::new(), Vec::new());
+    for tabs in [3, 10] {
+        while viewers.len() < tabs {
+            let home = world.internet.home(Nat::PortRestricted);
+            viewers.push(world.playing(&home, &link).await);
+        }
+        let scored = window(20.0, 20.0);
+        let [before, after] = [scored.start, scored.end].map(|time| {
+            sleep_until(time);
+            let sent =
+                "awk 'NR > 2 && $1 != \"lo:\" { all += $10 } END { print all }' /proc/net/dev";
+            world.authority.sh(sent).trim().parse::<f64>().unwrap()
+        });
+        assert_eq!(live.ask(&["status"])["tabs"]["watching"], tabs);
+        for viewer in &mut viewers {
+            viewer.until(PLAYS).await;
+        }
+        rates.push(8e-6 * (after - before) / (scored.end - scored.start));
+        if let [three, ten] = rates[..] {
+            let says = format!(
+                "a tunnel carries {ten:.2} Mbit/s for ten tabs, and {three:.2} for three (at most 1.5 times that)"
+            );
+            target(&scored, ten <= 1.5 * three, says);
+        }
+    }
 }

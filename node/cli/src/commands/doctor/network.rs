@@ -68,7 +68,8 @@ impl Seen<'_> {
             return Some(Finding::fine("port", found));
         }
         if ip.is_some_and(is_local) {
-            return Some(Finding {
+            // What the router forwards is the next finding.
+            return self.forwarded.is_empty().then(|| Finding {
                 remedy: format!(
                     "for viewers elsewhere, have the router forward UDP and TCP port {port} to {host}, and name its public address: \
                      `hamlet live --host ROUTER`, or `hamlet node --address /ip4/ROUTER/udp/{port}/quic-v1`"

@@ -68,10 +68,11 @@ impl Arguments {
             let text = "--web-listen and --web-port name different ports; leave one out";
             return Err(Failure::new(Kind::Configuration, text));
         }
-        let (listener, option) = match self.web_listen() {
-            Some(at) => (sockets::listen((at.ip, port).into()), "--web-listen"),
-            None => (listen_everywhere(port), "--web-port"),
+        let listener = match self.web_listen() {
+            Some(at) => sockets::listen((at.ip, port).into()),
+            None => listen_everywhere(port),
         };
+        let option = self.web_listen.map_or("--web-port", |_| "--web-listen");
         let failed = |error| cannot_listen(&error, port, option);
         let listener = listener.map_err(failed)?;
         let mut stun = listener.local_addr().map_err(failed)?;

@@ -546,6 +546,7 @@ impl Arguments {
             new_keys: self.new_keys,
             forward_ports: self.forward_ports || layout.must_certify && !layout.has_front,
             accepts_terms: layout.must_certify,
+            has_front: layout.has_front,
         };
         let (channel, recordings) = Channel::open(
             &folder,

@@ -7,9 +7,12 @@ use super::{
     upnp,
 };
 use crate::TransportKind;
-use crab_nat::natpmp;
+use crab_nat::{InternetProtocol, natpmp};
 use std::{net::IpAddr, num::NonZeroU16};
 use tokio::time::timeout;
+
+/// So long, in seconds, a brief mapping outlasts a crash or a deletion that is lost.
+const LIFETIME_S: u32 = 3 * 60;
 
 /// The gateway's external address, which it may tell even if it maps no ports. It is private if the gateway is behind another NAT.
 pub async fn external_ip() -> Option<IpAddr> {
@@ -28,11 +31,18 @@ impl BriefMapping {
     pub async fn request(external: u16, internal: u16) -> Option<BriefMapping> {
         let external = NonZeroU16::new(external)?;
         let port = (TransportKind::Tcp, NonZeroU16::new(internal)?);
-        let granted = Mapping::request(Route::current().await?, port, external).await;
-        let granted = granted.inspect_err(
-            |error| tracing::debug!(%external, %error, "the gateway does not map a port"),
-        );
-        let mapping = BriefMapping(granted.ok()?, port);
+        let route = Route::current().await?;
+        let mapping = match Mapping::request(route, port, external, LIFETIME_S).await {
+            Ok(granted) => BriefMapping(granted, port),
+            Err(error) => {
+                tracing::debug!(%external, %error, "the gateway does not map a port");
+                // A slow gateway grants the request after its answer was given up.
+                let (gateway, tcp) = (route.gateway.into(), InternetProtocol::Tcp);
+                let _ = natpmp::try_drop_mapping(gateway, tcp, Some(port.1), Some(RETRANSMISSION))
+                    .await;
+                return None;
+            }
+        };
         if mapping.0.external.port() == external.get() {
             return Some(mapping);
         }

@@ -9,8 +9,8 @@ use crab_nat::{
 use std::{net::SocketAddr, num::NonZeroU16, time::Duration};
 use tokio::time::Instant;
 
-/// The lifetime that is asked for, in seconds, and the longest that is relied on.
-const LIFETIME_S: u32 = 20 * 60;
+/// The lifetime of a mapping that is renewed, in seconds, and the longest that is relied on.
+pub(super) const LIFETIME_S: u32 = 20 * 60;
 /// Three transmissions in 1.75 s, after which the next protocol is tried.
 pub(super) const RETRANSMISSION: TimeoutConfig = TimeoutConfig {
     initial_timeout: Duration::from_millis(250),
@@ -48,6 +48,7 @@ impl Mapping {
         route: Route,
         port: Port,
         suggested: NonZeroU16,
+        lifetime_s: u32,
     ) -> Result<Mapping, Error> {
         let gateway = route.gateway.into();
         let transport = match port.0 {
@@ -56,7 +57,7 @@ impl Mapping {
         };
         let options = PortMappingOptions {
             external_port: Some(suggested),
-            lifetime_seconds: Some(LIFETIME_S),
+            lifetime_seconds: Some(lifetime_s),
             timeout_config: Some(RETRANSMISSION),
         };
         let request = pcp::BaseMapRequest::new(gateway, route.host, transport, port.1);
@@ -76,7 +77,7 @@ impl Mapping {
             Ok(mapping) => Ok(mapping),
             Err(error) => {
                 tracing::debug!(%error, "the gateway maps nothing by NAT-PMP");
-                Mapping::by_upnp(route, port, suggested.get()).await
+                Mapping::by_upnp(route, port, suggested.get(), lifetime_s).await
             }
         }
     }
@@ -89,7 +90,9 @@ impl Mapping {
                 granted.renew().await?;
                 Mapping::from_pcp(granted).await
             }
-            Protocol::Upnp(_) => Mapping::by_upnp(route, port, self.external.port()).await,
+            Protocol::Upnp(_) => {
+                Mapping::by_upnp(route, port, self.external.port(), LIFETIME_S).await
+            }
         }
     }
 
@@ -122,11 +125,16 @@ impl Mapping {
         Mapping::new(external, granted.lifetime(), Protocol::Pcp(granted))
     }
 
-    async fn by_upnp(route: Route, port: Port, suggested: u16) -> Result<Mapping, Error> {
+    async fn by_upnp(
+        route: Route,
+        port: Port,
+        suggested: u16,
+        lifetime_s: u32,
+    ) -> Result<Mapping, Error> {
         // Searched for every time: after a restart the gateway may serve at another port.
         let (service, ip) = upnp::Service::find(route).await?;
         let internal = SocketAddr::new(route.host, port.1.get());
-        let (assigned, lifetime_s) = service.add(port.0, internal, suggested, LIFETIME_S).await?;
+        let (assigned, lifetime_s) = service.add(port.0, internal, suggested, lifetime_s).await?;
         Mapping::new((ip, assigned).into(), lifetime_s, Protocol::Upnp(service))
     }
 

@@ -1,6 +1,10 @@
 //! When the mapping of one port is requested, renewed and given up.
 
-use super::{Port, is_public, mapping::Mapping, route::Route};
+use super::{
+    Port, is_public,
+    mapping::{LIFETIME_S, Mapping},
+    route::Route,
+};
 use crate::TransportKind;
 use std::{net::SocketAddr, num::NonZeroU16, time::Duration};
 use tokio::time::Instant;
@@ -68,7 +72,7 @@ impl Entry {
     pub(super) async fn refresh(&mut self) -> bool {
         let granted = match &self.mapping {
             Some(mapping) => mapping.renew(self.route, self.port).await,
-            None => Mapping::request(self.route, self.port, self.suggested).await,
+            None => Mapping::request(self.route, self.port, self.suggested, LIFETIME_S).await,
         };
         let now = Instant::now();
         let mut lost_state = false;
