@@ -3,7 +3,7 @@
 use super::{Capture, LIFETIME_S, World, finding, shows, stays_at_home};
 use crate::{
     lines::{
-        film::Film,
+        film::ffmpeg,
         line::{CABLE, Line, MOBILE, OVERSEAS, SERVER},
         network::Network,
     },
@@ -181,13 +181,17 @@ async fn benchmark_tabs_get_nearly_the_same_rate_through_a_front_that_takes_litt
     let mut world = World::on(network, authority, LIFETIME_S);
     let server = world.internet.public(SERVER);
     let (front, address) = start_front(&world.town, &server.host, false);
-    let (film, uplink) = (
-        Film::new(6.0),
-        Line {
-            up_mbit: 40.0,
-            ..CABLE
-        },
-    );
+    // Noise fills any rate, so the bytes that a tab decodes are those that it got.
+    let film = world.town.path("film.ts").display().to_string();
+    let (code, _, error) = run(ffmpeg(&format!(
+        "-f lavfi -i testsrc2=s=480x270:r=20,noise=alls=60:allf=t -t 8 -c:v libx264 -preset ultrafast -g 20 \
+         -b:v 6M -maxrate 6M -bufsize 2M {film}"
+    )));
+    assert_eq!(code, 0, "{error}");
+    let uplink = Line {
+        up_mbit: 40.0,
+        ..CABLE
+    };
     let slow = Line {
         down_mbit: 3.0,
         ..CABLE
@@ -196,7 +200,7 @@ async fn benchmark_tabs_get_nearly_the_same_rate_through_a_front_that_takes_litt
     for way in [&[][..], &["--front", &address]] {
         let source = world.internet.public(uplink);
         let mut live = world.channel_on(source.host.clone());
-        live.start(&[&["--acme", "--server-only", "--loop", film.path()], way].concat());
+        live.start(&[&["--acme", "--server-only", "--loop", &film], way].concat());
         let link = shows(&mut live, "watch", "https://");
         let homes = [OVERSEAS, MOBILE, slow].map(|line| world.internet.home(line));
         let mut viewers = Vec::new();

@@ -2,6 +2,7 @@
 
 use super::{Capture, LIFETIME_S, World, finding, shows, stays_at_home};
 use crate::{
+    lines::film::Film,
     links::channel::chat::submit,
     support::{
         benchmark::target,
@@ -145,14 +146,16 @@ fn a_tunnel_that_leads_to_another_channel_or_has_a_rival_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "is a benchmark of `.ci/long tunnel`"]
-async fn benchmark_a_tunnel_carries_about_as_much_for_ten_tabs_as_for_three() {
+async fn benchmark_a_tunnel_carries_about_as_much_for_six_tabs_as_for_three() {
     let mut world = World::new(LIFETIME_S);
     let (mut live, site) = (world.channel_behind_two_nats(), world.tunnel_site());
     let _tunnel = (world.provider(""), world.agent(&live));
-    live.start(&["--clip", "--tunnel", &site]);
+    let film = Film::new(1.0);
+    live.start(&["--loop", film.path(), "--tunnel", &site]);
     let link = shows(&mut live, "watch", &site);
     let (mut viewers, mut rates) = (Vec::new(), Vec::new());
-    for tabs in [3, 10] {
+    // Two cores do not run more browsers.
+    for tabs in [3, 6] {
         while viewers.len() < tabs {
             let home = world.internet.home(Nat::PortRestricted);
             viewers.push(world.playing(&home, &link).await);
@@ -169,11 +172,11 @@ async fn benchmark_a_tunnel_carries_about_as_much_for_ten_tabs_as_for_three() {
             viewer.until(PLAYS).await;
         }
         rates.push(8e-6 * (after - before) / (scored.end - scored.start));
-        if let [three, ten] = rates[..] {
+        if let [three, six] = rates[..] {
             let says = format!(
-                "a tunnel carries {ten:.2} Mbit/s for ten tabs, and {three:.2} for three (at most 1.5 times that)"
+                "a tunnel carries {six:.2} Mbit/s for six tabs, and {three:.2} for three (at most 1.5 times that)"
             );
-            target(&scored, ten <= 1.5 * three, says);
+            target(&scored, six <= 1.5 * three, says);
         }
     }
 }
