@@ -9,12 +9,7 @@ mod options;
 mod simulation;
 mod world;
 
-use hamlet_gossip_learning::{
-    Row, data,
-    model::Model,
-    plan::Plan,
-    stored,
-};
+use hamlet_gossip_learning::{Row, data, model::Model, plan::Plan, stored};
 use numpy::{PyArray1, PyArray2, PyReadonlyArray2, PyUntypedArrayMethods};
 use options::Labels;
 use pyo3::prelude::*;
