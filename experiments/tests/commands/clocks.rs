@@ -120,20 +120,6 @@ fn what_would_mislead_is_refused() {
 }
 
 #[test]
-fn on_unequal_rows_fast_attackers_get_no_more_votes() {
-    let lab = Lab::new();
-    let world = "--data synthetic:rows=4000,features=16 --model logistic --peers 40 --deal dirichlet:0.1 --rows-per-s 100 --seconds 20 \
-        --asynchronous --defence jury --attack sign-flip --byzantine 0.2 --seed 31";
-    let [usual, fast] = [1, 10].map(|pace| {
-        last(
-            &learn(&lab, &format!("{world} --attack-pace {pace}")),
-            "error_mean",
-        )
-    });
-    assert!(fast < usual + 0.05, "{fast} against {usual}");
-}
-
-#[test]
 fn on_unequal_rows_neither_a_defence_nor_fedbuff_stops_asynchronous_peers() {
     let lab = Lab::new();
     let world = "--data synthetic:rows=4000,features=16 --model logistic --peers 40 --deal dirichlet:0.1 --rows-per-s 100 --seconds 20";

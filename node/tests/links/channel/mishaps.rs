@@ -290,7 +290,7 @@ fn an_edge_serves_a_stopped_show_until_it_is_hidden_or_the_source_is_gone() {
         assert!(stopped.elapsed() < Duration::from_secs(25), "{hides}");
         if hides {
             // The next show would inherit its hiding.
-            assert_eq!(run(live.town.on(0, &["shows", "unhide", "1"])).0, 0);
+            assert_eq!(run(live.town.on(0, &["shows", "offer", "1"])).0, 0);
         }
     }
 }

@@ -67,7 +67,6 @@ enum Command {
     /// Let the limits apply to it again
     Unpin(Show),
     /// Make a show public: viewers can replay it
-    #[command(alias = "unhide")]
     Offer(Show),
     /// Neither list nor serve it to viewers, nor let them rewind it while it runs
     Hide(Show),
