@@ -78,6 +78,21 @@ fn the_jury_averages_skewed_rows_and_so_does_its_control() {
 }
 
 #[test]
+fn attackers_that_do_not_train_gain_nothing_by_their_pace() {
+    let lab = Lab::new();
+    let world = "--data synthetic:rows=4000,features=16 --model logistic --peers 40 --deal dirichlet:0.1 --rows-per-s 100 \
+        --seconds 20 --asynchronous --defence jury --attack negated-mean --byzantine 0.2";
+    let [plain, fast] = [1, 10].map(|pace| {
+        let run = |seed| learn(&lab, &format!("{world} --attack-pace {pace} --seed {seed}"));
+        (41..44)
+            .map(|seed| last(&run(seed), "error_mean"))
+            .sum::<f64>()
+            / 3.0
+    });
+    assert!(fast < plain + 0.03, "{fast} against {plain}");
+}
+
+#[test]
 fn nodes_keep_flipped_models_out_in_the_overlay() {
     let lab = Lab::new();
     let end = |attack: &str| {

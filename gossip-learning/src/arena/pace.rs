@@ -1,8 +1,8 @@
 //! How long the steps of asynchronous peers last, and whose turn it is.
 //!
 //! Under a defence each sender has one **turn** in each median step, as it has one in a round on a live node. Faster honest peers
-//! wait for it, and slower ones send their merged model while they train. What others send out of turn takes its time on the receiver's downlink, and is refused. So speed gives nobody more
-//! votes.
+//! wait for it, and slower ones send their merged model while they train. What others send out of turn takes its time on the receiver's
+//! downlink, and is refused. So speed gives nobody more votes.
 
 use super::{
     Arena, World,
