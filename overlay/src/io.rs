@@ -207,6 +207,8 @@ pub enum Event {
     Agreed(Agreed),
     /// This peer has taken up the term of this roster.
     Term(Arc<Roster>),
+    /// This peer, as the owner, leaves a member out of its next rosters for withholding.
+    Withholder(PeerId),
 }
 
 /// The reason why a stream ended for good.

@@ -1,4 +1,4 @@
-//! The Hamlet peer: clusters, slots and coded push, as a state machine without IO.
+//! The Hamlet peer: clusters and forests, as a state machine without IO.
 //!
 //! Modules stand in layers, and import only what is below them:
 //!

@@ -22,6 +22,8 @@ pub(crate) enum Fact {
     Members(Arc<Cluster>),
     /// A term has begun, for this reason.
     Term(Term, Reason),
+    /// The owner leaves a member out of its rosters.
+    Withholder(PeerId),
 }
 
 /// The facts known so far.
@@ -59,6 +61,7 @@ impl Consistency {
                 }
             }
             Fact::Term(term, reason) => Ok(self.terms.insert(*term, *reason).is_none()),
+            Fact::Withholder(_) => Ok(true),
             Fact::Members(cluster) => {
                 let place = ((cluster.term(), cluster.id), cluster.epoch);
                 let known = self.epochs.entry(place);

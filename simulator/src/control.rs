@@ -102,7 +102,6 @@ fn kind(frame: &Frame, of_commands: &mut dyn FnMut(Kind, u64)) -> Kind {
         Message::Term(_) | Message::RosterRequest { .. } | Message::Roster => "roster",
         Message::Location { .. } => "tenure",
         Message::Shard { .. }
-        | Message::ProvenShard { .. }
         | Message::Digest { .. }
         | Message::Subscribe(_)
         | Message::ShardOffer(_)

@@ -148,13 +148,6 @@ impl Truth {
         }
     }
 
-    /// The members of all clusters that a segment concerns.
-    pub(crate) fn governing(&self, stream: StreamNumber, segment: SegmentNumber) -> &Membership {
-        let mut epochs = self.epochs.iter().skip(1).rev();
-        let later = epochs.find(|epoch| epoch.governs(stream, segment));
-        &later.unwrap_or(&self.epochs[0]).membership
-    }
-
     /// The members of all clusters in the end.
     pub(crate) fn last_membership(&self) -> &Membership {
         &self.epochs[self.epochs.len() - 1].membership

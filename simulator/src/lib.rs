@@ -58,8 +58,6 @@ pub mod world;
 pub mod wrong;
 
 pub use figures::Figures;
-#[cfg(feature = "ablation")]
-pub use hamlet_overlay::context::ablation::Mechanism;
 pub use hamlet_overlay::{base::time::Time, network::genesis::Parameters};
 pub use options::Options;
 pub use settings::Settings;

@@ -67,11 +67,6 @@ impl Membership {
         &self.clusters[self.home[peer]]
     }
 
-    /// Whether two clusters follow one another on a cycle.
-    pub fn are_neighbours(&self, one: u64, other: u64) -> bool {
-        self.neighbours[one as usize].binary_search(&other).is_ok()
-    }
-
     /// Begins the next epoch: each of these peers takes the place of the next of them, so that clusters keep
     /// their sizes. Returns how many came to another cluster.
     pub fn rotate(&mut self, movers: &[usize], directory: &Directory) -> usize {

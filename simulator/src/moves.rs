@@ -58,12 +58,6 @@ impl Epoch {
         let after = Randomness::new(seed, Purpose::Moves).within(place, &within);
         self.at + Duration::from_micros(after)
     }
-
-    /// Whether it governs a segment.
-    pub fn governs(&self, stream: StreamNumber, segment: SegmentNumber) -> bool {
-        let first = self.first.get(&stream).copied().unwrap_or(0);
-        segment >= first
-    }
 }
 
 /// When all moves happen, in seconds after the first segment, and which move it is.

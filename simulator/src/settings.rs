@@ -62,9 +62,6 @@ pub struct Settings {
     /// Whether every peer computes everything itself. If not, equal computations over the same shards are
     /// done [once for all](crate::memo); nothing else changes.
     pub verify_all: bool,
-    /// The mechanism that all peers lack, if any.
-    #[cfg(feature = "ablation")]
-    pub without: Option<hamlet_overlay::context::ablation::Mechanism>,
 }
 
 /// A command that creates networks.
@@ -203,8 +200,6 @@ impl Settings {
             machines: Vec::new(),
             moves: Vec::new(),
             verify_all: false,
-            #[cfg(feature = "ablation")]
-            without: None,
         }
     }
 

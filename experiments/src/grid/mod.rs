@@ -215,13 +215,7 @@ fn worlds(cases: &[Case<Scenario>]) -> Result<Vec<World<'_>>, String> {
 fn text(scenario: &Scenario, seed: u64) -> Result<String, String> {
     let text = scenario.key(seed)?;
     // Results are found again by the word that they were first kept under.
-    let text = text.replace("membership = \"dynamic\"", "membership = \"living\"");
-    #[cfg(feature = "ablation")]
-    let text = match scenario.without {
-        Some(mechanism) => format!("{text}# without {mechanism:?}\n"),
-        None => text,
-    };
-    Ok(text)
+    Ok(text.replace("membership = \"dynamic\"", "membership = \"living\""))
 }
 
 /// The result of a world; with what was broken in it, if anything.

@@ -109,10 +109,6 @@ pub struct Scenario {
     /// The file that the ping matrix is from, if it is from one.
     #[serde(skip)]
     pub matrix_file: Option<NamedFile>,
-    /// The mechanism that all peers lack, if any.
-    #[cfg(feature = "ablation")]
-    #[serde(skip)]
-    pub without: Option<hamlet_simulator::Mechanism>,
 }
 
 /// Parameters of a network that somebody asks for; the others are as suits it.
@@ -204,8 +200,6 @@ impl Default for Scenario {
             trace_columns: Vec::new(),
             trace_file: None,
             matrix_file: None,
-            #[cfg(feature = "ablation")]
-            without: None,
         }
     }
 }
@@ -423,8 +417,6 @@ impl Scenario {
             machines: self.machines.clone(),
             moves: self.moves.clone(),
             verify_all: self.verify_all,
-            #[cfg(feature = "ablation")]
-            without: self.without,
         }
     }
 

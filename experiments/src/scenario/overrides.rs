@@ -139,10 +139,6 @@ pub struct Overrides {
     /// slower, with the same results to the last event
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     verify_all: Option<bool>,
-    /// The mechanism of the coded push that all peers lack
-    #[cfg(feature = "ablation")]
-    #[arg(long, value_name = "MECHANISM", value_parser = mechanism)]
-    without: Option<hamlet_simulator::Mechanism>,
 }
 
 /// Under this name clap does not take it for an option whose value may be left out.
@@ -169,16 +165,6 @@ fn membership(text: &str) -> Result<Membership, String> {
         "dynamic" | "living" => Ok(Membership::Dynamic),
         _ => Err("membership is fixed or dynamic".to_owned()),
     }
-}
-
-#[cfg(feature = "ablation")]
-fn mechanism(text: &str) -> Result<hamlet_simulator::Mechanism, String> {
-    let all = hamlet_simulator::Mechanism::ALL;
-    let known = all.iter().find(|(name, _)| *name == text);
-    known.map(|(_, mechanism)| *mechanism).ok_or_else(|| {
-        let names = all.map(|(name, _)| name).join(", ");
-        format!("there is no such mechanism; there are {names}")
-    })
 }
 
 impl Overrides {
@@ -226,10 +212,6 @@ impl Overrides {
         set(&self.seeds, &mut scenario.seeds);
         set(&self.signer, &mut scenario.signer);
         set(&self.verify_all, &mut scenario.verify_all);
-        #[cfg(feature = "ablation")]
-        {
-            scenario.without = self.without.or(scenario.without);
-        }
         let parameters = &mut scenario.parameters;
         for (wish, field) in [
             (self.g, &mut parameters.g),
@@ -350,11 +332,6 @@ impl Overrides {
             warn(format!(
                 "the scenario's own behaviour also acts on what `{name}` sends, and may discard it: give --behavior honest to run it alone"
             ));
-        }
-        if scenario.attack.is_some() && scenario.network.is_none() {
-            warn(
-                "--attack aims at the forest, and has little or no effect without one: give --network init",
-            );
         }
         if self.byzantine.is_some() && scenario.adversaries.iter().any(|it| it.among.is_some()) {
             warn(

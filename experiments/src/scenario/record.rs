@@ -53,12 +53,6 @@ impl Scenario {
             let latency = table.get_mut("links")?.get_mut("latency")?.as_table_mut()?;
             latency.insert("matrix".to_owned(), path(named).to_str()?.into());
         }
-        #[cfg(feature = "ablation")]
-        for (name, mechanism) in hamlet_simulator::Mechanism::ALL {
-            if self.without == Some(mechanism) {
-                table.insert("without".to_owned(), name.into());
-            }
-        }
         let files = trace_file.into_iter().chain(matrix_file);
         let hashes: String = files
             .map(|it| format!("{HASH}{} {:?}\n", it.hash, path(it)))

@@ -1,4 +1,4 @@
-//! Upload and latency of the coded push, against the limits that it has to stay within.
+//! Upload and latency in networks without an owner, against the limits that they have to stay within.
 
 use crate::lab::Lab;
 use serde_json::Value;
@@ -16,16 +16,16 @@ fn assert_at_most(results: &Value, figure: &str, limit: f64) {
 }
 
 #[test]
-fn reliable_relays_send_no_reserve_and_columns_keep_their_trees() {
+fn reliable_relays_send_a_small_reserve_and_need_hardly_any_repair() {
     let results = simulate("--preset no-faults --peers 192 --g 32 --n 32 --seconds 20");
-    assert_at_most(&results, "/course/1/upload_ratio_mean", 1.07);
+    assert_at_most(&results, "/course/1/upload_ratio_mean", 1.23);
     assert_at_most(&results, "/pull_ratio", 0.003);
 }
 
 #[test]
 fn silent_peers_get_little_by_requests() {
     let results = simulate("--preset silent --peers 192 --g 32 --n 32 --seconds 20");
-    assert_at_most(&results, "/course/1/upload_ratio_mean", 1.21);
+    assert_at_most(&results, "/course/1/upload_ratio_mean", 1.27);
 }
 
 #[test]

@@ -28,13 +28,13 @@ pub struct Reception {
     pub last_digest_ms: Option<u64>,
     /// How many milliseconds ago the newest segment was decoded.
     pub last_decoded_ms: Option<u64>,
-    /// Shards of each segment that it counts on from its cluster.
+    /// Shards of each segment that it gets from the source as a root.
     pub cluster_shards: u64,
     /// Shards of each segment that it has subscribed to.
     pub subscribed_shards: u64,
     /// Peers that it is subscribed at.
     pub providers: u64,
-    /// Peers that offer shards now; it asks for offers only while its cluster delivers too little.
+    /// Peers that offer shards now.
     pub offers: u64,
     /// Peers that are subscribed here.
     pub subscribers: u64,
@@ -42,8 +42,6 @@ pub struct Reception {
     pub granted_shards: u64,
     /// Whether the source is connected.
     pub source_connected: bool,
-    /// Whether a forest carries the stream, and not the coded push.
-    pub forest: bool,
     /// Whether segments were missed after the last one that was delivered.
     pub lacks_end: bool,
 }
@@ -56,14 +54,13 @@ impl Reception {
             bits_per_s: known.bits_per_s,
             last_digest_ms: known.last_digest.map(ms),
             last_decoded_ms: known.last_decoded.map(ms),
-            cluster_shards: known.cluster_shards.into(),
+            cluster_shards: known.root_shards.into(),
             subscribed_shards: known.subscribed_shards.into(),
             providers: known.providers as u64,
             offers: known.offers as u64,
             subscribers: known.subscribers as u64,
             granted_shards: known.granted_shards as u64,
             source_connected: known.source_connected,
-            forest: known.has_forest,
             lacks_end: known.lacks_end,
         })
     }

@@ -39,7 +39,6 @@ pub fn start(network: &Network, number: u8) -> Peer {
         stored: Stored::default(),
         left: BTreeMap::new(),
         unix_ms: 1_700_000_000_000,
-        has_weak_uplink: false,
         papers: Some(Papers {
             card: card(),
             credential: Credential::Key,
@@ -144,6 +143,5 @@ pub fn listen(mut peer: Peer, bytes: &[u8], mut check: impl FnMut(&Output)) {
         }
         let sizes = peer.sizes();
         assert!(sizes.segments <= sizes.segments_max, "{sizes:?}");
-        assert!(sizes.held_shards <= sizes.held_shards_max, "{sizes:?}");
     }
 }

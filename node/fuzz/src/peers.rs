@@ -19,7 +19,7 @@ use hamlet_overlay::{
         card::Card,
         command::{Ask, ClusterCommand, EpochProof, LogEntry, Said},
     },
-    message::{Message, Notice, Proof, RootReport, ShardOffer, ShardWants, Subscription},
+    message::{Message, Notice, RootReport, ShardOffer, Subscription},
     network::{
         address_record::AddressRecord,
         admission::{Admission, Credential},
@@ -75,48 +75,24 @@ pub fn messages() -> Vec<Vec<u8>> {
     let digest = digest(segment, 1000);
     let leaves = digest.leaves.clone().unwrap_or_default();
     let (signed, body) = (digest.signed, Bytes::from_static(&[1]));
-    let proven = |proof| Message::ProvenShard {
-        signed,
-        shard,
-        proof,
-    };
     let path = Tree::new(&leaves).path(shard);
     let slots = Set64(0b101);
-    let wants = ShardWants {
-        silent: slots,
-        extra: 1,
-        ..ShardWants::default()
-    };
     let notices = vec![
-        Notice::ShardWants {
-            stream,
-            epoch: (0, 0),
-            wants,
-        },
         Notice::Want {
             stream,
             segment,
             shards: slots,
-            digest: true,
+            is_probe: false,
         },
-        Notice::Have {
-            stream,
-            segment,
-            shard,
-        },
-        Notice::Lazy { stream, slots },
-        Notice::Eager { stream, slots },
         Notice::Join { stream },
     ];
     let frames = [
         Message::Shard {
-            stream,
-            segment,
+            signed,
             shard,
+            path,
         }
-        .frame_with(body.clone()),
-        proven(Proof::Path(path)).frame_with(body.clone()),
-        proven(Proof::Leaves(leaves.clone())).frame_with(body),
+        .frame_with(body),
         Message::Digest { signed, leaves }.frame(),
         Message::Notices(notices).frame(),
         Message::Evidence(Box::new(two_digests())).frame(),
@@ -183,7 +159,6 @@ pub fn of_mesh() -> Vec<Vec<u8>> {
     };
     let wanted = Subscription {
         slots: Set64(0b1011),
-        list: true,
         ..Subscription::default()
     };
     let offer = ShardOffer {
@@ -303,20 +278,12 @@ pub fn message(bytes: &[u8]) {
     let again = Message::decode(&message.frame_with(body.clone()));
     assert_eq!(again, Ok((message.clone(), body.clone())));
     match message {
-        Message::ProvenShard {
-            shard,
-            proof: Proof::Path(path),
-            ..
-        } => {
+        Message::Shard { shard, path, .. } => {
             for n in 0..=64 {
                 root_of_path(leaf(&body), shard, &path, n);
             }
         }
-        Message::ProvenShard {
-            proof: Proof::Leaves(leaves),
-            ..
-        }
-        | Message::Digest { leaves, .. } => {
+        Message::Digest { leaves, .. } => {
             let tree = Tree::new(&leaves);
             for (shard, &leaf) in (0..).zip(leaves.iter()) {
                 let root = root_of_path(leaf, shard, &tree.path(shard), leaves.len() as u8);

@@ -7,6 +7,7 @@ use super::{
 use hamlet_consensus::wire::{decode, encode};
 use hamlet_overlay::{
     base::{
+        set::Set64,
         time::{Duration, Time},
         wire::MAX_FRAME_BYTES,
     },
@@ -85,7 +86,7 @@ fn answers_to(call: Call, peers: u8) -> Vec<u8> {
             &Gullible(id(peer as u8)),
             papers,
             peer % 2,
-            status,
+            (status, Set64::EMPTY),
         )
     };
     encode(

@@ -34,6 +34,9 @@ pub(super) fn log_events(handle: &PeerHandle, closed: bool) {
                         );
                     }
                 }
+                Ok((_, Event::Withholder(peer))) => {
+                    info!(%peer, "a member relays nothing, and is left out of the rosters for ten minutes");
+                }
                 Ok((_, Event::Term(roster))) => {
                     has_term = true;
                     let (term, members) = (roster.number(), roster.members().len());

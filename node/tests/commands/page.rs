@@ -296,10 +296,6 @@ fn the_demonstration_has_the_clusters_that_it_prints_and_drawn_parents() {
             (parents.len() >= 3 && are_drawn).then_some(parents)
         });
         assert!(parents.iter().all(|it| it["connected"] == true));
-        assert_eq!(
-            client.json("/api/v1/status")["streams"][0]["reception"]["forest"],
-            true
-        );
     });
 }
 

@@ -19,6 +19,18 @@ async fn a_stream_reaches_every_peer_over_either_protocol() {
         for peer in &peers {
             readers.push(peer.subscribe(0).await.unwrap());
         }
+        // A viewer that has no slots yet when the stream begins is a newcomer, and begins at a later keyframe.
+        let k = network.parameters().k;
+        let all_have_slots = async {
+            for peer in &peers[1..] {
+                while let reception = &peer.receptions().await.unwrap()[&0]
+                    && reception.root_shards + reception.subscribed_shards < k
+                {
+                    tokio::time::sleep(Duration::from_millis(20)).await;
+                }
+            }
+        };
+        timeout(TIMEOUT, all_have_slots).await.unwrap();
         for place in 0..8 {
             let segment = peers[0].publish(cut(place)).await.unwrap();
             assert_eq!(segment, place as u64);
@@ -52,12 +64,11 @@ async fn a_killed_peer_comes_back_into_the_stream() {
     }
     victim.kill().await;
     assert!(victim.status().await.is_err());
+    // By then no shard of these is on its way any more.
+    tokio::time::sleep(Duration::from_millis(1_500)).await;
     let returned = start(&network, PEERS - 1, 0).await;
     let mut reader = returned.subscribe(0).await.unwrap();
     linked(&returned, 0).await;
-    for peer in &peers {
-        linked(peer, 0).await;
-    }
     // It joins in mid-stream, and from then on it misses nothing.
     let publishing = async {
         loop {

@@ -73,10 +73,10 @@ export class NetworkMap {
   }
 
   #peers() {
-    const { size, r } = this.at;
+    const { size } = this.at;
     const group = svg('g');
     const near = this.#near();
-    this.at.peers.forEach(({ peer, x, y, angle, slots, cluster }) => {
+    this.at.peers.forEach(({ peer, x, y, cluster }) => {
       if (near && !near.has(cluster)) return;
       const ring = 1.55 * size;
       const round = TURN * ring;
@@ -93,14 +93,6 @@ export class NetworkMap {
         svg('path', { class: 'bar', 'stroke-width': 0.2 * size, d: `M${-1.6 * size},${1.6 * size} L${-0.8 * size},${0.8 * size} M${0.8 * size},${-0.8 * size} L${1.6 * size},${-1.6 * size}` }),
         svg('path', { class: 'cross', 'stroke-width': 0.18 * size, d: `M${-arm},${-arm} L${arm},${arm} M${arm},${-arm} L${-arm},${arm}` }));
       if (size > 7) mark.append(svg('text', { class: 'label', 'font-size': size * (peer > 99 ? 0.8 : 1) }, String(peer)));
-      if (r > 120) {
-        const far = (0.91 - this.at.hour) * r;
-        // Along the rim, where it covers no peer, and never upside down.
-        const degrees = (360 * angle) / TURN + (Math.sin(angle) > 0.01 ? -90 : 90);
-        const transform = `translate(${x + far * Math.cos(angle)},${y + far * Math.sin(angle)}) rotate(${degrees})`;
-        const hour = svg('text', { class: 'hour', transform, 'aria-hidden': 'true' }, slots.length > 2 ? `${slots.length} slots` : slots.join('·'));
-        group.append(hour);
-      }
       mark.append(svg('title'));
       mark.fill = fill;
       mark.round = round;
@@ -192,7 +184,7 @@ export class NetworkMap {
     this.links.replaceChildren(...(from ? links : []).flatMap(link => {
       const to = this.at.peers[link.peer];
       return to && this.#marks[link.peer]
-        ? [svg('line', { class: `link ${link.role ?? ''}${link.connected ? '' : ' away'}${link.way === 'relayed' ? ' relayed' : ''}`, x1: from.x, y1: from.y, x2: to.x, y2: to.y })]
+        ? [svg('line', { class: `link ${link.role}`, x1: from.x, y1: from.y, x2: to.x, y2: to.y })]
         : [];
     }));
   }

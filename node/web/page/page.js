@@ -33,8 +33,7 @@ const page = {
   /** When the map was last drawn. */
   drawn: 0,
   feed: null,
-  /** Whether a forest carries the selected stream, and the selected peer's relations in it. */
-  forest: false,
+  /** The selected peer's relations in the forest. */
   relations: [],
 };
 
@@ -166,18 +165,18 @@ async function redraw() {
   showRelations();
 }
 
-/** Draws the lines of the selected peer: its relations in a forest, which are listed too, or else its connections. */
+/** Draws the lines of the selected peer: its relations in the forest, which are listed too. */
 function showRelations() {
-  const { forest, relations, status } = page;
-  const lines = relations.flatMap(relation => linesOf(relation).map(role => ({ peer: relation.peer, connected: true, role })));
-  page.map.focus(page.focus, forest ? lines : status?.links ?? []);
-  byId('relations').hidden = !forest || !status;
+  const { relations, status } = page;
+  const lines = relations.flatMap(relation => linesOf(relation).map(role => ({ peer: relation.peer, role })));
+  page.map.focus(page.focus, lines);
+  byId('relations').hidden = !status;
   byId('relations').replaceChildren(...rowsOf(relations).flatMap(([title, text]) => [html('dt', {}, title), html('dd', {}, text)]));
 }
 
 async function followRelations() {
   const { focus, network } = page;
-  const known = page.forest ? await get(`${network.me === null ? `peers/${focus}/` : ''}api/v1/peers`).catch(() => []) : [];
+  const known = await get(`${network.me === null ? `peers/${focus}/` : ''}api/v1/peers`).catch(() => []);
   if (focus !== page.focus) return;
   page.relations = relationsOf(known, network.peers);
   showRelations();
@@ -237,15 +236,10 @@ function takeStatus(status) {
   page.panel.show(status, stream, history(focus));
   const { says, state, own, address, diagnosis } = status.streams[stream];
   if (page.shown === focus) page.picture.says(says, state === 'live', diagnosis);
-  if (page.forest !== status.streams[stream].reception.forest) {
-    page.forest = !page.forest;
-    tell(demo);
-  }
   followRelations();
   const at = page.map.at.peers[focus];
-  const slots = at && `slot${at.slots.length === 1 ? '' : 's'} ${at.slots.join(', ')}`;
   const number = demo || !at ? '' : `number ${focus} on the map · `;
-  const place = at ? `${called(at.cluster)}${page.forest ? '' : `, ${slots}`}` : 'no place in a cluster';
+  const place = at ? called(at.cluster) : 'no place in a cluster';
   byId('peer-role').textContent = `${number}${place} · ${network.peers[focus]}… · up for ${duration(status.running_ms)}`;
   if (demo) return;
   warn(status.standstill.map(({ what, soon, why }) => `${what === 'stream' ? 'This peer’s stream' : 'Agreement'} ${soon ? 'will soon stop' : 'has stopped'}: ${why}.`).join(' '));
@@ -335,7 +329,6 @@ function tell(demo) {
   const entry = (mark, text) => html('li', {}, mark, text);
   const dash = number => svg('svg', { class: 'dash', viewBox: '0 0 24 8', 'aria-hidden': 'true' }, svg('path', { class: `cycle c${number}`, d: 'M0,4H24' }));
   const line = role => entry(svg('svg', { class: 'dash', viewBox: '0 0 24 8', 'aria-hidden': 'true' }, svg('path', { class: `link ${role}`, d: 'M0,4H24' })), role);
-  byId('map').classList.toggle('forest', page.forest);
   byId('legend').replaceChildren(
     entry(sign('source'), 'source'),
     entry(sign('honest'), demo ? 'honest' : 'connected'),
@@ -344,22 +337,15 @@ function tell(demo) {
     ...(demo ? [] : [entry(sign('unknown'), 'no connection needed')]),
     entry(sign('honest me'), demo ? 'selected' : 'this peer'),
     ...page.network.cycles.slice(0, 4).map((_, number) => entry(dash(number), `cycle ${number}`)),
-    ...(page.forest ? ['partner', 'parent', 'child'].map(line) : []),
+    ...['partner', 'parent', 'child'].map(line),
     entry(html('span', { class: 'shard' }), 'shard'),
     entry(html('span', { class: 'shard asked' }), 'requested shard'));
   const step = (...parts) => html('li', {}, ...parts);
-  const [first, relay, rest] = page.forest
-    ? ['Each shard goes to one root, drawn from the source’s cluster and its neighbours on the cycles.',
-      'A peer subscribes to the fastest of its partners: its cluster, and peers drawn along the cycles. A parent verifies that draw, checks each shard, and passes it on to its children.',
-      'a parent that stays silent is replaced']
-    : ['Each shard goes to one slot, which a member of every cluster holds.',
-      'The holder of the slot checks the shard and passes it on at once: to its own cluster, and to the same slot in the next clusters on each cycle.',
-      'others replace what silent relays do not send'];
-  byId('overlay').textContent = `Peers form clusters that run Byzantine agreement, and random Hamiltonian cycles link the clusters.${page.forest ? ' Each term draws both anew.' : ''}`;
+  byId('overlay').textContent = `Peers form clusters that run Byzantine agreement, and random Hamiltonian cycles link the clusters.${page.network.term ? ' Each term draws both anew.' : ''}`;
   byId('story').replaceChildren(
-    step(html('b', {}, 'Encode.'), ` The source turns each segment of the video into ${n} shards, any ${k} of which decode it. ${first}`),
-    step(html('b', {}, 'Relay.'), ` ${relay}`),
-    step(html('b', {}, 'Decode.'), ` The ring around a peer fills as shards arrive. With ${k} of them it has the segment; ${rest}.`));
+    step(html('b', {}, 'Encode.'), ` The source turns each segment of the video into ${n} shards, any ${k} of which decode it. Each shard goes to one root, drawn from the source’s cluster and its neighbours on the cycles.`),
+    step(html('b', {}, 'Relay.'), ' A peer subscribes to the fastest of its partners: its cluster, and peers drawn along the cycles. A parent verifies that draw, checks each shard, and passes it on to its children.'),
+    step(html('b', {}, 'Decode.'), ` The ring around a peer fills as shards arrive. With ${k} of them it has the segment; a parent that stays silent is replaced.`));
   byId('foot').textContent = `Network ${page.network.id.slice(0, 16)}… Every segment is signed by its source and checked before it is played.`;
 }
 

@@ -36,7 +36,6 @@ export class PeerPanel {
   /** Shows a status with the stream of this number, and its history. */
   show(status, place, history) {
     const stream = status.streams[place];
-    const silent = stream.silent_slots.length;
     this.#cell('Delivered', 'Segments delivered in order, each checked against the digest that the source signed', count(stream.own ? stream.published : stream.delivered), stream.own ? 'published' : 'segments');
     this.#cell('Late', 'Decoded more than 1.5 s after this peer first heard of them', count(stream.late));
     this.#cell('Repaired', 'Decoded after missing shards were requested', count(stream.repaired));
@@ -44,8 +43,6 @@ export class PeerPanel {
     this.#cell('Upload', 'All bytes sent, divided by the bytes of the stream', status.upload_ratio === null ? '–' : status.upload_ratio.toFixed(2), '× stream');
     this.#cell('Buffer', 'Segments decoded that wait for an earlier one', count(stream.buffered), stream.buffered === 1 ? 'segment' : 'segments');
     this.#cell('Links', 'Connected peers, of those that this peer wants', `${status.links_connected}`, `of ${status.links_wanted}`, status.links_connected < status.links_wanted / 2);
-    this.cells.get('Silent slots')?.toggleAttribute('hidden', stream.reception.forest);
-    if (!stream.reception.forest) this.#cell('Silent slots', 'Slots of its cluster whose holders do not relay to this peer', count(silent), silent && silent <= 4 ? stream.silent_slots.join(' ') : `of ${status.network.parameters.n}`);
     const { watching, relaying, from_peers_ratio: share, saved_bytes: saved } = status.tabs;
     if (watching || saved || this.cells.has('Tabs')) {
       this.#cell('Tabs', 'Browser tabs that watch and verify by a link', count(watching), `${count(relaying)} relay`);

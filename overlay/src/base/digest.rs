@@ -1,8 +1,7 @@
 //! Digests: a source signs one for each segment.
 //!
-//! It covers a header and the root of a Merkle tree over the shards. A receiver checks a shard in one of two ways: with
-//! the *list* of all leaves (inside a cluster, once per member) or with the *path* from its leaf to the root (between
-//! clusters, with the shard).
+//! It covers a header and the root of a Merkle tree over the shards. A shard travels with the *path* from its
+//! leaf to the root. A digest that travels alone has the *list* of all leaves.
 //!
 //! **Digest chain.** Each header holds the hash of the digest before, and an honest source signs one digest for each
 //! number, even if it crashes: it stores a bound on its numbers before it uses them, and begins a new chain above that
@@ -69,7 +68,7 @@ pub struct Header {
     pub segment: SegmentNumber,
     /// The length of the payload in bytes.
     pub length: u32,
-    /// How many parity shards the source gave out, the lowest first. The others can be asked for.
+    /// Sources sign 0. Recordings and evidence hold other values, which mean nothing to a receiver.
     pub parity: u8,
     /// Whether a decoder can start here.
     pub random_access: bool,

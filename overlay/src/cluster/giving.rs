@@ -1,4 +1,4 @@
-//! When this member reports how many of the shards they owed it the other members delivered.
+//! When this member reports which other members withhold.
 
 use super::{
     Agreement,
@@ -29,8 +29,8 @@ pub(super) fn first_report(parameters: &Parameters) -> Time {
 }
 
 impl Agreement {
-    /// Reports how many of its last shards each member gave, if other members are short now than the log says.
-    pub(super) fn report(&mut self, given: impl Fn(PeerId) -> u8) {
+    /// Reports the members that withhold, if these are others than the log says.
+    pub(super) fn report(&mut self, withholds: impl Fn(PeerId) -> bool) {
         if self.report_at > self.now {
             return;
         }
@@ -41,7 +41,7 @@ impl Agreement {
         }
         let me = self.me;
         let state = self.state().filter(|_| self.is_member());
-        let Some(report) = state.and_then(|state| news(state, me, given)) else {
+        let Some(report) = state.and_then(|state| news(state, me, withholds)) else {
             return;
         };
         self.reported = Submitted::new(height, self.now + AGAIN);
@@ -75,10 +75,10 @@ impl Agreement {
 }
 
 /// A member's new report, if the set of members that deliver too little has changed since its last one.
-fn news(state: &ClusterState, me: PeerId, given: impl Fn(PeerId) -> u8) -> Option<Vec<u8>> {
-    let given = |peer: &PeerId| match *peer == me {
-        true => super::command::REMEMBERED,
-        false => given(*peer),
+fn news(state: &ClusterState, me: PeerId, withholds: impl Fn(PeerId) -> bool) -> Option<Vec<u8>> {
+    let given = |peer: &PeerId| match *peer != me && withholds(*peer) {
+        true => 0,
+        false => super::command::REMEMBERED,
     };
     let report: Vec<u8> = state.members().iter().map(given).collect();
     let mut members = state.members().iter().zip(&report);

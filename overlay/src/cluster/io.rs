@@ -39,8 +39,6 @@ pub struct Start {
     pub left: BTreeMap<u64, u64>,
     /// The wall clock at the driver's [`Time::ZERO`], in milliseconds since 1970.
     pub unix_ms: u64,
-    /// Whether the peer's uplink cannot carry a member's share. It then holds fewer slots, if its cluster can spare it.
-    pub has_weak_uplink: bool,
     /// The card and credential that the peer shows when it asks for a walk. Without them, it never asks.
     pub papers: Option<Papers>,
     /// A random number, drawn when the driver finds that the store was lost. Keep it until the first [`Write::Open`]

@@ -142,7 +142,6 @@ pub(crate) struct Agreement {
     seen_entries: Option<u64>,
     stall: Stall,
     statements: Statements,
-    has_weak_uplink: bool,
     /// The newest protocol version that this program executes.
     executes: ProtocolVersion,
     /// The protocol version of the newest epoch, if it is newer than that.
@@ -167,7 +166,6 @@ enum Timer {
     Beacon,
     StoreLoss,
     Location,
-    Uplink,
     ProtocolVersion,
     Silence,
     Neighbours,
@@ -177,13 +175,12 @@ enum Timer {
 }
 
 impl Timer {
-    const ALL: [Timer; 12] = [
+    const ALL: [Timer; 11] = [
         Timer::Engine,
         Timer::EpochEnd,
         Timer::Beacon,
         Timer::StoreLoss,
         Timer::Location,
-        Timer::Uplink,
         Timer::ProtocolVersion,
         Timer::Silence,
         Timer::Neighbours,
@@ -271,7 +268,6 @@ impl Agreement {
             seen_entries: None,
             stall: Stall::default(),
             statements: Statements::default(),
-            has_weak_uplink: start.has_weak_uplink,
             executes: start.executes,
             outdated: None,
             unix_ms: start.unix_ms,
@@ -387,7 +383,10 @@ impl Agreement {
 
     /// A message across epochs came.
     pub fn transfer(&mut self, now: Time, from: PeerId, transfer: Transfer) {
-        self.silence.heard_from(from, now);
+        // A member that has lost its store may follow another cluster, and answers each call with an epoch of that.
+        if self.epochs.chain().knows(transfer.epoch()) {
+            self.silence.heard_from(from, now);
+        }
         let parcel = Parcel::Transfer(transfer);
         self.handle(now, reconfiguration::Input::Parcel { from, parcel });
     }
@@ -400,7 +399,6 @@ impl Agreement {
             Timer::Beacon => self.beacon.due(),
             Timer::StoreLoss => self.store_loss_at(),
             Timer::Location => self.location_at(),
-            Timer::Uplink => self.uplink_at(),
             Timer::ProtocolVersion => self.protocol_offer_at(),
             Timer::Silence => self.silence_at(),
             Timer::Neighbours => self.neighbour_sync.due(),
@@ -442,17 +440,16 @@ impl Agreement {
         self.serve_beacon();
     }
 
-    /// Does everything that is due for a member. `given` tells how many of its last shards another member delivered.
-    pub fn act(&mut self, heads: impl Fn() -> Vec<Claim>, given: impl Fn(PeerId) -> u8) {
+    /// Does everything that is due for a member. `withholds` tells whether another member does.
+    pub fn act(&mut self, heads: impl Fn() -> Vec<Claim>, withholds: impl Fn(PeerId) -> bool) {
         self.help_on(heads);
         self.return_to_votes();
         self.offer_protocol();
         self.announce();
         self.tell_silence();
-        self.report(given);
+        self.report(withholds);
         self.ask_for_epoch_proofs();
         self.submit_epoch_proofs();
-        self.ask_for_relief();
         self.call();
         self.offer();
         self.ask_for_batches();

@@ -222,7 +222,7 @@ impl Agreement {
     }
 
     /// The members that the last transition brought. For segments that earlier epochs govern they are guests.
-    pub fn new_members(&self) -> impl Iterator<Item = PeerId> {
+    fn new_members(&self) -> impl Iterator<Item = PeerId> {
         let before = self.epochs.chain().last_transition();
         let new = before.into_iter().flat_map(|(before, transition)| {
             // New members of a cluster that has split off count too.

@@ -1,4 +1,4 @@
-//! A member's statements about itself in the log: a lost store, its location claim, a weak uplink, and the protocol
+//! A member's statements about itself in the log: a lost store, its location claim, and the protocol
 //! versions that it supports.
 
 use super::{
@@ -35,7 +35,6 @@ pub(super) struct Statements {
     /// While it abstains: an epoch, and the highest view that a member has named in it.
     view_of_others: Option<(Tag, u64)>,
     location: Submitted,
-    uplink: Submitted,
     rules: Submitted,
 }
 
@@ -123,29 +122,6 @@ impl Agreement {
         self.statements.location = Submitted::new(self.log_height(), self.now + LOCATION_AGAIN);
         self.propose(self.now, &ClusterCommand::Location(Box::new(claim)));
         number
-    }
-
-    /// This peer's uplink cannot carry the streams.
-    pub fn note_weak_uplink(&mut self) {
-        self.has_weak_uplink = true;
-    }
-
-    /// When it has to report a weak uplink, if the cluster can relieve another member.
-    pub(super) fn uplink_at(&self) -> Time {
-        let may = |state: &ClusterState| state.may_relieve() && !state.is_weak(self.me);
-        match self.has_weak_uplink && self.state().is_some_and(may) {
-            true => self.statements.uplink.again_at(self.log_height()),
-            false => Time::NEVER,
-        }
-    }
-
-    /// Says so, if it is time.
-    pub(super) fn ask_for_relief(&mut self) {
-        if self.uplink_at() <= self.now {
-            self.statements.uplink = Submitted::new(self.log_height(), self.now + AGAIN);
-            let command = self.say(LogEntry::Weak);
-            self.propose(self.now, &command);
-        }
     }
 
     /// Whether the log does not know yet that this program can execute a newer protocol version. Up to 3 only topics gain by it.

@@ -1,5 +1,4 @@
-//! Peers that were evicted from this cluster for free-riding, or gave nothing until a term ended. For a while it does not serve them as guests, and if one
-//! returns as a member, it has to deliver first. Otherwise it could go on watching for nothing.
+//! Peers that were evicted from this cluster for free-riding. For a while it does not host them as guests.
 
 use crate::base::{
     identity::PeerId,

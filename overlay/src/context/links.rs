@@ -292,7 +292,7 @@ impl Links {
         self.notices[link].clear();
     }
 
-    /// Queues a notice. New shard wants replace older ones of the same stream that have not been sent.
+    /// Queues a notice.
     pub fn notify(&mut self, link: LinkId, notice: Notice) {
         if !self.connected.contains(link) {
             return;
@@ -300,10 +300,6 @@ impl Links {
         let notices = &mut self.notices[link];
         if notices.is_empty() {
             self.noticed.push(link);
-        }
-        if let Notice::ShardWants { stream, .. } = notice {
-            notices
-                .retain(|old| !matches!(old, Notice::ShardWants { stream: s, .. } if *s == stream));
         }
         notices.push(notice);
     }

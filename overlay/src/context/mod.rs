@@ -1,13 +1,11 @@
 //! The context that all parts of a peer share: identity, links, view, counters and outputs.
 
-pub mod ablation;
 pub(crate) mod free_riders;
 pub(crate) mod links;
 mod partners;
 mod places;
 pub mod report;
 pub mod segment_ops;
-pub(crate) mod slot_table;
 mod speed_test;
 mod upload;
 
@@ -20,21 +18,19 @@ use crate::{
     },
     cluster::{Agreed, Step},
     context::{
-        ablation::Ablated,
         free_riders::FreeRiders,
         links::{LinkId, Links},
         partners::Partners,
         places::Places,
         report::Report,
         segment_ops::SegmentOps,
-        slot_table::SlotTable,
         upload::Upload,
     },
     io::{Class, Event, Output, Refusal},
     message::{Message, Notice},
     network::{
         evidence::{Evidence, Laws, Votes},
-        view::{Change, SegmentNumber, StreamNumber, View},
+        view::{Change, SegmentNumber, View},
     },
 };
 use bytes::Bytes;
@@ -61,9 +57,6 @@ pub(crate) struct PeerContext {
     pub verifier: Arc<dyn Verifier>,
     pub ops: Arc<dyn SegmentOps>,
     pub report: Report,
-    pub ablated: Ablated,
-    /// The slot tables of the epochs held, the newest last.
-    tables: Vec<Arc<SlotTable>>,
     places: Places,
     pub partners: Partners,
     /// Peers that agreement needs a link to, whatever the view says.
@@ -79,12 +72,7 @@ pub(crate) struct PeerContext {
     /// Whether the driver sees a queue in this peer's own line.
     pub is_line_congested: bool,
     pub wants_receiver_reports: bool,
-    /// Peers without a place that this peer's cluster serves.
-    guests: Vec<PeerId>,
-    guests_changed: bool,
     pub free_riders: FreeRiders,
-    /// Whether clusters in which this peer has no place may serve it.
-    pub may_visit: bool,
     /// Links whose numbers belong to other peers now. The streams have to take note.
     pub reused: Vec<LinkId>,
     /// Peers that have no link any more, for parts that remember something about them.
@@ -112,8 +100,6 @@ impl PeerContext {
             verifier,
             ops,
             report: Report::default(),
-            ablated: Ablated::default(),
-            tables: Vec::new(),
             places: Places::default(),
             partners: Partners::default(),
             contacts: Vec::new(),
@@ -124,10 +110,7 @@ impl PeerContext {
             speed_test: Default::default(),
             is_line_congested: false,
             wants_receiver_reports: false,
-            guests: Vec::new(),
-            guests_changed: false,
             free_riders: FreeRiders::default(),
-            may_visit: false,
             reused: Vec::new(),
             released: Vec::new(),
             found: Vec::new(),
@@ -135,12 +118,6 @@ impl PeerContext {
         };
         context.follow_view();
         context
-    }
-
-    /// Sets the guests of the cluster.
-    pub fn set_guests(&mut self, guests: Vec<PeerId>) {
-        self.guests_changed |= self.guests != guests;
-        self.guests = guests;
     }
 
     /// Wants links with these peers, which are in ascending order, whatever view and agreement need.
@@ -157,27 +134,14 @@ impl PeerContext {
         mesh.filter(|peer| self.view.newest().cluster_of(*peer).is_none())
     }
 
-    /// Whether this peer is a member, and that of a link is one too, of the same or a neighbouring cluster.
-    pub fn has_duties(&self, link: LinkId) -> bool {
-        !self.newest().mine.is_empty() && self.places.around.contains(link)
-    }
-
-    /// Whether slots link this peer with another: they are members of one cluster, or hold equal slots of neighbouring
-    /// ones.
-    pub fn shares_slots(&self, link: LinkId) -> bool {
-        let table = self.newest();
-        let is_member = !table.slots_of(link).is_empty();
-        !table.mine.is_empty() && (is_member || table.outward.binary_search(&link).is_ok())
-    }
-
     /// Whether the peer of a link is known to belong to the network.
     pub fn is_admitted(&self, link: LinkId) -> bool {
         self.places.around.contains(link) || self.links.is_admitted(link)
     }
 
-    /// Whether the roster of the term gives the peer of a link a place, in whichever cluster.
-    pub fn is_listed(&self, link: LinkId) -> bool {
-        self.places.listed.contains(link)
+    /// The connected links whose peers are.
+    pub fn admitted(&self) -> impl Iterator<Item = LinkId> {
+        (0..self.links.len()).filter(|it| self.links.connected(*it) && self.is_admitted(*it))
     }
 
     /// Whether anything has come from a peer in the last moments. A peer that has crashed seems connected for longer.
@@ -191,16 +155,12 @@ impl PeerContext {
         self.now < self.links.heard_over(link) + ACTIVE
     }
 
-    /// A cluster member was just evicted for free-riding, or gave nothing in a term. One that had crashed delivered nothing either, but is no free rider.
+    /// A cluster member was just evicted for free-riding. One that had crashed delivered nothing either, but is no free rider.
     pub fn note_withholder(&mut self, peer: PeerId) {
         let heard = self.links.heard(peer);
         if heard.is_some_and(|heard| self.now < heard + ALIVE) {
             self.free_riders.note(peer, self.now);
         }
-    }
-
-    pub fn guests_changed(&self) -> bool {
-        self.guests_changed
     }
 
     /// Adds changes to the view. They govern from the segments on that they name.
@@ -217,7 +177,7 @@ impl PeerContext {
         self.want_links();
     }
 
-    /// Wants the links that view, agreement and mesh need, and assigns slots to them.
+    /// Wants the links that view, agreement and mesh need.
     fn want_links(&mut self) {
         let mut wanted = self.needed.clone();
         for &contact in self.contacts.iter().chain(&self.mesh) {
@@ -227,8 +187,7 @@ impl PeerContext {
                 wanted.insert(place, contact);
             }
         }
-        // Slot tables that refer to a link are dropped within `kept`, and the segments that hold on to them within as
-        // long again.
+        // Segments that refer to a link are dropped long before its number is used again.
         let quarantine = self.view.kept() * 2;
         let change = self.links.want(&wanted, self.now, quarantine);
         let new = change.connect.iter();
@@ -243,23 +202,6 @@ impl PeerContext {
             .extend(change.connect.into_iter().map(Output::Connect));
         self.outputs
             .extend(change.release.into_iter().map(Output::Release));
-        let old = std::mem::take(&mut self.tables);
-        let table = |epoch| {
-            let same = old.iter().find(|table| Arc::ptr_eq(&table.epoch, epoch));
-            let same = same.filter(|_| !self.guests_changed);
-            let new = || {
-                Arc::new(SlotTable::new(
-                    epoch,
-                    self.me,
-                    &self.view,
-                    &self.links,
-                    &self.guests,
-                ))
-            };
-            same.cloned().unwrap_or_else(new)
-        };
-        self.tables = self.view.epochs().map(table).collect();
-        self.guests_changed = false;
         self.count_links();
     }
 
@@ -276,25 +218,6 @@ impl PeerContext {
 
     pub fn network(&self) -> Hash {
         self.view.network
-    }
-
-    /// The slot table of the epoch that governs a segment.
-    pub fn table(&self, stream: StreamNumber, segment: SegmentNumber) -> &Arc<SlotTable> {
-        let epoch = self.view.governing(stream, segment);
-        self.tables
-            .iter()
-            .find(|table| Arc::ptr_eq(&table.epoch, epoch))
-            .unwrap_or(self.newest())
-    }
-
-    /// The slot table of the newest epoch.
-    pub fn newest_table(&self) -> Arc<SlotTable> {
-        self.newest().clone()
-    }
-
-    /// The same without a clone, for the lookup of every arriving shard.
-    pub fn newest(&self) -> &Arc<SlotTable> {
-        &self.tables[self.tables.len() - 1]
     }
 
     /// Sends a message with its body to those of the links that are connected.
@@ -336,7 +259,6 @@ impl PeerContext {
 
     fn count_sent(&mut self, class: Class, bytes: usize) {
         *self.report.sent_bytes.entry(class).or_default() += bytes as u64;
-        self.upload.sent(self.now, class, bytes as u64);
     }
 
     /// Emits a step of agreement, and counts the bytes that it sends.
@@ -374,10 +296,15 @@ impl PeerContext {
         peers.iter().filter(passes).take(count).copied().collect()
     }
 
-    /// All linked peers in neighbouring clusters.
+    /// The linked holders of its own slots in neighbouring clusters.
     pub fn neighbours(&self) -> Vec<PeerId> {
-        let links = self.tables.iter().flat_map(|table| table.outward.iter());
-        let mut peers: Vec<PeerId> = links.map(|&link| self.links.peer(link)).collect();
+        let mut peers = Vec::new();
+        for epoch in self.view.epochs() {
+            for slot in epoch.own.slots_of(self.me).iter() {
+                peers.extend(epoch.neighbours.iter().map(|it| it.holder(slot)));
+            }
+        }
+        peers.retain(|it| self.links.find(*it).is_some());
         peers.sort_unstable();
         peers.dedup();
         peers
@@ -399,7 +326,7 @@ impl PeerContext {
     /// Counts a refused message.
     pub fn refuse(&mut self, from: PeerId, why: Refusal) {
         *self.report.refused.entry(why).or_default() += 1;
-        // Duplicates are normal: shards cross on links between clusters.
+        // Duplicates are normal: a repair may cross a late shard.
         if why == Refusal::Duplicate {
             return;
         }
@@ -409,11 +336,6 @@ impl PeerContext {
             *kinds.entry(why).or_default() += 1;
         }
         self.event(Event::Refused { from, why });
-    }
-
-    /// The same for a link.
-    pub fn refuse_link(&mut self, from: LinkId, why: Refusal) {
-        self.refuse(self.links.peer(from), why);
     }
 
     /// The peer that the next output wants a link with, if it does.

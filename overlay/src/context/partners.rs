@@ -11,7 +11,7 @@ use crate::{
 };
 use std::{collections::BTreeMap, sync::Arc};
 
-/// Empty in a network without an owner, which has no forests.
+/// A peer's partners.
 #[derive(Default)]
 pub(crate) struct Partners {
     draw: Option<Draw>,
@@ -25,6 +25,8 @@ pub(crate) struct Partners {
     by_link: Vec<Option<Partnership>>,
     /// The partners that have no place in a cluster.
     guests: LinkSet,
+    /// Without an owner: the peers that wait in its cluster for a place, in ascending order.
+    visitors: Vec<PeerId>,
     /// The links whose peers NAT cuts off, and until when that holds.
     pub cut_off: BTreeMap<LinkId, Time>,
 }
@@ -32,9 +34,6 @@ pub(crate) struct Partners {
 impl Partners {
     /// Verifies the links that are `new`, and all others if the view has changed.
     pub fn follow(&mut self, view: &View, me: PeerId, now: Time, links: &Links, new: &[LinkId]) {
-        if view.founding.owner().is_none() {
-            return;
-        }
         self.by_link.resize(links.len(), None);
         let is_new_term = self.draw.as_ref().map(Draw::term) != Some(view.founding.term_tag());
         let known = self.epochs.iter().map(Arc::as_ptr);
@@ -50,15 +49,25 @@ impl Partners {
         (0..links.len()).for_each(|it| self.verify(view, links, it));
     }
 
+    /// These peers wait in its cluster. Without an owner no roster could draw their partners, so its members are those.
+    pub fn host(&mut self, view: &View, links: &Links, visitors: Vec<PeerId>) {
+        if view.founding.owner().is_none() && self.visitors != visitors {
+            self.visitors = visitors;
+            (0..links.len()).for_each(|it| self.verify(view, links, it));
+        }
+    }
+
     fn verify(&mut self, view: &View, links: &Links, link: LinkId) {
         let verify = |draw: &Option<Draw>| draw.as_ref()?.verify(links.peer(link));
+        let visits = self.visitors.binary_search(&links.peer(link)).is_ok();
         self.by_link[link] = verify(&self.draw)
+            .or(visits.then_some(Partnership::Guest))
             .or_else(|| verify(&self.last_term).map(|_| Partnership::LastTerm))
             .or(Mutant::UnverifiedDraw.is_on().then_some(Partnership::Cycle));
         let is_guest = matches!(
             self.by_link[link],
             Some(Partnership::Guest | Partnership::LastTerm)
-        ) && view.founding.cluster_of(links.peer(link)).is_none();
+        ) && (visits || view.founding.cluster_of(links.peer(link)).is_none());
         self.guests
             .set(link, is_guest && !Mutant::UnboundedGuests.is_on());
     }

@@ -51,7 +51,7 @@ pub struct StreamReport {
     pub skipped: u64,
     /// Segments decoded and waiting for an earlier one.
     pub buffered: usize,
-    /// Slots of the peer's cluster that do not deliver what they owe it.
+    /// Slots of the peer's cluster whose holders have failed it as parents or children.
     pub silent_slots: Vec<u8>,
     /// Why the stream ended, if it did.
     pub stopped: Option<String>,

@@ -1,15 +1,9 @@
-//! A peer's upload: its limit, and how much of it is taken before subscriptions get any.
+//! A peer's upload: its limit, and what its uplink carries.
 
-use crate::{
-    base::time::{Duration, Time},
-    message::Class,
-};
+use crate::base::time::{Duration, Time};
 
-/// The load is sampled this often, and smoothed over about [`SAMPLES`] of these.
+/// The estimate grows at most this often.
 const SAMPLE: Duration = Duration::from_millis(500);
-const SAMPLES: u64 = 4;
-/// A transport drops what has waited for longer.
-const QUEUE: Duration = Duration::from_secs(2);
 
 /// The estimate of an uplink that could not be measured.
 const UNMEASURED: u64 = 10_000_000;
@@ -27,23 +21,8 @@ pub(crate) struct Upload {
     pub remembered: Option<u64>,
     /// When the estimate last grew.
     raised: Time,
-    /// The bytes that had not left yet at some time.
-    queue: (u64, Time),
     /// The measured rate of all streams together.
     pub streams: u64,
-    /// Duties and control traffic: everything that does not queue behind subscribed shards.
-    pub urgent: Load,
-    /// Answers to requests, and everything else that does.
-    pub deferred: Load,
-    sampled: Time,
-}
-
-/// The rate of some traffic.
-#[derive(Default)]
-pub(crate) struct Load {
-    pub rate: u64,
-    /// Its bytes since the last sample.
-    bytes: u64,
 }
 
 impl Upload {
@@ -81,72 +60,11 @@ impl Upload {
         }
     }
 
-    /// How many shards of each segment fit into the part of the ceiling that a viewer plans with. The rest is for
-    /// repairs, and lets each segment's shards leave well before the next one.
-    pub fn planned_shards(&self, taken: u64, k: u8) -> Option<usize> {
-        Some(self.shards_in((self.ceiling()? / 3 * 2).saturating_sub(taken), k))
-    }
-
-    /// The bytes that have not left yet, if the uplink runs at the ceiling.
-    fn queued(&self, now: Time) -> u64 {
-        let (bytes, at) = self.queue;
-        match self.ceiling() {
-            Some(ceiling) => bytes.saturating_sub(bytes_in(ceiling, now.since(at))),
-            None if now < at + SAMPLE => bytes,
-            None => 0,
-        }
-    }
-
-    /// How many more frames of this size would begin to leave within this time.
-    pub fn frames_within(&self, now: Time, time: Duration, bytes: usize) -> usize {
-        self.ceiling().map_or(usize::MAX, |ceiling| {
-            let room = bytes_in(ceiling, time).saturating_sub(self.queued(now));
-            usize::try_from(room)
-                .unwrap_or(usize::MAX)
-                .div_ceil(bytes.max(1))
-        })
-    }
-
-    /// Counts bytes that are sent.
-    pub fn sent(&mut self, now: Time, class: Class, bytes: u64) {
-        let queued = self.queued(now);
-        self.queue = match self.ceiling() {
-            Some(ceiling) => ((queued + bytes).min(bytes_in(ceiling, QUEUE)), now),
-            // Should the uplink turn out to be slow, the last moments' bytes still wait there.
-            None => (queued + bytes, if queued == 0 { now } else { self.queue.1 }),
-        };
-        match class <= Class::Live {
-            true => self.urgent.bytes += bytes,
-            false => self.deferred.bytes += bytes,
-        }
-    }
-
-    /// This many of the bytes that were just sent are subscribed shards.
-    pub fn provided(&mut self, bytes: u64) {
-        self.urgent.bytes = self.urgent.bytes.saturating_sub(bytes);
-    }
-
-    /// Takes a sample of the load, if it is time.
-    pub fn sample(&mut self, now: Time) {
-        let passed = now.since(self.sampled);
-        if passed >= SAMPLE {
-            for load in [&mut self.urgent, &mut self.deferred] {
-                let rate = std::mem::take(&mut load.bytes) * 8_000 / passed.as_millis() as u64;
-                load.rate = (load.rate * (SAMPLES - 1) + rate) / SAMPLES;
-            }
-            self.sampled = now;
-        }
-    }
-
     /// How many shards of each segment fit into a rate, if `k` make a segment.
     pub fn shards_in(&self, rate: u64, k: u8) -> usize {
         let shards = (u128::from(rate) * u128::from(k)).checked_div(self.streams.into());
         shards.map_or(usize::MAX, |shards| shards.try_into().unwrap_or(usize::MAX))
     }
-}
-
-fn bytes_in(bits_per_s: u64, time: Duration) -> u64 {
-    (bits_per_s / 8).saturating_mul(time.as_micros() as u64) / 1_000_000
 }
 
 #[cfg(test)]

@@ -1,8 +1,7 @@
 //! How members serve peers that come to them.
 //!
-//! - **guests**: a peer waits here for a place → each member keeps a link with it for 30 s. A cluster pushes the stream
-//!   to one guest per four members, those that came first; the others subscribe. Of peers that only watch, or have
-//!   waited for ten minutes, it takes one per eight members. It serves no free rider for ten minutes.
+//! - **guests**: a peer waits here for a place → each member keeps a link with it for 30 s. Of peers that only watch,
+//!   or have waited for ten minutes, it takes one per eight members. It hosts no free rider for ten minutes.
 //! - A visitor connects → tell it the cluster's epoch, and end its visit after 30 s. If there are too many, the oldest
 //!   makes room: after 1 s for a new key, after 10 s for one that was here before.
 
@@ -34,10 +33,6 @@ const MAX_FORMER: usize = 4096;
 const STAY: Duration = Duration::from_secs(30);
 /// The most waiting guests with which one member keeps a link.
 const MAX_WAITING: usize = 32;
-/// A cluster pushes streams to one guest for this many members: guests pass nothing on to it.
-const MEMBERS_PER_GUEST: usize = 4;
-/// Guests from before subscriptions have no other way. It serves one of them for each member, and at least this many.
-const OLD_GUESTS: usize = 8;
 /// Of guests that only watch, a cluster serves one for every eight members, rounded up, in the order in which they
 /// came.
 const MEMBERS_PER_WATCHER: usize = 8;
@@ -70,6 +65,11 @@ impl Visitors {
         let guests = self.guests.served();
         let guests = guests.filter(|guest| !self.passing.contains_key(guest));
         self.passing.keys().copied().chain(guests)
+    }
+
+    /// Those that are guests, in ascending order.
+    pub fn guests(&self) -> Vec<PeerId> {
+        self.guests.served().collect()
     }
 
     /// Ends visits that lasted long enough, and chooses the guests of a cluster with this many members.
@@ -157,33 +157,6 @@ impl Join {
         self.follow_contacts(context);
         Ok(())
     }
-
-    /// The peers to which the own cluster pushes streams besides its members: the first of its new members and of
-    /// those that visit this one, except free riders.
-    pub(super) fn guests(&self, context: &PeerContext) -> Vec<PeerId> {
-        let Some(home) = self.home.as_deref().filter(|home| home.is_member()) else {
-            return Vec::new();
-        };
-        let links = &context.links;
-        let may_subscribe = |peer: &PeerId| {
-            links
-                .find(*peer)
-                .is_some_and(|link| links.is_admitted(link))
-        };
-        let new: Vec<PeerId> = home.new_members().collect();
-        let relays = home.size().saturating_sub(new.len());
-        let mut visiting = self.visitors.guests.oldest_first();
-        visiting.retain(|peer| !home.members().contains(peer));
-        let all = new.iter().copied().chain(visiting);
-        let (mut guests, mut others): (Vec<PeerId>, Vec<PeerId>) = all.partition(may_subscribe);
-        guests.truncate(relays.div_ceil(MEMBERS_PER_GUEST));
-        others.truncate(new.len() + relays.max(OLD_GUESTS));
-        guests.extend(others);
-        guests.sort_unstable();
-        guests.dedup();
-        guests.retain(|guest| !context.free_riders.contains(*guest, context.now));
-        guests
-    }
 }
 
 /// Peers without a place that visit this one.
@@ -239,13 +212,6 @@ impl Guests {
     fn served(&self) -> impl Iterator<Item = PeerId> {
         let served = self.0.iter().filter(|(_, guest)| guest.served);
         served.map(|(peer, _)| *peer)
-    }
-
-    /// The same, in the order in which they came.
-    fn oldest_first(&self) -> Vec<PeerId> {
-        let mut served: Vec<PeerId> = self.served().collect();
-        served.sort_by_key(|peer| self.0[peer].since);
-        served
     }
 
     /// When the next guest's stay ends, unless it sends another visit message.

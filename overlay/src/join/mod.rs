@@ -294,7 +294,8 @@ impl Join {
         if self.delivery.due() > context.now {
             return;
         }
-        streams.listen_around(context);
+        // A peer that gets no shard would not know that it misses any.
+        streams.ask_for_heads(context);
         if let Some(home) = &mut self.home {
             let missed = streams.skipped();
             let starves = self.delivery.look(home.cluster(), missed, context.now);
@@ -380,7 +381,6 @@ impl Join {
             }
             false => home.changes(&context.view),
         };
-        context.may_visit = home.may_visit();
         self.follow(context, changes);
         true
     }
@@ -388,15 +388,11 @@ impl Join {
     /// Lets these changes of the view govern, and wants links with all peers that agreement and visits need.
     fn follow(&self, context: &mut PeerContext, changes: Vec<Change>) {
         let contacts = self.links();
-        // Until a new term governs the streams, the old cluster serves its guests.
-        if context.view.coming().is_none() {
-            context.set_guests(self.guests(context));
-        }
-        let same = contacts == context.contacts && !context.guests_changed();
-        if !changes.is_empty() || !same {
+        if !changes.is_empty() || contacts != context.contacts {
             context.contacts = contacts;
             context.change_view(changes);
         }
+        (context.partners).host(&context.view, &context.links, self.visitors.guests());
     }
 
     fn follow_contacts(&self, context: &mut PeerContext) {

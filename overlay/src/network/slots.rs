@@ -110,11 +110,6 @@ impl Cluster {
         Cluster { term, ..self }
     }
 
-    /// Its name in shard wants. The numbers begin anew with each term, so a few bits of the term stand above the epoch's.
-    pub(crate) fn wire_name(&self) -> EpochName {
-        (self.id, self.epoch ^ (self.term & 0xffff) << 16)
-    }
-
     /// Deals the `n` slots of a cluster to its members by its beacon: every member holds one before any holds a second.
     pub fn deal(id: u64, epoch: u64, mut members: Vec<PeerId>, beacon: Hash, n: u8) -> Cluster {
         members.sort_unstable();

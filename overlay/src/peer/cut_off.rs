@@ -1,9 +1,9 @@
 //! Which peers NAT cuts off. Such a peer needs much from the few parents that it reaches, and a greedy one would claim the same.
 //! So others have to confirm it.
 //!
-//! - **report**: the network has an owner → a peer tells its partners which peers it reaches only through a relay.
-//! - **verdict**: most connected members of a peer's cluster name it → it counts as cut off for [`HOLDS`], which outlasts a
-//!   change of clusters. For a guest the own cluster counts.
+//! - **report**: a peer tells its partners which peers it reaches only through a relay.
+//! - **verdict**: most of the other connected members of a peer's cluster name it → it counts as cut off for [`HOLDS`], which outlasts a
+//!   change of clusters. For a guest the own cluster counts; while that has no other member, its guests do.
 
 use super::Peer;
 use crate::{
@@ -39,7 +39,8 @@ impl Reports {
         for &named in members.iter().filter_map(|it| self.heard.get(it)).flatten() {
             *votes.entry(named).or_default() += 1;
         }
-        let confirmed = votes.into_iter().filter(|it| 2 * it.1 > members.len());
+        let others = |peer| members.len() - usize::from(members.contains(&peer));
+        let confirmed = votes.into_iter().filter(move |it| 2 * it.1 > others(it.0));
         confirmed.map(|it| it.0)
     }
 }
@@ -72,7 +73,10 @@ impl Peer {
             }
         }
         for cluster in epoch.clusters() {
-            let members = context.connected(cluster.members(), usize::MAX);
+            let mut members = context.connected(cluster.members(), usize::MAX);
+            if cluster.members() == [context.me] {
+                members.extend(context.admitted().map(|it| links.peer(it)));
+            }
             let confirmed = reports.confirmed(&members);
             let confirmed =
                 confirmed.filter(|it| epoch.cluster_of(*it).unwrap_or(&epoch.own).id == cluster.id);
@@ -98,11 +102,11 @@ mod tests {
         let peer = |number: u8| PeerId([number; 32]);
         let members: Vec<PeerId> = (0..10).map(peer).collect();
         let mut reports = Reports::default();
-        for number in (0..5).chain(10..30) {
+        for number in (0..4).chain(10..30) {
             reports.heard.insert(peer(number), [peer(9)].into());
         }
         assert_eq!(reports.confirmed(&members).count(), 0);
-        reports.heard.insert(peer(5), [peer(8), peer(9)].into());
+        reports.heard.insert(peer(4), [peer(8), peer(9)].into());
         assert_eq!(reports.confirmed(&members).collect::<Vec<_>>(), [peer(9)]);
         reports.disconnected(peer(0));
         assert_eq!(reports.confirmed(&members).count(), 0);

@@ -26,7 +26,6 @@ use crate::{
     join::Join,
     message::{Message, Receipt},
     network::{
-        admission::Admission,
         draw::Partnership,
         evidence::pool::Pool,
         view::{Change, SegmentNumber, StreamNumber, View},
@@ -102,13 +101,6 @@ impl Peer {
         }
     }
 
-    /// The same peer without a mechanism, to measure the worth of that.
-    #[cfg(feature = "ablation")]
-    pub fn without(mut self, ablated: crate::context::ablation::Ablated) -> Peer {
-        self.context.ablated = ablated;
-        self
-    }
-
     /// Its identity.
     pub fn id(&self) -> PeerId {
         self.context.me
@@ -117,12 +109,11 @@ impl Peer {
     /// Its counters.
     pub fn report(&self) -> Report {
         let mut report = self.context.report.clone();
-        report.streams.extend(self.streams.reports());
+        report.streams.extend(self.streams.reports(&self.context));
         report
     }
 
-    /// Keeps subscriptions within this upload, in bits per second. If the streams' measured rates exceed it, the peer
-    /// asks its cluster for fewer slots.
+    /// Keeps subscriptions within this upload, in bits per second.
     pub fn limit_upload(&mut self, bits_per_s: Option<u64>) {
         self.context.upload.limit = bits_per_s;
     }
@@ -136,7 +127,8 @@ impl Peer {
     /// The measured capacity of the uplink, in bits per second, once there is one. The driver's pacer starts a show at this
     /// rate.
     pub fn uplink_estimate(&self) -> Option<u64> {
-        self.context.upload.estimate
+        let upload = &self.context.upload;
+        upload.remembered.and(upload.estimate)
     }
 
     /// Tells the peer whether its access link was congested in the last seconds. Only then does it blame late shards on its
@@ -202,7 +194,7 @@ impl Peer {
 
     /// The amount of data that it holds now.
     pub fn sizes(&self) -> Sizes {
-        self.streams.sizes(&self.context)
+        self.streams.sizes()
     }
 
     /// How far it is on its way to a place in a cluster.
@@ -245,10 +237,9 @@ impl Peer {
         self.join.home.as_deref()?.view_of_others()
     }
 
-    /// How many of the last [`REMEMBERED`](crate::stream::REMEMBERED) shards that `cluster_member` owed this peer, in all
-    /// streams, were delivered. Counts as all if fewer were owed so far.
-    pub fn given_by(&self, cluster_member: PeerId) -> u8 {
-        self.streams.given_by(&self.context, cluster_member)
+    /// Whether it would report to its cluster that this peer [withholds](crate::stream#who-withholds).
+    pub fn accuses(&self, peer: PeerId) -> bool {
+        self.streams.withholds(&self.context, peer)
     }
 
     /// Its cluster's replicated state, if it takes part.
@@ -289,16 +280,8 @@ impl Peer {
                 if context.now < self.others_due && self.is_undisturbed() {
                     return self.wake_by(self.streams.next_wake().min(self.others_due));
                 }
-                let (context, streams, join) = (&mut self.context, &self.streams, &mut self.join);
-                context.settle_view();
-                join.wake(context);
-                if let Some(home) = join
-                    .home
-                    .as_mut()
-                    .filter(|_| streams.exceed_upload(context))
-                {
-                    home.note_weak_uplink();
-                }
+                self.context.settle_view();
+                self.join.wake(&mut self.context);
                 self.review_mesh();
             }
             Input::Connected(peer) => self.set_connected(peer, true, false),
@@ -371,11 +354,11 @@ impl Peer {
         self.set_wake();
     }
 
-    /// Whether nothing but streams needs attention after a frame or timer of theirs, as nearly always. A peer in the
-    /// mesh is woken often enough for all else.
+    /// Whether nothing but streams needs attention after a frame or timer of theirs, as nearly always. The mesh
+    /// wakes it often enough for all else.
     fn is_undisturbed(&self) -> bool {
         let context = &self.context;
-        self.mesh.due() < Time::NEVER && context.found.is_empty() && context.view.coming().is_none()
+        context.found.is_empty() && context.view.coming().is_none()
     }
 
     /// Does what agreement in the own cluster, and the way to a place, need now.
@@ -400,7 +383,7 @@ impl Peer {
         let (context, streams, join) = (&mut self.context, &mut self.streams, &mut self.join);
         let Some(home) = &mut join.home else { return };
         self.locations.mine = home.claim_location(self.locations.mine);
-        home.act(|| streams.heads(), |peer| streams.given_by(context, peer));
+        home.act(|| streams.heads(), |peer| streams.withholds(context, peer));
         join.carry_out(context);
         if join.follow_home(context) {
             streams.follow_view(context);
@@ -475,8 +458,8 @@ impl Peer {
         // A source behind NAT has no other way to those whom it cannot reach.
         let publishes = |peer| context.view.stream(peer).is_some();
         // Nor can members of a closed network look for other providers, and most have no link with the source.
-        let is_bound = context.view.founding.genesis().admission == Admission::Closed
-            && !context.view.newest().neighbours.is_empty();
+        let is_bound =
+            context.view.founding.is_closed() && !context.view.newest().neighbours.is_empty();
         if is_relayed && !publishes(peer) && !publishes(context.me) && !is_bound {
             context.links.note_relayed(link);
         }
@@ -486,7 +469,7 @@ impl Peer {
         {
             home.neighbour_connected(context.now);
         }
-        self.streams.link_changed(context, link, connected);
+        self.streams.link_changed(context, link);
         if connected {
             self.announce_term_to(&[peer]);
             self.join.connected(&mut self.context, peer);

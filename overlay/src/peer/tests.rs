@@ -67,7 +67,6 @@ fn founder_under(
         stored: Stored::default(),
         left: BTreeMap::new(),
         unix_ms: 0,
-        has_weak_uplink: false,
         papers: None,
         nonce: [0; 16],
         forgetful: false,

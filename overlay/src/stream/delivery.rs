@@ -1,30 +1,23 @@
-//! The steps that either the [forest](super::forest) or the [coded push](super::push) carries out.
+//! Where a stream hands over to its [forest](super::forest): subscriptions, offers, requests and reviews.
 
-use super::{Appetite, Stream, forest, state::NUMBER_MAX};
+use super::{Appetite, Stream, state::NUMBER_MAX};
 use crate::{
     base::{
-        set::{ShardSet, SlotSet},
+        set::ShardSet,
         time::{Duration, Time},
     },
-    context::{PeerContext, links::LinkId, slot_table::SlotTable},
+    context::{PeerContext, links::LinkId},
     io::Refusal,
-    message::{ShardOffer, ShardWants, Subscription},
-    network::view::{EpochName, SegmentNumber},
+    message::{ShardOffer, Subscription},
+    network::view::SegmentNumber,
 };
 
 /// The most rounds of requests for one segment.
 const ROUNDS_MAX: u8 = 12;
+/// A review waits this long for the offers and links that come with the one that causes it.
+const GATHER: Duration = Duration::from_millis(25);
 
 impl Stream {
-    /// Moves on from the epoch of this table to the newest.
-    pub(super) fn follow_epoch(&mut self, context: &mut PeerContext, old: &SlotTable) {
-        self.follow_network(context);
-        if context.newest().epoch.own.term() != old.epoch.own.term() {
-            self.own.learn_anew();
-        }
-        self.push.follow_epoch(&mut self.state, context, old);
-    }
-
     /// A peer subscribes to some slots, or only wants offers.
     pub fn on_subscribe(
         &mut self,
@@ -32,166 +25,62 @@ impl Stream {
         from: LinkId,
         wanted: Subscription,
     ) -> Result<(), Refusal> {
-        self.follow_network(context);
-        if !context.is_admitted(from) {
-            // It has moved away, and no longer expects the slots that it had.
-            self.forest
-                .iter_mut()
-                .for_each(|it| it.provider.remove(from));
-            self.push.subscribers.remove(from);
-            return Err(Refusal::NotOwed);
+        let (forest, mut shared) = self.forest(context);
+        if !shared.is_admitted(from) {
+            // It has lost its place, or knows of its new one sooner than this peer. Neither is a fault.
+            forest.provider.remove(from);
+            return Ok(());
         }
-        if let Some((forest, mut shared)) = self.forest(context) {
-            return forest.provider.on_subscribe(&mut shared, from, wanted);
-        }
-        if self.push.subscribers.on_subscribe(
-            &mut self.state,
-            &self.push.members,
-            &self.push.providers,
-            context,
-            from,
-            wanted,
-        )? {
-            self.push.review_by(
-                &mut self.state,
-                context.now + context.view.parameters.segment() / 2,
-            );
-        }
-        Ok(())
+        forest.provider.on_subscribe(&mut shared, from, wanted)
     }
 
-    /// A peer tells what it has, and what it grants. The review waits a moment for the offers of others.
+    /// A peer tells what it has, and what it grants.
     pub fn on_offer(
         &mut self,
         context: &mut PeerContext,
         from: LinkId,
         offer: &ShardOffer,
     ) -> Result<(), Refusal> {
-        let now = context.now;
         if offer.segment > NUMBER_MAX {
             return Err(Refusal::OutOfWindow);
         }
-        if let Some((forest, mut shared)) = self.forest(context) {
-            if forest.receiver.on_offer(&shared, from, offer) {
-                forest.review_by(&mut shared, now + Duration::from_millis(25));
-            }
-            return Ok(());
+        let (forest, shared) = self.forest(context);
+        if forest.receiver.on_offer(&shared, from, offer) {
+            self.review_soon(context);
         }
-        if offer.segment != forest::FORECAST && self.push.providers.on_offer(context, from, offer) {
-            self.push.review_by(
-                &mut self.state,
-                now + context.view.parameters.segment() / 10,
-            );
-        }
-        Ok(())
-    }
-
-    pub fn on_wants(
-        &mut self,
-        context: &mut PeerContext,
-        from: LinkId,
-        epoch: EpochName,
-        wants: ShardWants,
-    ) {
-        self.push
-            .members
-            .on_wants(&mut self.state, context, from, epoch, wants);
-    }
-
-    pub fn on_lazy(&mut self, from: LinkId, slots: SlotSet) {
-        self.push.columns.make_lazy(from, slots);
-    }
-
-    pub fn on_eager(&mut self, from: LinkId, slots: SlotSet) {
-        self.push.columns.make_eager(from, slots);
-    }
-
-    pub fn on_have(
-        &mut self,
-        context: &mut PeerContext,
-        from: LinkId,
-        number: SegmentNumber,
-        shard: u8,
-    ) -> Result<(), Refusal> {
-        self.state.check_window(number)?;
-        let (rotation, table) = self.state.plan(context, number);
-        let slot = rotation.slot(shard % self.state.n);
-        if shard >= self.state.n || !table.relays(from, slot) {
-            return Err(Refusal::NotOwed);
-        }
-        if self.forest.is_some() {
-            return Ok(());
-        }
-        self.segment(context, number);
-        self.state.note_announced(context.now, from, number, shard);
         Ok(())
     }
 
     pub(super) fn appetite(&self, context: &PeerContext) -> Appetite {
-        if let Some(forest) = self
-            .forest
-            .as_ref()
-            .filter(|_| self.state.watching && !self.state.is_source(context))
-        {
-            return forest.appetite(context.now, self.state.starves(context.now));
-        }
-        self.push.providers.appetite(&self.state, context)
-    }
-
-    /// Records newly verified shards of the slots that this peer holds or has subscribed to.
-    pub(super) fn note_early(&mut self, now: Time, number: SegmentNumber, shards: ShardSet) {
-        let subscribed = self.push.providers.slots();
-        let Some(segment) = self.state.window.get_mut(&number) else {
-            return;
-        };
-        let rotation = segment.rotation;
-        let regular = rotation.shards(subscribed.union(segment.table.mine));
-        let regular = match &self.forest {
-            Some(forest) => rotation.shards(forest.supply()),
-            None => regular,
-        };
-        if !segment.is_decoded() {
-            let early = shards.intersection(regular).iter();
-            let early = early.map(|shard| (rotation.slot(shard), now));
-            segment.arrivals.early.extend(early);
+        match self.state.watching && !self.state.is_source(context) {
+            true => (self.forest).appetite(context.now, self.state.starves(context.now)),
+            false => Appetite::None,
         }
     }
 
-    /// Sends newly verified shards to all that they are owed to, and to those that wait for them.
-    pub(super) fn spread(
-        &mut self,
-        context: &mut PeerContext,
-        number: SegmentNumber,
-        shards: ShardSet,
-    ) {
-        if let Some((forest, mut shared)) = self.forest(context) {
-            return forest.spread(&mut shared, number);
-        }
-        self.push.relay(&mut self.state, context, number, shards);
+    /// Sends what is at hand of a segment to the children that have subscribed to it or wait for it.
+    pub(super) fn spread(&mut self, context: &mut PeerContext, number: SegmentNumber) {
+        let (forest, mut shared) = self.forest(context);
+        forest.spread(&mut shared, number);
     }
 
+    /// A link requests these shards. Only a parent or the source may probe.
     pub fn on_want(
         &mut self,
         context: &mut PeerContext,
         from: LinkId,
         number: SegmentNumber,
         shards: ShardSet,
-        list: bool,
-    ) -> Result<(), Refusal> {
+        is_probe: bool,
+    ) {
         if self.state.has_expired(context.now, number) {
-            return Ok(());
+            return;
         }
         let shards = shards.intersection(ShardSet::below(self.state.n));
-        if let Some((forest, mut shared)) = self.forest(context) {
-            let is_probe =
-                !list && (forest.receiver.has_parent(from) || shared.leads_to_source(from));
-            forest
-                .provider
-                .on_want(&mut shared, from, number, shards, is_probe);
-            return Ok(());
-        }
-        self.push
-            .answer_want(&mut self.state, context, from, number, shards, list)
+        let (forest, mut shared) = self.forest(context);
+        let is_probe =
+            is_probe && (forest.receiver.has_parent(from) || shared.leads_to_source(from));
+        (forest.provider).on_want(&mut shared, from, number, shards, is_probe);
     }
 
     /// Requests the missing shards of a segment, if it is time.
@@ -216,60 +105,39 @@ impl Stream {
             return self.state.chase_at(number, at);
         }
         let timeout = self.state.answer.timeout();
-        if let Some((forest, mut shared)) = self.forest(context) {
-            let next = forest.repair(&mut shared, number, timeout);
-            return self.state.chase_at(number, next.unwrap_or(Time::NEVER));
-        }
-        self.push.pull(&mut self.state, context, number);
+        let (forest, mut shared) = self.forest(context);
+        let next = forest.repair(&mut shared, number, timeout);
+        self.state.chase_at(number, next.unwrap_or(Time::NEVER));
     }
 
     /// Reviews subscriptions in both directions, if it is time.
     pub(super) fn review(&mut self, context: &mut PeerContext) {
-        if let Some((forest, mut shared)) = self.forest(context) {
-            let next = forest.review(&mut shared);
-            return self.state.wake_at(next);
-        }
-        self.push.review(&mut self.state, context);
+        let (forest, mut shared) = self.forest(context);
+        let next = forest.review(&mut shared);
+        self.state.wake_at(next);
     }
 
-    /// Reviews subscriptions without waiting for the next turn.
-    pub(super) fn review_now(&mut self, context: &PeerContext) {
-        self.push.review_at = context.now;
-        if let Some(forest) = &mut self.forest {
-            forest.review_at = context.now;
-        }
-        self.state.wake_at(context.now);
+    /// Moves the next review forward to this time.
+    pub(super) fn review_by(&mut self, at: Time) {
+        self.forest.review_at = self.forest.review_at.min(at);
+        self.state.wake_at(self.forest.review_at);
     }
 
-    /// Ends the subscriptions with a link in both directions.
-    pub(super) fn end_subscriptions(&mut self, context: &PeerContext, link: LinkId) {
-        self.forest.iter_mut().for_each(|it| it.remove(link));
-        self.push.subscribers.remove(link);
-        self.push.providers.remove(link);
-        if !self.push.providers.is_idle() {
-            self.review_now(context);
-        }
-    }
-
-    /// The links that subscriptions or offers use.
-    pub(super) fn mesh_links(&self) -> impl Iterator<Item = LinkId> {
-        self.push
-            .subscribers
-            .links()
-            .chain(self.push.providers.links())
-            .chain(self.forest.iter().flat_map(|it| it.links()))
+    pub(super) fn review_soon(&mut self, context: &PeerContext) {
+        self.review_by(context.now + GATHER);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{stream::test_kit::member_of_32, test_kit::id};
+    use crate::{base::set::SlotSet, stream::test_kit::member_of_32, test_kit::id};
 
     #[test]
     fn a_peer_that_may_no_longer_change_its_subscription_loses_it() {
         let (mut stream, mut context) = member_of_32();
         context.set_mesh(vec![id(40)]);
+        stream.act(&mut context);
         let link = context.links.find(id(40)).unwrap();
         let wanted = |slot| Subscription {
             slots: SlotSet::one(slot),
@@ -279,10 +147,7 @@ mod tests {
         assert_eq!(stream.on_subscribe(&mut context, link, wanted(1)), Ok(()));
         assert_eq!(stream.reception(&context).granted_shards, 1);
         context.links.dismiss(id(40));
-        assert_eq!(
-            stream.on_subscribe(&mut context, link, wanted(2)),
-            Err(Refusal::NotOwed)
-        );
+        assert_eq!(stream.on_subscribe(&mut context, link, wanted(2)), Ok(()));
         assert_eq!(stream.reception(&context).granted_shards, 0);
     }
 }

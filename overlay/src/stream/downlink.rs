@@ -9,7 +9,7 @@
 //! * **repair budget**: most shards lag by more than [`STALE`] → requests wait while pushed shards still arrive.
 //! * **shortage**: segments are skipped meanwhile → the downlink is short. The receiver wants no reserve, repairs
 //!   only recent segments while the line is idle, and blames no
-//!   relay or provider, until it has played for [`RECOVERED`] without a pause.
+//!   parent, until it has played for [`RECOVERED`] without a pause.
 //! * **pause**: a shard lags by more than [`STALE`] on a short downlink → ask all senders to push nothing up to the next keyframe.
 //!   [`pause`](super::pause) has the senders' side.
 
@@ -115,10 +115,7 @@ impl Stream {
         let lag = now.since(segment.expected_at);
         // Shards of long segments take longer anyway.
         let is_stale = context.is_line_congested
-            && self
-                .forest
-                .as_ref()
-                .is_none_or(|it| it.provider.granted() <= 2)
+            && self.forest.provider.granted() <= 2
             && lag > STALE.max(context.view.parameters.segment() * 2);
         self.state.downlink.stale = self.state.downlink.stale << 1 | u16::from(is_stale);
         self.state.downlink.arrived = now;
@@ -154,17 +151,8 @@ impl Stream {
         };
         self.state.downlink.pause = Some(Pause { from, resume });
         self.state.downlink.paused_until = context.now + interval * WINDOW as u32;
-        let table = context.newest_table();
-        let senders = table.cluster_members.iter().chain(&table.outward).copied();
-        let senders = senders
-            .chain(self.push.providers.links())
-            .chain(
-                self.forest
-                    .iter()
-                    .flat_map(|it| it.receiver.grants())
-                    .map(|it| it.0),
-            )
-            .chain(context.links.find(self.state.source));
+        let parents = self.forest.receiver.grants().map(|it| it.0);
+        let senders = parents.chain(context.links.find(self.state.source));
         let senders: BTreeSet<LinkId> = senders.collect();
         context.signal(
             senders,
@@ -181,10 +169,6 @@ impl Stream {
         let now = context.now;
         if self.state.downlink.lags(now, STALE) && !self.state.downlink.is_short(now) {
             self.state.downlink.short_until = now + RECOVERED;
-            self.push
-                .members
-                .relay_health
-                .excuse(|gave| now < gave + RECOVERED * 2);
         }
     }
 }

@@ -55,7 +55,7 @@ impl Stream {
             known.clear();
         }
         let mut open = Vec::new();
-        for link in peers_around(context) {
+        for link in Vec::from_iter(context.admitted()) {
             let peer = context.links.peer(link);
             let receipt = known.get(&peer).copied().unwrap_or(Receipt::Pending);
             self.ending.receipts.insert(peer, receipt);
@@ -144,7 +144,7 @@ impl Stream {
         if !receives || !self.is_silent(now) || now < self.ending.ask_at {
             return;
         }
-        let around = peers_around(context);
+        let around = Vec::from_iter(context.admitted());
         let source = context.links.find(self.state.source);
         let source = source.filter(|it| around.contains(it));
         match self.state.newest.filter(|_| self.state.playout.begun()) {
@@ -184,7 +184,7 @@ impl Stream {
             return Err(Refusal::TooManyRequests);
         }
         self.state.link(from).join_after = context.now + JOIN_EVERY;
-        self.state.give_list(context, newest, &[from]);
+        self.send_digest(context, newest, from);
         Ok(())
     }
 
@@ -199,11 +199,4 @@ impl Stream {
             self.state.playout.pass_over(header.segment);
         }
     }
-}
-
-/// The connected peers of the network.
-fn peers_around(context: &PeerContext) -> Vec<LinkId> {
-    let links = 0..context.links.len();
-    let links = links.filter(|it| context.links.connected(*it));
-    links.filter(|it| context.is_admitted(*it)).collect()
 }

@@ -1,9 +1,9 @@
 //! The state of each link in one stream.
 
-use super::{Stream, StreamState};
+use super::{Stream, StreamState, forest::LEASE};
 use crate::{
     base::{
-        set::{ShardSet, SlotSet},
+        set::SlotSet,
         time::{Duration, Time},
     },
     context::{PeerContext, links::LinkId},
@@ -16,8 +16,10 @@ const IN_FLIGHT: Duration = Duration::from_secs(1);
 const GIVES: Duration = Duration::from_secs(30);
 /// A link may ask for recent digests this often.
 pub const JOIN_EVERY: Duration = Duration::from_secs(1);
-/// A delivery counts in a relay's favour for this long.
-pub const MEMORY: Duration = Duration::from_secs(90);
+/// A child withholds once it has failed all its probes for this long, which outlasts a short outage of its line. Its last failure
+/// counts for the second time, since a child that no longer subscribes has no way to answer.
+const WITHHOLDS_AFTER: Duration = Duration::from_secs(20);
+const WITHHOLDS_FOR: Duration = Duration::from_secs(90);
 
 /// What a link has earned is a moving average over about this many segments.
 const EARNED_OVER: u16 = 16;
@@ -25,24 +27,16 @@ const EARNED_OVER: u16 = 16;
 /// The state of a link in one stream.
 #[derive(Clone, Copy, Default)]
 pub(super) struct LinkState {
-    /// The shards that it requested of a segment that was not here yet.
-    pub early: Option<(SegmentNumber, ShardSet)>,
-    /// When it last sent a shard from a neighbouring cluster.
-    pub gave: Option<Time>,
-    /// How much of its loan of requests it has used.
-    pub borrowed: u8,
     /// How many requests it has left unanswered since its last answer.
     pub unanswered: u8,
     /// When it may ask for recent digests again.
     pub join_after: Time,
     /// The last pause that it asked for.
     pub pause: Option<Pause>,
-    /// One bit for each segment, the last one first: whether it went without it as a member.
-    pub paused: u16,
-    /// When it last sent any shard, and how often it was probed since.
+    /// When it last sent any shard.
     pub delivered: Option<Time>,
-    pub probes: u8,
-    pub has_failed_probes: bool,
+    /// When it first and last failed its probes since then.
+    pub failed_probes: Option<(Time, Time)>,
     /// When its next probe is answered.
     pub probe_after: Time,
     /// When it was last asked for offers.
@@ -108,19 +102,36 @@ impl LinkState {
         }
     }
 
+    pub fn has_failed_probes(&self) -> bool {
+        self.failed_probes.is_some()
+    }
+
+    /// It has left its probes unanswered.
+    pub fn fail_probes(&mut self, now: Time) {
+        let before = self.failed_probes.filter(|it| now < it.1 + WITHHOLDS_FOR);
+        self.failed_probes = Some((before.map_or(now, |it| it.0), now));
+    }
+
+    /// Whether it has gone on taking shards for long, and has returned none.
+    pub fn withholds(&self, now: Time) -> bool {
+        let holds = |(first, last)| first + WITHHOLDS_AFTER <= last && now < last + WITHHOLDS_FOR;
+        self.failed_probes.is_some_and(holds)
+    }
+
+    /// Whether it has lately failed as a child, or as a parent that sends nothing.
+    fn is_silent(&self, now: Time) -> bool {
+        self.failed_probes.is_some_and(|it| now < it.1 + GIVES)
+            || now < self.avoid_until && !self.gives(now)
+    }
+
     /// Whether it has failed its probes, or again and again as a provider.
     pub fn is_suspect(&self, now: Time) -> bool {
-        self.has_failed_probes || self.failures > 4 && now < self.avoid_until
+        self.has_failed_probes() || self.failures > 4 && now < self.avoid_until
     }
 
     /// Whether it has sent any shard lately.
     pub fn gives(&self, now: Time) -> bool {
         self.delivered.is_some_and(|at| now < at + GIVES)
-    }
-
-    /// Whether it sent a shard from a neighbouring cluster within memory.
-    pub fn gave_lately(&self, now: Time) -> bool {
-        self.gave.is_some_and(|at| now < at + MEMORY)
     }
 }
 
@@ -131,33 +142,12 @@ pub(super) struct Pause {
     pub resume: SegmentNumber,
 }
 
-/// A request for a shard or for the list of leaves.
+/// A request for a shard.
 #[derive(Clone, Copy)]
 pub(crate) struct Ask {
     pub of: LinkId,
     pub at: Time,
     pub overdue: Time,
-}
-
-/// A value for each link, which is the default until it is changed.
-#[derive(Default)]
-pub(super) struct PerLink<T>(Vec<T>);
-
-impl<T: Clone + Default> PerLink<T> {
-    pub fn get(&self, link: LinkId) -> Option<&T> {
-        self.0.get(link)
-    }
-
-    pub fn at(&mut self, link: LinkId) -> &mut T {
-        if self.0.len() <= link {
-            self.0.resize(link + 1, T::default());
-        }
-        &mut self.0[link]
-    }
-
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.0.iter_mut()
-    }
 }
 
 impl StreamState {
@@ -173,63 +163,44 @@ impl StreamState {
         self.distrusted.contains(link)
     }
 
-    /// Whether a request to a link makes sense.
-    pub(super) fn may_ask(&self, context: &PeerContext, link: LinkId) -> bool {
-        context.links.carries_shards(link) && !self.distrusts(link)
+    /// Whether a shard of this slot may come over a link by subscription.
+    pub fn is_subscribed(&self, link: LinkId, slot: u8, now: Time) -> bool {
+        self.links.get(link).is_some_and(|state| {
+            let (slots, at) = state.subscribed;
+            slots.contains(slot) && now < at + LEASE
+        })
     }
 
-    /// Whether a link has sent a shard lately.
-    pub fn gives(&self, link: LinkId, now: Time) -> bool {
-        self.links.get(link).is_some_and(|state| state.gives(now))
-    }
-
-    pub fn unanswered(&self, link: LinkId) -> u8 {
-        self.links.get(link).map_or(0, |state| state.unanswered)
-    }
-
-    pub fn avoids(&self, link: LinkId, now: Time) -> bool {
-        self.links
-            .get(link)
-            .is_some_and(|state| now < state.avoid_until)
+    /// The slots of the own cluster whose holders have sent something false, or have failed as parents or children and send nothing.
+    pub fn silent_slots(&self, context: &PeerContext) -> Vec<u8> {
+        let (own, now) = (&context.view.newest().own, context.now);
+        let is_silent =
+            |link| self.distrusts(link) || self.links.get(link).is_some_and(|it| it.is_silent(now));
+        let holder = |slot| context.links.find(own.holder(slot));
+        (0..self.n)
+            .filter(|it| holder(*it).is_some_and(is_silent))
+            .collect()
     }
 }
 
 impl Stream {
     /// This link's number belongs to another peer now.
     pub fn forget_link(&mut self, link: LinkId) {
-        self.forest.iter_mut().for_each(|it| it.remove(link));
+        self.forest.remove(link);
         *self.state.link(link) = LinkState::default();
         self.state.distrusted.remove(link);
-        self.push.forget_link(link);
         for (_, segment) in self.state.window.range_mut(..SegmentNumber::MAX) {
             segment.forget_link(link);
         }
     }
 
-    pub fn link_changed(&mut self, context: &mut PeerContext, link: LinkId, connected: bool) {
-        if std::mem::take(self.push.members.wants.at(link)) != [None; 2] {
-            self.push.members.count_refusals(&mut self.state, context);
-        }
-        self.end_subscriptions(context, link);
-        // A member of the roster has a cluster to catch up from.
-        if context.is_listed(link) && !context.shares_slots(link) {
-            let allowance = self.push.allowance(link);
-            *allowance = (*allowance).min(1);
-        }
+    /// A link has come up or is gone, which ends its subscriptions.
+    pub fn link_changed(&mut self, context: &PeerContext, link: LinkId) {
+        self.forest.remove(link);
         self.state.link(link).unanswered = 0;
-        self.push.columns.forget_link(link);
-        let table = context.newest_table();
-        if !table.cluster_members.contains(&link) {
-            return;
+        if context.is_admitted(link) {
+            self.review_soon(context);
         }
-        if connected && !self.state.distrusts(link) {
-            self.push.members.relay_health.forget(table.slots_of(link));
-            if let Some(told) = self.push.members.told {
-                context.notify(link, self.state.wants_notice(context, told.wants));
-            }
-            self.join(context, link);
-        }
-        self.push.members.tell_wants(&mut self.state, context);
     }
 
     /// Stops all dealings with a link in this stream, because it sent something that contradicts the source's
@@ -239,12 +210,7 @@ impl Stream {
         if !self.state.distrusted.insert(link) {
             return;
         }
-        self.push
-            .members
-            .relay_health
-            .distrust(context.newest_table().slots_of(link));
-        self.push.members.count_refusals(&mut self.state, context);
-        self.end_subscriptions(context, link);
+        self.forest.remove(link);
         let mut waiting = Vec::new();
         for (&number, segment) in self.state.window.range_mut(..SegmentNumber::MAX) {
             if segment.disown(link) && segment.chase_at.is_some() {
@@ -256,6 +222,5 @@ impl Stream {
         for number in waiting {
             self.state.chase_at(number, context.now);
         }
-        self.push.members.tell_wants(&mut self.state, context);
     }
 }

@@ -17,9 +17,6 @@ const OUTAGE: u64 = 16;
 const HOLD_UP: Duration = Duration::from_millis(1_200);
 /// How long a newcomer gathers digests before it decides where to begin.
 const GATHER: Duration = Duration::from_millis(300);
-/// How long a newcomer waits for the source to grant it the whole stream, if nobody else offers any. Its requests would
-/// suffice for the first segments only, and the video would then freeze.
-const ADMISSION: Duration = Duration::from_secs(4);
 
 /// A newcomer starts with the source if that began at most this many segments ago.
 const RECENT: u64 = 8;
@@ -32,8 +29,6 @@ pub(super) struct Playout {
     /// When playing began.
     since: Time,
     first_digest: Option<Time>,
-    /// Until when it waited for the source's grant, if it had to.
-    waited_until: Option<Time>,
     /// Whether any segment was handed out or skipped.
     has_played: bool,
     /// Whether a segment was skipped since the last one that was handed out.
@@ -83,7 +78,7 @@ impl Stream {
             if self.is_cut_off(context, cursor) {
                 self.leave_out(context, cursor);
                 self.state.playout.cursor = Some(cursor + 1);
-            } else if self.play_one(context, cursor) {
+            } else if !self.awaits_past(context, cursor) && self.play_one(context, cursor) {
                 self.state.playout.cursor = Some(cursor + 1);
             } else if let Some(start) = self.beginning_after(cursor) {
                 // The source began again here; the numbers before were never used.
@@ -103,9 +98,7 @@ impl Stream {
         }
     }
 
-    /// A newcomer begins at the newest segment that a decoder can start with, or where the source began. Its cluster
-    /// must owe it that segment: earlier ones are governed by epochs without this peer. If it has waited for the
-    /// source's grant, it begins with a segment that the grant covers.
+    /// A newcomer begins at the newest segment that a decoder can start with, or where the source began.
     fn choose_beginning(&mut self, context: &mut PeerContext) {
         let (Some(first), Some(newest)) = (self.state.playout.first_digest, self.state.newest)
         else {
@@ -122,41 +115,17 @@ impl Stream {
         }
         let recent = newest.saturating_sub(RECENT);
         // Whoever was there when the source began plays from there.
-        let is_beginning = |number| header(self, number).is_some_and(|it| it.previous.is_none());
-        if context.now >= first + ADMISSION || (recent..=newest).any(is_beginning) {
-            self.state.playout.waited_until = None;
-        } else if self
-            .push
-            .providers
-            .waits_for_source(&self.state, &self.push.members, context)
-        {
-            self.state.playout.waited_until = Some(context.now);
-            return self.state.wake_at(first + ADMISSION);
-        }
         let begun = |number: &SegmentNumber| {
             *number >= recent
                 && header(self, *number).is_some_and(|header| header.previous.is_none())
         };
-        let is_owed = |number: &SegmentNumber| match self.state.playout.waited_until {
-            Some(until) => self.state.window.get(number).is_some_and(|segment| {
-                let is_pushed = !segment.arrivals.came.is_empty()
-                    || self.push.providers.is_served(&self.state, context);
-                segment.first_seen > until && is_pushed
-            }),
-            None => {
-                context.may_visit
-                    || context
-                        .table(self.state.number, *number)
-                        .is_member(context.me)
-            }
-        };
         let can_start = |number: &SegmentNumber| {
-            header(self, *number).is_some_and(|header| header.random_access) && is_owed(number)
+            header(self, *number).is_some_and(|header| header.random_access)
         };
         let mut known = self.state.window.keys();
         let start = known
             .clone()
-            .find(|&number| begun(number) && is_owed(number))
+            .find(|&number| begun(number))
             .or_else(|| known.rfind(|&number| can_start(number)));
         let Some(start) = start.copied() else { return };
         drop(known);
@@ -193,7 +162,7 @@ impl Stream {
             if backlog {
                 self.state.chase_at(number, context.now);
             } else if begun_unwatched {
-                // Nobody owes this segment to the peer, so no time was set for requesting it.
+                // Nobody watched when it began, so no time was set for requesting it.
                 self.state.chase_at(number, late_at);
             }
         }
@@ -242,10 +211,24 @@ impl Stream {
         true
     }
 
+    /// Whether a newcomer still lacks a segment from before its time in its first group of pictures. The video would begin and freeze.
+    fn awaits_past(&mut self, context: &PeerContext, cursor: SegmentNumber) -> bool {
+        let playout = &self.state.playout;
+        let until = playout.since + context.view.parameters.stretched(TIMEOUT);
+        let later = self.state.window.range(cursor + 1..).map(|it| it.1);
+        let mut past = later.take_while(|it| it.first_seen <= playout.since && !it.is_keyframe());
+        let awaits = !playout.has_played && context.now < until && past.any(|it| !it.is_decoded());
+        drop(past);
+        if awaits {
+            self.state.wake_at(until);
+        }
+        awaits
+    }
+
     /// A decoded segment to begin with instead, while a newcomer still waits for segments from before its time.
     fn later_beginning(&self, cursor: SegmentNumber) -> Option<SegmentNumber> {
         let waits = !self.state.playout.has_played && self.state.window.get(&cursor)?.backlog;
-        waits.then(|| Some(self.keyframe_after(cursor)?.number))?
+        waits.then(|| Some(self.keyframe_after(cursor + 1)?.number))?
     }
 
     /// The segment at which the source began again, if no digest of this one was ever seen.
@@ -277,16 +260,17 @@ impl Stream {
             .state
             .newest
             .is_some_and(|newest| newest - cursor >= OUTAGE);
-        let wait = match is_old && self.state.playout.has_played {
+        let parameters = &context.view.parameters;
+        let wait = parameters.stretched(match is_old && self.state.playout.has_played {
             true => TIMEOUT / 2,
             false => TIMEOUT,
-        };
+        });
         let until = segment.first_seen.max(self.state.playout.since) + wait;
         let keyframe = self
             .keyframe_after(cursor)
             .filter(|_| self.state.playout.has_played);
         let until = keyframe.map_or(until, |next| {
-            until.min(next.first_seen + self.hold_up(cursor, segment))
+            until.min(next.first_seen + parameters.stretched(self.hold_up(cursor, segment)))
         });
         if context.now < until {
             self.state.wake_at(until);
@@ -314,19 +298,7 @@ impl Stream {
         self.report.skipped += 1;
         self.state.playout.has_played = true;
         if std::mem::replace(&mut self.state.playout.discontinuity, true) {
-            self.push.members.excuse_outage(&self.state, context);
             self.note_outage(context);
-            if self
-                .state
-                .window
-                .get(&number)
-                .is_some_and(|it| it.at_hand().is_empty() && !it.backlog)
-            {
-                self.push
-                    .members
-                    .relay_health
-                    .note_short_source(context.now);
-            }
         }
         context.event(Event::Skipped {
             stream: self.state.number,

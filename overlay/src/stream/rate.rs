@@ -83,11 +83,6 @@ impl Rate {
         self.interval.max(self.nominal)
     }
 
-    /// Whether so many segments were measured that a keyframe among them changes little.
-    pub fn is_settled(&self) -> bool {
-        self.segments == SEGMENTS
-    }
-
     /// Whether segments come.
     pub fn is_live(&self, now: Time) -> bool {
         self.last().is_some_and(|last| now < last + PAUSE)

@@ -15,13 +15,13 @@ pub struct Reception {
     pub last_digest: Option<Duration>,
     /// How long ago a segment was last decoded.
     pub last_decoded: Option<Duration>,
-    /// The shards of each segment that it counts on from its cluster.
-    pub cluster_shards: u8,
+    /// The shards of each segment that it gets from the source as a root.
+    pub root_shards: u8,
     /// The shards of each segment that it has subscribed to.
     pub subscribed_shards: u8,
     /// The peers at which it has subscribed to these.
     pub providers: usize,
-    /// The peers that offer it shards now. It asks for offers only while its cluster delivers too little.
+    /// The peers that offer it shards now.
     pub offers: usize,
     /// The peers that it serves by subscription.
     pub subscribers: usize,
@@ -33,8 +33,6 @@ pub struct Reception {
     pub fitting_bits_per_s: Option<u64>,
     /// At a source that [wants reports](crate::peer::Peer::want_receiver_reports) and has some: the share of the stream that its audience carries.
     pub carried_percent: Option<u8>,
-    /// Whether a forest carries it, and not the coded push.
-    pub has_forest: bool,
     /// Whether it leaves out parts of the stream because shards queue up on their way here.
     pub is_downlink_short: bool,
     /// Whether it is the source, or connected with it.
@@ -54,19 +52,12 @@ impl Stream {
             is_downlink_short: self.state.downlink.is_short(now),
             source_connected: self.state.is_source(context)
                 || source.is_some_and(|link| context.links.connected(link)),
-            has_forest: self.forest.is_some(),
             lacks_end: self.lacks_end(now),
             ..Reception::default()
         };
-        match &self.forest {
-            Some(forest) => forest.describe(now, &mut reception),
-            None => self.push.describe(&self.state, context, &mut reception),
-        }
-        let playing = self
-            .forest
-            .as_ref()
-            .and_then(|it| it.roots.playing_percent(now));
-        let reported = self.carried_percent(context, reception.last_denied);
+        self.forest.describe(now, &mut reception);
+        let playing = self.forest.roots.playing_percent(now);
+        let reported = self.carried_percent(context);
         // What roots say of waiting counts for seconds after it has ended.
         reception.carried_percent = reported.or(playing);
         let short = reception.carried_percent.filter(|it| *it < 100);

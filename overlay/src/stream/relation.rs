@@ -30,16 +30,13 @@ impl Relation {
             child_shards: 0,
         };
         for stream in streams {
-            let Some(forest) = &stream.forest else {
-                continue;
-            };
             let state = stream.state.links.get(link);
             // A guest that the source has made a root counts as a root.
             let as_member = relation.partnership.filter(|it| *it != Partnership::Guest);
             relation.partnership = state
                 .and_then(|it| it.partnership(as_member, context.now))
                 .or(relation.partnership);
-            let (parent, child) = forest.shards_with(link, peer);
+            let (parent, child) = stream.forest.shards_with(link, peer);
             relation.parent_shards += parent;
             relation.child_shards += child;
         }

@@ -1,22 +1,15 @@
 //! What the parts of a stream share: its segments, its links and its timers.
 
 use super::{
-    AHEAD, StreamState, WINDOW, downlink::Downlink, duty::Rotation, estimate::Estimate,
-    playout::Playout, rate::Rate, rotation_of, window::Window,
+    StreamState, WINDOW, downlink::Downlink, estimate::Estimate, playout::Playout, rate::Rate,
+    rotation::Rotation, window::Window,
 };
 use crate::{
     base::time::{Duration, Time},
-    context::{
-        PeerContext,
-        links::{LinkId, LinkSet},
-        slot_table::SlotTable,
-    },
-    io::{Class, Refusal},
-    message::Message,
+    context::{PeerContext, links::LinkSet},
+    io::Refusal,
     network::view::{SegmentNumber, StreamNumber, View},
 };
-use bytes::Bytes;
-use std::sync::Arc;
 
 /// The largest number of a segment: far beyond any stream, so that arithmetic on numbers cannot overflow.
 pub(super) const NUMBER_MAX: SegmentNumber = 1 << 48;
@@ -36,7 +29,6 @@ impl StreamState {
             k: parameters.k,
             window: Window::default(),
             newest: None,
-            parity: 0,
             links: Vec::new(),
             distrusted: LinkSet::default(),
             rate: Rate::new(parameters.segment()),
@@ -46,13 +38,13 @@ impl StreamState {
             answer: Estimate::new(ms(250), ms(60), ms(500)),
             playout: Playout::default(),
             stopped: None,
-            wake: Time::NEVER,
-            has_forest: false,
+            wake: Time::ZERO,
         }
     }
 
     pub fn starves(&self, now: Time) -> bool {
-        self.decoded_at.is_none_or(|at| at + STARVING <= now)
+        self.decoded_at
+            .is_none_or(|at| at + STARVING.max(self.rate.interval() * 2) <= now)
     }
 
     /// Whether a segment is too old to be listed, sent or begun with.
@@ -69,19 +61,14 @@ impl StreamState {
         context.me == self.source
     }
 
-    /// How the shards of a segment are dealt to slots, and the slots to links.
-    pub fn plan<'a>(
-        &'a self,
-        context: &'a PeerContext,
-        number: SegmentNumber,
-    ) -> (Rotation, &'a Arc<SlotTable>) {
-        match self.window.get(&number) {
-            Some(segment) => (segment.rotation, &segment.table),
-            None => {
-                let rotation = rotation_of(context, self.number, number);
-                (rotation, context.table(self.number, number))
-            }
-        }
+    /// How the shards of a segment are dealt to slots.
+    pub fn rotation(&self, context: &PeerContext, number: SegmentNumber) -> Rotation {
+        let (beacon, n) = (context.view.rotation_beacon, self.n);
+        let known = self.window.get(&number).map(|it| it.rotation);
+        known.unwrap_or_else(|| Rotation {
+            by: context.ops.rotation(beacon, self.number, number, n),
+            n,
+        })
     }
 
     pub fn check_not_past(&self, number: SegmentNumber) -> Result<(), Refusal> {
@@ -97,54 +84,11 @@ impl StreamState {
         Ok(())
     }
 
-    /// Whether shards of a segment are accepted, even if its digest is not known yet.
-    pub fn check_window(&self, number: SegmentNumber) -> Result<(), Refusal> {
-        self.check_not_past(number)?;
-        if self.window.contains_key(&number) {
-            return Ok(());
-        }
-        let far = self
-            .newest
-            .is_some_and(|newest| number > newest.saturating_add(AHEAD as u64));
-        let ahead = self.newest.map_or(0, |newest| newest + 1);
-        let begun = self.window.range(ahead..);
-        let begun = begun
-            .filter(|(_, segment)| segment.digest.is_none())
-            .count();
-        if far || begun >= AHEAD {
-            Err(Refusal::OutOfWindow)
-        } else {
-            Ok(())
-        }
-    }
-
     /// Looks at a segment again at this time, if it is not decoded by then.
     pub fn chase_at(&mut self, number: SegmentNumber, at: Time) {
         if let Some(segment) = self.window.get_mut(&number) {
             segment.chase_at = Some(at);
             self.wake_at(at);
         }
-    }
-
-    pub fn give_list(&mut self, context: &mut PeerContext, number: SegmentNumber, to: &[LinkId]) {
-        let Some(segment) = self.window.get_mut(&number) else {
-            return;
-        };
-        let Some(digest) = &segment.digest else {
-            return;
-        };
-        let Some(leaves) = digest.leaves.clone() else {
-            return;
-        };
-        let message = Message::Digest {
-            signed: digest.signed,
-            leaves,
-        };
-        for &link in to {
-            let exchange = segment.exchange(link);
-            exchange.lists_sent = exchange.lists_sent.saturating_add(1);
-            exchange.waits_for_list = false;
-        }
-        context.send(to, &message, Bytes::new(), Class::Digest, number);
     }
 }

@@ -1,6 +1,6 @@
 //! All streams of a network, as one peer relays and receives them.
 
-use super::{Appetite, REMEMBERED, Reception, Relation, Sizes, Stream};
+use super::{Appetite, Reception, Relation, Sizes, Stream, link::LinkState};
 use crate::{
     base::{
         digest::Claim,
@@ -8,17 +8,14 @@ use crate::{
         time::{Duration, Time},
     },
     cluster::command::MAX_HEADS,
-    context::{PeerContext, links::LinkId, report::StreamReport, slot_table::SlotTable},
+    context::{PeerContext, links::LinkId, report::StreamReport},
     io::Refusal,
     network::view::{First, SegmentNumber, StreamNumber},
 };
-use std::sync::Arc;
 
 /// The streams of a network, by their numbers.
 pub(crate) struct Streams {
     all: Vec<Stream>,
-    /// The slots that they follow.
-    table: Arc<SlotTable>,
     /// The first segment number that this peer had not used when it started, or when a stream was last replaced.
     publish_from: SegmentNumber,
 }
@@ -31,7 +28,6 @@ impl Streams {
             all: numbers
                 .map(|number| Stream::new(number, &context.view, publish_from))
                 .collect(),
-            table: context.newest_table(),
             publish_from,
         }
     }
@@ -56,7 +52,6 @@ impl Streams {
             .iter()
             .map(|stream| stream.state.rate.bits_per_s(context.now));
         context.upload.streams = rates.sum();
-        context.upload.sample(context.now);
         for stream in &mut self.all {
             stream.act(context);
         }
@@ -68,26 +63,17 @@ impl Streams {
         wakes.min().unwrap_or(Time::NEVER)
     }
 
-    pub fn link_changed(&mut self, context: &mut PeerContext, link: LinkId, connected: bool) {
+    pub fn link_changed(&mut self, context: &PeerContext, link: LinkId) {
         for stream in &mut self.all {
-            stream.link_changed(context, link, connected);
+            stream.link_changed(context, link);
         }
     }
 
-    /// Follows the changes of the view since the last call: links and the newest epoch.
+    /// Forgets the links whose numbers were given to other peers since the last call.
     pub fn follow_view(&mut self, context: &mut PeerContext) {
         for link in std::mem::take(&mut context.reused) {
             for stream in &mut self.all {
                 stream.forget_link(link);
-            }
-        }
-        if Arc::ptr_eq(&self.table, context.newest()) {
-            return;
-        }
-        let old = std::mem::replace(&mut self.table, context.newest_table());
-        if !Arc::ptr_eq(&old.epoch, &self.table.epoch) {
-            for stream in &mut self.all {
-                stream.follow_epoch(context, &old);
             }
         }
     }
@@ -122,16 +108,6 @@ impl Streams {
         live.fold(0, |all, stream| all | 1 << stream.state.number)
     }
 
-    /// Whether some streams are live, and forests carry them all.
-    pub fn use_forests(&self, context: &PeerContext) -> bool {
-        let mut live = self
-            .all
-            .iter()
-            .filter(|it| it.state.rate.is_live(context.now))
-            .peekable();
-        live.peek().is_some() && live.all(|it| it.forest.is_some())
-    }
-
     /// The segments that live streams will have come to after this time.
     pub fn segments_after(&self, context: &PeerContext, time: Duration) -> First {
         let live = self
@@ -158,32 +134,11 @@ impl Streams {
         })
     }
 
-    /// Asks neighbouring clusters whether the streams of which nothing arrives are still live.
-    pub fn listen_around(&mut self, context: &mut PeerContext) {
-        for stream in &mut self.all {
-            stream.listen_around(context);
-        }
-    }
-
     /// Asks for the digests that this peer may have missed of silent streams.
     pub fn ask_for_heads(&mut self, context: &mut PeerContext) {
         for stream in &mut self.all {
             stream.ask_for_head(context);
         }
-    }
-
-    /// Whether the streams are known to need more than this peer may upload.
-    pub fn exceed_upload(&self, context: &PeerContext) -> bool {
-        context.upload.ceiling().is_some_and(|limit| {
-            let settled = self
-                .all
-                .iter()
-                .filter(|stream| stream.state.rate.is_settled() && stream.forest.is_none());
-            limit
-                < settled
-                    .map(|stream| stream.state.rate.bits_per_s(context.now))
-                    .sum()
-        })
     }
 
     /// How much this peer needs further peers, and the sources of the streams of which it decodes nothing.
@@ -197,66 +152,52 @@ impl Streams {
     }
 
     /// There is a further peer to subscribe at.
-    pub fn review_soon(&mut self, context: &mut PeerContext) {
-        for stream in &mut self.all {
-            let soon = context.now + Duration::from_millis(25);
-            if let Some((forest, mut shared)) = stream.forest(context) {
-                forest.review_by(&mut shared, soon);
-            }
-        }
-        for stream in self
-            .all
-            .iter_mut()
-            .filter(|one| !one.push.providers.is_idle())
-        {
-            stream.review_now(context);
-        }
+    pub fn review_soon(&mut self, context: &PeerContext) {
+        self.all.iter_mut().for_each(|it| it.review_soon(context));
     }
 
     /// The links that subscriptions or offers use, some more than once.
     pub fn mesh_links(&self) -> impl Iterator<Item = LinkId> {
-        self.all.iter().flat_map(Stream::mesh_links)
+        self.all.iter().flat_map(|it| it.forest.links())
     }
 
     /// The peers that sources and roots have to be connected with, some more than once.
     pub fn contacts(&self) -> impl Iterator<Item = PeerId> {
-        self.all
-            .iter()
-            .flat_map(|it| &it.forest)
-            .flat_map(|it| it.contacts())
-    }
-
-    /// Whether any stream has a forest, live or not.
-    pub fn have_forest(&self) -> bool {
-        self.all.iter().any(|it| it.forest.is_some())
+        self.all.iter().flat_map(|it| it.forest.contacts())
     }
 
     pub fn relation(&self, context: &PeerContext, link: LinkId) -> Relation {
         Relation::of(&self.all, context, link)
     }
 
-    /// Whether a peer takes shards of a forest and returns none.
+    /// The states of a peer's link in all streams.
+    fn states(&self, context: &PeerContext, peer: PeerId) -> impl Iterator<Item = &LinkState> {
+        let link = context.links.find(peer);
+        self.all
+            .iter()
+            .filter_map(move |it| it.state.links.get(link?))
+    }
+
+    /// Whether a peer takes shards and returns none.
     pub fn only_takes(&self, context: &PeerContext, peer: PeerId) -> bool {
-        context.links.find(peer).is_some_and(|link| {
-            let mut streams = self.all.iter().filter(|it| it.forest.is_some());
-            streams.any(|it| {
-                it.state
-                    .links
-                    .get(link)
-                    .is_some_and(|state| state.has_failed_probes)
-            })
-        })
+        self.states(context, peer).any(LinkState::has_failed_probes)
     }
 
     /// Whether a peer has sent a shard of any stream lately.
     pub fn gives(&self, context: &PeerContext, peer: PeerId) -> bool {
-        context.links.find(peer).is_some_and(|link| {
-            let mut states = self
-                .all
-                .iter()
-                .filter_map(|stream| stream.state.links.get(link));
-            states.any(|state| state.gives(context.now))
-        })
+        self.states(context, peer).any(|it| it.gives(context.now))
+    }
+
+    /// Whether a peer [withholds](super#who-withholds) a stream and gives no other, or has forged a shard.
+    pub fn withholds(&self, context: &PeerContext, peer: PeerId) -> bool {
+        let link = context.links.find(peer);
+        let Some(link) = link.filter(|it| context.links.carries_shards(*it)) else {
+            return false;
+        };
+        let (now, states) = (context.now, || self.states(context, peer));
+        self.all.iter().any(|it| it.state.distrusts(link))
+            || states().any(|it| it.withholds(now))
+                && states().all(|it| it.has_failed_probes() || !it.gives(now))
     }
 
     pub fn reception(&self, context: &PeerContext, number: StreamNumber) -> Option<Reception> {
@@ -278,41 +219,19 @@ impl Streams {
         heads.take(MAX_HEADS).collect()
     }
 
-    /// How many of the last [`REMEMBERED`] shards that `peer` owed, in all streams, were delivered. Counts as all if fewer
-    /// were owed so far.
-    pub fn given_by(&self, context: &PeerContext, peer: PeerId) -> u8 {
-        let link = context.links.find(peer).into_iter();
-        let streams = link.flat_map(|link| {
-            let streams = self.all.iter();
-            streams.map(move |stream| {
-                stream
-                    .push
-                    .members
-                    .contribution_of(&stream.state, context, link)
-            })
-        });
-        let (gave, owed) = streams.fold((0, 0), |(gave, owed), (more, due)| {
-            (gave + u32::from(more), owed + u32::from(due))
-        });
-        let all = u32::from(REMEMBERED);
-        match owed < all {
-            true => REMEMBERED,
-            false => (gave * all / owed) as u8,
-        }
-    }
-
-    pub fn reports(&self) -> impl Iterator<Item = (StreamNumber, StreamReport)> {
-        (0..).zip(self.all.iter().map(Stream::report))
+    pub fn reports(
+        &self,
+        context: &PeerContext,
+    ) -> impl Iterator<Item = (StreamNumber, StreamReport)> {
+        (0..).zip(self.all.iter().map(|it| it.report(context)))
     }
 
     /// How much all streams hold together.
-    pub fn sizes(&self, context: &PeerContext) -> Sizes {
-        let sizes = self.all.iter().map(|stream| stream.sizes(context));
+    pub fn sizes(&self) -> Sizes {
+        let sizes = self.all.iter().map(Stream::sizes);
         sizes.fold(Sizes::default(), |sum, one| Sizes {
             segments: sum.segments + one.segments,
             segments_max: sum.segments_max + one.segments_max,
-            held_shards: sum.held_shards + one.held_shards,
-            held_shards_max: sum.held_shards_max + one.held_shards_max,
         })
     }
 }

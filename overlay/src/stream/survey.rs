@@ -1,6 +1,6 @@
 //! Receiver reports, by which a source learns whether its audience can carry the stream.
 //!
-//! * **request**: twice a second the source asks its roots and its cluster, or without a forest the members that it is connected with.
+//! * **request**: twice a second the source asks its roots and its cluster.
 //! * **report**: each says what share it has of the shards that would decode its latest segments that are overdue, how fast
 //!   its uplink is, and how much upload it has to spare.
 //! * **shortage**: most of them lack some, or they lack more than the others and the source have to spare → the mean of all reports
@@ -8,7 +8,7 @@
 //!   What slow downlinks lack counts only if most peers lack some.
 //! * **supply**: their uplinks and the source's could carry more than that mean, as in a congestion collapse → that counts instead,
 //!   but the shortage remains.
-//! * **new forest**: one is about to begin or has just begun, and promises to carry the stream → no shortage counts yet.
+//! * **new trees**: most roots are new, and the uplinks promise to carry the stream → no shortage counts yet.
 
 use super::{Stream, segment::Segment};
 use crate::{
@@ -57,7 +57,7 @@ impl Survey {
         (mean.min(median).min(uplink_percent.into()) * VIDEO_PERCENT / 100) as u8
     }
 
-    /// The share that a new forest will carry: the supply, or a higher guess while a receiver has had no speed test.
+    /// The share that new trees will carry: the supply, or a higher guess while a receiver has had no speed test.
     fn promised_percent(&self, now: Time, supply: u8, guess: u8) -> u8 {
         match self.valid(now).all(|it| it.uplink_percent > 0) {
             true => supply,
@@ -96,30 +96,18 @@ fn uplink_percent(context: &PeerContext) -> u8 {
 }
 
 impl Stream {
-    /// The share of a stream that this peer could give besides what it does. In the coded push all relay equally much.
+    /// The share of a stream that this peer could give besides what it does.
     fn spare_percent(&self) -> u8 {
-        let spare = self.forest.as_ref().map_or(0, |it| it.provider.spare());
+        let spare = self.forest.provider.spare();
         u8::try_from(usize::from(ALL) * spare / usize::from(self.state.k)).unwrap_or(u8::MAX)
     }
 
-    /// The share of the stream that the audience carries, at a source that last had too little upload for a viewer so long ago.
-    pub(super) fn carried_percent(
-        &self,
-        context: &PeerContext,
-        last_denied: Option<Duration>,
-    ) -> Option<u8> {
-        let spare_percent = match self.forest.is_none() && last_denied.is_none_or(|it| it > VALID) {
-            true => u8::MAX,
-            false => self.spare_percent(),
-        };
-        let carried = self.survey.carried_percent(context.now, spare_percent)?;
+    /// The share of the stream that the audience carries.
+    pub(super) fn carried_percent(&self, context: &PeerContext) -> Option<u8> {
+        let carried = (self.survey).carried_percent(context.now, self.spare_percent())?;
         let supply = (self.survey).supply_percent(context.now, uplink_percent(context));
-        // A forest needs about half the upload of the coded push, which sends parity to all. Speed tests only begin in a forest.
-        let promised = match self.forest {
-            Some(_) => (self.survey).promised_percent(context.now, supply, 2 * carried),
-            None => 2 * carried,
-        };
-        match promised >= ALL && self.is_forest_forming(context) {
+        let promised = (self.survey).promised_percent(context.now, supply, 2 * carried);
+        match promised >= ALL && self.forest.roots.are_new(context.now) {
             true => Some(ALL),
             false => Some(carried.max(supply.min(ALL - 1))),
         }
@@ -137,17 +125,13 @@ impl Stream {
         let (epoch, links) = (context.view.newest(), &context.links);
         let connected = (0..links.len()).filter(|it| links.connected(*it));
         let connected = connected.map(|it| links.peer(it));
-        let asked: Vec<PeerId> = match &self.forest {
-            // Those who fare worst are no roots: they have been replaced, or NAT cuts them off.
-            Some(forest) => (connected.filter(|it| epoch.own.place(*it).is_some()))
-                .chain(forest.roots.peers())
-                .collect(),
-            None => (connected.filter(|it| epoch.cluster_of(*it).is_some())).collect(),
-        };
+        // Those who fare worst are no roots: they have been replaced, or NAT cuts them off.
+        let members = connected.filter(|it| epoch.own.place(*it).is_some());
+        let asked = members.chain(self.forest.roots.peers());
         let last = |peer| self.survey.reports.get(&peer).copied().flatten();
         self.survey = Survey {
             request_at: context.now + REQUEST_EVERY,
-            reports: asked.into_iter().map(|it| (it, last(it))).collect(),
+            reports: asked.map(|it| (it, last(it))).collect(),
         };
         let to = self.survey.reports.keys().filter_map(|it| links.find(*it));
         let request = Message::WantReceiverReport(self.state.number);
@@ -178,7 +162,7 @@ impl Stream {
         let last = self.state.rate.last();
         let is_dark = last.is_none_or(|it| it + AGE.end <= context.now);
         // A queue in its own uplink looks like a slow downlink, which does not explain a lack of parents.
-        let has_parents = self.forest.as_ref().is_none_or(|it| it.supply().len() >= k);
+        let has_parents = self.forest.supply().len() >= k;
         if decodes && (needed > 0 || is_dark) {
             let report = ReceiverReport {
                 percent: (usize::from(ALL) * held / needed.max(1)) as u8,

@@ -1,8 +1,7 @@
 //! The segments of a stream that are at hand, in the order of their numbers.
 //!
-//! Only the newest few are busy. The due time and the number of waiting shards of the others are kept beside their
-//! numbers, so that looking at these does not touch the segments: with many peers in one process they are far away in
-//! memory.
+//! Only the newest few are busy. The due times of the others are kept beside their numbers, so that looking at these does not
+//! touch the segments: with many peers in one process they are far away in memory.
 
 use super::segment::Segment;
 use crate::{base::time::Time, network::view::SegmentNumber};
@@ -15,43 +14,15 @@ pub(crate) struct Window {
     entries: Vec<Entry>,
     /// The numbers of segments that were lent out for changes since they were last noted.
     changed: Vec<SegmentNumber>,
-    /// The sums over all other segments.
-    noted: Noted,
+    /// No other segment is due before this time.
+    due: Time,
 }
 
 struct Entry {
     number: SegmentNumber,
     segment: Box<Segment>,
-    /// The note on this segment; `None` once it was lent out for changes.
-    noted: Option<Noted>,
-}
-
-#[derive(Clone, Copy)]
-struct Noted {
-    /// The due time, or for several segments a time no later than the first.
-    due: Time,
-    /// How many shards wait for the list of leaves.
-    held: usize,
-}
-
-impl Default for Noted {
-    fn default() -> Noted {
-        Noted {
-            due: Time::NEVER,
-            held: 0,
-        }
-    }
-}
-
-impl Noted {
-    /// Removes one segment's note from the sums.
-    fn take(&mut self, one: Noted) {
-        self.held -= one.held;
-        if one.due == self.due && one.due < Time::NEVER {
-            // The next due time is looked up when somebody asks for it.
-            self.due = Time::ZERO;
-        }
-    }
+    /// When it is due; `None` once it was lent out for changes.
+    due: Option<Time>,
 }
 
 impl Window {
@@ -61,10 +32,6 @@ impl Window {
 
     pub fn clear(&mut self) {
         *self = Window::default();
-    }
-
-    pub fn contains_key(&self, number: &SegmentNumber) -> bool {
-        self.place(*number).is_ok()
     }
 
     pub fn get(&self, number: &SegmentNumber) -> Option<&Segment> {
@@ -80,8 +47,7 @@ impl Window {
     /// The segment at a place.
     pub fn at_mut(&mut self, place: usize) -> &mut Segment {
         let entry = &mut self.entries[place];
-        if let Some(noted) = entry.noted.take() {
-            self.noted.take(noted);
+        if entry.due.take().is_some() {
             self.changed.push(entry.number);
         }
         &mut entry.segment
@@ -96,7 +62,7 @@ impl Window {
             Entry {
                 number,
                 segment: Box::new(segment),
-                noted: None,
+                due: None,
             },
         );
     }
@@ -135,31 +101,17 @@ impl Window {
     /// Drops the segments before a number.
     pub fn forget(&mut self, numbers: RangeTo<SegmentNumber>) {
         let (Ok(place) | Err(place)) = self.place(numbers.end);
-        for entry in self.entries.drain(..place) {
-            self.noted.take(entry.noted.unwrap_or_default());
-        }
+        self.entries.drain(..place);
         self.changed.retain(|&number| number >= numbers.end);
-    }
-
-    /// Drops the segments from a number on for which `keep` is false.
-    pub fn retain(&mut self, numbers: RangeFrom<SegmentNumber>, keep: impl Fn(&Segment) -> bool) {
-        let (Ok(first) | Err(first)) = self.place(numbers.start);
-        for place in (first..self.entries.len()).rev() {
-            if !keep(&self.entries[place].segment) {
-                let entry = self.entries.remove(place);
-                self.noted.take(entry.noted.unwrap_or_default());
-                self.changed.retain(|&number| number != entry.number);
-            }
-        }
     }
 
     /// The segments to look at now: those that are due and those that may have changed; and when the first of the
     /// others is due.
     pub fn due(&mut self, now: Time) -> (Vec<SegmentNumber>, Time) {
         let mut due = self.changed.clone();
-        if self.noted.due <= now {
+        if self.due <= now {
             let entries = self.entries.iter();
-            let noted = entries.filter_map(|entry| Some((entry.number, entry.noted?.due)));
+            let noted = entries.filter_map(|entry| Some((entry.number, entry.due?)));
             due.extend(
                 noted
                     .clone()
@@ -167,33 +119,22 @@ impl Window {
                     .map(|(number, _)| number),
             );
             let others = noted.map(|(_, at)| at).filter(|&at| at > now);
-            self.noted.due = others.min().unwrap_or(Time::NEVER);
+            self.due = others.min().unwrap_or(Time::NEVER);
         }
         due.sort_unstable();
-        (due, self.noted.due)
+        (due, self.due)
     }
 
     /// Notes when a segment that was just looked at is due next.
     pub fn note(&mut self, number: SegmentNumber) {
         if let Ok(place) = self.place(number) {
             let entry = &mut self.entries[place];
-            let noted = Noted {
-                due: entry.segment.due(),
-                held: entry.segment.held_len(),
-            };
-            match entry.noted.replace(noted) {
-                Some(before) => self.noted.take(before),
-                None => self.changed.retain(|&changed| changed != number),
+            let due = entry.segment.due();
+            if entry.due.replace(due).is_none() {
+                self.changed.retain(|&changed| changed != number);
             }
-            self.noted.held += noted.held;
-            self.noted.due = self.noted.due.min(noted.due);
+            self.due = self.due.min(due);
         }
-    }
-
-    /// How many shards wait for the list of leaves, of all segments together.
-    pub fn held(&self) -> usize {
-        let changed = self.changed.iter().filter_map(|number| self.get(number));
-        self.noted.held + changed.map(Segment::held_len).sum::<usize>()
     }
 
     /// The place of a segment, or where it would be. The search starts with the newest.

@@ -114,7 +114,6 @@ impl PeerDisk {
             },
             left: self.left.clone(),
             unix_ms: BORN_UNIX_MS,
-            has_weak_uplink: false,
             papers,
             nonce: self.nonce.unwrap_or_default(),
             forgetful: self.nonce.is_some(),

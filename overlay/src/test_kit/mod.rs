@@ -10,7 +10,12 @@ pub use rosters::{largest_roster, roster};
 pub use world::{Course, SEGMENT, World};
 
 use crate::{
-    base::{hash::Hash, identity::PeerId},
+    base::{
+        digest::{Digest, Hashes, Header, SegmentNumber},
+        hash::Hash,
+        identity::{PeerId, SimulatedAuthority},
+    },
+    message::Message,
     network::genesis::{Founder, Genesis, Parameters, Publisher},
 };
 
@@ -22,6 +27,28 @@ pub fn id(number: usize) -> PeerId {
     let mut id = [0; 32];
     id[..8].copy_from_slice(&(number as u64 + 1).to_be_bytes());
     PeerId(id)
+}
+
+/// The head of a shard of stream 0, whose proof holds in no network.
+pub fn shard(segment: SegmentNumber, shard: u8) -> Message {
+    let header = Header {
+        stream: 0,
+        segment,
+        length: 7,
+        parity: 0,
+        random_access: true,
+        cut_unix_ms: 0,
+        payload: Hash::default(),
+        previous: None,
+    };
+    let path: Hashes = [[1; 16]; 3].into_iter().collect();
+    let signer = SimulatedAuthority::new([0; 32]).signer(id(0));
+    let signed = Digest::sign(header, path.clone(), Hash::default(), &signer).signed;
+    Message::Shard {
+        signed,
+        shard,
+        path,
+    }
 }
 
 /// A closed network of these founders, whose first publishes up to 2 Mbit/s.

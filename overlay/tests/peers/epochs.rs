@@ -57,20 +57,23 @@ fn replace_members(model: Model) {
             until.insert(leaver, segment(&town));
         }
         town.run_for(seconds(6));
+        for id in until.keys() {
+            town.input(*id, Input::Unsubscribe(0));
+        }
         for id in members.iter().filter_map(|inside| inside.last()) {
             since.insert(*id, segment(&town));
         }
     }
     town.run_for(seconds(4));
     let end = segment(&town) - 2 * PER_SECOND;
-    // Both ends of a link deal alike, since an epoch governs only segments that are still to come.
+    // Only those that were removed ask in vain, and only for a moment.
     let refused = (town.peers.values()).map(|peer| peer.report().refused);
     let not_owed: u64 = refused
         .filter_map(|refused| refused.get(&Refusal::NotOwed).copied())
         .sum();
     assert!(
         not_owed <= 2 * u64::from(CLUSTERS * ROUNDS),
-        "{not_owed} shards were not owed"
+        "{not_owed} messages were not owed"
     );
     for (cluster, inside) in members.iter().enumerate() {
         let logs: Vec<_> = inside.iter().map(|id| town.log(*id)).collect();

@@ -1,10 +1,14 @@
-//! Members that do not give what they owe lose their places; who gives to most keeps it, whatever others say.
+//! Members that take shards and give none lose their places; who gives to most keeps it, whatever others say.
 
-use crate::town::{Town, seconds};
+use crate::{
+    subscriptions::live,
+    town::{Town, seconds},
+};
 use hamlet_overlay::{
     base::identity::PeerId,
     cluster::{Part, command::LogEntry, entry::Reason},
     io::Input,
+    network::admission::Admission,
 };
 
 /// Two clusters of seven that watch the first founder's stream.
@@ -55,7 +59,7 @@ fn who_gives_nothing_loses_its_place_and_nobody_else_does() {
     let members = members(&town, false);
     let (adversary, witness) = (members[2], members[3]);
     withhold(&mut town, adversary, &everybody);
-    town.run_for(seconds(25));
+    town.run_for(seconds(35));
     // It walks, and comes to a cluster again; perhaps to this one, which puts it out again.
     assert!(put_out(&town, witness).contains(&adversary));
     town.run_for(seconds(20));
@@ -75,7 +79,7 @@ fn who_was_put_out_for_that_is_no_guest_of_its_old_cluster_members() {
     let everybody = town.founders();
     let (adversary, witness) = two(&town);
     withhold(&mut town, adversary, &everybody);
-    town.run_for(seconds(20));
+    town.run_for(seconds(35));
     assert!(put_out(&town, witness).contains(&adversary));
     let played = |town: &Town| town.course.played[&adversary].len();
     let before = played(&town);
@@ -92,7 +96,7 @@ fn who_was_put_out_for_that_is_no_guest_of_its_old_cluster_members() {
 }
 
 #[test]
-fn who_was_cut_off_for_a_while_keeps_the_place_that_it_gets_then() {
+fn who_was_cut_off_for_a_while_keeps_its_place() {
     let mut town = town_of(1, 8);
     let everybody = town.founders();
     let (lost, witness) = two(&town);
@@ -101,15 +105,26 @@ fn who_was_cut_off_for_a_while_keeps_the_place_that_it_gets_then() {
         .flat_map(|peer| [(lost, *peer), (*peer, lost)])
         .collect();
     town.run_for(seconds(15));
-    // It gave nothing, since nothing passed.
-    assert_eq!(put_out(&town, witness), [lost]);
     town.course.cut.clear();
     town.run_for(seconds(30));
-    assert_eq!(put_out(&town, witness), [lost]);
+    assert_eq!(town.put_out(witness), []);
     assert_eq!(town.peers[&lost].standing().unwrap().part, Part::Member);
     let before = town.course.played[&lost].len();
     town.run_for(seconds(20));
     assert!(town.course.played[&lost].len() - before >= 78);
+}
+
+#[test]
+fn an_outage_of_an_uplink_evicts_nobody_however_few_parents_it_has_afterwards() {
+    for size in [7, 20] {
+        let mut town = live(1, size, Admission::Open);
+        let (everybody, (weak, witness)) = (town.founders(), two(&town));
+        withhold(&mut town, weak, &everybody);
+        town.run_for(seconds(15));
+        town.course.withheld.clear();
+        town.run_for(seconds(45));
+        assert_eq!(town.put_out(witness), [], "among {size}");
+    }
 }
 
 #[test]
@@ -148,12 +163,6 @@ fn the_source_is_no_relay_and_who_gives_most_cluster_members_enough_stays() {
         let median = town.peers[&peer].state().unwrap().median_given_by(starver);
         assert!(median > 14, "{median}");
     }
-    let state = town.peers[&starved[0]].state().unwrap();
-    assert!(
-        starved
-            .iter()
-            .all(|peer| state.given_to(*peer, starver) < 4)
-    );
 }
 
 #[test]
@@ -187,17 +196,15 @@ fn fewer_than_half_of_the_members_slander_in_vain() {
 }
 
 #[test]
-fn a_member_to_whom_hardly_anybody_gives_blames_nobody() {
+fn a_member_to_whom_hardly_anybody_gives_evicts_nobody() {
     let mut town = town();
     let members = members(&town, false);
     let (victim, cluster_members) = members.split_first().unwrap();
     for &cluster_member in cluster_members {
         withhold(&mut town, cluster_member, &[*victim]);
     }
-    town.run_for(seconds(25));
-    let state = town.peers[&cluster_members[0]].state().unwrap();
+    town.run_for(seconds(40));
     for &cluster_member in cluster_members {
-        assert_eq!(state.given_to(*victim, cluster_member), 16);
         assert_eq!(put_out(&town, cluster_member), []);
     }
 }

@@ -9,9 +9,10 @@ use hamlet_overlay::{
         wire::Frame,
     },
     io::{Class, Cut, Event, Input, Output, Refusal, StopReason},
-    message::{MAX_NOTICES, Message, Notice, ShardWants},
+    message::{MAX_NOTICES, Message, Notice},
     network::view::View,
     peer::Peer,
+    test_kit,
 };
 use proptest::prelude::*;
 use std::{cell::RefCell, rc::Rc};
@@ -46,7 +47,6 @@ fn receive(world: &mut World, from: usize, to: usize, bytes: Vec<u8>) {
     );
     let sizes = world.peers[&id(to)].sizes();
     assert!(sizes.segments <= sizes.segments_max, "{sizes:?}");
-    assert!(sizes.held_shards <= sizes.held_shards_max, "{sizes:?}");
 }
 
 /// Peer 1 receives these notices.
@@ -92,7 +92,7 @@ fn who_gave_something_false_is_dealt_with_no_more() {
     let shard = |(_, _, frame): &&(usize, usize, Frame)| {
         matches!(
             Message::decode(frame),
-            Ok((Message::Shard { segment: 1, .. }, _))
+            Ok((Message::Shard { signed, .. }, _)) if signed.header.segment == 1
         )
     };
     let (from, to, frame) = frames.iter().find(shard).unwrap();
@@ -129,9 +129,9 @@ fn requests_before_their_time_are_answered_for_their_own_segment_only() {
     let record = answered.clone();
     world.course.filter = Box::new(move |from, to, _, frame| {
         if from == 1
-            && let Ok((Message::Shard { segment, .. }, _)) = Message::decode(frame)
+            && let Ok((Message::Shard { signed, .. }, _)) = Message::decode(frame)
         {
-            record.borrow_mut().push((to, segment));
+            record.borrow_mut().push((to, signed.header.segment));
         }
         true
     });
@@ -147,7 +147,7 @@ fn requests_before_their_time_are_answered_for_their_own_segment_only() {
         stream: 0,
         segment: 0,
         shards: Set64::below(8),
-        digest: false,
+        is_probe: false,
     };
     notify(&mut world, cluster_member, vec![want]);
     world.publish(1, 8_000);
@@ -178,7 +178,7 @@ fn after_half_a_minute_nobody_gets_the_end_of_a_show_by_joining_subscribing_or_a
             stream: 0,
             segment: 5,
             shards: Set64::below(8),
-            digest: false,
+            is_probe: false,
         };
         (4..16).for_each(|from| notify(&mut world, from, vec![want]));
         world.run_for(Duration::from_millis(100));
@@ -208,7 +208,7 @@ fn segments_that_no_source_comes_to_cannot_be_asked_for() {
         stream: 0,
         segment: u64::MAX,
         shards: Set64::below(8),
-        digest: false,
+        is_probe: false,
     };
     (0..16).for_each(|from| notify(&mut world, from, vec![want]));
     // Where sums are checked, the next segment stopped the peer.
@@ -291,62 +291,51 @@ fn each_kind_of_trespass_is_counted_against_its_sender() {
     let (mut world, frames) = recorded(4);
     let view = View::founding(&world.network, id(1)).unwrap();
     let mut cluster_members = view.newest().own.members().iter();
-    let cluster_member = number(*cluster_members.find(|peer| **peer != id(1)).unwrap());
+    let cluster_member = number(
+        *cluster_members
+            .find(|peer| ![id(0), id(1)].contains(peer))
+            .unwrap(),
+    );
     let kinds = |world: &World| world.peers[&id(1)].report().refused;
     let shard = |stream, segment, shard| {
-        joined(
-            &Message::Shard {
-                stream,
-                segment,
-                shard,
-            }
-            .frame_with(Bytes::from_static(b"a shard")),
-        )
+        let mut message = test_kit::shard(segment, shard);
+        if let Message::Shard { signed, .. } = &mut message {
+            signed.header.stream = stream;
+        }
+        joined(&message.frame_with(Bytes::from_static(b"a shard")))
     };
 
     receive(&mut world, cluster_member, 1, vec![0xff; 40]);
     receive(&mut world, cluster_member, 1, shard(9, 0, 0));
-    receive(&mut world, cluster_member, 1, shard(0, 1_000_000, 0));
     receive(&mut world, cluster_member, 1, shard(0, u64::MAX, 0));
     receive(&mut world, cluster_member, 1, shard(0, 3, u8::MAX));
-    for number in 0..8 {
-        receive(&mut world, cluster_member, 1, shard(0, 4, number));
+    // True shards that were meant for others.
+    for (.., frame) in frames.iter().filter(|it| !it.2.body.is_empty()) {
+        receive(&mut world, cluster_member, 1, joined(frame));
     }
-    let (_, _, replay) = frames
-        .iter()
-        .find(|(from, to, frame)| (*from, *to) == (cluster_member, 1) && !frame.body.is_empty())
-        .expect("a cluster member gave a shard");
-    receive(&mut world, cluster_member, 1, joined(replay));
     let many = Notice::Want {
         stream: 0,
         segment: 3,
         shards: Set64(u64::MAX),
-        digest: true,
+        is_probe: false,
     };
     for _ in 0..20 {
         notify(&mut world, cluster_member, vec![many; MAX_NOTICES]);
     }
     for number in [0, 3, u64::MAX] {
-        let have = Notice::Have {
-            stream: 0,
-            segment: number,
-            shard: u8::MAX,
-        };
         let want = Notice::Want {
             stream: 0,
             segment: number,
             shards: Set64(1),
-            digest: true,
+            is_probe: false,
         };
-        notify(&mut world, cluster_member, vec![have]);
         notify(&mut world, cluster_member, vec![want]);
     }
-    let idle = Notice::ShardWants {
-        stream: 0,
-        epoch: (0, 99),
-        wants: ShardWants::default(),
-    };
-    notify(&mut world, cluster_member, vec![idle]);
+    notify(
+        &mut world,
+        cluster_member,
+        vec![Notice::Join { stream: 0 }; 2],
+    );
     world.input(
         id(1),
         Input::Frame {

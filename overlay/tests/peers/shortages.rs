@@ -1,7 +1,7 @@
 //! A shortage costs its own share, only those who have it, and only while it lasts.
 
 use crate::{
-    subscriptions::reception,
+    subscriptions::{reception, supply},
     town::{Downlink, Town, seconds},
     uplinks::{shard_bits, viewers},
 };
@@ -114,7 +114,7 @@ fn a_source_whose_uplink_is_slower_than_the_stream_sends_whole_segments() {
 #[test]
 fn a_slow_downlink_gets_whole_segments_and_harms_nobody_else() {
     for (clusters, size) in [(1, 2), (1, 3), (1, 5), (1, 9), (1, 20), (2, 8)] {
-        for (percent, least) in [(75, 0.4), (33, 0.1)] {
+        for (percent, least) in [(75, 0.5), (33, 0.1)] {
             let mut show = Show::new(clusters, size);
             let slow = show.viewers[0];
             let line = Downlink::new(RATE * percent / 100);
@@ -152,7 +152,8 @@ fn a_member_that_was_refused_plays_again_once_it_can_relay() {
             .extend(others.map(|other| (weak, other)));
         show.run(4);
         show.town.course.withheld.clear();
-        show.run(2);
+        // A refused child is tried again after 5 s.
+        show.run(3);
         assert!(all_play(&show.run(4).0));
     }
 }
@@ -178,7 +179,6 @@ fn a_small_cluster_serves_a_member_whose_shards_are_late() {
         show.town.course.late.insert(late, SEGMENT * 5);
         show.run(3);
         assert!(all_play(&show.run(8).0));
-        assert!(reception(&show.town, late).cluster_shards >= 16);
     }
 }
 
@@ -208,5 +208,5 @@ fn a_newcomer_whose_shards_come_later_than_their_probes_is_no_free_rider() {
     show.town.input(newcomer, Input::Subscribe(0));
     show.run(1);
     assert!(shard_bits(&show.town, newcomer) > 0, "it answers no probe");
-    assert_eq!(reception(&show.town, newcomer).subscribed_shards, 16);
+    assert_eq!(supply(&show.town, newcomer), 16);
 }

@@ -164,7 +164,7 @@ impl World {
         let cut = Cut {
             payload: payload.clone(),
             random_access: number.is_multiple_of(4),
-            cut_unix_ms: 0,
+            cut_unix_ms: seed / 1_000,
         };
         self.input(id(0), Input::Publish(cut));
         payload

@@ -57,6 +57,12 @@ pub fn reception(town: &Town, id: PeerId) -> Reception {
     town.peers[&id].reception(0).unwrap()
 }
 
+/// The shards of each segment that come to a peer without a request.
+pub fn supply(town: &Town, id: PeerId) -> u8 {
+    let reception = reception(town, id);
+    reception.root_shards + reception.subscribed_shards
+}
+
 /// Lets this many seconds pass, and returns the fewest segments that any of these peers played in them.
 pub fn fewest_played(town: &mut Town, peers: &[PeerId], time: u64) -> usize {
     let played = |town: &Town| -> Vec<usize> {
@@ -169,7 +175,10 @@ fn no_member_is_refused_for_shards_that_a_congested_source_did_not_send() {
         }
         town.course.withheld.clear();
         town.run_for(seconds(3));
-        assert!(fewest_played(&mut town, &all, 5) >= 20, "seed {seed}");
+        let missed = |town: &Town| all.iter().map(|id| town.missed(*id)).sum::<u64>();
+        let before = missed(&town);
+        assert!(fewest_played(&mut town, &all, 10) >= 39, "seed {seed}");
+        assert_eq!(missed(&town), before, "seed {seed}");
     }
 }
 
@@ -221,14 +230,14 @@ fn a_peer_that_offers_everything_and_grants_nothing_keeps_nobody_waiting() {
         }
         town.run_for(Duration::from_millis(20));
     }
-    assert!(reception(&town, victim).subscribed_shards >= 16);
+    assert!(supply(&town, victim) >= 16);
     assert!(town.course.played[&victim].len() >= 12);
 }
 
 #[test]
 fn the_source_grants_within_its_upload_limit() {
-    // The stream has 640 kbit/s, a quarter of the limit stays free, and control traffic takes some.
-    for (limit, streams) in [(Some(2_400_000), 2), (None, 3), (Some(6_000_000), 6)] {
+    // The stream has 640 kbit/s, its proofs take a quarter as much, and a fifth of the limit stays free.
+    for (limit, streams) in [(Some(2_400_000), 2), (None, 8), (Some(6_000_000), 5)] {
         let mut town = stalled();
         let source = town.source();
         town.peers.get_mut(&source).unwrap().limit_upload(limit);
@@ -239,6 +248,27 @@ fn the_source_grants_within_its_upload_limit() {
         }
         let served = |id: &&PeerId| reception(&town, **id).subscribed_shards >= 16;
         assert_eq!(watchers.iter().filter(served).count(), streams, "{limit:?}");
+    }
+}
+
+#[test]
+fn a_source_that_carries_one_of_three_viewers_who_reach_nobody_else_serves_one_whole() {
+    for apart in [0, 3] {
+        let mut town = live(1, 1, Admission::Open);
+        let source = town.source();
+        (town.peers.get_mut(&source).unwrap()).limit_upload(Some(1_200_000));
+        let viewers = [0, 1, 2].map(|number| {
+            let id = viewer(&mut town, number);
+            town.course.symmetric.insert(id);
+            town.run_for(seconds(apart));
+            id
+        });
+        town.run_for(seconds(20));
+        let mut played = viewers.iter().map(|id| fewest_played(&mut town, &[*id], 5));
+        assert!(played.any(|count| count >= 19), "{apart} s apart");
+        assert!(apart == 0 || town.missed(viewers[0]) == 0);
+        let denied = reception(&town, source).last_denied;
+        assert!(denied.is_some_and(|ago| ago <= seconds(3)), "{denied:?}");
     }
 }
 
@@ -268,9 +298,12 @@ fn viewers_that_reach_only_the_source_miss_nothing_after_their_first_segment() {
             town.run_for(seconds(4));
             let viewers: Vec<PeerId> = town.course.symmetric.iter().copied().collect();
             let case = format!("{crowd} viewers, {apart_ms} ms apart");
+            let missed = |town: &Town| viewers.iter().map(|id| town.missed(*id)).sum::<u64>();
+            // Twelve need more than a source gives before it knows that they are cut off.
             assert!(fewest_played(&mut town, &viewers, 10) >= 39, "{case}");
-            let missed: Vec<u64> = viewers.iter().map(|id| town.missed(*id)).collect();
-            assert!(missed.iter().all(|count| *count == 0), "{case}: {missed:?}");
+            let excused = if crowd > 8 { missed(&town) } else { 0 };
+            town.run_for(seconds(3));
+            assert_eq!(missed(&town), excused, "{case}");
         }
     }
 }

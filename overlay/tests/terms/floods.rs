@@ -5,7 +5,7 @@ use crate::{
     show::{OWNER, Show, TICK, invited, key, seconds, signer},
 };
 use hamlet_overlay::{
-    base::{identity::PeerId, wire::encode},
+    base::{identity::PeerId, set::Set64, wire::encode},
     io::Input,
     message::Message,
     network::{
@@ -28,7 +28,7 @@ fn flood(show: &mut Show, to: PeerId, call: Call) {
                 &sybil,
                 (Credential::Key, &[]),
                 0,
-                Status::Guest,
+                (Status::Guest, Set64::EMPTY),
             )
         };
         let answers: Vec<Answer> = (0..300).map(answer).collect();

@@ -6,7 +6,7 @@ use crate::{
     show::{OWNER, Show, invited, key, seconds, signer},
 };
 use hamlet_overlay::{
-    base::{hash::Hash, identity::PeerId, wire::encode},
+    base::{hash::Hash, identity::PeerId, set::Set64, wire::encode},
     cluster::{
         command::{Ask, Claim, ClusterCommand, LogEntry, Said},
         entry::Act,
@@ -77,7 +77,13 @@ pub fn only_admitted_keys_that_answer_this_call_are_listed() {
     show.run_for(seconds(3));
     let call = show.next_call();
     let papers = (Credential::Key, &[][..]);
-    let uninvited = call.answer(show.network.id(), &signer(key(2)), papers, 0, Status::Guest);
+    let uninvited = call.answer(
+        show.network.id(),
+        &signer(key(2)),
+        papers,
+        0,
+        (Status::Guest, Set64::EMPTY),
+    );
     let replayed = show.answer(earlier, key(3), Status::Guest);
     let mut forged = encode(&show.answer(call, key(4), Status::Guest));
     *forged.last_mut().unwrap() ^= 1;

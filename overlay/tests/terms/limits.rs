@@ -4,6 +4,7 @@ use crate::show::{OWNER, Show, authority, invited, signer};
 use hamlet_overlay::{
     base::{
         identity::PeerId,
+        set::Set64,
         wire::{Frame, encode},
     },
     message::Message,
@@ -60,7 +61,7 @@ fn the_longest_answers_fit_a_message() {
         &signer(OWNER),
         papers,
         u64::MAX,
-        Status::Stalled,
+        (Status::Stalled, Set64(u64::MAX)),
     );
     let frame = Message::Answers { call: u64::MAX }.frame_with(encode(&vec![answer; 64]).into());
     assert!(Message::decode(&frame).is_ok());

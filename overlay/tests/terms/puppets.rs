@@ -3,7 +3,7 @@
 use crate::show::{OWNER, Show, TICK, key, seconds, signer};
 use bytes::Bytes;
 use hamlet_overlay::{
-    base::{identity::PeerId, wire::encode},
+    base::{identity::PeerId, set::Set64, wire::encode},
     io::Input,
     message::Message,
     network::{
@@ -110,7 +110,13 @@ impl Show {
     /// The answer of an invited key.
     pub fn answer(&self, call: Call, id: PeerId, status: Status) -> Answer {
         let papers = (self.credential(id), &["there".to_owned()][..]);
-        call.answer(self.network.id(), &signer(id), papers, 0, status)
+        call.answer(
+            self.network.id(),
+            &signer(id),
+            papers,
+            0,
+            (status, Set64::EMPTY),
+        )
     }
 
     /// A link brings answers to a peer.

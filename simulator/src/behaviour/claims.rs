@@ -4,32 +4,9 @@ use super::{Behaviour, Heard, Place};
 use hamlet_overlay::{
     base::set::{ShardSet, SlotSet},
     io::{Class, Input, Output},
-    message::{Message, Notice, ShardWants},
+    message::{Message, Notice},
     network::view::{SegmentNumber, StreamNumber},
 };
-
-/// Puts the greediest claims into a peer's notices: these slots are silent, and the largest reserve is needed.
-fn claim(mut output: Output, silent: impl Fn() -> SlotSet) -> Output {
-    if let Output::Send {
-        frame,
-        class: Class::Notice,
-        ..
-    } = &mut output
-        && let Ok((Message::Notices(mut notices), _)) = Message::decode(frame)
-    {
-        for notice in &mut notices {
-            if let Notice::ShardWants { wants, .. } = notice {
-                *wants = ShardWants {
-                    silent: silent(),
-                    extra: u8::MAX,
-                    ..ShardWants::default()
-                };
-            }
-        }
-        *frame = Message::Notices(notices).frame();
-    }
-    output
-}
 
 /// Widens a peer's subscription to a whole stream.
 fn widen(at: &Place, mut output: Output) -> Output {
@@ -43,7 +20,6 @@ fn widen(at: &Place, mut output: Output) -> Output {
         let others = SlotSet::below(at.view.parameters.n).without(wanted.slots);
         let more = at.view.parameters.k.saturating_sub(wanted.slots.len());
         wanted.slots = wanted.slots.union(others.lowest(more));
-        (wanted.list, wanted.sole) = (true, true);
         *frame = Message::Subscribe(wanted).frame();
     }
     output
@@ -51,9 +27,8 @@ fn widen(at: &Place, mut output: Output) -> Output {
 
 /// Claims to lack everything.
 ///
-/// From its cluster it asks for the largest reserve that can be encoded, and of every segment that it hears of it asks
-/// everybody for every shard, and once more when the next segment begins. Wherever it wants offers it subscribes to a whole
-/// stream, and claims to have no other provider.
+/// Of every segment that it hears of it asks everybody for every shard, and once more when the next segment begins. Wherever it
+/// wants offers it subscribes to a whole stream.
 #[derive(Default)]
 pub struct Beg {
     heard: Heard,
@@ -68,7 +43,7 @@ impl Behaviour for Beg {
     }
 
     fn output(&mut self, at: &Place, output: Output, outputs: &mut Vec<Output>) {
-        outputs.push(widen(at, claim(output, || SlotSet::EMPTY)));
+        outputs.push(widen(at, output));
     }
 }
 
@@ -79,7 +54,7 @@ impl Beg {
             stream,
             segment,
             shards,
-            digest: true,
+            is_probe: false,
         };
         let notices = [segment.checked_sub(1), Some(segment)];
         let notices = notices.into_iter().flatten().map(want).collect();
@@ -93,41 +68,21 @@ impl Beg {
     }
 }
 
-/// Calls the slots of all but one of its cluster's honest members silent.
-///
-/// The holder of the slot that is left has to stand in for all the others, and the source hears that
-/// nearly nothing gets through. As a root it reports that all others fail.
+/// As a root it reports that all other roots fail.
 pub struct Slander;
 
 impl Behaviour for Slander {
-    fn output(&mut self, at: &Place, output: Output, outputs: &mut Vec<Output>) {
-        outputs.push(accuse_roots(at, claim(output, || slandered(at))));
+    fn output(&mut self, at: &Place, mut output: Output, outputs: &mut Vec<Output>) {
+        if let Output::Send {
+            frame,
+            class: Class::Notice,
+            ..
+        } = &mut output
+            && let Ok((Message::RootReport { stream, mut report }, _)) = Message::decode(frame)
+        {
+            (report.served, report.failed) = (SlotSet::EMPTY, SlotSet::below(at.view.parameters.n));
+            *frame = Message::RootReport { stream, report }.frame();
+        }
+        outputs.push(output);
     }
-}
-
-fn accuse_roots(at: &Place, mut output: Output) -> Output {
-    if let Output::Send {
-        frame,
-        class: Class::Notice,
-        ..
-    } = &mut output
-        && let Ok((Message::RootReport { stream, mut report }, _)) = Message::decode(frame)
-    {
-        (report.served, report.failed) = (SlotSet::EMPTY, SlotSet::below(at.view.parameters.n));
-        *frame = Message::RootReport { stream, report }.frame();
-    }
-    output
-}
-
-/// All slots of the own cluster but its own, those of other adversaries, and the first after its own.
-fn slandered(at: &Place) -> SlotSet {
-    let Some(epoch) = at.view.epochs().last() else {
-        return SlotSet::EMPTY;
-    };
-    let n = at.view.parameters.n;
-    let first = epoch.own.slots_of(at.me).iter().next().unwrap_or(0);
-    let honest = (1..n)
-        .map(|step| (first + step) % n)
-        .filter(|&slot| !at.collusion.is_one_of_us(epoch.own.holder(slot)));
-    honest.skip(1).collect()
 }

@@ -53,7 +53,6 @@ fn whole_stream(at: &Place, mut wanted: Subscription) -> Frame {
     wanted.slots = wanted
         .slots
         .union(others.lowest(k.saturating_sub(wanted.slots.len())));
-    wanted.sole = true;
     Message::Subscribe(wanted).frame()
 }
 
@@ -91,7 +90,7 @@ impl Everywhere {
     fn hear(&mut self, from: PeerId, frame: &Frame, outputs: &mut Vec<Output>) {
         let kept = self.shards.entry(from).or_default();
         match Message::decode(frame) {
-            Ok((Message::ProvenShard { signed, shard, .. }, _)) => {
+            Ok((Message::Shard { signed, shard, .. }, _)) => {
                 kept.push_front(((signed.header.segment, shard), frame.clone()));
                 kept.truncate(KEPT);
             }
@@ -100,7 +99,7 @@ impl Everywhere {
                     if let Notice::Want {
                         segment,
                         shards,
-                        digest: false,
+                        is_probe: true,
                         ..
                     } = notice
                     {

@@ -2,11 +2,7 @@
 
 use super::{Behaviour, Place};
 use hamlet_overlay::{
-    base::{
-        identity::PeerId,
-        set::{ShardSet, SlotSet},
-        wire::Frame,
-    },
+    base::{identity::PeerId, set::ShardSet, wire::Frame},
     io::{Class, Input, Output},
     message::{MAX_NOTICES, Message, Notice},
     network::view::{SegmentNumber, StreamNumber},
@@ -52,10 +48,7 @@ impl Heard {
 /// The segment that a shard or a digest belongs to.
 fn subject(frame: &Frame) -> Option<(StreamNumber, SegmentNumber)> {
     match Message::decode(frame).ok()?.0 {
-        Message::Shard {
-            stream, segment, ..
-        } => Some((stream, segment)),
-        Message::ProvenShard { signed, .. } | Message::Digest { signed, .. } => {
+        Message::Shard { signed, .. } | Message::Digest { signed, .. } => {
             Some((signed.header.stream, signed.header.segment))
         }
         _ => None,
@@ -67,8 +60,8 @@ const SHARDS: u8 = 8;
 /// How many requests for past segments go out with each.
 const REQUESTS: u64 = 32;
 
-/// Of every segment that it hears of it sends to everybody it knows what is no message, announcements that
-/// are not true, shards that it does not owe, requests for the past, and changes of collusion.
+/// Of every segment that it hears of it sends to everybody it knows what is no message, requests for
+/// the past, and forged shards that nobody asked for.
 #[derive(Default)]
 pub struct Flood {
     heard: Heard,
@@ -110,56 +103,36 @@ impl Flood {
             },
             Class::Control,
         );
-        let announce = |shard| Notice::Have {
-            stream,
-            segment: segment + u64::from(shard) % 2,
-            shard,
-        };
         let request = |back| Notice::Want {
             stream,
             segment: segment.saturating_sub(back),
             shards: ShardSet::below(n),
-            digest: true,
+            is_probe: false,
         };
-        let slots = SlotSet::below(n);
-        let mut notices: Vec<Notice> = (0..n)
-            .map(announce)
-            .chain((0..REQUESTS).map(request))
-            .collect();
-        notices.extend([
-            Notice::Lazy { stream, slots },
-            Notice::Eager { stream, slots },
-            Notice::Join { stream },
-        ]);
+        let mut notices: Vec<Notice> = (0..REQUESTS).map(request).collect();
+        notices.push(Notice::Join { stream });
         for some in notices.chunks(MAX_NOTICES) {
             send(Message::Notices(some.to_vec()).frame(), Class::Notice);
         }
-        for shard in 0..SHARDS.min(n) {
-            let message = Message::Shard {
-                stream,
-                segment,
-                shard,
-            };
-            send(message.frame_with(vec![shard; 1000].into()), Class::Live);
-        }
-        // A header that the source signed, of another segment than it signed it for.
         if let Input::Frame { frame, .. } = cause
             && let Ok((
-                Message::ProvenShard {
-                    mut signed,
-                    shard,
-                    proof,
+                Message::Shard {
+                    mut signed, path, ..
                 },
-                body,
+                _,
             )) = Message::decode(frame)
         {
-            signed.header.segment += 1;
-            let message = Message::ProvenShard {
-                signed,
-                shard,
-                proof,
-            };
-            send(message.frame_with(body), Class::Live);
+            for shard in 0..SHARDS.min(n) {
+                // The last has a header that the source signed, but for another segment.
+                signed.header.segment += u64::from(shard + 1 == SHARDS.min(n));
+                let path = path.clone();
+                let message = Message::Shard {
+                    signed,
+                    shard,
+                    path,
+                };
+                send(message.frame_with(vec![shard; 1000].into()), Class::Live);
+            }
         }
     }
 }

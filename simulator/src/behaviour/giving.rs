@@ -10,7 +10,7 @@ use hamlet_overlay::{
     },
     cluster::Step,
     io::{Class, Input, Output},
-    message::{Message, Proof},
+    message::Message,
     network::{roster::roll::Answer, view::SegmentNumber},
 };
 use std::collections::VecDeque;
@@ -128,12 +128,7 @@ fn spoil(frame: &Frame) -> Frame {
     if let Some(first) = body.first_mut() {
         *first ^= 1;
     }
-    if let Message::Digest { leaves, .. }
-    | Message::ProvenShard {
-        proof: Proof::Leaves(leaves),
-        ..
-    } = &mut message
-    {
+    if let Message::Digest { leaves, .. } = &mut message {
         let mut list = leaves.to_vec();
         if let Some(last) = list.last_mut() {
             last[0] ^= 1;

@@ -33,8 +33,7 @@ impl Behaviour for Satiate {
             && let Ok((message, _)) = Message::decode(frame)
         {
             let (class, segment) = match &message {
-                Message::Shard { segment, .. } => (Class::Live, *segment),
-                Message::ProvenShard { signed, .. } => (Class::Live, signed.header.segment),
+                Message::Shard { signed, .. } => (Class::Live, signed.header.segment),
                 Message::Digest { signed, .. } => (Class::Digest, signed.header.segment),
                 _ => return Some(input),
             };

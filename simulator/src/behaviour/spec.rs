@@ -46,7 +46,7 @@ pub enum Kind {
     Polluter,
     /// It gives everything this many milliseconds late: just before it would be missed.
     Late(u16),
-    /// It claims that the honest members of its cluster do not deliver.
+    /// As a root it claims that the other roots do not deliver.
     Slander,
     /// It gives what it owes, and always asks everybody for everything.
     NeverComplete,

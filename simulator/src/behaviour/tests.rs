@@ -11,7 +11,8 @@ use hamlet_overlay::{
         wire::Frame,
     },
     io::Class,
-    message::{Message, Notice, ShardWants},
+    message::{Message, Notice, RootReport, Subscription},
+    test_kit,
 };
 
 /// One adversary among honest peers, and what it lets out.
@@ -82,11 +83,7 @@ impl Stage {
 }
 
 fn shard(segment: u64) -> Frame {
-    let message = Message::Shard {
-        stream: 0,
-        segment,
-        shard: 3,
-    };
+    let message = test_kit::shard(segment, 3);
     message.frame_with("a shard".into())
 }
 
@@ -125,12 +122,7 @@ fn notices(outputs: &[Output]) -> Vec<Notice> {
 }
 
 fn wants() -> Frame {
-    let wants = Notice::ShardWants {
-        stream: 0,
-        epoch: (0, 0),
-        wants: ShardWants::default(),
-    };
-    Message::Notices(vec![wants]).frame()
+    Message::Subscribe(Subscription::default()).frame()
 }
 
 #[test]
@@ -180,7 +172,7 @@ fn victims_are_a_share_of_the_honest_and_the_same_for_all() {
 fn who_never_is_complete_asks_for_everything_and_gives() {
     let mut stage = Stage::of("never-complete");
     let asked = notices(&stage.hears_of(4));
-    let wants = |notice: &Notice| matches!(notice, Notice::Want { segment: 3 | 4, shards, digest: true, .. } if *shards == ShardSet::below(8));
+    let wants = |notice: &Notice| matches!(notice, Notice::Want { segment: 3 | 4, shards, is_probe: false, .. } if *shards == ShardSet::below(8));
     assert!(asked.len() == 2 && asked.iter().all(wants), "{asked:?}");
     assert_eq!(stage.hears_of(4).len(), 0, "once for a segment");
     let cluster_members = stage.cluster_members();
@@ -243,22 +235,24 @@ fn latecomers_give_everything_after_a_while() {
 }
 
 #[test]
-fn slanderers_leave_one_honest_slot() {
+fn slanderers_report_that_all_roots_fail() {
     let mut stage = Stage::of("slander");
-    let cluster_members = stage.cluster_members();
-    let said = notices(&stage.sends(send(&cluster_members, wants(), Class::Notice, 0)));
-    let [Notice::ShardWants { wants, .. }] = said[..] else {
-        panic!("{said:?}")
+    let report = |served, failed| Message::RootReport {
+        stream: 0,
+        report: RootReport {
+            serial: 3,
+            served,
+            failed,
+        },
     };
-    let epoch = stage.view.epochs().last().unwrap();
-    let honest: Vec<u8> = (0..8)
-        .filter(|&slot| !stage.collusion.is_one_of_us(epoch.own.holder(slot)))
-        .collect();
-    let left = honest.iter().filter(|&&slot| !wants.silent.contains(slot));
-    assert_eq!(
-        (left.count(), usize::from(wants.silent.len())),
-        (1, honest.len() - 1)
+    let (all, none) = (SlotSet::below(8), SlotSet::EMPTY);
+    let honest = send(
+        &stage.cluster_members(),
+        report(all, none).frame(),
+        Class::Notice,
+        0,
     );
+    assert_eq!(messages(&stage.sends(honest)), [report(none, all)]);
 }
 
 #[test]
@@ -274,10 +268,6 @@ fn floods_are_large_and_come_with_every_segment() {
             .count()
             >= 32
     );
-    assert!(notices.contains(&Notice::Lazy {
-        stream: 0,
-        slots: SlotSet::below(8)
-    }));
     assert!(receivers(&flood).len() > 8 * stage.cluster_members().len());
     assert_eq!(stage.hears_of(1).len(), 0);
     assert!(!stage.hears_of(2).is_empty());
@@ -289,7 +279,7 @@ fn replays_say_again_what_was_said() {
     stage.hears_of(1);
     let again = stage.hears_of(2);
     let segment = |message: Message| match message {
-        Message::Shard { segment, .. } => segment,
+        Message::Shard { signed, .. } => signed.header.segment,
         other => panic!("{other:?}"),
     };
     let segments: Vec<u64> = messages(&again).into_iter().map(segment).collect();

@@ -143,7 +143,7 @@ pub struct Figures {
     pub stopped_ratio: f64,
     /// From the first contradiction until the last of them did; `None` if nobody did.
     pub stopped_after_ms: Option<f64>,
-    /// Peers that a cluster put out while they were there; nobody is, while membership is that of the founding.
+    /// Peers that a cluster or the owner put out while they were there; nobody is, while membership is that of the founding.
     pub evicted: Evicted,
     /// How newcomers got on, and how clusters changed, where membership is dynamic.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -165,7 +165,7 @@ fn is_zero(ratio: &f64) -> bool {
     *ratio == 0.0
 }
 
-/// Peers that a cluster put out, once or more often; they may have found another place since.
+/// Peers that a cluster or the owner put out, once or more often; they may have found another place since.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Evicted {
     /// Rightly.

@@ -1,6 +1,6 @@
 //! Rules that must hold at every step of every world: values that one lists.
 
-mod duty;
+mod grants;
 mod streams;
 #[cfg(test)]
 mod tests;
@@ -95,19 +95,8 @@ pub struct Invariants {
 }
 
 impl Invariants {
-    /// All rules, for a world of this many peers in places that stay theirs.
-    pub fn all(peers: usize) -> Invariants {
-        let mut rules = Invariants::of_streams();
-        rules.add(
-            "nobody sends a shard that it does not owe",
-            &[Kind::Sent, Kind::Received],
-            duty::OwedOnly::new(peers),
-        );
-        rules
-    }
-
-    /// The rules for streams, whoever is in which cluster.
-    pub fn of_streams() -> Invariants {
+    /// All rules.
+    pub fn all() -> Invariants {
         let mut rules = Invariants {
             all: Vec::new(),
             by_kind: Default::default(),
@@ -131,6 +120,11 @@ impl Invariants {
             "segments are handed out in order, each once",
             &[Kind::Delivered],
             streams::InOrderOnce::default(),
+        );
+        rules.add(
+            "nobody sends a shard beyond what it has granted or been asked for",
+            &[Kind::Sent, Kind::Received],
+            grants::GrantedOnly::default(),
         );
         rules.add(
             "no queue or window exceeds its bound",

@@ -153,16 +153,9 @@ impl Invariant for WithinBounds {
         let Sizes {
             segments,
             segments_max,
-            held_shards,
-            held_shards_max,
         } = sizes;
         if segments > segments_max {
             return Err(format!("{segments} segments in a window of {segments_max}"));
-        }
-        if held_shards > held_shards_max {
-            return Err(format!(
-                "{held_shards} shards held back, at most {held_shards_max} may be"
-            ));
         }
         Ok(())
     }

@@ -323,11 +323,7 @@ mod tests {
     #[test]
     fn frames_are_told_apart_by_head_and_body() {
         let memo = Memo::default();
-        let shard = |shard| Message::Shard {
-            stream: 0,
-            segment: 300,
-            shard,
-        };
+        let shard = |shard| hamlet_overlay::test_kit::shard(300, shard);
         let with_body = |number| shard(number).frame_with("a shard".into());
         let in_one_piece = [&with_body(1).head[..], b"a shard"].concat();
         let frames = [

@@ -207,8 +207,13 @@ impl Region {
 }
 
 impl World {
-    /// Notes who is put out that is there, if a log says so.
+    /// Notes who is put out that is there, if a log or the owner says so.
     pub(super) fn note_put_out(&mut self, time: Time, fact: &Fact) {
+        if let Fact::Withholder(peer) = fact
+            && let Some(peer) = self.truth.directory.index(*peer)
+        {
+            self.put_out.entry(peer as u32).or_insert(time);
+        }
         let Fact::Entry((_, cluster), entry) = fact else {
             return;
         };

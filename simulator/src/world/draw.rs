@@ -25,10 +25,7 @@ impl Region {
     ) {
         let is_shard = match message.class {
             Class::Live | Class::Pull => !message.frame.body.is_empty(),
-            Class::Backlog => matches!(
-                Wire::decode(&message.frame),
-                Ok((Wire::Shard { .. } | Wire::ProvenShard { .. }, _))
-            ),
+            Class::Backlog => matches!(Wire::decode(&message.frame), Ok((Wire::Shard { .. }, _))),
             _ => false,
         };
         let receiver = self.actor(peer).peer();

@@ -280,10 +280,7 @@ fn region(
         shards: 0,
         drawn_shards: 0,
         audit: Audit::default(),
-        invariants: match settings.is_dynamic() {
-            true => Invariants::of_streams(),
-            false => Invariants::all(peers),
-        },
+        invariants: Invariants::all(),
         violations: Vec::new(),
         violation_count: 0,
         published: Vec::new(),

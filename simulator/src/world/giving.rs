@@ -1,10 +1,6 @@
-//! Each peer's contribution, as the other members of its cluster would report it now, and each peer's costs.
+//! Which peers their clusters would evict for withholding, and each peer's costs.
 
 use super::{World, actor::Actor};
-use hamlet_overlay::stream::REMEMBERED;
-
-/// The greatest median: a peer gave everything that is remembered.
-pub const MEDIAN_MAX: u8 = REMEMBERED;
 
 /// The traffic between a peer and all others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,35 +16,24 @@ pub struct Dealings {
 }
 
 impl World {
-    /// For each peer, the median of the reports that the other members of its cluster would make on it now. Byzantine
-    /// members report the worst: that honest peers delivered nothing, and Byzantine ones everything. A missing report
-    /// counts as full delivery.
-    pub fn medians(&self) -> Vec<u8> {
-        let (actors, clusters) = (self.by_index(), self.clusters());
-        let median = |peer: usize| {
-            let id = self.truth.directory.id(peer);
+    /// For each peer, whether most other members of its cluster would accuse it now. Byzantine members accuse all honest peers,
+    /// and none of their own. One that is away accuses nobody.
+    pub fn widely_accused(&self) -> Vec<bool> {
+        let (actors, clusters, truth) = (self.by_index(), self.clusters(), &self.truth);
+        let is_accused = |peer: usize| {
+            let id = truth.directory.id(peer);
             let cluster = clusters.iter().find(|it| it.members().contains(&id));
-            let cluster_members = cluster
-                .into_iter()
-                .flat_map(|it| it.members())
-                .filter(|cluster_member| **cluster_member != id);
-            let cluster_members = cluster_members
-                .filter_map(|cluster_member| self.truth.directory.index(*cluster_member));
-            let says = |cluster_member: usize| match actors.get(cluster_member) {
-                Some(actor) if self.truth.byzantine[cluster_member] => {
-                    match self.truth.byzantine[peer] {
-                        true => MEDIAN_MAX,
-                        false => u8::from(actor.is_away()) * MEDIAN_MAX,
-                    }
-                }
-                Some(actor) if !actor.is_away() => actor.peer().given_by(id),
-                _ => MEDIAN_MAX,
+            let members = cluster.into_iter().flat_map(|it| it.members());
+            let others = members.filter_map(|it| truth.directory.index(*it));
+            let others = Vec::from_iter(others.filter(|it| *it != peer));
+            let accuses = |member: &&usize| match &actors[**member] {
+                actor if actor.is_away() => false,
+                _ if truth.byzantine[**member] => !truth.byzantine[peer],
+                actor => actor.peer().accuses(id),
             };
-            let mut given: Vec<u8> = cluster_members.map(says).collect();
-            given.sort_unstable();
-            given.get(given.len() / 2).copied().unwrap_or(MEDIAN_MAX)
+            2 * others.iter().filter(accuses).count() > others.len()
         };
-        (0..actors.len()).map(median).collect()
+        (0..actors.len()).map(is_accused).collect()
     }
 
     /// Per peer, what it received and sent so far.
@@ -84,34 +69,30 @@ mod tests {
     };
     use std::time::Duration;
 
-    fn medians(share: f64, kind: Kind) -> (Vec<u8>, Vec<u8>) {
+    /// How many honest peers are widely accused, and how many of the three Byzantine ones.
+    fn accused(kind: Kind) -> [usize; 2] {
         let settings = Settings {
-            adversaries: vec![Adversaries::new(share, AdversarySpec::only(kind))],
-            ..Settings::usual(32, Duration::from_secs(24))
+            adversaries: vec![Adversaries::new(0.1, AdversarySpec::only(kind))],
+            ..Settings::usual(32, Duration::from_secs(30))
         };
         let mut world = World::new(settings).unwrap();
         world.run_until(world.end());
-        let medians = world.medians().into_iter().enumerate();
-        let (byzantine, honest): (Vec<_>, Vec<_>) =
-            medians.partition(|(peer, _)| world.truth().byzantine[*peer]);
-        let only = |some: Vec<(usize, u8)>| some.into_iter().map(|(_, median)| median).collect();
-        (only(honest), only(byzantine))
+        let mut counts = [0; 2];
+        for (is_accused, is_byzantine) in
+            world.widely_accused().iter().zip(&world.truth().byzantine)
+        {
+            counts[usize::from(*is_byzantine)] += usize::from(*is_accused);
+        }
+        counts
     }
 
     #[test]
-    fn whoever_withholds_has_a_low_median_and_nobody_else() {
-        let (honest, byzantine) = medians(0.1, Kind::Silent);
-        assert!(byzantine.iter().all(|&median| median == 0), "{byzantine:?}");
-        assert!(honest.iter().all(|&median| median >= 12), "{honest:?}");
+    fn whoever_withholds_is_widely_accused_and_nobody_else() {
+        assert_eq!(accused(Kind::Silent), [0, 3]);
     }
 
     #[test]
-    fn whoever_starves_a_third_keeps_a_high_one() {
-        let (honest, byzantine) = medians(0.1, Kind::Partial(33));
-        assert!(
-            byzantine.iter().all(|&median| median >= 14),
-            "{byzantine:?}"
-        );
-        assert!(honest.iter().all(|&median| median >= 14), "{honest:?}");
+    fn whoever_starves_a_third_is_not() {
+        assert_eq!(accused(Kind::Partial(33)), [0, 0]);
     }
 }

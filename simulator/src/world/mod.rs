@@ -40,7 +40,7 @@ use actor::Actor;
 use census::Observer;
 pub(crate) use connections::HANDSHAKE_BYTES;
 pub(crate) use founding::{active, are_byzantine, draw_byzantine, draw_sources};
-pub use giving::{Dealings, MEDIAN_MAX};
+pub use giving::Dealings;
 use hamlet_consensus::epoch::Height;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Time},

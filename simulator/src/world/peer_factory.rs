@@ -109,8 +109,6 @@ pub(super) struct PeerFactory {
     pub memo: Option<Arc<Memo>>,
     /// The source that exceeds its rate, if one does.
     over_rate: Option<usize>,
-    #[cfg(feature = "ablation")]
-    without: Option<hamlet_overlay::context::ablation::Mechanism>,
 }
 
 impl PeerFactory {
@@ -125,8 +123,6 @@ impl PeerFactory {
             work: work.unwrap_or_else(|| Arc::new(Compute)),
             memo,
             over_rate: exceeds.then_some(sources[0]),
-            #[cfg(feature = "ablation")]
-            without: settings.without,
         }
     }
 
@@ -207,9 +203,6 @@ impl PeerFactory {
             work: self.work.clone(),
             publish_from,
         };
-        let peer = Peer::new(now, setup);
-        #[cfg(feature = "ablation")]
-        let peer = peer.without(hamlet_overlay::context::ablation::Ablated::of(self.without));
-        Some(peer)
+        Some(Peer::new(now, setup))
     }
 }

@@ -17,6 +17,10 @@ impl Region {
                 let fact = Fact::Term(roster.term(), roster.reason());
                 self.facts.push((self.now, peer as u32, fact));
             }
+            io::Event::Withholder(evicted) => {
+                self.facts
+                    .push((self.now, peer as u32, Fact::Withholder(evicted)));
+            }
             io::Event::Published { stream, segment } => {
                 self.note_published(truth, stream, segment);
             }

@@ -18,12 +18,13 @@ use hamlet_overlay::{
         card::Card,
         command::{Ask, ClusterCommand, LogEntry, Said},
     },
-    message::{MAX_NOTICES, Message, Notice, ShardWants},
+    message::{MAX_NOTICES, Message, Notice, Subscription},
     network::{
         admission::Credential,
         evidence::{Evidence, Votes},
         genesis::Network,
     },
+    test_kit,
 };
 
 /// The stream that the victim publishes, and the one that it receives.
@@ -75,11 +76,10 @@ pub const FLOODS: [Flood; 12] = [
         "shards that nobody signed",
         From::ClusterMember,
         |_, number| {
-            let message = Message::Shard {
-                stream: OTHER,
-                segment: number / 32,
-                shard: (number % 32) as u8,
-            };
+            let mut message = test_kit::shard(number / 32, (number % 32) as u8);
+            if let Message::Shard { signed, .. } = &mut message {
+                signed.header.stream = OTHER;
+            }
             message.frame_with(vec![number as u8; SHARD_BYTES].into())
         },
     ),
@@ -88,21 +88,22 @@ pub const FLOODS: [Flood; 12] = [
             stream: OWN,
             segment: 0,
             shards: (0..32).collect(),
-            digest: true,
+            is_probe: false,
         };
         Message::Notices(vec![want; MAX_NOTICES]).frame()
     }),
-    of("wishes that change", From::ClusterMember, |scene, _| {
-        let wish = |number| Notice::ShardWants {
-            stream: OTHER,
-            epoch: (scene.cluster, 0),
-            wants: ShardWants {
-                silent: [number as u8 % 8].into_iter().collect(),
-                ..ShardWants::default()
-            },
-        };
-        Message::Notices((0..MAX_NOTICES).map(wish).collect()).frame()
-    }),
+    of(
+        "subscriptions that change",
+        From::ClusterMember,
+        |_, number| {
+            let wanted = Subscription {
+                stream: OTHER,
+                serial: number as u8,
+                slots: [number as u8 % 8].into_iter().collect(),
+            };
+            Message::Subscribe(wanted).frame()
+        },
+    ),
     of(
         "votes, falsely signed",
         From::ClusterMember,

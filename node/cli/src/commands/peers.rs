@@ -9,7 +9,7 @@ use hamlet_transport::{Route, Way};
 use std::fmt::Write;
 
 /// List the peers that a node knows: those in its own cluster and in the neighbouring ones, and all that it exchanges video with.
-/// It says why a peer is a partner and, in a forest, how many shards of each segment a parent sends or a child gets
+/// It says why a peer is a partner and how many shards of each segment a parent sends or a child gets
 #[derive(Args, Debug)]
 pub(super) struct Arguments {
     #[command(flatten)]

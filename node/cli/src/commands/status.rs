@@ -218,7 +218,7 @@ fn reception(stream: &StreamStatus, k: u8) -> Vec<String> {
         lines.push("not decoded here until a player opens it, or the node runs with --play".into());
     } else if !stream.own {
         lines.push(format!(
-            "gets {} shards from its cluster and {} from {}; needs {k}",
+            "gets {} shards as a root and {} from {}; needs {k}",
             it.cluster_shards,
             it.subscribed_shards,
             counted(it.providers, "provider")

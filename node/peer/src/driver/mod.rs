@@ -496,7 +496,6 @@ fn start_of(content: &mut Content, config: &DriverConfig) -> cluster::Start {
             .unwrap_or_default(),
         unix_ms: config.clock.unix_ms_at_zero(),
         // The peer finds that out by the streams' measured rates.
-        has_weak_uplink: false,
         papers: None,
         nonce: content.nonce,
         forgetful: content.forgetful,

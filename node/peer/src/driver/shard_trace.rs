@@ -113,16 +113,7 @@ impl Shard {
     fn of(frame: &Frame) -> Option<Shard> {
         let (message, _) = Message::decode(frame).ok()?;
         let shard = match message {
-            Message::Shard {
-                stream,
-                segment,
-                shard,
-            } => Shard {
-                stream,
-                segment,
-                shard,
-            },
-            Message::ProvenShard { signed, shard, .. } => Shard {
+            Message::Shard { signed, shard, .. } => Shard {
                 stream: signed.header.stream,
                 segment: signed.header.segment,
                 shard,
@@ -139,11 +130,7 @@ mod tests {
     use bytes::Bytes;
 
     fn parcel(segment: SegmentNumber, class: Class) -> Parcel {
-        let message = Message::Shard {
-            stream: 0,
-            segment,
-            shard: 5,
-        };
+        let message = hamlet_overlay::test_kit::shard(segment, 5);
         Parcel {
             frame: message.frame_with(Bytes::from_static(b"shard")),
             class,

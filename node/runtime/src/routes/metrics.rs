@@ -436,7 +436,7 @@ impl Facts {
             ),
             (
                 "cluster_shards",
-                "Shards of each segment that this peer counts on from its cluster",
+                "Shards of each segment that this peer gets from the source as a root",
                 |r| r.cluster_shards,
             ),
             (

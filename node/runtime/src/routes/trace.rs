@@ -5,7 +5,7 @@ use hamlet_overlay::{
     base::time::Time,
     io::Event,
     network::view::{SegmentNumber, StreamNumber, View},
-    stream::duty::{Rotation, rotation},
+    stream::rotation::{Rotation, rotation},
 };
 use hamlet_peer::driver::{
     PeerHandle,
@@ -185,11 +185,11 @@ impl Tracer {
             Entry::Occupied(open) => open.into_mut(),
             Entry::Vacant(_) if full => return,
             Entry::Vacant(vacant) => {
-                let (n, k) = (view.parameters.n, view.parameters.k);
+                let n = view.parameters.n;
                 let by = rotation(view.rotation_beacon, stream, segment, n);
                 vacant.insert(Open {
                     begun: at,
-                    rotation: Rotation { by, n, k },
+                    rotation: Rotation { by, n },
                     hops: BTreeMap::new(),
                     restored: BTreeMap::new(),
                 })

@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 /// Raise it with every change to what peers say to each other.
-const VERSION: u32 = 3;
+const VERSION: u32 = 4;
 /// What to do about a peer of another version.
 pub const UPGRADE: &str = "upgrade all nodes together";
 /// The most peers that are remembered.

@@ -1,7 +1,7 @@
-//! Reports of members that deliver too little of what they owe.
+//! Reports of members that withhold.
 //!
-//! - **eviction for free-riding**: each member logs how many of the last 16 shards owed to it each other member delivered.
-//!   A member whose median over these reports is under 4 leaves with the next epoch, the worst first, down to `g_min`.
+//! - **eviction for free-riding**: each member logs a mark for every other one: 0 if it withholds, else 16. Stored logs have marks in
+//!   between. A member whose median is under 4 leaves with the next epoch, the worst first, down to `g_min`.
 
 use super::ClusterState;
 use crate::{

@@ -89,6 +89,11 @@ impl Parameters {
         Duration::from_millis(self.segment_ms.into())
     }
 
+    /// A time that suits segments of up to half a second, and grows with longer ones.
+    pub(crate) fn stretched(&self, time: Duration) -> Duration {
+        time * u32::from(self.segment_ms.max(500)) / 500
+    }
+
     /// The shortest epoch of a cluster.
     pub fn epoch(&self) -> Duration {
         Duration::from_millis(self.epoch_ms.into())

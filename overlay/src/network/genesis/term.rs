@@ -31,9 +31,14 @@ impl Network {
     /// since a new term would lose the records of its topics.
     pub fn owner(&self) -> Option<PeerId> {
         let genesis = self.genesis();
-        let has_terms = genesis.rules >= TERMS && genesis.admission != Admission::Closed;
+        let has_terms = genesis.rules >= TERMS && !self.is_closed();
         let first = genesis.publishers.first().filter(|_| has_terms);
         first.map(|publisher| publisher.stream)
+    }
+
+    /// Whether only its operators add members.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.genesis.admission == Admission::Closed
     }
 
     /// The roster of its term; `None` in term 0, which the genesis defines.

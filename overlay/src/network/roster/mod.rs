@@ -78,6 +78,8 @@ pub enum Reason {
     Amendment,
     /// The term before had lasted as long as it might.
     Expiry,
+    /// Members took video and gave none.
+    Withholders,
 }
 
 /// A peer that a roster gives a place.
@@ -136,6 +138,7 @@ impl Reason {
         Reason::Departures,
         Reason::Amendment,
         Reason::Expiry,
+        Reason::Withholders,
     ];
 
     /// Its name in JSON and in metrics.
@@ -147,6 +150,7 @@ impl Reason {
             Reason::Departures => "departures",
             Reason::Amendment => "amendment",
             Reason::Expiry => "expiry",
+            Reason::Withholders => "withholders",
         }
     }
 }
@@ -160,6 +164,7 @@ impl fmt::Display for Reason {
             Reason::Departures => "most members had left",
             Reason::Amendment => "the owner changed publishers, rates or bans",
             Reason::Expiry => "the term before had expired",
+            Reason::Withholders => "members that relayed nothing were evicted",
         })
     }
 }

@@ -4,6 +4,7 @@ use crate::{
     base::{
         hash::Hash,
         identity::{PeerId, Signature, Signer, Verifier},
+        set::Set64,
         time::Duration,
         wire,
     },
@@ -46,6 +47,8 @@ pub enum Status {
 pub struct Answer {
     pub(crate) member: Member,
     pub(crate) status: Status,
+    /// The places of the partners that withhold, among the [accusable](crate::network::draw::accusable) ones.
+    pub(crate) accused: Set64,
     credential: Credential,
     signature: Signature,
 }
@@ -68,21 +71,22 @@ impl Call {
     }
 
     /// Signs the answer of a peer that can be reached at these addresses. `loss` is the number that it drew when it
-    /// last lost its store, or 0.
+    /// last lost its store, or 0, and `accused` names the partners that withhold.
     pub fn answer(
         &self,
         network: Hash,
         signer: &dyn Signer,
         (credential, addresses): (Credential, &[String]),
         loss: u64,
-        status: Status,
+        (status, accused): (Status, Set64),
     ) -> Answer {
         let member = Member::new(signer.id(), addresses, loss);
-        let text = wire::encode(&(self, &member, status, credential));
+        let text = wire::encode(&(self, &member, status, accused, credential));
         Answer {
             signature: signer.sign(statement(ANSWER, network, &text)),
             member,
             status,
+            accused,
             credential,
         }
     }
@@ -96,7 +100,13 @@ impl Answer {
 
     /// Whether it is within its bounds, and its peer signed it for this call.
     pub(crate) fn is_signed(&self, call: &Call, network: Hash, verifier: &dyn Verifier) -> bool {
-        let text = wire::encode(&(call, &self.member, self.status, self.credential));
+        let text = wire::encode(&(
+            call,
+            &self.member,
+            self.status,
+            self.accused,
+            self.credential,
+        ));
         let is_signed = || {
             verifier.verify(
                 self.peer(),

@@ -21,8 +21,8 @@ const FIRST: Duration = Duration::from_secs(60);
 const STALLED: Duration = Duration::from_secs(60);
 /// Guests begin a term once they are one in this many peers.
 const GUESTS: usize = 16;
-/// The same while a forest carries the streams: guests relay there as members do.
-const GUESTS_IN_FOREST: usize = 4;
+/// The same during a show in several clusters: guests relay as members do.
+const GUESTS_IN_SHOW: usize = 4;
 
 /// The result of a roll call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,12 +35,14 @@ pub struct Tally {
     pub stalled: usize,
     /// Those that report a walk.
     pub walks: usize,
+    /// The members that the next roster leaves out for withholding.
+    pub withholders: usize,
     /// The members with which the term began.
     pub members: usize,
     /// Whether a stream has begun in this term.
     pub has_show_begun: bool,
-    /// Whether there are several clusters, and forests carry all live streams.
-    pub(crate) has_forest: bool,
+    /// Whether there are several clusters, and a stream is live.
+    pub(crate) guests_can_wait: bool,
 }
 
 /// How long the present term may last.
@@ -85,14 +87,15 @@ impl Schedule {
     /// The reason to end a term of this age, if there is one.
     pub fn reason(&self, age: Duration, tally: &Tally) -> Option<Reason> {
         let has_lasted = |least| age >= least || Mutant::UnlimitedTerms.is_on();
-        let one_in = if tally.has_forest {
-            GUESTS_IN_FOREST
+        let one_in = if tally.guests_can_wait {
+            GUESTS_IN_SHOW
         } else {
             GUESTS
         };
         match () {
             () if !has_lasted(SHORTEST) => None,
             () if tally.has_show_begun => Some(Reason::Show),
+            () if tally.withholders > 0 => Some(Reason::Withholders),
             () if tally.has_halved() => Some(Reason::Departures),
             () if tally.guests * one_in >= tally.present.max(1) => Some(Reason::Guests),
             () if tally.walks > 0 => Some(Reason::Guests),
@@ -123,8 +126,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn guests_of_a_forest_wait_longer_but_a_walk_still_ends_the_term() {
-        for (has_forest, guests, walks, ends) in [
+    fn guests_wait_longer_during_a_show_but_a_walk_still_ends_the_term() {
+        for (guests_can_wait, guests, walks, ends) in [
             (false, 7, 0, true),
             (true, 24, 0, false),
             (true, 25, 0, true),
@@ -135,7 +138,7 @@ mod tests {
                 members: 100,
                 guests,
                 walks,
-                has_forest,
+                guests_can_wait,
                 ..Tally::default()
             };
             assert_eq!(

@@ -1,9 +1,7 @@
 //! A peer's view of the network around it: its own cluster, the neighbouring ones, and the publishers.
 //!
-//! The push never asks who is in a cluster, but which epoch governs a segment of a stream. Clusters change epochs
-//! independently, and each epoch names the first segment of each stream that it governs, well ahead. The `timeline`
-//! combines the epochs that govern a segment, so both ends of a link deal alike while membership changes, in whatever
-//! order they hear of it.
+//! Clusters change epochs independently, and each epoch names the first segment of each stream that it governs, well ahead. The
+//! `timeline` holds the combinations of epochs that govern recent segments, so the partners of a replaced epoch go on serving for a while.
 
 mod timeline;
 

@@ -4,17 +4,19 @@
 //!   one. Connect to the new cluster members and neighbours at once, but relay as before until the segments that the
 //!   roster names. Old links stay for as long as those of any replaced epoch.
 //! - **quiet start**: a term of several clusters is under 30 s old, and the owner is up → members prepare no beacon, and nobody asks for a
-//!   walk (for 75 s in a forest). Under heavy churn the next term comes first, and that work would be lost.
+//!   walk (for 75 s during a show). Under heavy churn the next term comes first, and that work would be lost.
 //! - **term fencing**: a linked peer is in another term → ignore what it says about clusters.
 //!
 //! | module | question |
 //! | --- | --- |
 //! | [`roll`] | how do roll calls reach everybody, and answers the owner? |
 //! | [`owner`] | when does the owner call the roll, and whom does it list? |
+//! | [`withholders`] | whom does it leave out for giving nothing? |
 //! | [`spread`] | how does a roster reach everybody? |
 mod owner;
 mod roll;
 mod spread;
+mod withholders;
 
 use super::{Locations, Peer};
 use crate::{
@@ -41,8 +43,8 @@ const LEAD: Duration = Duration::from_secs(5);
 const TELL_AHEAD: u64 = 4;
 /// The quiet start of a term.
 const QUIET: Duration = Duration::from_secs(30);
-/// The same for walks while forests carry the streams: guests relay there, and a walk ends the term.
-const QUIET_IN_FOREST: Duration = Duration::from_secs(75);
+/// The same for walks during a show: guests relay as members do, and a walk ends the term.
+const QUIET_IN_SHOW: Duration = Duration::from_secs(75);
 /// A peer's own address record counts as newer than the roster if it came after this long before that.
 const ROLL_AND_SPREAD: Duration = Duration::from_secs(10);
 
@@ -138,11 +140,8 @@ impl Peer {
             Some(_) => self.owner_up_until().min(self.terms.since + quiet),
             None => self.terms.since + ROLL_AND_SPREAD,
         };
-        let has_forest = self.streams.use_forests(&self.context);
-        (
-            end(QUIET),
-            end(if has_forest { QUIET_IN_FOREST } else { QUIET }),
-        )
+        let is_live = self.streams.live(&self.context) != 0;
+        (end(QUIET), end(if is_live { QUIET_IN_SHOW } else { QUIET }))
     }
 
     /// When the streams switch to the present term at the latest, if they have not yet.

@@ -1,13 +1,13 @@
 //! The owner's part: it calls the roll, and signs a roster when the [schedule](crate::network::roster::schedule) has a
 //! reason or its operator an amendment.
 //!
-//! - **roster members**: all that answered, except keys that a ban or evidence excludes. Of too many, those that have
+//! - **roster members**: all that answered, except keys that a ban or evidence excludes, and withholders. Of too many, those that have
 //!   answered for the longest time; ties are broken at random.
 //! - **cut-off owner**: nobody answers → sign nothing, since the owner may be the one that is cut off. If under half of
 //!   the members answer, call once more first.
 //! - **restored owner**: a link is in a greater term → fetch its roster first, which has the amendments that the owner
 //!   has forgotten.
-use super::{LEAD, Peer};
+use super::{LEAD, Peer, withholders::Withholders};
 use crate::{
     base::{
         hash::Domain,
@@ -16,6 +16,7 @@ use crate::{
         time::{Duration, Time},
         wire::encode,
     },
+    io::Event,
     network::{
         genesis::Network,
         roster::{
@@ -58,6 +59,7 @@ pub(super) struct Owner {
     has_doubted: bool,
     /// The amendments that wait for the next roster.
     amendments: Vec<Amendment>,
+    withholders: Withholders,
 }
 
 impl Owner {
@@ -76,6 +78,7 @@ impl Owner {
             has_show_begun: false,
             has_doubted: false,
             amendments: Vec::new(),
+            withholders: Withholders::default(),
         }
     }
 
@@ -124,7 +127,7 @@ impl Owner {
     }
 
     /// The result of a roll call in the term of this network.
-    fn tally(&self, answers: &[Answer], network: &Network, has_forest: bool) -> Tally {
+    fn tally(&self, answers: &[Answer], network: &Network, withholders: usize) -> Tally {
         let count = |status| answers.iter().filter(|one| one.status == status).count();
         // A new roster would have no room for further guests either.
         let room = MAX_MEMBERS.saturating_sub(count(Status::Member) + count(Status::Walk));
@@ -139,7 +142,8 @@ impl Owner {
                 .map(|one| one.members().len())
                 .sum(),
             has_show_begun: self.has_show_begun,
-            has_forest: has_forest && network.clusters().len() > 1,
+            guests_can_wait: self.live != 0 && network.clusters().len() > 1,
+            withholders,
         }
     }
 
@@ -257,7 +261,8 @@ impl Peer {
         let mut answers = std::mem::take(&mut owner.answers);
         answers.push(own);
         owner.note_present(&answers, now);
-        let tally = owner.tally(&answers, network, self.streams.use_forests(&self.context));
+        let withholders = owner.withholders.judge(network, &mut answers, now);
+        let tally = owner.tally(&answers, network, withholders.len());
         let may_have_forgotten = owner.has_lost_store && network.roster().is_none();
         let is_cut_off = tally.present == 1 && (tally.members > 1 || may_have_forgotten);
         let is_behind = self
@@ -286,6 +291,9 @@ impl Peer {
         let clusters = network.parameters().clusters_for(tally.present);
         owner.schedule = owner.schedule.next(reason, age, clusters);
         owner.call_at = now + (owner.schedule.until_next_roll(Duration::ZERO) - OPEN);
+        for peer in withholders {
+            self.context.event(Event::Withholder(peer));
+        }
         self.sign_roster(reason, answers)
     }
 

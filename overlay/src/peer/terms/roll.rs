@@ -13,10 +13,12 @@ use super::{Owner, Peer};
 use crate::{
     base::{
         identity::PeerId,
+        set::Set64,
         time::{Duration, Time},
     },
     io::Refusal,
     message::{MAX_ANSWERS, Message},
+    network::draw::accusable,
     network::roster::{
         MAX_MEMBERS, Mutant,
         roll::{Answer, Call, OPEN},
@@ -216,8 +218,21 @@ impl Peer {
             &*self.context.signer,
             papers,
             loss,
-            status,
+            (status, self.accused(call)),
         ))
+    }
+
+    /// The partners that withhold, if the network evicts such members and the call is of this peer's term.
+    fn accused(&self, call: &Call) -> Set64 {
+        let (context, term_unix_ms) = (&self.context, self.term().map_or(0, |it| it.unix_ms));
+        if context.view.parameters.silence_ms.is_none() || call.term_unix_ms != term_unix_ms {
+            return Set64::EMPTY;
+        }
+        let partners = (0..).zip(accusable(&context.view.founding, context.me));
+        partners
+            .filter(|it| self.accuses(it.1))
+            .map(|it| it.0)
+            .collect()
     }
 
     /// A linked peer brings answers to the call with this time.

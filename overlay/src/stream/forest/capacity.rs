@@ -1,6 +1,6 @@
 //! How many shards of each segment a peer gives.
 //!
-//! A viewer gives at most [`MOST_STREAMS`], and 70 % of its upload limit or of the estimate of its uplink. The source gives what its
+//! A peer gives at most [`MOST_STREAMS`]. A viewer gives 70 % of its upload limit or of the estimate of its uplink. The source gives what its
 //! roots leave of 85 %: it is the last resort, and the only parent of some peers behind symmetric NAT.
 
 use super::Shared;
@@ -9,10 +9,8 @@ use crate::base::{
     time::{Duration, Time},
 };
 
-/// However fast its uplink is, no viewer becomes a server on which many depend.
+/// However fast its uplink is, no peer becomes a server on which many depend. A source gives its roots' shards besides, and one more for each peer that NAT cuts off.
 const MOST_STREAMS: usize = 8;
-/// What the source gives beside the roots' shards; one more for each peer that NAT cuts off.
-const MOST_STREAMS_AT_SOURCE: usize = 2;
 /// The percentage of the uplink that shards with their proofs may take, at a viewer and at the source. The transport's headers add a tenth.
 const GRANTED_PERCENT: [u64; 2] = [64, 78];
 /// What is left for shards in an uplink that is full, in eighths.
@@ -48,15 +46,11 @@ impl Capacity {
         self.line = line
             .min(most.max(slot * HEADROOM) * SENT_PERCENT / 100)
             .max(1);
-        let streams = match shared.is_source() {
-            true => {
-                MOST_STREAMS.min(MOST_STREAMS_AT_SOURCE + shared.context.partners.cut_off.len())
-            }
-            false => MOST_STREAMS,
-        };
+        let cut_off = shared.context.partners.cut_off.len() * usize::from(shared.is_source());
+        let bound = k * (MOST_STREAMS + cut_off);
         self.shards = match shared.is_downlink_short || shared.context.watches {
             true => 0,
-            false => ((most / slot) as usize).min(k * streams),
+            false => ((most / slot) as usize).min(bound),
         };
         if shared.is_live() && slot * (granted as u64 + HEADROOM) > most {
             shared.context.upload.raise_estimate(now);
@@ -79,8 +73,9 @@ impl Capacity {
     }
 
     /// A shard of this size is sent.
-    pub fn spend(&mut self, now: Time, bytes: usize) {
+    pub fn spend(&mut self, shared: &Shared, bytes: usize) {
+        let now = shared.now();
         let takes = Duration::from_micros(bytes as u64 * 8_000_000 / self.line.max(1));
-        self.busy_until = (self.busy_until.max(now) + takes).min(now + QUEUE);
+        self.busy_until = (self.busy_until.max(now) + takes).min(now + shared.stretched(QUEUE));
     }
 }

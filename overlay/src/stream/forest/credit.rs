@@ -48,7 +48,7 @@ impl Credit {
 
     /// Whether it may get a shard now.
     pub fn allows(&self, shared: &Shared, link: LinkId) -> bool {
-        match shared.links[link].has_failed_probes {
+        match shared.links[link].has_failed_probes() {
             true => self.probed.is_none() && !self.is_refused(shared.now()),
             false => self.owed < u16::from(shared.loan()) || shared.links[link].delivered.is_some(),
         }
@@ -73,12 +73,13 @@ impl Credit {
             .is_none_or(|at| at + PROBE_EVERY <= shared.now());
         if is_due && has_rested && self.probed.is_none() {
             self.probed = Some(shared.now());
-            shared.request(link, number, ShardSet::one(shard), false);
+            shared.request(link, number, ShardSet::one(shard), true);
         }
     }
 
     /// Notes answers and timeouts. Returns whether shards have waited for an answer that has come.
     pub fn review(&mut self, shared: &mut Shared, link: LinkId) -> bool {
+        let timeout = shared.stretched(PROBE_TIMEOUT);
         let (now, state) = (shared.now(), &mut shared.links[link]);
         if state.delivered > self.repaid {
             let before = std::mem::replace(
@@ -90,16 +91,13 @@ impl Credit {
             );
             return before.repaid.is_none() && before.owed >= u16::from(shared.loan());
         }
-        if self
-            .probed
-            .take_if(|at| *at + PROBE_TIMEOUT <= now)
-            .is_some()
-        {
+        if self.probed.take_if(|at| *at + timeout <= now).is_some() {
             self.unanswered = self.unanswered.saturating_add(1);
-            state.has_failed_probes |= self.unanswered > u8::from(state.delivered.is_some());
-            match state.has_failed_probes {
-                true => self.retry_at = now + RETRY,
-                false => state.fail(now),
+            if state.has_failed_probes() || self.unanswered > u8::from(state.delivered.is_some()) {
+                state.fail_probes(now);
+                self.retry_at = now + RETRY;
+            } else {
+                state.fail(now);
             }
         }
         false

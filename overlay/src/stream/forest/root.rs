@@ -50,11 +50,6 @@ impl Root {
         };
     }
 
-    /// Whether the source has just made it a root.
-    pub(super) fn was_named_lately(&self, now: Time) -> bool {
-        !self.slots.is_empty() && now < self.since + LEASE
-    }
-
     pub(super) fn contacts(&self) -> impl Iterator<Item = PeerId> {
         self.all.iter().copied().chain(self.source)
     }

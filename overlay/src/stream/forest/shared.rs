@@ -1,7 +1,11 @@
 //! What the parts of a forest share with each other and with their stream.
 
 use crate::{
-    base::{identity::PeerId, set::ShardSet, time::Time},
+    base::{
+        identity::PeerId,
+        set::ShardSet,
+        time::{Duration, Time},
+    },
     context::{
         PeerContext,
         links::{LinkId, LinkSet},
@@ -47,6 +51,11 @@ impl Shared<'_> {
         self.context.now
     }
 
+    /// A time that grows with long segments.
+    pub fn stretched(&self, time: Duration) -> Duration {
+        self.context.view.parameters.stretched(time)
+    }
+
     pub fn is_live(&self) -> bool {
         self.rate.is_live(self.now())
     }
@@ -87,15 +96,32 @@ impl Shared<'_> {
     /// Whether a link has failed lately as a parent or as a child.
     pub fn avoids(&self, link: LinkId) -> bool {
         let state = &self.links[link];
-        state.has_failed_probes || self.now() < state.avoid_until
+        state.has_failed_probes() || self.now() < state.avoid_until
+    }
+
+    /// Whether both ends of a link belong to the network. In a closed one that takes a place, and only the source can tell that of a root
+    /// in a distant cluster.
+    pub fn is_admitted(&self, link: LinkId) -> bool {
+        let context = &self.context;
+        match context.view.founding.is_closed() {
+            true => {
+                !context.partners.is_guest
+                    && (context.is_admitted(link) || self.now() < self.links[link].root_until)
+            }
+            false => context.is_admitted(link),
+        }
     }
 
     /// Whether shards may travel over a link.
     pub fn is_usable(&self, link: LinkId) -> bool {
-        let links = &self.context.links;
-        links.carries_shards(link)
-            && self.context.is_admitted(link)
+        self.context.links.carries_shards(link)
+            && self.is_admitted(link)
             && !self.distrusted.contains(link)
+    }
+
+    /// Whether a link wants nothing pushed of a segment.
+    pub fn has_paused(&self, link: LinkId, number: SegmentNumber) -> bool {
+        (self.links[link].pause).is_some_and(|it| it.covers(self.window, number))
     }
 
     /// The most slots that a receiver takes from one parent while it has a choice.
@@ -110,7 +136,7 @@ impl Shared<'_> {
 
     /// The most slots that a child gets before it has returned a shard. Among few peers that is more, so that they suffice.
     pub fn loan(&self) -> u8 {
-        let viewers = self.context.links.admitted().count().saturating_sub(1);
+        let viewers = self.context.admitted().count().saturating_sub(1);
         let loans = usize::from(self.k) * LOANS_PERCENT / 100;
         (loans.div_ceil(viewers.max(1)).min(self.k.into()) as u8).max(self.half_share())
     }
@@ -119,9 +145,11 @@ impl Shared<'_> {
     pub fn test_speed(&mut self) -> Time {
         let context = &mut *self.context;
         loop {
-            let links = &context.links;
-            let candidates = links.admitted().filter(|it| links.carries_shards(*it));
-            match context.speed_test.step(context.now, candidates) {
+            let direct = context
+                .admitted()
+                .filter(|it| context.links.carries_shards(*it));
+            let candidates = Vec::from_iter(direct.take(context.speed_test.wanted()));
+            match context.speed_test.step(context.now, candidates.into_iter()) {
                 Ok((message, body, to)) => {
                     context.send(&to, &message, body, Class::Notice, SegmentNumber::MAX)
                 }
@@ -150,16 +178,16 @@ impl Shared<'_> {
     ) -> Option<()> {
         let (context, segment) = (&mut *self.context, self.window.get_mut(&number)?);
         let bytes = segment.shard(&*context.ops, &context.coder, shard)?;
-        let (signed, proof) = (*segment.signed()?, segment.proof(&*context.ops, shard, 0)?);
+        let (signed, path) = (*segment.signed()?, segment.path(&*context.ops, shard)?);
         for &link in to {
             segment.has_mut(link).insert(shard);
         }
         context.send(
             to,
-            &Message::ProvenShard {
+            &Message::Shard {
                 signed,
                 shard,
-                proof,
+                path,
             },
             bytes,
             class,
@@ -168,8 +196,14 @@ impl Shared<'_> {
         Some(())
     }
 
-    /// Requests shards. A request without the `digest` is a probe.
-    pub fn request(&mut self, link: LinkId, number: SegmentNumber, shards: ShardSet, digest: bool) {
+    /// Requests shards, or probes a child.
+    pub fn request(
+        &mut self,
+        link: LinkId,
+        number: SegmentNumber,
+        shards: ShardSet,
+        is_probe: bool,
+    ) {
         if let Some(segment) = self.window.get_mut(&number) {
             let exchange = segment.exchange(link);
             exchange.asked = exchange.asked.union(shards);
@@ -179,7 +213,7 @@ impl Shared<'_> {
                     stream: self.stream,
                     segment: number,
                     shards,
-                    digest,
+                    is_probe,
                 },
             );
         }

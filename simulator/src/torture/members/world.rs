@@ -166,7 +166,8 @@ impl Course for Run {
                 self.oracle.blame(Violation::Framed(text));
             }
             Output::Deliver(segment) => {
-                let whole = self.plan.is_gentle();
+                let is_member = peer.standing().is_some_and(|it| it.part == Part::Member);
+                let whole = self.plan.is_gentle() && is_member;
                 self.oracle.played(by, segment.number, whole);
             }
             _ => {}

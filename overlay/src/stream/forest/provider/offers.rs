@@ -60,14 +60,10 @@ impl Provider {
     /// Describes a recent segment, if it is time. A peer that decodes nothing offers what it has as soon as it has more.
     pub(super) fn renew_timing(&mut self, shared: &Shared) -> bool {
         let now = shared.now();
-        let recent = shared
-            .window
-            .values()
-            .rev()
-            .take_while(|it| now < it.first_seen + STALE + shared.rate.interval());
-        let recent = recent.filter(|it| {
-            it.first_seen >= self.since && (it.is_decoded() || !it.arrivals.early.is_empty())
+        let recent = shared.window.values().rev().take_while(|it| {
+            now < it.first_seen + shared.stretched(STALE) + shared.rate.interval()
         });
+        let recent = recent.filter(|it| it.is_decoded() || !it.arrivals.early.is_empty());
         let best = recent.max_by_key(|it| {
             (
                 it.is_decoded(),

@@ -113,7 +113,7 @@ fn in_order(shared: &Shared, mut candidates: Vec<LinkId>, is_short: bool) -> Vec
     candidates.sort_unstable_by_key(|&it| {
         let state = &shared.links[it];
         (
-            state.has_failed_probes,
+            state.has_failed_probes(),
             !is_short && !is_drawn(shared, it),
             state.tried,
             !state.gives(now),

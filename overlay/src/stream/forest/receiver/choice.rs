@@ -49,7 +49,7 @@ impl Receiver {
         for (_, link, slot) in self
             .feeds(shared)
             .into_iter()
-            .filter(|it| it.0.samples >= KNOWN)
+            .filter(|it| it.0.samples >= KNOWN || shared.is_downlink_short)
         {
             let stays = open.contains(slot) && kept.len() < wanted && kept.insert(slot);
             if let Some(parent) = self.parents.get_mut(&link).filter(|_| !stays) {

@@ -45,7 +45,7 @@ impl Receiver {
                     .iter()
                     .flat_map(|&(link, shards)| shards.iter().map(move |it| (link, it)))
             };
-            if shared.now() < segment.first_seen + DEADLINE
+            if shared.now() < segment.first_seen + shared.stretched(DEADLINE)
                 && expected().any(|(link, shard)| came(link, shard).is_none())
             {
                 break;
@@ -62,7 +62,9 @@ impl Receiver {
                     .parents
                     .get_mut(&link)
                     .and_then(|it| it.feeds.get_mut(&segment.rotation.slot(shard)));
-                let delay = came(link, shard).map_or(NEVER_CAME, |at| at.since(segment.first_seen));
+                let delay = came(link, shard).map_or(shared.stretched(NEVER_CAME), |at| {
+                    at.since(segment.first_seen)
+                });
                 if let Some(feed) = feed {
                     feed.sample(delay.as_millis() as i32);
                     feed.missed = feed.missed << 1 | u8::from(is_missing);
@@ -74,7 +76,8 @@ impl Receiver {
     /// Gives up parents that send nothing, and feeds that are always too late.
     pub(super) fn drop_silent(&mut self, shared: &mut Shared) {
         let (now, interval) = (shared.now(), shared.rate.interval());
-        let is_cut_off = shared.rate.last().is_none_or(|at| at + DEADLINE <= now)
+        let (deadline, slack) = (shared.stretched(DEADLINE), shared.stretched(SLACK));
+        let is_cut_off = shared.rate.last().is_none_or(|at| at + deadline <= now)
             && self.offers(now).any(|it| it.1.is_ahead);
         let has_few_offers = self.has_few_offers(now);
         for (&link, parent) in &mut self.parents {
@@ -91,9 +94,9 @@ impl Receiver {
                 .find(|it| it.first_seen > heard && !it.have.is_empty());
             let due = match next.map(|it| it.first_seen) {
                 _ if shared.is_downlink_short => heard + UNUSED,
-                Some(at) if at <= heard + interval => heard + interval + SLACK,
-                Some(at) => at + DEADLINE,
-                None if is_cut_off => heard + DEADLINE,
+                Some(at) if at <= heard + interval => heard + interval + slack,
+                Some(at) => at + deadline,
+                None if is_cut_off => heard + deadline,
                 None => Time::NEVER,
             };
             if due <= now
@@ -112,7 +115,7 @@ impl Receiver {
                 (0..weight).for_each(|_| state.fail(now));
             }
             let is_of_use =
-                |feed: &Feed| feed.samples < TRIED || feed.delay < DEADLINE.as_millis() as i32;
+                |feed: &Feed| feed.samples < TRIED || feed.delay < deadline.as_millis() as i32;
             parent.keep(
                 parent
                     .feeds

@@ -6,7 +6,10 @@
 //! * **retry**: its parents have enough to spare, or [`RETRY`] has passed → it subscribes again.
 
 use super::{PARENTS, Receiver, Shared};
-use crate::base::time::{Duration, Time};
+use crate::{
+    base::time::{Duration, Time},
+    message::Message,
+};
 
 /// A receiver without a slot gives up after this time, and one with nearly enough that much later.
 const TIMEOUT: Duration = Duration::from_millis(750);
@@ -48,6 +51,17 @@ impl Receiver {
         offers >= MANY_OFFERS && self.spare(now) < offers
     }
 
+    /// Tells the source if it reaches few peers and lacks slots.
+    pub(in super::super) fn appeal(&mut self, shared: &mut Shared) {
+        let now = shared.now();
+        if self.appeal_at <= now && self.is_short(now) && self.has_few_offers(now) {
+            self.appeal_at = now + LOOK_EVERY;
+            let source = self.links().find(|it| shared.leads_to_source(*it));
+            let (stream, waits) = (shared.stream, false);
+            (shared.context).signal(source, &Message::Shortage { stream, waits });
+        }
+    }
+
     /// How many of the wanted slots it takes now, those that it has as a root included.
     pub(super) fn admit(&mut self, shared: &Shared, wanted: u8, own: u8) -> u8 {
         let (now, held) = (shared.now(), self.granted().len() + own);
@@ -57,7 +71,7 @@ impl Receiver {
             .window
             .values()
             .rev()
-            .take_while(|it| now < it.first_seen + RECENT);
+            .take_while(|it| now < it.first_seen + shared.stretched(RECENT));
         let starves = held < shared.k
             && !shared.context.partners.is_guest
             && !shared.is_downlink_short

@@ -3,13 +3,15 @@
 //! * **order**: candidates are the members of the source's cluster and of the neighbouring ones, in an order that the
 //!   cluster's beacon fixes. What a peer says of its uplink plays no part. Other peers follow, for lack of members that
 //!   deliver.
-//! * **number**: there are so many that the honest ones nearly always suffice for decoding, and fewer if the uplink is short.
+//! * **number**: there are so many that the honest ones nearly always suffice for decoding, and fewer if the uplink is short. One or
+//!   two viewers get `k` each, and need nobody else.
 
 use super::{Root, Roots, Shared, TRIAL};
 use crate::{
     base::{hash::Domain, identity::PeerId, time::Duration},
     context::links::LinkId,
 };
+use std::cmp::Reverse;
 
 /// If this share of the peers is Byzantine, they hold too many roots in at most that share of the draws.
 const BYZANTINE: f64 = 0.3;
@@ -34,6 +36,26 @@ fn enough(k: usize, n: usize) -> usize {
     (1..n).find(suffices).unwrap_or(n)
 }
 
+/// The links that may be roots: members of the clusters around, and other peers that relay and were just heard.
+fn eligible(shared: &Shared) -> impl Iterator<Item = LinkId> {
+    let (epoch, links) = (shared.context.view.newest(), &shared.context.links);
+    let is_there = move |link: LinkId| {
+        epoch.cluster_of(links.peer(link)).is_some()
+            || shared.now() < links.heard_over(link) + HEARD && !links.only_watches(link)
+    };
+    (0..links.len()).filter(move |&it| shared.is_usable(it) && is_there(it))
+}
+
+/// Whether a link was probed, and has returned nothing.
+fn is_silent(shared: &Shared, link: LinkId) -> bool {
+    let state = &shared.links[link];
+    state.delivered.is_none() && (state.tried.is_some() || state.has_failed_probes())
+}
+
+fn is_cut_off(shared: &Shared, link: LinkId) -> bool {
+    shared.context.partners.cut_off.contains_key(&link)
+}
+
 impl Roots {
     /// How many slots to give out.
     pub(super) fn wanted(&self, shared: &Shared) -> usize {
@@ -49,9 +71,14 @@ impl Roots {
             })
         });
         let count = self.all.len().clamp(least, most);
-        count
-            .max(k + usize::from(shared.share()))
-            .min(enough(k, shared.n.into()))
+        // A source that has to drop segments spends nothing on parity.
+        let is_short = upload.ceiling().is_some_and(|it| it < upload.streams);
+        let fewest = k + if is_short { 0 } else { shared.share().into() };
+        let useful = match eligible(shared).count() {
+            peers @ ..=2 => (k * peers).min(shared.n.into()),
+            _ => enough(k, shared.n.into()),
+        };
+        count.max(fewest).min(useful)
     }
 
     /// Draws all roots. One that is drawn again keeps its slot, and so its tree. Returns the former ones.
@@ -82,10 +109,36 @@ impl Roots {
         Some(Root {
             peer: shared.context.links.peer(link),
             since: shared.now(),
+            is_new: true,
             reported: shared.now(),
             report: None,
             shortage: None,
         })
+    }
+
+    /// A slot that the next candidate should have, if that has not failed.
+    pub(super) fn surplus(&self, shared: &Shared) -> Option<usize> {
+        let k = usize::from(shared.k);
+        let holders = (self.all.iter().zip(0..)).map(|(it, slot)| (self.held_by(it.peer), slot));
+        let holders = Vec::from_iter(holders);
+        // Drawing takes time, and among many peers each root has one slot.
+        holders.iter().find(|it| it.0 > 1)?;
+        let link = *self.candidates(shared).first()?;
+        let peer = shared.context.links.peer(link);
+        let own = self.held_by(peer);
+        let slot = if is_cut_off(shared, link) {
+            // While the uplink has room, they get the rest by subscription.
+            shared.context.upload.ceiling()?;
+            let others = holders.iter().filter(|it| self.all[it.1].peer != peer);
+            others.min().filter(|it| it.0 <= own && own < k)?.1
+        } else {
+            let is_served =
+                |slot: usize| (self.all[slot].report).is_some_and(|it| !it.served.is_empty());
+            // A root with a whole stream may have no other way to get it.
+            let givers = holders.iter().filter(|it| it.0 != k || is_served(it.1));
+            givers.max().filter(|it| own + 2 <= it.0)?.1
+        };
+        (!is_silent(shared, link) && !self.replaced.contains_key(&peer)).then_some(slot)
     }
 
     fn held_by(&self, peer: PeerId) -> usize {
@@ -96,29 +149,20 @@ impl Roots {
     fn candidates(&self, shared: &Shared) -> Vec<LinkId> {
         let (epoch, links) = (shared.context.view.newest(), &shared.context.links);
         let is_member = |link: LinkId| epoch.cluster_of(links.peer(link)).is_some();
-        let is_there = |link: LinkId| {
-            is_member(link)
-                || shared.now() < links.heard_over(link) + HEARD && !links.only_watches(link)
-        };
-        let mut all: Vec<_> = (0..links.len())
-            .filter(|&it| shared.is_usable(it) && is_there(it))
-            .collect();
-        let is_first = self.all.iter().all(|it| it.report.is_none());
+        let mut all: Vec<_> = eligible(shared).collect();
         all.sort_by_cached_key(|&link| {
-            let (peer, state) = (links.peer(link), &shared.links[link]);
+            let peer = links.peer(link);
             let held = self.held_by(peer);
-            let is_silent =
-                state.delivered.is_none() && (state.tried.is_some() || state.has_failed_probes);
             let place = Domain::Slots.hash(&[b"root", &epoch.own.beacon.0, &peer.0]);
             (
-                is_silent,
-                shared.context.partners.cut_off.contains_key(&link),
+                is_silent(shared, link),
+                // Those that reach nobody else need a whole stream each, one after the other.
+                is_cut_off(shared, link)
+                    .then_some((held >= shared.k.into(), Reverse(held.min(shared.k.into())))),
                 held / usize::from(shared.share()),
                 self.replaced.get(&peer),
                 !is_member(link),
                 held,
-                // The members of one cluster are connected with each other already.
-                is_first && epoch.own.place(peer).is_none(),
                 place,
             )
         });

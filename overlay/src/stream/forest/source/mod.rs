@@ -4,6 +4,8 @@
 //! * **anticipation**: no show is live → it names the roots of the next one, and again whenever the draw changes.
 //! * **failure**: a root does not return its first shard or stops reporting; or the other roots say that it fails them, or that it
 //!   serves none of them → the next candidate gets its slot.
+//! * **balance**: a root holds two slots more than a candidate that has not failed → that one gets one
+//!   of them. So the first viewers do not keep all slots when others arrive. If NAT cuts all off, slots gather until a root has `k`.
 //! * **rotation**: each term replaces the oldest root.
 
 mod draw;
@@ -34,6 +36,10 @@ const BARRED: Duration = Duration::from_secs(120);
 const REPEAT: Duration = Duration::from_secs(1);
 /// Fewer than one in this many are Byzantine, so more accusers include an honest one. The trees tolerate as many roots that are new.
 const BYZANTINE_PART: usize = 3;
+/// It moves a slot for balance at most this often, since each move interrupts a tree.
+const MOVE_EVERY: Duration = Duration::from_millis(500);
+/// After this time the tree of a new root has formed, and receiver reports show it.
+const FORMS: Duration = Duration::from_secs(10);
 /// The most accused roots that it replaces with one segment: no more than a receiver's reserve.
 const AT_ONCE: usize = 2;
 
@@ -44,6 +50,7 @@ pub(in crate::stream) struct Roots {
     /// Counts the changes of these.
     serial: u32,
     repeat_at: Time,
+    move_at: Time,
     replaced: BTreeMap<PeerId, Time>,
     term: Option<u64>,
     /// When all were last drawn, and when a segment was last published.
@@ -54,6 +61,8 @@ pub(in crate::stream) struct Roots {
 struct Root {
     peer: PeerId,
     since: Time,
+    /// Whether it has yet to get its first shard.
+    is_new: bool,
     reported: Time,
     report: Option<RootReport>,
     /// When it last reported a shortage, and whether it waited.
@@ -73,6 +82,11 @@ impl Roots {
 
     pub fn peers(&self) -> impl Iterator<Item = PeerId> {
         self.all.iter().map(|it| it.peer)
+    }
+
+    /// Whether the trees of most roots are still forming.
+    pub fn are_new(&self, now: Time) -> bool {
+        2 * self.all.iter().filter(|it| now < it.since + FORMS).count() > self.len()
     }
 
     pub fn on_report(&mut self, now: Time, from: PeerId, report: RootReport) {
@@ -106,10 +120,16 @@ impl Roots {
         }
     }
 
-    /// Tells the roots, and the former ones, of a new list.
+    /// Tells of a new list those whose slots it changes. The others learn of it within [`REPEAT`]: telling all takes as much
+    /// upload as a segment of a slow stream.
     fn announce(&mut self, shared: &mut Shared, before: Vec<PeerId>) {
         self.serial = self.serial.wrapping_add(1);
-        self.tell(shared, self.peers().chain(before).collect());
+        let now: Vec<PeerId> = self.peers().collect();
+        let slots = 0..now.len().max(before.len());
+        let changed = slots.filter(|it| !shared.is_live() || now.get(*it) != before.get(*it));
+        let concerned = changed.flat_map(|it| now.get(it).into_iter().chain(before.get(it)));
+        let concerned = concerned.copied().collect();
+        self.tell(shared, concerned);
     }
 
     /// Sends at most `budget` shards of a new segment to their roots, and returns how many.
@@ -129,18 +149,33 @@ impl Roots {
         };
         // The trees rely on all roots, so only a segment that is far too large goes to fewer.
         let count = self.all.len().min((budget.saturating_mul(2)).max(k));
-        for (slot, root) in (0..).zip(&self.all[..count]) {
-            let Some(link) = shared.context.links.find(root.peer) else {
+        for (slot, root) in (0..).zip(&mut self.all[..count]) {
+            let link = shared.context.links.find(root.peer);
+            let Some(link) = link.filter(|it| !shared.has_paused(*it, number)) else {
                 continue;
             };
             let shard = rotation.shard(slot);
             shared.send(number, shard, &[link], Class::Live);
-            if shared.links[link].delivered.is_none() && root.since == now {
+            if std::mem::take(&mut root.is_new) && shared.links[link].delivered.is_none() {
                 shared.links[link].tried = Some(now);
-                shared.request(link, number, ShardSet::one(shard), false);
+                shared.request(link, number, ShardSet::one(shard), true);
             }
         }
+        self.balance(shared);
         count
+    }
+
+    /// Moves a slot just after a segment, so that its former root has subscribed elsewhere before the next.
+    fn balance(&mut self, shared: &mut Shared) {
+        if self.move_at <= shared.now()
+            && let Some(slot) = self.surplus(shared)
+            && let Some(root) = self.next_root(shared)
+        {
+            self.move_at = shared.now() + MOVE_EVERY;
+            let before = self.peers().collect();
+            self.all[slot] = root;
+            self.announce(shared, before);
+        }
     }
 
     fn review(&mut self, shared: &mut Shared) {
@@ -171,7 +206,9 @@ impl Roots {
         }
         if self.peers().ne(before.iter().copied()) {
             self.announce(shared, before);
-        } else if self.repeat_at <= now {
+        }
+        if self.repeat_at <= now {
+            self.repeat_at = now + REPEAT;
             let behind = self
                 .all
                 .iter()
@@ -215,7 +252,10 @@ impl Roots {
                 votes(slot, |it| it.served),
                 votes(slot, |it| it.failed),
             );
-            if link(root).is_none() || root.is_silent(now) || age >= TIMEOUT && !has_given(root) {
+            if link(root).is_none()
+                || root.is_silent(now)
+                || age >= shared.stretched(TIMEOUT) && !has_given(root)
+            {
                 gone.push(slot);
             } else if age >= GRACE && failed > served.max(reports.len() / BYZANTINE_PART)
                 || age >= TRIAL && served == 0 && receivers * 2 > reports.len()
@@ -234,8 +274,7 @@ impl Roots {
         gone
     }
 
-    fn tell(&mut self, shared: &mut Shared, mut peers: Vec<PeerId>) {
-        self.repeat_at = shared.now() + REPEAT;
+    fn tell(&self, shared: &mut Shared, mut peers: Vec<PeerId>) {
         peers.sort_unstable();
         peers.dedup();
         let links: Vec<LinkId> = peers
@@ -261,6 +300,7 @@ mod tests {
             let root = |number| Root {
                 peer: PeerId([number; 32]),
                 since: Time::ZERO,
+                is_new: true,
                 reported: Time::ZERO,
                 report: None,
                 shortage: None,

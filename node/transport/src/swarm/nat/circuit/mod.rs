@@ -31,7 +31,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/hamlet/3/circuit");
+pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/hamlet/4/circuit");
 /// How long a request or an answer may take.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// How long hole punching gets before the circuit is used.

@@ -1,4 +1,4 @@
-//! The coded push between whole peers.
+//! Delivery between whole peers of a closed network.
 
 use crate::stream::{World, id, number, whole};
 use hamlet_overlay::{
