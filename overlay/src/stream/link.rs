@@ -1,6 +1,6 @@
 //! The state of each link in one stream.
 
-use super::{Stream, StreamState, forest::LEASE};
+use super::{Stream, StreamState};
 use crate::{
     base::{
         set::SlotSet,
@@ -10,6 +10,8 @@ use crate::{
     network::{draw::Partnership, view::SegmentNumber},
 };
 
+/// A subscription ends unless it is renewed within this time.
+pub(super) const LEASE: Duration = Duration::from_secs(10);
 /// Shards of slots that were given up are accepted for at least this long.
 const IN_FLIGHT: Duration = Duration::from_secs(1);
 /// A link gives that has sent a shard within this time.
