@@ -1,6 +1,9 @@
 //! A stream plays on without a gap while the clusters go from epoch to epoch, slots are dealt anew and members are replaced.
 
-use crate::town::{Town, seconds};
+use crate::{
+    subscriptions::reception,
+    town::{Town, seconds},
+};
 use hamlet_consensus::Model;
 use hamlet_overlay::{
     base::{identity::PeerId, time::Duration},
@@ -96,6 +99,26 @@ fn replace_members(model: Model) {
         let expected: Vec<u64> = (began..last).collect();
         assert_eq!(played.collect::<Vec<u64>>(), expected, "{id:?}");
     }
+}
+
+#[test]
+fn a_root_that_is_removed_from_a_closed_network_gets_no_further_shard() {
+    let mut town = Town::new(1, SIZE, |_| {});
+    town.stream();
+    town.run_for(seconds(5));
+    let mut members = town.cluster(0);
+    let place = members.iter().position(|id| *id != town.source()).unwrap();
+    let removed = members.remove(place);
+    assert!(reception(&town, removed).root_shards > 0);
+    town.want(&members, &Motion::Remove(removed));
+    for _ in 0..30 {
+        if town.peers[&town.source()].view().newest().cluster_of(removed).is_some() {
+            town.run_for(seconds(1));
+        }
+    }
+    town.run_for(seconds(5));
+    let last = reception(&town, removed).last_digest;
+    assert!(last > Some(seconds(4)), "{last:?}");
 }
 
 #[test]

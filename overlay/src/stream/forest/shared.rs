@@ -103,13 +103,11 @@ impl Shared<'_> {
     /// in a distant cluster.
     pub fn is_admitted(&self, link: LinkId) -> bool {
         let context = &self.context;
-        match context.view.founding.is_closed() {
-            true => {
-                !context.partners.is_guest
-                    && (context.is_admitted(link) || self.now() < self.links[link].root_until)
-            }
-            false => context.is_admitted(link),
+        if !context.view.founding.is_closed() {
+            return context.is_admitted(link);
         }
+        let is_vouched_for = !self.is_source() && self.now() < self.links[link].root_until;
+        !context.partners.is_guest && (context.is_admitted(link) || is_vouched_for)
     }
 
     /// Whether shards may travel over a link.

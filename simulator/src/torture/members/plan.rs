@@ -121,7 +121,7 @@ impl Plan {
         }
     }
 
-    /// Whether nothing happens but that members change: then no member misses a segment.
+    /// Whether nothing happens but that members change: then nobody misses a segment.
     pub fn is_gentle(&self) -> bool {
         self.silent == 0 && self.loss == 0 && self.crashes.is_empty()
     }

@@ -166,8 +166,7 @@ impl Course for Run {
                 self.oracle.blame(Violation::Framed(text));
             }
             Output::Deliver(segment) => {
-                let is_member = peer.standing().is_some_and(|it| it.part == Part::Member);
-                let whole = self.plan.is_gentle() && is_member;
+                let whole = self.plan.is_gentle();
                 self.oracle.played(by, segment.number, whole);
             }
             _ => {}

@@ -49,7 +49,9 @@ pub(in crate::stream) struct Roots {
     all: Vec<Root>,
     /// Counts the changes of these.
     serial: u32,
+    /// When all may be told the list again, and the one that they were told last.
     repeat_at: Time,
+    repeated: u32,
     move_at: Time,
     replaced: BTreeMap<PeerId, Time>,
     term: Option<u64>,
@@ -118,6 +120,22 @@ impl Roots {
         if self.peers().ne(before.iter().copied()) {
             self.announce(shared, before);
         }
+        self.repeat(shared);
+    }
+
+    /// Tells the list to the roots that may not have it, if it is time.
+    fn repeat(&mut self, shared: &mut Shared) {
+        if shared.now() < self.repeat_at {
+            return;
+        }
+        // Between shows nobody reports.
+        let is_told = !shared.is_live() && self.repeated == self.serial;
+        let knows = |root: &Root| is_told || root.report.is_some_and(|it| it.serial == self.serial);
+        let behind = Vec::from_iter(self.all.iter().filter(|it| !knows(it)).map(|it| it.peer));
+        if !behind.is_empty() {
+            (self.repeat_at, self.repeated) = (shared.now() + REPEAT, self.serial);
+            self.tell(shared, behind);
+        }
     }
 
     /// Tells of a new list those whose slots it changes. The others learn of it within [`REPEAT`]: telling all takes as much
@@ -126,7 +144,7 @@ impl Roots {
         self.serial = self.serial.wrapping_add(1);
         let now: Vec<PeerId> = self.peers().collect();
         let slots = 0..now.len().max(before.len());
-        let changed = slots.filter(|it| !shared.is_live() || now.get(*it) != before.get(*it));
+        let changed = slots.filter(|it| now.get(*it) != before.get(*it));
         let concerned = changed.flat_map(|it| now.get(it).into_iter().chain(before.get(it)));
         let concerned = concerned.copied().collect();
         self.tell(shared, concerned);
@@ -207,14 +225,7 @@ impl Roots {
         if self.peers().ne(before.iter().copied()) {
             self.announce(shared, before);
         }
-        if self.repeat_at <= now {
-            self.repeat_at = now + REPEAT;
-            let behind = self
-                .all
-                .iter()
-                .filter(|it| it.report.is_none_or(|it| it.serial != self.serial));
-            self.tell(shared, behind.map(|it| it.peer).collect());
-        }
+        self.repeat(shared);
     }
 
     /// The slots whose roots have to go.
