@@ -120,6 +120,7 @@ impl Arena {
             before,
             records,
             norm,
+            is_asynchronous: self.options.is_asynchronous(),
             place: &place,
         };
         let merged = panel.weigh(newest[peer as usize], notes, memory, weights);

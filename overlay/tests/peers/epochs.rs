@@ -112,7 +112,12 @@ fn a_root_that_is_removed_from_a_closed_network_gets_no_further_shard() {
     assert!(reception(&town, removed).root_shards > 0);
     town.want(&members, &Motion::Remove(removed));
     for _ in 0..30 {
-        if town.peers[&town.source()].view().newest().cluster_of(removed).is_some() {
+        if town.peers[&town.source()]
+            .view()
+            .newest()
+            .cluster_of(removed)
+            .is_some()
+        {
             town.run_for(seconds(1));
         }
     }
