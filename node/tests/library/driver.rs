@@ -69,6 +69,9 @@ async fn a_killed_peer_comes_back_into_the_stream() {
     let returned = start(&network, PEERS - 1, 0).await;
     let mut reader = returned.subscribe(0).await.unwrap();
     linked(&returned, 0).await;
+    for peer in &peers {
+        linked(peer, 0).await;
+    }
     // It joins in mid-stream, and from then on it misses nothing.
     let publishing = async {
         loop {

@@ -199,6 +199,7 @@ impl Stream {
     /// A link has come up or is gone, which ends its subscriptions.
     pub fn link_changed(&mut self, context: &PeerContext, link: LinkId) {
         self.forest.remove(link);
+        self.forest.roots.link_changed(context.links.peer(link));
         self.state.link(link).unanswered = 0;
         if context.is_admitted(link) {
             self.review_soon(context);

@@ -121,9 +121,15 @@ fn a_root_that_is_removed_from_a_closed_network_gets_no_further_shard() {
             town.run_for(seconds(1));
         }
     }
-    town.run_for(seconds(5));
-    let last = reception(&town, removed).last_digest;
-    assert!(last > Some(seconds(4)), "{last:?}");
+    // A root is none any more once it has got no shard for 10 s.
+    town.run_for(seconds(12));
+    let after = reception(&town, removed);
+    assert_eq!(
+        (after.root_shards, after.subscribed_shards),
+        (0, 0),
+        "{after:?}"
+    );
+    assert!(after.last_decoded > Some(seconds(11)), "{after:?}");
 }
 
 #[test]

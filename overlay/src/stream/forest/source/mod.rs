@@ -97,6 +97,13 @@ impl Roots {
         }
     }
 
+    /// The link with a peer has come up or is gone. A root may have restarted, and know nothing of its slots.
+    pub fn link_changed(&mut self, peer: PeerId) {
+        for root in self.all.iter_mut().filter(|it| it.peer == peer) {
+            (root.report, self.repeated) = (None, self.serial.wrapping_sub(1));
+        }
+    }
+
     pub fn on_shortage(&mut self, now: Time, from: PeerId, waits: bool) {
         for root in self.all.iter_mut().filter(|it| it.peer == from) {
             root.shortage = Some((now, waits));
