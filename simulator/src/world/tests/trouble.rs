@@ -73,15 +73,15 @@ fn connections_cost_two_round_trips_and_four_kilobytes() {
     // Every latency is at least 20 ms, and a handshake takes four of them.
     world.run_until(Time::ZERO + Duration::from_millis(79));
     assert_eq!(world.figures().connections_per_peer, 0.0);
+    // Roots connect with each other once they are told the whole list, which takes up to a second.
+    world.run_until(Time::ZERO + Duration::from_secs(2));
+    let at_first = world.figures().connections_per_peer;
     world.run_until(world.end());
     let figures = world.figures();
     let per_peer = figures.control_ratio * figures.stream_bytes as f64;
     assert!(per_peer >= figures.connections_per_peer * 2048.0);
     assert!(per_peer < figures.connections_per_peer * 2048.0 + 500.0);
-    assert_eq!(
-        figures.handshakes_per_peer_per_min, 0.0,
-        "all at the founding"
-    );
+    assert_eq!(figures.connections_per_peer, at_first, "all at the start");
 }
 
 #[test]
@@ -132,13 +132,17 @@ fn who_is_cut_off_misses_the_stream_and_finds_back() {
         "{}",
         cut.on_time_ratio
     );
-    assert!(cut.handshakes_per_peer_per_min > 0.0, "they connect again");
     let whole = with_links(LinkSettings::default());
+    let usual = whole.handshakes_per_peer_per_min;
+    assert!(
+        cut.handshakes_per_peer_per_min > usual,
+        "they connect again"
+    );
     assert_eq!(cut.connections_per_peer, whole.connections_per_peer);
     let short = with_links(partition(Ways::Both, between(2.0, 2.5)));
     assert!(short.on_time_ratio > cut.on_time_ratio);
     assert_eq!(
-        short.handshakes_per_peer_per_min, 0.0,
+        short.handshakes_per_peer_per_min, usual,
         "too short to be noticed"
     );
     let deaf = with_links(partition(Ways::Inward, between(2.0, 4.0)));
