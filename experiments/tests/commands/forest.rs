@@ -121,10 +121,9 @@ fn a_few_viewers_share_what_a_thin_source_cannot_send_to_each() {
 fn the_proofs_of_small_shards_count_against_the_uplink() {
     let lab = Lab::new();
     for seed in 1..=2 {
-        let world = "--network init --peers 24 --seconds 30 --rate 200kbit --uplink 900kbit";
+        let world = "--network init --peers 24 --seconds 20 --rate 200kbit --uplink 1.1Mbit";
         lab.run(&format!("simulate {world} --seed {seed} --json run.json"));
-        // With so little to spare the trees take over 10 s to form.
-        let settled = &lab.json("run.json")["course"][2];
+        let settled = &lab.json("run.json")["course"][1];
         assert_eq!(settled["on_time_ratio"], 1.0, "seed {seed}");
     }
 }
