@@ -120,7 +120,6 @@ impl Arena {
             before,
             records,
             norm,
-            is_asynchronous: self.options.is_asynchronous(),
             place: &place,
         };
         let merged = panel.weigh(newest[peer as usize], notes, memory, weights);

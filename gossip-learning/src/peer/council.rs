@@ -121,7 +121,6 @@ impl Council {
         let (places, mut notes): (Vec<usize>, Vec<Note>) =
             came.iter().enumerate().filter_map(seen).unzip();
         let memory = Memory {
-            is_asynchronous: false,
             merged: self.merged,
             norm: vector::norm(own),
             before: self.before.make_contiguous(),

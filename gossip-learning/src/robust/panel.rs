@@ -7,8 +7,6 @@
 //! - **excess length**: one at more than three times the usual distance counts less, by the square of the excess, and one
 //!   that would count for less than a tenth is refused. Rows that the network gets wrong make long steps, and so do wrong
 //!   labels: the first are needed, the second are fewer.
-//! - **long step**: an asynchronous peer may have trained any number of times since its last turn. So a model that is about as far off
-//!   as the own one is long counts less from half the usual distance on.
 //! - **undone learning**: the part of a distance that lies along all that the peer has learned counts several times. Honest
 //!   steps are nearly at a right angle to that, and a short pull back in each round would undo them.
 //! - **reputation**: a sender whose models are further off than those of other senders again and again counts less
@@ -41,8 +39,6 @@ use crate::{
 const SKETCH: usize = 64;
 /// How many times the median distance counts in full.
 const REACH: f32 = 3.0;
-/// The same for a long step among asynchronous peers. Much less would make honest peers on skewed rows refuse each other.
-const REACH_OF_LONG: f32 = 0.5;
 /// The most that the usual distance can be, over the lower quartile or the own model's.
 const OVER_QUARTILE: f32 = 2.0;
 /// How many more times a distance counts along what was learned, at most; and the root of the number of parameters from
@@ -100,8 +96,6 @@ pub struct Memory<'a> {
     pub merged: Option<Note>,
     /// The norm of its own model.
     pub norm: f32,
-    /// Whether senders train at their own pace.
-    pub is_asynchronous: bool,
     /// The models that it has received last.
     pub before: &'a [Note],
     /// Its records of senders.
@@ -221,12 +215,7 @@ impl Panel {
             let record = (memory.place)(note.from).zip(if is_step { relaxed } else { strict });
             let trust = record.map_or(1.0, |(place, most)| memory.records[place].trust(most));
             // Where models are all alike, 0 / 0 counts as 1.
-            let reach = match memory.is_asynchronous && is_long(sketch, &anchor.sketch, memory.norm)
-            {
-                true => REACH_OF_LONG,
-                false => REACH,
-            };
-            let weight = trust * (reach * usual / note.distance).min(1.0).powi(2);
+            let weight = trust * (REACH * usual / note.distance).min(1.0).powi(2);
             let is_stale = note.age.saturating_mul(2) < usual_age;
             match weight < LEAST || is_repeated || is_stale || note.is_beyond(&off) {
                 true => 0.0,
@@ -246,12 +235,7 @@ impl Panel {
 fn is_step(sketch: &[f32], anchor: &[f32], norm: f32) -> bool {
     let (length, learned) = (squared_distance(sketch, anchor).sqrt(), dot(anchor, anchor));
     let back = learned - dot(sketch, anchor);
-    !is_long(sketch, anchor, norm) && back <= BACK * length * learned.sqrt()
-}
-
-/// Whether that way is about as long as the model.
-fn is_long(sketch: &[f32], anchor: &[f32], norm: f32) -> bool {
-    squared_distance(sketch, anchor).sqrt() >= STEP * norm
+    length < STEP * norm && back <= BACK * length * learned.sqrt()
 }
 
 /// Marks the models of a round that two senders have nearly in common.
@@ -390,7 +374,6 @@ mod tests {
         let mut came: Vec<Note> = (1..=last).map(note).collect();
         let mut weights = Vec::new();
         let memory = Memory {
-            is_asynchronous: false,
             merged: Some(panel.note(&[LEARNED; WIDTH], &[0.0; WIDTH], 0, AGE)),
             norm: crate::vector::norm(&models[0]),
             before: &[],
@@ -465,7 +448,6 @@ mod tests {
         let (own, mut weights) = (note(&honest[0], 0), Vec::new());
         let mut weigh = |came: &mut [Note], merged, before: &[Note]| {
             let memory = Memory {
-                is_asynchronous: false,
                 merged,
                 norm: crate::vector::norm(&honest[0]),
                 before,
