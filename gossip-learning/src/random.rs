@@ -16,7 +16,7 @@ pub fn stream(seed: u64, purpose: u64) -> ChaCha8Rng {
 /// Multiply-shift over 32 bits: its bias is below `bound / 2^32`.
 #[inline]
 pub fn below(rng: &mut impl Rng, bound: usize) -> usize {
-    debug_assert!(bound <= u32::MAX as usize);
+    assert!(bound <= u32::MAX as usize);
     ((u64::from(rng.next_u32()) * bound as u64) >> 32) as usize
 }
 

@@ -78,18 +78,19 @@ fn the_jury_averages_skewed_rows_and_so_does_its_control() {
 }
 
 #[test]
-fn attackers_that_do_not_train_gain_nothing_by_their_pace() {
+fn attackers_at_ten_times_the_pace_do_not_take_the_jury_over() {
     let lab = Lab::new();
     let world = "--data synthetic:rows=4000,features=16 --model logistic --peers 40 --deal dirichlet:0.1 --rows-per-s 100 \
-        --seconds 20 --asynchronous --defence jury --attack negated-mean --byzantine 0.2";
-    let [plain, fast] = [1, 10].map(|pace| {
-        let run = |seed| learn(&lab, &format!("{world} --attack-pace {pace} --seed {seed}"));
-        (41..44)
-            .map(|seed| last(&run(seed), "error_mean"))
-            .sum::<f64>()
-            / 3.0
-    });
-    assert!(fast < plain + 0.03, "{fast} against {plain}");
+        --seconds 20 --asynchronous --defence jury --byzantine 0.2";
+    for (attack, margin) in [("negated-mean", 0.03), ("sign-flip", 0.08)] {
+        let [plain, fast] = [1, 10].map(|pace| {
+            let options = format!("{world} --attack {attack} --attack-pace {pace}");
+            let run = |seed| learn(&lab, &format!("{options} --seed {seed}"));
+            let errors = (41..44).map(|seed| last(&run(seed), "error_mean"));
+            errors.sum::<f64>() / 3.0
+        });
+        assert!(fast < plain + margin, "{attack}: {fast} against {plain}");
+    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The events in some small worlds: every kind of adversary, fixed and dynamic membership, the coded push and the forest, both link
+//! The events in some small worlds: every kind of adversary, fixed and dynamic membership, both link
 //! models, and tabs. A trace hash covers the time, the order and the bytes of all events, so no change of the structure touches it. Tabs have
 //! none, so their figures stand for it. A change that alters a world on purpose records all again, and its commit says why:
 //!

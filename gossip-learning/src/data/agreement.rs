@@ -70,7 +70,7 @@ fn agree(rows: &Rows, partition: &Partition, seed: u64) -> Vec<PushSum> {
         for peer in 0..peers {
             let share = sums[peer].split();
             let accepted = sums[below(&mut rng, peers)].absorb(&share);
-            debug_assert!(accepted, "honest shares are accepted");
+            assert!(accepted, "honest shares are accepted");
         }
     }
     sums

@@ -62,7 +62,7 @@ impl Model for KMeans {
 
     /// Matches each centre with the nearest one of the other model that is not taken yet.
     fn merge(&self, into: &mut [f32], other: &[f32], share: f32) {
-        debug_assert!(self.centres <= 128);
+        assert!(self.centres <= 128);
         let mut taken = 0u128;
         for centre in into.chunks_exact_mut(self.features) {
             let centres = other.chunks_exact(self.features).enumerate();

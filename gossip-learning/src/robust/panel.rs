@@ -7,6 +7,8 @@
 //! - **excess length**: one at more than three times the usual distance counts less, by the square of the excess, and one
 //!   that would count for less than a tenth is refused. Rows that the network gets wrong make long steps, and so do wrong
 //!   labels: the first are needed, the second are fewer.
+//! - **long step**: a sender may have trained any number of times. So a model that is about as far off as the own one is long
+//!   counts less from half the usual distance on.
 //! - **undone learning**: the part of a distance that lies along all that the peer has learned counts several times. Honest
 //!   steps are nearly at a right angle to that, and a short pull back in each round would undo them.
 //! - **reputation**: a sender whose models are further off than those of other senders again and again counts less
@@ -39,6 +41,8 @@ use crate::{
 const SKETCH: usize = 64;
 /// How many times the median distance counts in full.
 const REACH: f32 = 3.0;
+/// The same for a long step. Much less would make honest peers on skewed rows refuse each other.
+const REACH_OF_LONG: f32 = 0.5;
 /// The most that the usual distance can be, over the lower quartile or the own model's.
 const OVER_QUARTILE: f32 = 2.0;
 /// How many more times a distance counts along what was learned, at most; and the root of the number of parameters from
@@ -53,7 +57,7 @@ const DEVIATIONS: f32 = 3.0;
 const COMPANIONS: usize = 2;
 /// How many more companions are tolerated at a skew of 1.
 const SKEWED_COMPANIONS: f32 = 20.0;
-/// The share of the own model's norm beyond which skew does not explain a distance.
+/// The share of the own model's norm from which on a step is long, and skew does not explain it.
 const STEP: f32 = 0.75;
 /// The cosine with the way back to the start above which it does not explain a direction.
 const BACK: f32 = 0.35;
@@ -204,7 +208,9 @@ impl Panel {
         let usual_age = middle(&mut ages);
         weights.clear();
         weights.extend(came.iter().zip(&sketches).map(|(note, sketch)| {
-            let is_step = is_step(sketch, &anchor.sketch, memory.norm);
+            let length = squared_distance(sketch, &anchor.sketch).sqrt();
+            let is_long = length >= STEP * memory.norm;
+            let is_step = !is_long && !leads_back(sketch, &anchor.sketch, length);
             let too_many = COMPANIONS as f32 + SKEWED_COMPANIONS * skew * f32::from(is_step);
             let companions = all().filter(|other| note.is_like(other, likeness));
             let mut copies = all().filter(|other| other.is_copy);
@@ -214,8 +220,9 @@ impl Panel {
                 });
             let record = (memory.place)(note.from).zip(if is_step { relaxed } else { strict });
             let trust = record.map_or(1.0, |(place, most)| memory.records[place].trust(most));
+            let reach = if is_long { REACH_OF_LONG } else { REACH };
             // Where models are all alike, 0 / 0 counts as 1.
-            let weight = trust * (REACH * usual / note.distance).min(1.0).powi(2);
+            let weight = trust * (reach * usual / note.distance).min(1.0).powi(2);
             let is_stale = note.age.saturating_mul(2) < usual_age;
             match weight < LEAST || is_repeated || is_stale || note.is_beyond(&off) {
                 true => 0.0,
@@ -231,11 +238,10 @@ impl Panel {
     }
 }
 
-/// Whether training on skewed rows can explain the way from `anchor`, a model of this `norm`, to another.
-fn is_step(sketch: &[f32], anchor: &[f32], norm: f32) -> bool {
-    let (length, learned) = (squared_distance(sketch, anchor).sqrt(), dot(anchor, anchor));
-    let back = learned - dot(sketch, anchor);
-    length < STEP * norm && back <= BACK * length * learned.sqrt()
+/// Whether the way of this `length` from `anchor` to another model leads back to the start.
+fn leads_back(sketch: &[f32], anchor: &[f32], length: f32) -> bool {
+    let learned = dot(anchor, anchor);
+    learned - dot(sketch, anchor) > BACK * length * learned.sqrt()
 }
 
 /// Marks the models of a round that two senders have nearly in common.

@@ -350,7 +350,7 @@ impl Region {
             event: event.into(),
         };
         let within = entry.time < self.closes;
-        debug_assert!(to as usize == by || !within, "sooner than the lookahead");
+        assert!(to as usize == by || !within, "sooner than the lookahead");
         if to as usize == by && within {
             self.soon.push(entry);
         } else if (self.first..self.first + self.actors.len()).contains(&position) {
