@@ -52,6 +52,8 @@ pub(super) struct LinkState {
     useful: u16,
     /// Until when it counts as another root of the stream, or as the source of this root.
     pub root_until: Time,
+    /// Whether it is that by the source's newest list.
+    pub is_listed: bool,
 }
 
 impl LinkState {

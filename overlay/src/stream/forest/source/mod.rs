@@ -49,9 +49,9 @@ pub(in crate::stream) struct Roots {
     all: Vec<Root>,
     /// Counts the changes of these.
     serial: u32,
-    /// When all may be told the list again, and the one that they were told last.
+    /// When all may be told the list again, and whether they have been told the present one.
     repeat_at: Time,
-    repeated: u32,
+    are_told: bool,
     move_at: Time,
     replaced: BTreeMap<PeerId, Time>,
     term: Option<u64>,
@@ -100,7 +100,7 @@ impl Roots {
     /// The link with a peer has come up or is gone. A root may have restarted, and know nothing of its slots.
     pub fn link_changed(&mut self, peer: PeerId) {
         for root in self.all.iter_mut().filter(|it| it.peer == peer) {
-            (root.report, self.repeated) = (None, self.serial.wrapping_sub(1));
+            (root.report, self.are_told) = (None, false);
         }
     }
 
@@ -136,11 +136,11 @@ impl Roots {
             return;
         }
         // Between shows nobody reports.
-        let is_told = !shared.is_live() && self.repeated == self.serial;
+        let is_told = !shared.is_live() && self.are_told;
         let knows = |root: &Root| is_told || root.report.is_some_and(|it| it.serial == self.serial);
         let behind = Vec::from_iter(self.all.iter().filter(|it| !knows(it)).map(|it| it.peer));
         if !behind.is_empty() {
-            (self.repeat_at, self.repeated) = (shared.now() + REPEAT, self.serial);
+            (self.repeat_at, self.are_told) = (shared.now() + REPEAT, true);
             self.tell(shared, behind);
         }
     }
@@ -148,7 +148,7 @@ impl Roots {
     /// Tells of a new list those whose slots it changes. The others learn of it within [`REPEAT`]: telling all takes as much
     /// upload as a segment of a slow stream.
     fn announce(&mut self, shared: &mut Shared, before: Vec<PeerId>) {
-        self.serial = self.serial.wrapping_add(1);
+        (self.serial, self.are_told) = (self.serial.wrapping_add(1), false);
         let now: Vec<PeerId> = self.peers().collect();
         let slots = 0..now.len().max(before.len());
         let changed = slots.filter(|it| now.get(*it) != before.get(*it));
