@@ -1,6 +1,7 @@
 //! Links to watch: what they open and what they do not, and their page in a browser.
 
 pub mod channel;
+mod demo;
 mod reach;
 mod server;
 mod several;

@@ -7,7 +7,7 @@ import { count, percent, plural } from './text.js';
 
 /** The buttons for a peer in each state: request, text and explanation. */
 const ACTS = {
-  honest: [['silence', 'Silence it', 'It relays nothing, so its parents soon stop serving it'], ['kill', 'Kill it', 'It stops at once, without telling anybody']],
+  honest: [['silence', 'Silence it', 'It relays nothing, so its parents soon stop serving it, and it is evicted'], ['kill', 'Kill it', 'It stops at once, without telling anybody']],
   silent: [['speak', 'Let it relay', 'It relays its share again'], ['kill', 'Kill it', 'It stops at once, without telling anybody']],
   dead: [['revive', 'Restart it', 'It comes back with the same key']],
 };
@@ -39,11 +39,12 @@ export class Demo {
     const playing = honest.filter(row => row.plays).length;
     const number = state => rows.filter(row => row.state === state).length;
     const [silent, dead] = [number('silent'), number('dead')];
+    const evicted = rows.filter(row => row.isEvicted).length;
     const parts = [
       playing === honest.length && playing > 0
         ? html('b', {}, `All ${count(honest.length)} honest peers are playing`)
         : html('span', { class: 'bad' }, `${count(playing)} of ${plural(honest.length, 'honest peer')} playing`),
-      html('span', { class: 'count' }, `${silent} silent (${percent(silent / rows.length)}) · ${dead} gone`),
+      html('span', { class: 'count' }, `${silent} silent (${percent(silent / rows.length)})${evicted ? `, ${evicted} of them evicted` : ''} · ${dead} gone`),
     ];
     const said = parts.map(part => part.textContent).join(' ');
     if (this.said !== said) {
@@ -77,7 +78,7 @@ export class Demo {
         this.body.append(line.element);
       }
       const gone = row.state === 'dead';
-      const texts = [row.cluster, row.state === 'dead' ? 'gone' : row.state, gone ? '–' : row.state === 'source' ? 'sends' : row.plays ? 'yes' : 'no',
+      const texts = [row.cluster, gone ? 'gone' : row.isEvicted ? 'evicted' : row.state, gone ? '–' : row.state === 'source' ? 'sends' : row.plays ? 'yes' : 'no',
         ...(gone ? Array(6).fill('–') : [count(row.delivered), count(row.late), count(row.skipped), count(row.repaired),
           row.upload_ratio === null ? '–' : `${row.upload_ratio.toFixed(2)} ×`, `${row.links_connected} of ${row.links_wanted}`])];
       texts.forEach((text, at) => {

@@ -28,6 +28,8 @@ const page = {
   /** The number of the selected stream. */
   stream: 0,
   histories: new Map(),
+  /** The peers that have had a place on the map. */
+  placed: new Set(),
   /** The number of the term that is shown. */
   term: null,
   /** When the map was last drawn. */
@@ -278,7 +280,10 @@ function takeNeighbours(status) {
 function takeNetwork({ peers, front, term, epochs }) {
   if (isOtherTerm(term) || epochs.some(isPast)) redraw().catch(() => {});
   for (const row of peers) {
-    row.cluster = page.map.at.peers[row.peer]?.cluster ?? '–';
+    const place = page.map.at.peers[row.peer];
+    if (place) page.placed.add(row.peer);
+    row.cluster = place?.cluster ?? '–';
+    row.isEvicted = row.state === 'silent' && !place && page.placed.has(row.peer);
     const words = row.state === 'dead' || row.state === 'source' ? '' : row.plays ? 'plays' : 'does not play';
     page.map.set(row.peer, row.state, words);
     if (row.state !== 'dead') {
@@ -295,6 +300,13 @@ function takeNetwork({ peers, front, term, epochs }) {
   page.demo.take(peers, page.focus, term ? front : null);
 }
 
+/** What has become of a peer that is silent or gone. */
+function fateOf({ state, isEvicted, plays }) {
+  if (state === 'dead') return 'is gone';
+  if (isEvicted) return 'has been evicted, since its partners report that it gives nothing';
+  return plays ? 'relays nothing, which its partners are about to notice' : 'gives nothing, so its parents have stopped serving it';
+}
+
 /** Plays the video of the selected peer, unless that is silent or gone. */
 function showVideo(peers) {
   const [selected, before] = [page.focus, page.shown].map(peer => peers.find(row => row.peer === peer));
@@ -302,8 +314,7 @@ function showVideo(peers) {
   const works = row => row?.state === 'honest' || row?.state === 'source';
   const other = () => peers.find(row => row.state === 'honest' && row.plays) ?? peers.find(works);
   const shown = works(selected) ? selected : works(before) ? before : other();
-  const fate = selected.state === 'dead' ? 'is gone' : selected.plays ? 'relays nothing, which its partners are about to notice' : 'gives nothing, so its parents have stopped serving it';
-  const text = shown === selected ? '' : `Peer ${selected.peer} ${fate}. This is the video of peer ${shown.peer}.`;
+  const text = shown === selected ? '' : `Peer ${selected.peer} ${fateOf(selected)}. This is the video of peer ${shown.peer}.`;
   byId('stand-in').hidden = !text;
   if (byId('stand-in').textContent !== text) byId('stand-in').textContent = text;
   if (shown === before) return;

@@ -107,10 +107,18 @@ const SMALLEST: usize = 4;
 fn parameters(options: &Options) -> Parameters {
     let usual = Parameters::for_peers(options.founders());
     let founders = options.founders();
+    if !options.has_terms() {
+        return usual;
+    }
     if !options.moves() {
-        return match options.has_terms() && founders < SMALLEST * usual.clusters_for(founders) {
+        let sized = match founders < SMALLEST * usual.clusters_for(founders) {
             true => Parameters::for_peers(8 * SMALLEST),
             false => usual,
+        };
+        // It evicts like a network of `hamlet network init`.
+        return Parameters {
+            silence_ms: Parameters::for_init().silence_ms,
+            ..sized
         };
     }
     // If peers are only replaced, clusters split at nearly twice their size, and are large enough to tolerate a crash. There are enough slots for
