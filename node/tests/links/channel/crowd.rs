@@ -52,6 +52,8 @@ const PADDED: &str = "-b:v 1M -maxrate 1M -bufsize 250k -x264-params nal-hrd=cbr
 const DEADLINE_MS: u64 = 1500;
 /// About the length of a tab's compact signalling.
 const SIGNAL_BYTES: usize = 300;
+/// Like a page, a tab asks again if the node is full.
+const ASK_AGAIN: Duration = Duration::from_secs(1);
 
 fn now_ms() -> u64 {
     UNIX_EPOCH.elapsed().unwrap().as_millis() as u64
@@ -67,10 +69,12 @@ struct Crowd {
     /// When each segment was cut.
     cuts: Mutex<BTreeSet<u64>>,
     posted: Mutex<Vec<u64>>,
-    /// The tabs that have played a segment, that have read a message, and that were refused or disconnected.
+    /// The tabs that have played a segment, that have read a message, and that were disconnected.
     playing: AtomicU32,
     reading: AtomicU32,
     cut_off: AtomicU32,
+    /// How often a tab was told to wait for room.
+    refusals: AtomicU32,
     /// What the node has sent, in bytes on the wire.
     received: AtomicU64,
     is_over: watch::Sender<bool>,
@@ -91,6 +95,9 @@ struct Score {
     segments: usize,
     messages: usize,
 }
+
+/// The node has no room for another tab.
+struct Full;
 
 impl Crowd {
     /// Counts a message of the node, with the headers of its packets on Ethernet.
@@ -137,11 +144,7 @@ impl Crowd {
         let fingerprint = BASE64URL_NOPAD.decode(suffix.as_bytes()).unwrap()[1..]
             .try_into()
             .unwrap();
-        let (tab, crowd, query) = (
-            Tab::new(fingerprint, self.clone(), mode),
-            self.clone(),
-            format!("?ticket={ticket}"),
-        );
+        let (crowd, query) = (self.clone(), format!("?ticket={ticket}"));
         let path = format!("/live.ws{query}&version={VERSION}");
         let page = tokio::spawn(async move {
             let mut messages = 0;
@@ -152,8 +155,17 @@ impl Crowd {
             messages
         });
         let mut segments = 0;
+        let tab = || Tab::new(fingerprint, self.clone(), mode);
+        let watch = async {
+            while let Some(Full) = self
+                .play(tab(), &path, arrived_unix_ms, &mut segments)
+                .await
+            {
+                self.wait_for_room().await;
+            }
+        };
         tokio::select! {
-            _ = self.play(tab, &path, arrived_unix_ms, &mut segments) => {
+            () = watch => {
                 self.cut_off.fetch_add(1, Relaxed);
             }
             () = self.end() => {}
@@ -163,6 +175,11 @@ impl Crowd {
             segments,
             messages: page.await.unwrap(),
         }
+    }
+
+    async fn wait_for_room(&self) {
+        self.refusals.fetch_add(1, Relaxed);
+        sleep(ASK_AGAIN).await;
     }
 
     async fn end(&self) {
@@ -178,7 +195,12 @@ impl Crowd {
     }
 
     async fn read_chat(&self, query: &str, since: u64, on_time: &mut usize) -> Option<()> {
-        let mut socket = self.socket(&format!("/chat.ws{query}")).await?;
+        let mut socket = loop {
+            match self.socket(&format!("/chat.ws{query}")).await {
+                Some(socket) => break socket,
+                None => self.wait_for_room().await,
+            }
+        };
         let mut has_read = false;
         loop {
             let update = socket.next().await?.ok()?.into_text().ok()?;
@@ -208,8 +230,14 @@ impl Crowd {
         }
     }
 
-    /// A tab that is refused or disconnected does not return, and misses the rest.
-    async fn play(&self, mut tab: Tab, path: &str, since: u64, on_time: &mut usize) -> Option<()> {
+    /// Ends if the node has no room for the tab, or with `None` if that is disconnected.
+    async fn play(
+        &self,
+        mut tab: Tab,
+        path: &str,
+        since: u64,
+        on_time: &mut usize,
+    ) -> Option<Full> {
         let (mut socket, (own, mut inputs)) = (self.socket(path).await?, unbounded_channel());
         let (begun, mut pairs) = (
             Instant::now(),
@@ -223,7 +251,8 @@ impl Crowd {
             while let Some(output) = tab.poll() {
                 let signal = |pair| Input::Signal(pair, "x".repeat(SIGNAL_BYTES));
                 match output {
-                    Output::ToNode(bytes) => socket.send(Message::Binary(bytes)).await.ok()?,
+                    // If the node has closed the socket, its last message says why.
+                    Output::ToNode(bytes) => drop(socket.send(Message::Binary(bytes)).await),
                     Output::ToPeer(pair, bytes) => {
                         let other = pairs.get(&pair).and_then(|(_, other)| other.as_ref());
                         drop(other.map(|it| it.send(Input::FromPeer(pair, bytes))));
@@ -265,9 +294,15 @@ impl Crowd {
             tokio::select! {
                 biased;
                 _ = inputs.recv_many(&mut batch, 64) => {}
-                message = socket.next() => if let Message::Binary(bytes) = message?.ok()? {
-                    self.count(bytes.len());
-                    batch.extend(unbundle(bytes).into_iter().map(Input::FromNode));
+                message = socket.next() => match message?.ok()? {
+                    Message::Binary(bytes) => {
+                        self.count(bytes.len());
+                        batch.extend(unbundle(bytes).into_iter().map(Input::FromNode));
+                    }
+                    Message::Text(text) if !has_played && text.contains(r#""status":503"#) => {
+                        return Some(Full);
+                    }
+                    _ => {}
                 },
             }
         }
@@ -357,7 +392,7 @@ async fn gather(
     loop {
         let [playing, reading, cut_off] =
             [&crowd.playing, &crowd.reading, &crowd.cut_off].map(|it| it.load(Relaxed));
-        assert_eq!(cut_off, 0, "tabs were refused or disconnected");
+        assert_eq!(cut_off, 0, "tabs were disconnected");
         if playing == tabs && reading == tabs {
             break;
         }
@@ -402,6 +437,9 @@ async fn gather(
         "from peers {:.3}; the node needs {memory_mb:.0} MB",
         saved / (saved + sent)
     );
+    let refusals = crowd.refusals.load(Relaxed);
+    let says = format!("tabs had to wait for room {refusals} times (never)");
+    target(&measured, refusals == 0, says);
     target(
         &measured,
         on_time >= 0.999,
