@@ -95,8 +95,7 @@ pub struct Overrides {
     /// Only watch, and relay nothing: for peers whose upload is slower than the stream. Such a peer gets the upload that others have to spare
     #[arg(long, env = "HAMLET_WATCH_ONLY", value_parser = FalseyValueParser::new())]
     pub watch_only: bool,
-    /// Highest upload to all peers and viewers together, for example 20Mbit [default: unlimited]. If that is below the streams' measured rates, the cluster
-    /// expects less of this peer. At most an eighth of the members get this relief
+    /// Highest upload to all peers and viewers together, for example 20Mbit [default: unlimited]
     #[arg(long, env = "HAMLET_UPLOAD_LIMIT", value_name = "RATE")]
     pub upload_limit: Option<Rate>,
     /// Highest rate that is relayed between peers that NAT keeps apart, for example 5Mbit, or off [default: 2Mbit]
