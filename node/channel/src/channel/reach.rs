@@ -16,6 +16,8 @@ pub struct Reach {
     pub next_step: String,
     /// Whether something that the streamer has asked for does not work.
     pub has_failed: bool,
+    /// Whether viewers are to come through a front or a tunnel. The channel then needs no open port.
+    pub is_indirect: bool,
 }
 
 impl fmt::Display for Reach {

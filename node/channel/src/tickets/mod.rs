@@ -370,15 +370,13 @@ impl Tickets {
         Ticket::sign(self.setup.network, &self.setup.signer, terms)
     }
 
-    /// The same with another id, and so another secret, for this node's present site.
-    pub(crate) fn reissued(&self, ticket: &Ticket, id: u64) -> Ticket {
+    /// The same with another id, and so another secret, for another site of this node.
+    pub(crate) fn reissued(&self, ticket: &Ticket, id: u64, site: &Origin) -> Ticket {
         let mut terms = Terms {
             id,
             ..ticket.terms.clone()
         };
-        if let Ok(site) = self.site() {
-            terms.hosts[0].site = site.to_string();
-        }
+        terms.hosts[0].site = site.to_string();
         Ticket::sign(self.setup.network, &self.setup.signer, terms)
     }
 

@@ -70,7 +70,9 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
     let node = arguments.node.connect(log).await?;
     try_streams(&node).await?;
     let (status, peers) = (node.status().await?, node.peers().await?);
+    let channel = node.channel(None).await.ok();
     let seen = network::Seen {
+        is_indirect: channel.as_ref().is_some_and(|it| it.reach.is_indirect),
         routes: peers
             .iter()
             .filter_map(|peer| peer.route.as_ref())
@@ -80,7 +82,6 @@ pub(super) async fn run(log: &LogSettings, arguments: &Arguments) -> Result<(), 
         listening: &status.listening,
         connectivity: status.connectivity.clone(),
     };
-    let channel = node.channel(None).await.ok();
     let (tabs_relay, is_between_shows) = channel
         .as_ref()
         .map(|it| (it.tabs_relay, !it.live))

@@ -20,7 +20,7 @@ use tokio::{
     net::{TcpListener, TcpStream},
     sync::{mpsc, oneshot},
     task::JoinSet,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 use tracing::{debug, info, warn};
 
@@ -38,6 +38,8 @@ const CHALLENGE_TIMEOUT: Duration = Duration::from_secs(240);
 const QUEUE: usize = 256;
 /// How long to wait when the system gives no more connections.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Anybody can cause a refusal, and must not fill the log.
+const REFUSALS_LOGGED_EVERY: Duration = Duration::from_secs(60);
 
 /// What stands between a front and the Internet.
 #[derive(Clone, Copy)]
@@ -62,6 +64,7 @@ struct State {
     source: Option<(IpAddr, mpsc::Sender<ToSource>)>,
     /// The viewers that wait for the source's call.
     waiting: HashMap<Token, oneshot::Sender<TcpStream>>,
+    refusal_logged: Option<Instant>,
 }
 
 impl Front {
@@ -111,6 +114,14 @@ impl Front {
         }
     }
 
+    fn note_refusal(&self, from: IpAddr, why: &str) {
+        let (now, logged) = (Instant::now(), &mut self.state().refusal_logged);
+        if logged.is_none_or(|at| at + REFUSALS_LOGGED_EVERY <= now) {
+            *logged = Some(now);
+            warn!("refused {from}: {why}");
+        }
+    }
+
     async fn accept(&self, listener: &TcpListener) -> (TcpStream, SocketAddr, Place) {
         loop {
             let Ok((socket, from)) = listener.accept().await else {
@@ -121,7 +132,7 @@ impl Front {
             let is_source = (self.state().source.as_ref()).is_some_and(|it| it.0 == from.ip());
             match self.places.take(from.ip(), is_source) {
                 Some(place) => return (socket, from, place),
-                None => debug!(%from, "refused a connection: there are too many"),
+                None => self.note_refusal(from.ip(), "there are too many connections"),
             }
         }
     }
@@ -193,6 +204,10 @@ impl Front {
         let (stream, hello) = timeout(TIMEOUT, greeting).await??;
         let (mut reader, mut writer) = split(stream);
         if !matches!(hello, ToFront::Hello(secret) if self.identity.admits(&secret)) {
+            self.note_refusal(
+                from,
+                "its secret is wrong; send the streamer the present address",
+            );
             return wire::send(&mut writer, &ToSource::WrongSecret).await;
         }
         let (sender, mut messages) = mpsc::channel(QUEUE);
@@ -202,6 +217,7 @@ impl Front {
             source.1.same_channel(&sender)
         };
         if !is_first {
+            self.note_refusal(from, "another source is connected");
             return wire::send(&mut writer, &ToSource::Busy).await;
         }
         info!("the source has connected from {from}");

@@ -168,7 +168,8 @@ fn a_new_address_replaces_certificate_and_links_also_between_two_starts() {
     let words = ["--private", "--acme"];
     home.live.start(&words);
     let mut main = shows(&mut home.live, "watch", SITE);
-    home.live.ask(&["link", "--name", "Staff", "--server-only"]);
+    let staff = ["link", "--name", "Staff", "--server-only", "--viewers", "3"];
+    home.live.ask(&staff);
     let staff = |live: &Live| live.ask(&["link", "--list"])[1].take();
     let mut listed = staff(&home.live);
 
@@ -191,6 +192,7 @@ fn a_new_address_replaces_certificate_and_links_also_between_two_starts() {
             assert!(listed[field] == before[field] && !listed[field].is_null());
         }
         let [was, is] = [&before, &listed].map(|it| it["link"].as_str().unwrap());
+        assert!(is.starts_with(&site), "{is}");
         let statuses = [&old, was, &main, is].map(|it| world.status(&about(&site, it)));
         assert_eq!(statuses, [403, 403, 200, 200]);
         let status = world.authority.sh(&format!(

@@ -1,6 +1,6 @@
 //! A friend's front.
 
-use super::{Capture, LIFETIME_S, World, finding, shows, stays_at_home};
+use super::{Capture, LIFETIME_S, World, finding, findings, shows, stays_at_home};
 use crate::{
     lines::{
         film::ffmpeg,
@@ -57,6 +57,8 @@ async fn a_private_channel_behind_two_nats_plays_through_a_friends_home_and_outl
     submit(&mut viewer, &[("chat-name", "Ann"), ("chat-text", "Hello")]).await;
     viewer.says("messages", "Ann: Hello").await;
     assert_eq!(live.ask(&["channel"])["reached_from_outside"], true);
+    let advice = format!("{:?}", findings(&live));
+    assert!(!advice.contains("forward"), "{advice}");
     // The friend's own network is not the streamer's.
     let plain = "curl -s -o /dev/null -w '%{http_code}' http://127.0.0.1:8480/";
     assert_eq!(friend.live.host.sh(plain), "307");
@@ -109,7 +111,7 @@ async fn who_agrees_to_a_certificate_for_a_front_is_asked_again_about_their_own_
 fn a_front_serves_one_source_that_knows_its_key_and_its_secret() {
     let mut world = World::new(LIFETIME_S);
     let server = world.internet.public();
-    let (_front, address) = start_front(&world.town, &server, false);
+    let (front, address) = start_front(&world.town, &server, false);
     let [mut live, mut other] = [(); 2].map(|()| world.channel_behind_two_nats());
     let changed = |at: usize| {
         let mut text = address.clone();
@@ -125,6 +127,7 @@ fn a_front_serves_one_source_that_knows_its_key_and_its_secret() {
         shows(&mut live, "outside", cause);
         stays_at_home(&live);
     }
+    assert_eq!(front.log().matches("its secret is wrong").count(), 1);
     let site = format!("https://{}:8480/", server.outside);
     assert_eq!(world.status(&site.replace("https", "http")), 0);
 

@@ -192,11 +192,14 @@ fn stays_at_home(live: &Live) {
     assert_eq!(live.address("caution"), "this network only, not encrypted");
 }
 
+fn findings(live: &Live) -> Vec<Value> {
+    let (_, printed, _) = run(live.host.runs(live.town.on(0, &["doctor", "--json", "-"])));
+    serde_json::from_str(&printed).unwrap()
+}
+
 /// What `hamlet doctor` says of who reaches the channel.
 fn finding(live: &Live) -> Value {
-    let (_, printed, _) = run(live.host.runs(live.town.on(0, &["doctor", "--json", "-"])));
-    let findings: Vec<Value> = serde_json::from_str(&printed).unwrap();
-    let mut findings = findings.into_iter();
+    let mut findings = findings(live).into_iter();
     findings.find(|it| it["about"] == "outside").unwrap()
 }
 

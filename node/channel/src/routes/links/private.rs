@@ -9,6 +9,7 @@ use crate::{
     },
 };
 use hamlet_base::error::Failure;
+use hamlet_peer::config::Origin;
 use serde::{Deserialize, Serialize};
 
 /// A link as the streamer sees it.
@@ -102,14 +103,15 @@ pub fn link_to_watch(streaming: &Streaming) -> Result<String, Failure> {
     }
 }
 
-/// Revokes every link, and creates one of the same name, expiry and kind in its place. [`Tickets::save`](crate::tickets::Tickets::save) stores that.
-pub fn replace_all(streaming: &Streaming) -> Result<(), Failure> {
+/// Revokes every link, and creates one of the same name, expiry and kind in its place, for this site.
+/// [`Tickets::save`](crate::tickets::Tickets::save) stores that.
+pub fn replace_all(streaming: &Streaming, site: &Origin) -> Result<(), Failure> {
     let tickets = streaming.tickets();
     let links: Vec<Link> = tickets.links(|it| it.valid().cloned().collect())?;
     links.iter().try_for_each(|it| tickets.revoke(&it.ticket))?;
     for link in links {
         let id = random_id(audience_of(link.ticket.terms.id) == COMMON_AUDIENCE)?;
-        let ticket = tickets.reissued(&link.ticket, id);
+        let ticket = tickets.reissued(&link.ticket, id, site);
         tickets.add_link(Link { ticket, ..link })?;
     }
     Ok(())

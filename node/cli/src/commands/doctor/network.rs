@@ -15,6 +15,8 @@ const WITNESSES: usize = 2;
 /// What the node has seen.
 #[derive(Default)]
 pub(super) struct Seen<'a> {
+    /// Whether a front or a tunnel stands in for its ports and its NAT.
+    pub is_indirect: bool,
     pub routes: Vec<&'a Route>,
     pub seen_at: &'a [String],
     pub forwarded: &'a [String],
@@ -32,10 +34,8 @@ fn is_tcp(address: &str) -> bool {
 
 impl Seen<'_> {
     pub fn findings(&self) -> impl Iterator<Item = Finding> {
-        self.port()
-            .into_iter()
-            .chain([self.nat(), self.udp()])
-            .chain(self.uplink())
+        let way_in = self.port().into_iter().chain([self.nat(), self.udp()]);
+        way_in.filter(|_| !self.is_indirect).chain(self.uplink())
     }
 
     fn direct(&self) -> impl Iterator<Item = &Route> {

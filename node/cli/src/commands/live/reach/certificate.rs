@@ -126,7 +126,7 @@ impl Keeper<'_> {
         };
         if let Some(former) = self.channel.certified().filter(|it| *it != ip) {
             info!("the public address has changed from {former} to {ip}");
-            if let Err(failure) = self.replace_secrets().await {
+            if let Err(failure) = self.replace_secrets(ip).await {
                 warn!("{failure}");
             }
         }
@@ -151,11 +151,24 @@ impl Keeper<'_> {
         }
     }
 
+    /// The port at which the Internet reaches the page.
+    fn outside_port(&self) -> u16 {
+        let at = match self.front {
+            Some(front) => front.link().borrow().at,
+            None => *self.router.mapping().borrow(),
+        };
+        at.map_or(self.layout.web_port, |it| it.port())
+    }
+
+    /// The new links name the new address at once, since the channel's site is still the old one.
     #[expect(clippy::disallowed_methods, reason = "off the runtime")]
-    async fn replace_secrets(&self) -> Result<(), Failure> {
+    async fn replace_secrets(&self, ip: IpAddr) -> Result<(), Failure> {
         let (channel, tickets) = (self.channel.clone(), self.streaming.tickets().clone());
         if channel.is_private() {
-            replace_all(self.streaming)?;
+            replace_all(
+                self.streaming,
+                &Host::Ip(ip).site(self.outside_port(), true)?,
+            )?;
             warn!(
                 "all links are replaced, since the next holder of the old address could read them; send the new ones from the admin page or `hamlet link --list`"
             );

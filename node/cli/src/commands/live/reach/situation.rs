@@ -65,12 +65,16 @@ impl Situation<'_> {
     }
 
     pub fn outcome(&self) -> Outcome {
-        if let Some(tunnel) = &self.tunnel {
-            return self.through(tunnel);
-        }
-        if let Some(link) = &self.front {
-            return self.by_front(link);
-        }
+        let mut outcome = match (&self.tunnel, &self.front) {
+            (Some(tunnel), _) => self.through(tunnel),
+            (_, Some(link)) => self.by_front(link),
+            _ => return self.direct(),
+        };
+        outcome.reach.is_indirect = true;
+        outcome
+    }
+
+    fn direct(&self) -> Outcome {
         let Layout { site, lan_site, .. } = self.layout;
         // The router may grant another port.
         let is_local = self.is_kept_local() || self.certified().is_some() && self.awaits_router;
@@ -95,11 +99,6 @@ impl Situation<'_> {
     fn by_front(&self, link: &Link) -> Outcome {
         let at = link.at.filter(|it| self.certified() == Some(it.ip()));
         let site = at.and_then(|it| Host::Ip(it.ip()).site(it.port(), true).ok());
-        let failed = |says: String, next_step: String| Reach {
-            says,
-            next_step,
-            has_failed: true,
-        };
         let reach = match (&self.certificate, &link.failure, &site) {
             (None, ..) => failed(
                 "There is no link for the Internet, since a front needs a certificate.".to_owned(),
@@ -146,11 +145,10 @@ impl Situation<'_> {
     /// A tunnel's link is shown once it has worked, and then stays.
     fn through(&self, tunnel: &Tunnelled) -> Outcome {
         let (site, reach) = match tunnel {
-            Tunnelled::Untrusted => (None, Reach {
-                says: "There is no link for the Internet, since the tunnel's provider may be able to read this private channel.".to_owned(),
-                next_step: "If you trust it, agree or enter the tunnel on the admin page.".to_owned(),
-                has_failed: true,
-            }),
+            Tunnelled::Untrusted => (None, failed(
+                "There is no link for the Internet, since the tunnel's provider may be able to read this private channel.".to_owned(),
+                "If you trust it, agree or enter the tunnel on the admin page.".to_owned(),
+            )),
             Tunnelled::Unchecked(site) => (None, Reach {
                 says: format!("Hamlet is checking that {site} leads to this channel, and then shows its link."),
                 ..Reach::default()
@@ -162,7 +160,7 @@ impl Situation<'_> {
             Tunnelled::Checked(Checked { site, has_worked, failure: Some(failure) }) => {
                 let (cause, next_step) = sentences(failure);
                 let says = format!("The tunnel does not work: {cause}");
-                (has_worked.then_some(site), Reach { says, next_step, has_failed: true })
+                (has_worked.then_some(site), failed(says, next_step))
             }
         };
         Outcome {
@@ -224,6 +222,7 @@ impl Situation<'_> {
             says,
             next_step,
             has_failed,
+            is_indirect: false,
         };
         if let Some((says, next_step)) = self.second_nat() {
             return reach(says, next_step, self.may_forward);
@@ -352,6 +351,15 @@ impl Situation<'_> {
             ),
         };
         (says, next_step.trim_end().to_owned())
+    }
+}
+
+fn failed(says: String, next_step: String) -> Reach {
+    Reach {
+        says,
+        next_step,
+        has_failed: true,
+        ..Reach::default()
     }
 }
 
