@@ -58,14 +58,14 @@ impl Arena {
         }
     }
 
-    /// Lets a peer's panel weigh what came.
+    /// Lets a peer's panel weigh what came. Returns the age that it believes.
     pub(super) fn judge_all(
         &mut self,
         (slot, world): (usize, World<'_>),
         peer: u32,
         came: &[&Arrival],
         bench: &mut Bench,
-    ) {
+    ) -> u32 {
         let Bench {
             panel,
             newest,
@@ -103,7 +103,7 @@ impl Arena {
             place.ok().filter(|place| *place < count)
         };
         let Some(inbox) = self.planes[slot].inbox() else {
-            return;
+            return 0;
         };
         // The note of the own merged model lies behind those of others.
         let is_own = |note: &Note| note.from == peer;
@@ -128,5 +128,6 @@ impl Arena {
             note.write(&mut numbers);
             inbox.push(holder, &numbers, note.age);
         }
+        merged.age
     }
 }

@@ -52,7 +52,7 @@ impl Arena {
         let own_weight = f64::from(peer != self.server());
         match self.settings.defence.as_ref().map(|defence| &defence.way) {
             Some(Way::Jury) => {
-                self.judge_all((slot, world), peer, &accepted, bench);
+                let age = self.judge_all((slot, world), peer, &accepted, bench);
                 let mut counted = Vec::with_capacity(accepted.len());
                 for (came, trust) in accepted.drain(..).zip(&bench.weights) {
                     self.note_crossing((slot, world), (came.from, peer), *trust);
@@ -67,7 +67,7 @@ impl Arena {
                     }
                 }
                 self.mean((slot, peer), own_weight, &counted, (out, &mut desk.spare));
-                accepted.extend(counted.iter().map(|(came, _)| came));
+                return own_age.max(age);
             }
             Some(Way::Together { rule, fit, .. }) if !accepted.is_empty() => {
                 let (share, has_margin) = (self.assumed_share(), self.has_margin || *fit);

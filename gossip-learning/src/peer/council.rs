@@ -5,7 +5,7 @@
 
 use super::PeerName;
 use crate::{
-    robust::{Memory, Note, Panel, Record, middle},
+    robust::{Memory, Note, Panel, Record},
     vector,
 };
 use std::{collections::VecDeque, mem};
@@ -81,19 +81,19 @@ impl Council {
         let (own, own_age) = self.sent.take().unwrap_or_else(|| (newest.to_vec(), *age));
         let waiting = mem::take(&mut self.waiting);
         let weights = self.weigh((&own, own_age), &waiting);
-        let (mut mean, mut sum, mut ages) = (own.clone(), 1.0, Vec::new());
+        let (mut mean, mut sum) = (own.clone(), 1.0);
         self.verdicts.clear();
-        for ((from, model, age), weight) in waiting.iter().zip(weights) {
+        for ((from, model, _), weight) in waiting.iter().zip(weights) {
             self.verdicts.push((*from, weight > 0.0));
             if weight > 0.0 {
                 sum += weight;
                 vector::mix(&mut mean, model, weight / sum);
-                ages.push(*age);
             }
         }
         let entries = newest.iter_mut().zip(mean.iter().zip(&own));
         entries.for_each(|(newest, (mean, own))| *newest += mean - own);
-        *age = age.saturating_add(middle(&mut ages).saturating_sub(own_age));
+        let merged_age = self.merged.map_or(own_age, |it| it.age);
+        *age = age.saturating_add(merged_age - own_age);
         self.sent = Some((newest.to_vec(), *age));
     }
 

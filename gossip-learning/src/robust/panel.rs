@@ -7,8 +7,6 @@
 //! - **excess length**: one at more than three times the usual distance counts less, by the square of the excess, and one
 //!   that would count for less than a tenth is refused. Rows that the network gets wrong make long steps, and so do wrong
 //!   labels: the first are needed, the second are fewer.
-//! - **long step**: a sender may have trained any number of times. So a model that is about as far off as the own one is long
-//!   counts less from half the usual distance on.
 //! - **undone learning**: the part of a distance that lies along all that the peer has learned counts several times. Honest
 //!   steps are nearly at a right angle to that, and a short pull back in each round would undo them.
 //! - **reputation**: a sender whose models are further off than those of other senders again and again counts less
@@ -21,6 +19,10 @@
 //! - **driving apart**: one is refused if it lies beyond the own model, as seen from the centre, at a cosine above .3.
 //!   Honest models draw a peer back to the others.
 //! - **stale model**: one that is less than half as old as usual is refused.
+//! - **running ahead**: so is one that has come over twice as far from the start as the own model and as most of its round. In the
+//!   first rounds all distances are large, and a sender that trains many times as fast would otherwise set the direction.
+//! - **age**: the merged model gets no older than usual. An old model takes small steps, so a single sender could otherwise
+//!   stop its receiver from learning.
 //!
 //! Where labels are skewed, honest peers of one class are companions too, and those of a hard class stay far off. Refusing
 //! them would keep their class from being learned. So both rules relax with the **skew**: how closely two thirds of the
@@ -41,8 +43,6 @@ use crate::{
 const SKETCH: usize = 64;
 /// How many times the median distance counts in full.
 const REACH: f32 = 3.0;
-/// The same for a long step. Much less would make honest peers on skewed rows refuse each other.
-const REACH_OF_LONG: f32 = 0.5;
 /// The most that the usual distance can be, over the lower quartile or the own model's.
 const OVER_QUARTILE: f32 = 2.0;
 /// How many more times a distance counts along what was learned, at most; and the root of the number of parameters from
@@ -57,7 +57,7 @@ const DEVIATIONS: f32 = 3.0;
 const COMPANIONS: usize = 2;
 /// How many more companions are tolerated at a skew of 1.
 const SKEWED_COMPANIONS: f32 = 20.0;
-/// The share of the own model's norm from which on a step is long, and skew does not explain it.
+/// The share of the own model's norm beyond which skew does not explain a distance.
 const STEP: f32 = 0.75;
 /// The cosine with the way back to the start above which it does not explain a direction.
 const BACK: f32 = 0.35;
@@ -68,6 +68,8 @@ const SKEWED: f32 = 0.65;
 const COPY: f32 = 0.1;
 /// The share of the cosine of companions that is enough beside a copy.
 const AFTER_COPY: f32 = 0.875;
+/// How many times as far from the start as usual a model may have come.
+const AHEAD: f32 = 2.0;
 /// The cosine above which a model drives its receiver away from the centre.
 const BEYOND: f32 = 0.3;
 
@@ -206,11 +208,13 @@ impl Panel {
             [0.0, skew].map(|skew| Record::trusted_distance(memory.records, skew, &mut column));
         let mut ages: Vec<u32> = all().map(|note| note.age).collect();
         let usual_age = middle(&mut ages);
+        let learned = |sketch: &[f32; SKETCH]| dot(sketch, sketch).sqrt();
+        column.clear();
+        column.extend(sketches.iter().chain([&own.sketch]).map(learned));
+        let farthest = AHEAD * median(&mut column).max(learned(&own.sketch));
         weights.clear();
         weights.extend(came.iter().zip(&sketches).map(|(note, sketch)| {
-            let length = squared_distance(sketch, &anchor.sketch).sqrt();
-            let is_long = length >= STEP * memory.norm;
-            let is_step = !is_long && !leads_back(sketch, &anchor.sketch, length);
+            let is_step = is_step(sketch, &anchor.sketch, memory.norm);
             let too_many = COMPANIONS as f32 + SKEWED_COMPANIONS * skew * f32::from(is_step);
             let companions = all().filter(|other| note.is_like(other, likeness));
             let mut copies = all().filter(|other| other.is_copy);
@@ -220,15 +224,19 @@ impl Panel {
                 });
             let record = (memory.place)(note.from).zip(if is_step { relaxed } else { strict });
             let trust = record.map_or(1.0, |(place, most)| memory.records[place].trust(most));
-            let reach = if is_long { REACH_OF_LONG } else { REACH };
             // Where models are all alike, 0 / 0 counts as 1.
-            let weight = trust * (reach * usual / note.distance).min(1.0).powi(2);
+            let weight = trust * (REACH * usual / note.distance).min(1.0).powi(2);
             let is_stale = note.age.saturating_mul(2) < usual_age;
-            match weight < LEAST || is_repeated || is_stale || note.is_beyond(&off) {
+            let is_ahead = learned(sketch) > farthest;
+            match weight < LEAST || is_repeated || is_stale || is_ahead || note.is_beyond(&off) {
                 true => 0.0,
                 false => weight,
             }
         }));
+        let counted = came.iter().zip(&*weights).filter(|it| *it.1 > 0.0);
+        ages.clear();
+        ages.extend(counted.map(|it| it.0.age));
+        own.age = own.age.max(middle(&mut ages).min(usual_age));
         let mut sum = 1.0;
         for (sketch, weight) in sketches.iter().zip(&*weights) {
             sum += weight;
@@ -238,10 +246,11 @@ impl Panel {
     }
 }
 
-/// Whether the way of this `length` from `anchor` to another model leads back to the start.
-fn leads_back(sketch: &[f32], anchor: &[f32], length: f32) -> bool {
-    let learned = dot(anchor, anchor);
-    learned - dot(sketch, anchor) > BACK * length * learned.sqrt()
+/// Whether training on skewed rows can explain the way from `anchor`, a model of this `norm`, to another.
+fn is_step(sketch: &[f32], anchor: &[f32], norm: f32) -> bool {
+    let (length, learned) = (squared_distance(sketch, anchor).sqrt(), dot(anchor, anchor));
+    let back = learned - dot(sketch, anchor);
+    length < STEP * norm && back <= BACK * length * learned.sqrt()
 }
 
 /// Marks the models of a round that two senders have nearly in common.
@@ -413,6 +422,40 @@ mod tests {
         assert_eq!(weight(&models, AGE), 0.0);
         models[8] = usual.iter().map(|entry| -entry).collect();
         assert_eq!(weight(&models, AGE), 0.0);
+    }
+
+    /// The weights and the merged age when models come that have learned so much at such an age, after four with 1 at [`AGE`].
+    fn first_rounds(came: &[(f32, u32)]) -> (Vec<f32>, u32) {
+        let (panel, mut rng) = (Panel::new(WIDTH, 1), random::stream(6, 1));
+        let mut note = |from, (length, age): (f32, u32)| {
+            let model = [(); WIDTH].map(|()| length * random::normal(&mut rng) as f32);
+            panel.note(&model, &[0.0; WIDTH], from, age)
+        };
+        let mut weights = Vec::new();
+        let mut weigh = |own, came: &mut [Note], merged, before: &[Note]| {
+            let memory = Memory {
+                merged,
+                norm: (WIDTH as f32).sqrt(),
+                before,
+                records: &mut [],
+                place: &|_| None,
+            };
+            panel.weigh(own, came, memory, &mut weights)
+        };
+        let mut before = [1, 2, 3, 4].map(|from| note(from, (1.0, AGE)));
+        let merged = weigh(note(0, (1.0, AGE)), &mut before, None, &[]);
+        let mut came = Vec::from_iter((5..).zip(came).map(|(from, it)| note(from, *it)));
+        let merged = weigh(note(0, (1.0, AGE)), &mut came, Some(merged), &before);
+        (weights, merged.age)
+    }
+
+    #[test]
+    fn one_sender_neither_runs_ahead_nor_ages_its_receiver() {
+        let (weights, _) = first_rounds(&[(1.0, AGE), (1.5, AGE), (1.0, AGE), (3.0, AGE)]);
+        assert!(weights[1] > 0.5 && weights[3] == 0.0, "{weights:?}");
+        assert_eq!(first_rounds(&[(1.0, 100 * AGE)]), (vec![1.0], AGE));
+        // A peer that has been away catches up with most others.
+        assert_eq!(first_rounds(&[(3.0, 100 * AGE); 5]).1, 100 * AGE);
     }
 
     #[test]
