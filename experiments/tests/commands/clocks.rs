@@ -78,6 +78,7 @@ fn the_jury_averages_skewed_rows_and_so_does_its_control() {
 }
 
 #[test]
+#[ignore = "is run by `.ci/long slow`"]
 fn attackers_at_ten_times_the_pace_do_not_take_the_jury_over() {
     let lab = Lab::new();
     let world = "--data synthetic:rows=4000,features=16 --model logistic --peers 40 --deal dirichlet:0.1 --rows-per-s 100 \

@@ -32,6 +32,7 @@ fn strong_peers_carry_weak_ones_and_silent_ones_get_next_to_nothing() {
 }
 
 #[test]
+#[ignore = "is run by `.ci/long slow`"]
 fn peers_that_turn_byzantine_together_cost_no_segment() {
     for behavior in ["silent", "sparing:3+slander", "flood", "polluter"] {
         let world = format!(

@@ -78,7 +78,7 @@ pub fn three_players(live: &Live) -> (String, watch::Receiver<bool>, JoinHandle<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs ffmpeg and Chromium"]
+#[ignore = "is run by `.ci/long slow`"]
 async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_original() {
     let mut live = Live::on(Host::this());
     live.start(&[&film(&live), "--loop", "--upload-limit", LIMIT]);
@@ -128,7 +128,7 @@ async fn a_tab_and_three_players_share_a_lower_rate_and_the_tab_returns_to_the_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs ffmpeg and Chromium"]
+#[ignore = "is run by `.ci/long slow`"]
 async fn a_viewer_chooses_the_low_rendition_and_returns_without_a_pause() {
     let mut live = Live::on(Host::this());
     live.start(&[&film(&live), "--loop", "--min-rate", "600kbit"]);
@@ -260,7 +260,7 @@ impl Player<'_> {
 }
 
 #[test]
-#[ignore = "needs ffmpeg"]
+#[ignore = "is run by `.ci/long slow`"]
 fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up_and_still_gets_whole_segments() {
     let mut live = Live::on(Host::this());
     live.start(&[&film(&live), "--loop", "--trusted-proxy", "127.0.0.1"]);

@@ -19,6 +19,9 @@ const IMITATES: &str = "{
         value?.added?.push(...value.added.map(it => ({ ...it, id: it.id + 1, text: 'forged', signed: signed = it.signed ?? signed })));
         return value;
     };
+    window.WebSocket = class extends WebSocket {
+        constructor(...words) { super(...words); if (this.url.includes('chat.ws')) window.chatSocket = this; }
+    };
 }";
 
 /// Fills fields in, and submits their form.
@@ -114,6 +117,11 @@ async fn a_viewer_at_a_friends_node_chats_and_replays_and_the_streamer_moderates
         .until(&format!(
             "{PLAYS} && player.state().nodes[0].endsWith('{at}')"
         ))
+        .await;
+    // The chat stays at the page's own node if the player has begun there.
+    let is_at_friend = format!("chatSocket.url.includes('{at}') || chatSocket.close()");
+    viewer
+        .until(&format!("chatSocket.readyState === 1 && ({is_at_friend})"))
         .await;
     viewer.says("description", MARKUP).await;
     viewer.says("mark", "see your IP address").await;

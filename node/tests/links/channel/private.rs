@@ -406,7 +406,7 @@ fn the_streamers_own_link_outlasts_all_others_until_it_is_revoked_or_the_keys_ar
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Chromium"]
+#[ignore = "is run by `.ci/long slow`"]
 async fn viewers_of_two_links_relay_if_the_streamer_allows_it_until_one_is_revoked() {
     let live = Live::new(&["--private", "--clip", "--chat", "--title", "Confidential"]);
     let mut admin = Viewer::open(live.address("admin"), "confirm = () => true").await;

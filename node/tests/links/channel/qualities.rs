@@ -37,7 +37,7 @@ fn film(live: &Live) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs ffmpeg and Chromium"]
+#[ignore = "is run by `.ci/long slow`"]
 async fn a_tab_fetches_only_the_quality_that_it_plays_and_others_play_the_first() {
     let mut live = Live::on(Host::this());
     live.start(&[&film(&live), "--loop", "--qualities", "240p=1Mbit,144p"]);

@@ -274,7 +274,7 @@ fn a_private_recording_has_its_qualities_and_keeps_to_the_limits_of_a_link() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Chromium"]
+#[ignore = "is run by `.ci/long slow`"]
 async fn with_and_without_media_sources_a_recording_opens_at_a_moment_resumes_and_has_a_speed() {
     let live = after_a_show(&[], &["--clip"], 20);
     let site = live.address("watch");
