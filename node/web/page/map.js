@@ -63,7 +63,8 @@ export class NetworkMap {
         }
       }
       if (r > 90) {
-        dial.append(svg('text', { class: 'name', y: -10 }, epoch ? `${called(number)}, epoch ${epoch}` : called(number)));
+        if (epoch) dial.append(svg('text', { class: 'have', y: -31 }, `epoch ${epoch}`));
+        dial.append(svg('text', { class: 'name', y: -10 }, called(number)));
         dial.have = dial.appendChild(svg('text', { class: 'have', y: 12 }));
       }
       this.dials.set(number, dial);
