@@ -40,6 +40,7 @@ fn it_streams_past_adversaries_and_the_dead_and_says_what_it_measured() {
         "--silent=0.1",
         "--kill=1@2",
         "--link-delay=10ms",
+        "--log=hamlet_cli::demo=debug",
     ]);
     assert_eq!(shown.lines.lines().count(), 7, "{}", shown.lines);
     assert!(
@@ -49,7 +50,7 @@ fn it_streams_past_adversaries_and_the_dead_and_says_what_it_measured() {
     );
     let json = shown.figures;
     let number = |what: &str| json[what].as_f64().unwrap();
-    assert_eq!(number("delivered_ratio"), 1.0, "{json}");
+    assert_eq!(number("delivered_ratio"), 1.0, "{json} {}", shown.error);
     assert_eq!(json["bytes_identical"], true, "{json}");
     assert_eq!((number("peers"), number("clusters")), (16.0, 4.0));
     assert_eq!(json["killed"], 1);

@@ -206,13 +206,16 @@ impl Delivery {
         let Some(Published { segment, cut, hash }) = self.pending.pop_front() else {
             return;
         };
-        for receiver in &mut self.receivers {
+        for (number, receiver) in self.receivers.iter_mut().enumerate() {
             let arrival = receiver.arrivals.remove(&segment).unwrap_or_default();
             let died = receiver.died.is_some_and(|died| died < cut + DEADLINE);
             if died || !receiver.is_in(cut) {
                 continue;
             }
             self.expected += 1;
+            if arrival.delivered.is_none() {
+                tracing::debug!(number, segment, ?cut, ?receiver.died, "a receiver has missed a segment");
+            }
             let latency = arrival.decoded.map(|at| at.since(cut));
             self.latencies.add(latency);
             self.on_time += u64::from(latency.is_some_and(|latency| latency <= DEADLINE));
