@@ -55,6 +55,20 @@ fn peers_behind_symmetric_nat_get_their_share_of_those_they_reach() {
 }
 
 #[test]
+fn a_thin_source_serves_one_of_three_peers_that_nat_cuts_off_whole_through_terms() {
+    let lab = Lab::new();
+    let world = "network = 'init'\npeers = 4\nseconds = 40\nrate = '400kbit'\n\
+        links.source_upload_bits_per_s = 1_000_000\nlinks.routers = { share = 0.95, own_ports = 1 }\n\
+        churn.sessions = { kind = 'flash_crowd', share = 1, at_s = 1, within_s = 3 }";
+    lab.write("world.toml", world);
+    lab.run("simulate world.toml --seeds 1..8 --json runs.json");
+    for run in lab.json("runs.json")["runs"].as_array().unwrap() {
+        let last = &run["course"][3]["on_time_ratio"];
+        assert!(last.as_f64() > Some(0.32), "{last}");
+    }
+}
+
+#[test]
 fn peers_that_nat_cuts_off_get_more_than_the_allowance() {
     let world = "peers = 24\nseconds = 20\nlinks.routers = { share = 0.9, own_ports = 0.3 }";
     assert_holds(world, |figure| figure("/course/1/on_time_ratio") >= 0.999);

@@ -138,10 +138,12 @@ impl Roots {
             let givers = holders.iter().filter(|it| it.0 != k || is_served(it.1));
             givers.max().filter(|it| own + 2 <= it.0)?.1
         };
-        (!is_silent(shared, link) && !self.replaced.contains_key(&peer)).then_some(slot)
+        // One that is cut off is drawn first even if it has failed, so nobody would get a whole stream.
+        let has_failed = self.replaced.contains_key(&peer) && !is_cut_off(shared, link);
+        (!is_silent(shared, link) && !has_failed).then_some(slot)
     }
 
-    fn held_by(&self, peer: PeerId) -> usize {
+    pub(super) fn held_by(&self, peer: PeerId) -> usize {
         self.peers().filter(|it| *it == peer).count()
     }
 
