@@ -4,7 +4,8 @@ use crate::support::{
     town::{Town, wait},
     viewer::Viewer,
 };
-use std::fs;
+use std::{fs, time::Duration};
+use tokio::time::{Instant, sleep};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "is run by `.ci/long slow`"]
@@ -24,8 +25,14 @@ async fn a_silenced_peer_is_starved_and_evicted_while_the_others_play() {
     viewer
         .until("!document.querySelector('[data-act=silence]').click()")
         .await;
-    viewer.says("stand-in", "have stopped serving it").await;
-    viewer.says("stand-in", "has been evicted").await;
+    viewer.says("stand-in", "stop serving it").await;
+    // That takes two terms, which is longer than one wait.
+    let is_evicted = "[document.getElementById('stand-in').textContent.includes('been evicted')]";
+    let gives_up = Instant::now() + Duration::from_secs(400);
+    while viewer.until(is_evicted).await[0] == false {
+        assert!(Instant::now() < gives_up, "it is not evicted");
+        sleep(Duration::from_secs(1)).await;
+    }
     viewer.says("verdict", "1 of them evicted").await;
     viewer.says("verdict", "All 22 honest peers").await;
     let time = "document.querySelector('video').currentTime";

@@ -46,9 +46,11 @@ export function linesOf({ partner, parent_shards, child_shards }) {
  * @returns {[string, string][]}
  */
 export function rowsOf(relations) {
+  /** @param {(number | string)[]} peers A number alone would read as a count. */
+  const named = (peers) => (peers.length ? `peer${peers.length > 1 ? "s" : ""} ${peers.join(", ")}` : "none");
   const partners = Object.entries(PARTNERS).flatMap(([why, words]) => {
     const peers = relations.filter((it) => it.partner === why).map((it) => it.peer);
-    return peers.length > 0 ? [`${peers.join(", ")} ${words}`] : [];
+    return peers.length > 0 ? [`${named(peers)} ${words}`] : [];
   });
   /** @param {"parent_shards" | "child_shards"} field */
   const exchanging = (field) =>
@@ -57,7 +59,7 @@ export function rowsOf(relations) {
       .map((it) => `${it.peer} (${it[field]} shard${it[field] === 1 ? "" : "s"}${it.partner ? "" : ", not drawn"})`);
   return [
     ["Partners", partners.join("; ") || "none"],
-    ["Parents", exchanging("parent_shards").join(", ") || "none"],
-    ["Children", exchanging("child_shards").join(", ") || "none"],
+    ["Parents", named(exchanging("parent_shards"))],
+    ["Children", named(exchanging("child_shards"))],
   ];
 }

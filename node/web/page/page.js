@@ -30,6 +30,8 @@ const page = {
   histories: new Map(),
   /** The peers that have had a place on the map. */
   placed: new Set(),
+  /** The silent peers whose video has stalled. Such a peer still finds a new parent now and then. */
+  starved: new Set(),
   /** The number of the term that is shown. */
   term: null,
   /** When the map was last drawn. */
@@ -283,6 +285,8 @@ function takeNetwork({ peers, front, term, epochs }) {
     const place = page.map.at.peers[row.peer];
     if (place) page.placed.add(row.peer);
     row.cluster = place?.cluster ?? '–';
+    if (row.state !== 'silent') page.starved.delete(row.peer);
+    else if (!row.plays) page.starved.add(row.peer);
     row.isEvicted = row.state === 'silent' && !place && page.placed.has(row.peer);
     const words = row.state === 'dead' || row.state === 'source' ? '' : row.plays ? 'plays' : 'does not play';
     page.map.set(row.peer, row.state, words);
@@ -301,10 +305,11 @@ function takeNetwork({ peers, front, term, epochs }) {
 }
 
 /** What has become of a peer that is silent or gone. */
-function fateOf({ state, isEvicted, plays }) {
+function fateOf({ peer, state, isEvicted }) {
   if (state === 'dead') return 'is gone';
   if (isEvicted) return 'has been evicted, since its partners report that it gives nothing';
-  return plays ? 'relays nothing, which its partners are about to notice' : 'gives nothing, so its parents have stopped serving it';
+  if (page.starved.has(peer)) return 'gives nothing, so its parents stop serving it. It is evicted once its partners in two terms have reported that';
+  return 'relays nothing, which its partners are about to notice';
 }
 
 /** Plays the video of the selected peer, unless that is silent or gone. */

@@ -12,8 +12,8 @@ test("a peer's relations are listed by their numbers on the map", () => {
   const relations = relationsOf(known, ["aa", "bb", "cc"]);
   assert.deepEqual(relations.map(linesOf), [["partner"], ["parent", "child"], ["child"]]);
   assert.deepEqual(rowsOf(relations), [
-    ["Partners", "0 in its cluster; 1 drawn along the cycles"],
-    ["Parents", "1 (2 shards)"],
-    ["Children", "1 (3 shards), 2 (1 shard, not drawn)"],
+    ["Partners", "peer 0 in its cluster; peer 1 drawn along the cycles"],
+    ["Parents", "peer 1 (2 shards)"],
+    ["Children", "peers 1 (3 shards), 2 (1 shard, not drawn)"],
   ]);
 });

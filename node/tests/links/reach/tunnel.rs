@@ -146,7 +146,7 @@ fn a_tunnel_that_leads_to_another_channel_or_has_a_rival_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "is a benchmark of `.ci/long tunnel`"]
-async fn benchmark_a_tunnel_carries_about_as_much_for_six_tabs_as_for_three() {
+async fn benchmark_a_tunnel_carries_about_as_much_for_ten_tabs_as_for_three() {
     let mut world = World::new(LIFETIME_S);
     let (mut live, site) = (world.channel_behind_two_nats(), world.tunnel_site());
     let _tunnel = (world.provider(""), world.agent(&live));
@@ -154,8 +154,7 @@ async fn benchmark_a_tunnel_carries_about_as_much_for_six_tabs_as_for_three() {
     live.start(&["--loop", film.path(), "--tunnel", &site]);
     let link = shows(&mut live, "watch", &site);
     let (mut viewers, mut rates) = (Vec::new(), Vec::new());
-    // Two cores do not run more browsers.
-    for tabs in [3, 6] {
+    for tabs in [3, 10] {
         while viewers.len() < tabs {
             let home = world.internet.home(Nat::PortRestricted);
             viewers.push(world.playing(&home, &link).await);
@@ -172,11 +171,11 @@ async fn benchmark_a_tunnel_carries_about_as_much_for_six_tabs_as_for_three() {
             viewer.until(PLAYS).await;
         }
         rates.push(8e-6 * (after - before) / (scored.end - scored.start));
-        if let [three, six] = rates[..] {
+        if let [three, ten] = rates[..] {
             let says = format!(
-                "a tunnel carries {six:.2} Mbit/s for six tabs, and {three:.2} for three (at most 1.5 times that)"
+                "a tunnel carries {ten:.2} Mbit/s for ten tabs, and {three:.2} for three (at most 1.5 times that)"
             );
-            target(&scored, six <= 1.5 * three, says);
+            target(&scored, ten <= 1.5 * three, says);
         }
     }
 }
