@@ -1,6 +1,7 @@
 """Stochastic gradient push (Assran, Loizou, Ballas and Rabbat 2019) on directed exponential graphs.
 
 As in the paper, two receivers a step give a lower error after equally many steps, and one receiver takes less time.
+A lost message takes its weight with it, so the algorithm diverges under loss or churn.
 """
 
 import numpy as np

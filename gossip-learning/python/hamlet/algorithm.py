@@ -111,11 +111,11 @@ class Algorithm(Common):
 
     def step(self, links: Links) -> Any:
         """Takes a step of each of `links.peers`. It may return a message for each, [B, M], to go over all its links."""
-        raise NotImplementedError
+        raise NotImplementedError(f"{type(self).__name__} needs a method step()")
 
     def receive(self, inbox: Inbox) -> None:
         """Takes in the messages that have come."""
-        raise NotImplementedError
+        raise NotImplementedError(f"{type(self).__name__} needs a method receive()")
 
     def train(self, peers: Any, models: Any) -> Floats:
         """These `models`, [B, P], after each has trained on the rows of its peer as in a built-in algorithm's step."""
@@ -153,11 +153,11 @@ class PeerAlgorithm(Common):
 
     def step(self, receivers: list[int]) -> None:
         """Takes a step, for which the graph or the sampler has named these `receivers`."""
-        raise NotImplementedError
+        raise NotImplementedError(f"{type(self).__name__} needs a method step()")
 
     def receive(self, sender: int, message: Floats) -> None:
         """Takes in a message."""
-        raise NotImplementedError
+        raise NotImplementedError(f"{type(self).__name__} needs a method receive()")
 
     def train(self, model: Any) -> Floats:
         """This `model` after it has trained on the peer's rows."""

@@ -154,7 +154,10 @@ class Driver(Hook):
         return peers.astype(np.int64)
 
     def _messages(self, given: Any, count: int, source: str) -> Floats:
-        messages = np.ascontiguousarray(plain(given), np.float32)
+        try:
+            messages = np.ascontiguousarray(plain(given), np.float32)
+        except TypeError:
+            raise self._wrong(f"{source} something other than numbers: a message is a flat array") from None
         if messages.ndim != 2 or len(messages) != count or not messages.shape[1]:
             raise self._wrong(f"{source} the shape {messages.shape}: give {count} flat messages, a row each")
         self.width = self.width or messages.shape[1]

@@ -81,7 +81,11 @@ export function showProfile({ title, profile: { name, description, links, next_s
   };
   for (const [id, value] of Object.entries(values)) {
     // What is being typed stays, unless the node's value changes.
-    if (field(id).dataset.stored !== value) field(id).value = value;
+    if (field(id).dataset.stored !== value && field(id).value !== value) {
+      field(id).value = value;
+      // "Saved." was about another value, unless a save is on its way.
+      if (!field(id).form?.ariaBusy) field(id).form?.querySelector("output")?.replaceChildren();
+    }
     field(id).dataset.stored = value;
   }
   for (const id of ["picture", "no-picture"]) byId(id).hidden = !picture;

@@ -45,7 +45,7 @@ pub fn svg(records: &Records) -> Html {
         }
     };
     html! {
-        svg.wide viewBox={ "0 0 " (SIZE.0) " " (SIZE.1) } role="img" aria-label="The clusters on their cycles" {
+        svg viewBox={ "0 0 " (SIZE.0) " " (SIZE.1) } role="img" aria-label="The clusters on their cycles" {
             rect width="100%" height="100%" rx="6" fill="#fff" {}
             g fill="none" stroke-width=(tenths((radius / 12.0).clamp(0.4, 2.0))) {
                 @for (place, cluster) in order.iter().enumerate() {

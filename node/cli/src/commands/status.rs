@@ -215,7 +215,7 @@ fn reception(stream: &StreamStatus, k: u8) -> Vec<String> {
             .join(", "),
     ];
     if !stream.own && !stream.received {
-        lines.push("not decoded here until a player opens it, or the node runs with --play".into());
+        lines.push("not played here until a player opens it, or the node runs with --play".into());
     } else if !stream.own {
         lines.push(format!(
             "gets {} shards as a root and {} from {}; needs {k}",

@@ -298,6 +298,11 @@ impl Situation<'_> {
             true => "For HTTPS, agree to a certificate on the admin page, or add --acme.",
             false => "",
         };
+        let acme = if layout.may_certify || layout.has_certificate {
+            ""
+        } else {
+            ", and --acme for HTTPS"
+        };
         let by_hand = |step: String| match layout.maps_web_port && !self.may_forward {
             true => format!(
                 "{step} Hamlet can ask your router for that: agree on the admin page, or add --forward-ports."
@@ -343,7 +348,7 @@ impl Situation<'_> {
             ),
             (_, None, Some(ip)) => (
                 format!("Only your own network reaches {ip}."),
-                by_hand(format!("For others, forward {ports}, on your router, and add --host with its public address.")),
+                by_hand(format!("For others, forward {ports}, on your router, and add --host with its public address{acme}.")),
             ),
             (_, site, _) => (
                 format!("The link leads to {}/ directly.", site.as_ref().unwrap_or(&layout.site)),
