@@ -103,7 +103,9 @@ def check_run(given: dict[str, Any]) -> None:
     if "asynchronous" in given:
         _check_asynchronous(given)
     else:
-        refuse(given, ["staleness", "attack_pace"], "without asynchronous=True all peers take one step a round")
+        refuse(
+            given, ["staleness", "attack_pace"], "in synchronous rounds (without asynchronous=True) all take one step"
+        )
     if has_clock(given) and "asynchronous" not in given:
         refuse(given, ["delay"], "a round with a clock waits for its messages, so give their times by pings=")
         refuse(given, [] if "trace" in given else ["round_s"], "bits_per_s= and rows_per_s= say how long a round lasts")
