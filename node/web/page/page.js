@@ -28,8 +28,6 @@ const page = {
   /** The number of the selected stream. */
   stream: 0,
   histories: new Map(),
-  /** The peers that have had a place on the map. */
-  placed: new Set(),
   /** The silent peers whose video has stalled. Such a peer still finds a new parent now and then. */
   starved: new Set(),
   /** The number of the term that is shown. */
@@ -283,11 +281,10 @@ function takeNetwork({ peers, front, term, epochs }) {
   if (isOtherTerm(term) || epochs.some(isPast)) redraw().catch(() => {});
   for (const row of peers) {
     const place = page.map.at.peers[row.peer];
-    if (place) page.placed.add(row.peer);
     row.cluster = place?.cluster ?? '–';
     if (row.state !== 'silent') page.starved.delete(row.peer);
     else if (!row.plays) page.starved.add(row.peer);
-    row.isEvicted = row.state === 'silent' && !place && page.placed.has(row.peer);
+    row.isEvicted = row.state === 'silent' && !place;
     const words = row.state === 'dead' || row.state === 'source' ? '' : row.plays ? 'plays' : 'does not play';
     page.map.set(row.peer, row.state, words);
     if (row.state !== 'dead') {

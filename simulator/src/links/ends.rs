@@ -203,6 +203,7 @@ impl Ends {
     /// Whether a message that came over a link finds it up here: nearly always without looking for it, since each that comes finds
     /// this peer far away in memory.
     pub fn takes_from(&self, other: u32) -> bool {
+        #[cfg(test)]
         assert!(self.uneven || self.is_up(other));
         !self.uneven || self.is_up(other)
     }
