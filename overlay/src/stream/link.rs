@@ -52,14 +52,18 @@ pub(super) struct LinkState {
     useful: u16,
     /// Until when it counts as another root of the stream, or as the source of this root.
     pub root_until: Time,
-    /// Whether it is that by the source's newest list.
+    /// Whether it is that by the source's newest list, and whether outside the draw.
     pub is_listed: bool,
+    pub is_substitute: bool,
 }
 
 impl LinkState {
     /// Why it is a partner in this stream, given what the draw says.
     pub fn partnership(&self, drawn: Option<Partnership>, now: Time) -> Option<Partnership> {
-        let root = (now < self.root_until).then_some(Partnership::Root);
+        let root = (now < self.root_until).then_some(match self.is_substitute {
+            true => Partnership::Substitute,
+            false => Partnership::Root,
+        });
         drawn.into_iter().chain(root).min()
     }
 

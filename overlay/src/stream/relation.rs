@@ -31,11 +31,8 @@ impl Relation {
         };
         for stream in streams {
             let state = stream.state.links.get(link);
-            // A guest that the source has made a root counts as a root.
-            let as_member = relation.partnership.filter(|it| *it != Partnership::Guest);
-            relation.partnership = state
-                .and_then(|it| it.partnership(as_member, context.now))
-                .or(relation.partnership);
+            let before = relation.partnership;
+            relation.partnership = state.map_or(before, |it| it.partnership(before, context.now));
             let (parent, child) = stream.forest.shards_with(link, peer);
             relation.parent_shards += parent;
             relation.child_shards += child;

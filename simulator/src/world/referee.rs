@@ -46,7 +46,10 @@ impl Referee {
         self.check_at = now + CHECK_EVERY;
         let strangers = peer.relations().filter(|it| {
             it.child_shards > 0
-                && it.partnership != Some(Partnership::Root)
+                && !matches!(
+                    it.partnership,
+                    Some(Partnership::Root | Partnership::Substitute)
+                )
                 && self
                     .draws
                     .iter()
@@ -54,8 +57,9 @@ impl Referee {
                     .all(|draw| draw.verify(it.peer).is_none())
         });
         let guests = peer.relations().filter(|it| {
-            it.partnership == Some(Partnership::Guest)
-                && view.founding.cluster_of(it.peer).is_none()
+            it.partnership == Some(Partnership::Substitute)
+                || it.partnership == Some(Partnership::Guest)
+                    && view.founding.cluster_of(it.peer).is_none()
         });
         let stream = usize::from(view.parameters.k) * view.publishers.len();
         let given = [

@@ -3,8 +3,7 @@
 //! - **term announcement**: a link begins, or a term → tell the link the owner's signature under it.
 //! - **roster request**: links announce a greater term → ask one of them for its roster, and two more whenever none
 //!   answers in time. Links take turns, so false ones delay a roster but cannot keep it away. The owner and links that
-//!   failed before wait longer for theirs, and the owner is asked for a whole roster only after four seconds, or
-//!   after one if nobody else has it.
+//!   failed before wait longer for theirs. A newcomer asks the owner at once, since its first partners follow from the roster.
 //! - **roster limits**: a peer asks for the same roster again → it waits four times as long each time. Members of the
 //!   roster have a budget that other keys cannot use up. The budgets apply once [`FAN_OUT`] peers have got the roster.
 use super::Peer;
@@ -194,15 +193,10 @@ impl Peer {
             return;
         }
         let since = *spread.behind_since.get_or_insert(now);
-        let wait = if ahead.len() > 1 {
-            AGAIN
-        } else {
-            WHOLE_TIMEOUT
-        };
-        let spares_owner = own.is_none() && now < since + wait;
-        ahead.retain(|(peer, link)| link.ask_at <= now && !(spares_owner && Some(**peer) == owner));
+        ahead.retain(|(_, link)| link.ask_at <= now);
         ahead.sort_by_key(|(peer, link)| {
-            link.ask_at + AGAIN * u32::from(link.has_failed || Some(**peer) == owner)
+            let is_spared = own.is_some() && Some(**peer) == owner;
+            link.ask_at + AGAIN * u32::from(link.has_failed || is_spared)
         });
         ahead.truncate(if since == now { 1 } else { 2 });
         let mut asked = Vec::new();

@@ -1,5 +1,5 @@
 //! A root's side. It connects with all other roots, so that together they decode whatever else happens, and tells the source
-//! which of them deliver.
+//! which of them deliver. It checks each against the [draw](crate::network::draw), so that no source chooses its partners.
 
 use super::Shared;
 use crate::{
@@ -10,6 +10,7 @@ use crate::{
     },
     context::links::LinkId,
     message::{Message, RootReport},
+    network::draw::candidates_for_roots,
 };
 
 /// The source replaces a root after three reports that do not come.
@@ -24,6 +25,8 @@ pub(in crate::stream) struct Root {
     pub slots: SlotSet,
     /// The root of each slot.
     pub(super) all: Vec<PeerId>,
+    /// Those of them that no draw has confirmed since they were named. A root outlasts its draw.
+    substitutes: Vec<PeerId>,
     source: Option<PeerId>,
     serial: u32,
     since: Time,
@@ -41,6 +44,7 @@ impl Root {
             true => Root::default(),
             false => Root {
                 slots,
+                substitutes: self.unconfirmed(shared, &all),
                 all,
                 source: Some(shared.source),
                 serial,
@@ -48,6 +52,19 @@ impl Root {
                 report_at: now,
             },
         };
+    }
+
+    fn unconfirmed(&self, shared: &Shared, all: &[PeerId]) -> Vec<PeerId> {
+        let drawn = candidates_for_roots(&shared.context.view, shared.source, all.len());
+        let was_confirmed = |peer: &PeerId| self.all.contains(peer) && !self.is_substitute(*peer);
+        let others = all
+            .iter()
+            .filter(|it| !drawn.contains(it) && !was_confirmed(it));
+        others.copied().collect()
+    }
+
+    pub(super) fn is_substitute(&self, peer: PeerId) -> bool {
+        self.substitutes.contains(&peer)
     }
 
     pub(super) fn contacts(&self) -> impl Iterator<Item = PeerId> {

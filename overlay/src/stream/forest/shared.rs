@@ -70,9 +70,13 @@ impl Shared<'_> {
         ((own + others) / u64::from(self.k) + proofs).max(1)
     }
 
-    /// Whether a link leads to a guest that its key has made a partner.
+    /// Whether a link leads to a partner that somebody can have chosen: a guest by its key, or a substitute root.
     pub fn leads_to_guest(&self, link: LinkId) -> bool {
-        self.context.partners.is_drawn_guest(link) && self.links[link].root_until <= self.now()
+        match self.partnership(link) {
+            Some(Partnership::Root) => false,
+            Some(Partnership::Substitute) => true,
+            _ => self.context.partners.is_drawn_guest(link),
+        }
     }
 
     pub fn is_source(&self) -> bool {

@@ -3,7 +3,7 @@
 //! * **entitlement**: a partner is entitled to a quarter of a stream, or to as many slots as it has earned by its own shards. A peer
 //!   that only watches is never probed, and is entitled to none.
 //! * **guests**: a few keys suffice to become the partner of a chosen peer. So all guests together get at most [`GUEST_STREAMS`].
-//!   Those that the source has made roots do not count.
+//!   Roots that the source has chosen outside the draw count among them.
 //! * **allowance**: all other slots together, those of peers that are no partners included, are at most three quarters of a stream. A
 //!   partner that NAT cuts off may have up to a whole stream besides.
 //! * **capacity**: beyond it, slots are taken first from those that do not give, then from whoever has most beyond its entitlement,

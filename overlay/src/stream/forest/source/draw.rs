@@ -1,4 +1,4 @@
-//! The draw of the roots. Nobody but the source verifies it.
+//! The source's side of the [draw](crate::network::draw) of roots.
 //!
 //! * **order**: candidates are the members of the source's cluster and of the neighbouring ones, in an order that the
 //!   cluster's beacon fixes. What a peer says of its uplink plays no part. Other peers follow, for lack of members that
@@ -8,8 +8,9 @@
 
 use super::{Root, Roots, Shared, TRIAL};
 use crate::{
-    base::{hash::Domain, identity::PeerId, time::Duration},
+    base::{identity::PeerId, time::Duration},
     context::links::LinkId,
+    network::draw::order_of_roots,
 };
 use std::cmp::Reverse;
 
@@ -143,7 +144,7 @@ impl Roots {
         (!is_silent(shared, link) && !has_failed).then_some(slot)
     }
 
-    pub(super) fn held_by(&self, peer: PeerId) -> usize {
+    fn held_by(&self, peer: PeerId) -> usize {
         self.peers().filter(|it| *it == peer).count()
     }
 
@@ -151,11 +152,11 @@ impl Roots {
     fn candidates(&self, shared: &Shared) -> Vec<LinkId> {
         let (epoch, links) = (shared.context.view.newest(), &shared.context.links);
         let is_member = |link: LinkId| epoch.cluster_of(links.peer(link)).is_some();
+        let place = order_of_roots(&shared.context.view, shared.source);
         let mut all: Vec<_> = eligible(shared).collect();
         all.sort_by_cached_key(|&link| {
             let peer = links.peer(link);
             let held = self.held_by(peer);
-            let place = Domain::Slots.hash(&[b"root", &epoch.own.beacon.0, &peer.0]);
             (
                 is_silent(shared, link),
                 // Those that reach nobody else need a whole stream each, one after the other.
@@ -165,7 +166,7 @@ impl Roots {
                 self.replaced.get(&peer),
                 !is_member(link),
                 held,
-                place,
+                place(&peer),
             )
         });
         all
@@ -175,7 +176,10 @@ impl Roots {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::random::{below, generator};
+    use crate::base::{
+        hash::Domain,
+        random::{below, generator},
+    };
 
     #[test]
     fn thirty_percent_hold_too_many_roots_in_under_one_percent_of_the_draws() {

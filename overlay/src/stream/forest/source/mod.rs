@@ -6,7 +6,7 @@
 //!   serves none of them → the next candidate gets its slot.
 //! * **balance**: a root holds two slots more than a candidate that has not failed → that one gets one
 //!   of them. So the first viewers do not keep all slots when others arrive. If NAT cuts all off, slots gather until a root has `k`.
-//! * **rotation**: each term replaces the oldest root of those that hold one slot. Others hold more for lack of candidates.
+//! * **rotation**: each term replaces the oldest root.
 
 mod draw;
 
@@ -211,8 +211,7 @@ impl Roots {
         let mut open = self.failed(shared);
         let term = shared.context.view.newest().own.term();
         if self.term.replace(term).is_some_and(|it| it != term) {
-            let single = (0..self.all.len()).filter(|it| self.held_by(self.all[*it].peer) == 1);
-            open.extend(single.min_by_key(|it| self.all[*it].since));
+            open.extend((0..self.all.len()).min_by_key(|it| self.all[*it].since));
         }
         self.replaced.retain(|_, at| now < *at + BARRED);
         // One that has not answered its probe yet is a candidate again once it does.
