@@ -15,6 +15,7 @@ const PARTNERS = {
   cycle: "drawn along the cycles",
   guest: "drawn by a guest's hash",
   root: "as roots or source",
+  substitute: "as a root outside the draw",
   last_term: "from the last term",
 };
 

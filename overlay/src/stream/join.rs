@@ -36,7 +36,7 @@ impl Stream {
             return Err(Refusal::TooManyRequests);
         }
         self.state.link(from).join_after = now + JOIN_EVERY;
-        let listed = |segment: &&Segment| segment.leaves().is_some();
+        let listed = |segment: &&Segment| segment.listed().is_some() || segment.is_decoded();
         let start = self
             .state
             .window
@@ -51,17 +51,24 @@ impl Stream {
         if forest.provider.allow(&shared, from, shared.share()) == 0 {
             return Err(Refusal::TooManyRequests);
         }
-        for (&number, _) in self.state.window.range(start..) {
+        for number in Vec::from_iter(self.state.window.range(start..).map(|it| *it.0)) {
             self.send_digest(context, number, from);
         }
         Ok(())
     }
 
     /// Sends the digest of a segment, if its leaves are known.
-    pub(super) fn send_digest(&self, context: &mut PeerContext, number: SegmentNumber, to: LinkId) {
-        if let Some(segment) = self.state.window.get(&number)
-            && let (Some(&signed), Some(leaves)) = (segment.signed(), segment.leaves().cloned())
+    pub(super) fn send_digest(
+        &mut self,
+        context: &mut PeerContext,
+        number: SegmentNumber,
+        to: LinkId,
+    ) {
+        if let Some(segment) = self.state.window.get_mut(&number)
+            && let Some(&signed) = segment.signed()
+            && let Some(tree) = segment.tree(&*context.ops, &context.coder)
         {
+            let leaves = tree.leaves().clone();
             let digest = Message::Digest { signed, leaves };
             context.send(&[to], &digest, Bytes::new(), Class::Digest, number);
         }

@@ -35,6 +35,7 @@ mod send_buffer;
 mod session;
 mod staggered;
 mod task;
+mod tls;
 mod twin;
 mod version;
 mod wire;

@@ -11,6 +11,7 @@ use super::{
     handshakes::{Handshakes, Permit},
     multiaddress,
     send_buffer::Mark,
+    tls,
     wire::{CountingRuntime, Silence, Tasks},
 };
 use crate::{TransportKind, counters::Counters};
@@ -29,12 +30,11 @@ use libp2p::{
     },
     identity::Keypair,
     multiaddr::Protocol,
-    tls,
+    tls::certificate,
 };
 use quinn::{
     AckFrequencyConfig, ClientConfig, ConnectionId, ConnectionIdGenerator, Endpoint,
     EndpointConfig, IdleTimeout, RecvStream, SendStream, ServerConfig, TransportConfig, VarInt,
-    crypto::rustls::{QuicClientConfig, QuicServerConfig},
     rustls::pki_types::CertificateDer,
 };
 use rand_chacha::ChaCha12Rng;
@@ -206,12 +206,8 @@ impl Quic {
         counters: Arc<Counters>,
         silence: Silence,
     ) -> io::Result<Quic> {
-        let client = tls::make_client_config(keypair, None).map_err(io::Error::other)?;
-        let client = QuicClientConfig::try_from(client).map_err(io::Error::other)?;
-        let server = tls::make_server_config(keypair).map_err(io::Error::other)?;
-        let server = QuicServerConfig::try_from(server).map_err(io::Error::other)?;
-        let client = ClientConfig::new(Arc::new(client));
-        let mut server = ServerConfig::with_crypto(Arc::new(server));
+        let client = ClientConfig::new(Arc::new(tls::client(keypair)?));
+        let mut server = ServerConfig::with_crypto(Arc::new(tls::server(keypair)?));
         // A NAT that gives a peer another address ends no link that the peer has dialled.
         server.migration(true);
         // Derived from the key, so that a peer that was restarted can tell others that their connections
@@ -408,7 +404,7 @@ async fn opened(
     let peer = connection
         .peer_identity()
         .and_then(|identity| identity.downcast::<Vec<CertificateDer<'static>>>().ok())
-        .and_then(|chain| Some(tls::certificate::parse(chain.first()?).ok()?.peer_id()))
+        .and_then(|chain| Some(certificate::parse(chain.first()?).ok()?.peer_id()))
         .ok_or_else(|| io::Error::other("the other side's certificate names no peer"))?;
     let known = Known {
         peer,

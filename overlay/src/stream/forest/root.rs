@@ -136,3 +136,75 @@ impl Root {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::{
+        base::identity::PeerId,
+        context::PeerContext,
+        network::{
+            admission::Admission,
+            draw::{Partnership, candidates_for_roots},
+            genesis::{Genesis, Parameters},
+            lineage::TERMS,
+            view::View,
+        },
+        stream::{Stream, test_kit::viewer},
+        test_kit::{genesis, id},
+    };
+
+    /// The source names these roots beside this peer.
+    fn name(stream: &mut Stream, context: &mut PeerContext, others: &[PeerId]) {
+        let source = context.links.find(id(0)).unwrap();
+        let all = [context.me]
+            .into_iter()
+            .chain(others.iter().copied().cycle());
+        let named = stream.on_roots(context, source, 1, all.take(20).collect());
+        assert_eq!(named, Ok(()));
+        stream.act(context);
+    }
+
+    #[test]
+    fn a_root_that_the_source_chooses_outside_the_draw_counts_as_a_guest() {
+        let genesis = Genesis {
+            rules: TERMS,
+            admission: Admission::Open,
+            ..genesis((0..500).map(id), Parameters::for_init())
+        };
+        let network = genesis.found().unwrap();
+        let view = View::founding(&network, id(0)).unwrap();
+        let order = candidates_for_roots(&view, id(0), 500);
+        let me = *order.iter().find(|it| **it != id(0)).unwrap();
+        let (mut stream, mut context) = viewer(&network, me);
+        let partners = Vec::from_iter(context.partners.members());
+        let is_stranger = |it: &PeerId| !partners.contains(it) && ![me, id(0)].contains(it);
+        let roots = [
+            order[..40].iter().copied().rfind(is_stranger),
+            order[40..].iter().copied().find(is_stranger),
+            (0..500)
+                .map(id)
+                .find(|it| !order.contains(it) && is_stranger(it)),
+        ]
+        .map(Option::unwrap);
+        context.set_mesh([&roots[..], &[id(0)]].concat());
+        name(&mut stream, &mut context, &roots);
+
+        let links = roots.map(|it| context.links.find(it).unwrap());
+        let (_, shared) = stream.forest(&mut context);
+        let verdicts = links.map(|it| (shared.partnership(it).unwrap(), shared.leads_to_guest(it)));
+        let (drawn, chosen) = ((Partnership::Root, false), (Partnership::Substitute, true));
+        assert_eq!(verdicts, [drawn, chosen, chosen]);
+    }
+
+    #[test]
+    fn a_closed_network_admits_a_distant_root_only_while_the_source_lists_it() {
+        let genesis = genesis((0..32).map(id), Parameters::for_peers(32));
+        let (mut stream, mut context) = viewer(&genesis.found().unwrap(), id(1));
+        context.set_mesh(vec![id(0), id(40)]);
+        let link = context.links.find(id(40)).unwrap();
+        for (root, is_admitted) in [(id(40), true), (id(2), false)] {
+            name(&mut stream, &mut context, &[root]);
+            assert_eq!(stream.forest(&mut context).1.is_admitted(link), is_admitted);
+        }
+    }
+}

@@ -110,7 +110,7 @@ impl Shared<'_> {
         if !context.view.founding.is_closed() {
             return context.is_admitted(link);
         }
-        let is_vouched_for = !self.is_source() && self.links[link].is_listed;
+        let is_vouched_for = !self.is_source() && self.links[link].listed > 0;
         !context.partners.is_guest && (context.is_admitted(link) || is_vouched_for)
     }
 
@@ -180,7 +180,8 @@ impl Shared<'_> {
     ) -> Option<()> {
         let (context, segment) = (&mut *self.context, self.window.get_mut(&number)?);
         let bytes = segment.shard(&*context.ops, &context.coder, shard)?;
-        let (signed, path) = (*segment.signed()?, segment.path(&*context.ops, shard)?);
+        let path = segment.path(&*context.ops, &context.coder, shard)?;
+        let signed = *segment.signed()?;
         for &link in to {
             segment.has_mut(link).insert(shard);
         }
