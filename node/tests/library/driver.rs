@@ -19,15 +19,22 @@ async fn a_stream_reaches_every_peer_over_either_protocol() {
         for peer in &peers {
             readers.push(peer.subscribe(0).await.unwrap());
         }
-        // A viewer that has no slots yet when the stream begins is a newcomer, and begins at a later keyframe.
-        let k = network.parameters().k;
+        // A viewer whose slots are still moving when the stream begins is a newcomer, and begins at a later keyframe.
+        let (k, n) = (network.parameters().k, network.parameters().n);
         let all_have_slots = async {
-            for peer in &peers[1..] {
-                while let reception = &peer.receptions().await.unwrap()[&0]
-                    && reception.root_shards + reception.subscribed_shards < k
-                {
-                    tokio::time::sleep(Duration::from_millis(20)).await;
+            let mut before = Vec::new();
+            loop {
+                let mut slots = Vec::new();
+                for peer in &peers[1..] {
+                    let reception = &peer.receptions().await.unwrap()[&0];
+                    slots.push((reception.root_shards, reception.subscribed_shards));
                 }
+                let roots: u8 = slots.iter().map(|it| it.0).sum();
+                if slots == before && roots == n && slots.iter().all(|it| it.0 + it.1 >= k) {
+                    break;
+                }
+                before = slots;
+                tokio::time::sleep(Duration::from_millis(500)).await;
             }
         };
         timeout(TIMEOUT, all_have_slots).await.unwrap();
