@@ -40,6 +40,11 @@ pub fn id(number: usize) -> PeerId {
 
 /// A network with this number of peers; peer 0 is the source.
 pub fn found(peers: usize, kind: TransportKind) -> Arc<Network> {
+    found_for(MAX_BITS_PER_S, peers, kind)
+}
+
+/// The same with this certified rate.
+pub fn found_for(max_bits_per_s: u64, peers: usize, kind: TransportKind) -> Arc<Network> {
     let mut founders: Vec<Founder> = addresses(peers, kind)
         .into_iter()
         .enumerate()
@@ -59,7 +64,7 @@ pub fn found(peers: usize, kind: TransportKind) -> Arc<Network> {
         founders,
         publishers: vec![Publisher {
             stream: id(0),
-            max_bits_per_s: MAX_BITS_PER_S,
+            max_bits_per_s,
         }],
     };
     Arc::new(genesis.found().expect("the genesis is in order"))

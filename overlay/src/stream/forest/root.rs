@@ -142,6 +142,8 @@ mod tests {
     use crate::{
         base::identity::PeerId,
         context::PeerContext,
+        io::Output,
+        message::{Message, RootReport},
         network::{
             admission::Admission,
             draw::{Partnership, candidates_for_roots},
@@ -159,7 +161,8 @@ mod tests {
         let all = [context.me]
             .into_iter()
             .chain(others.iter().copied().cycle());
-        let named = stream.on_roots(context, source, 1, all.take(20).collect());
+        let slots = context.view.parameters.n.min(20).into();
+        let named = stream.on_roots(context, source, 1, all.take(slots).collect());
         assert_eq!(named, Ok(()));
         stream.act(context);
     }
@@ -194,6 +197,23 @@ mod tests {
         let verdicts = links.map(|it| (shared.partnership(it).unwrap(), shared.leads_to_guest(it)));
         let (drawn, chosen) = ((Partnership::Root, false), (Partnership::Substitute, true));
         assert_eq!(verdicts, [drawn, chosen, chosen]);
+    }
+
+    #[test]
+    fn a_source_tells_a_peer_that_reports_as_a_root_that_it_is_none() {
+        let genesis = genesis((0..32).map(id), Parameters::for_peers(32));
+        let (mut stream, mut context) = viewer(&genesis.found().unwrap(), id(0));
+        context.set_mesh(vec![id(40)]);
+        let link = context.links.find(id(40)).unwrap();
+        context.links.connect(link);
+        stream.on_root_report(&mut context, link, RootReport::default());
+        let told = std::iter::from_fn(|| context.poll()).find_map(|output| match output {
+            Output::Send { to, frame, .. } => Some((to, Message::decode(&frame).unwrap().0)),
+            _ => None,
+        });
+        assert!(
+            matches!(told, Some((to, Message::Roots { roots, .. })) if to == [id(40)] && roots.is_empty())
+        );
     }
 
     #[test]

@@ -161,7 +161,7 @@ impl Roots {
             && root.report.is_some_and(|it| it.served.is_empty())
     }
 
-    fn held_by(&self, peer: PeerId) -> usize {
+    pub(super) fn held_by(&self, peer: PeerId) -> usize {
         self.peers().filter(|it| *it == peer).count()
     }
 

@@ -94,9 +94,19 @@ impl Roots {
         2 * self.all.iter().filter(|it| now < it.since + FORMS).count() > self.len()
     }
 
-    pub fn on_report(&mut self, now: Time, from: PeerId, report: RootReport) {
-        for root in self.all.iter_mut().filter(|it| it.peer == from) {
-            (root.reported, root.report) = (now, Some(report));
+    /// A peer that reports and is no root has missed that it was replaced, and still counts on its slots. It is told so again.
+    pub fn on_report(&mut self, shared: &mut Shared, from: LinkId, report: RootReport) {
+        let peer = shared.context.links.peer(from);
+        for root in self.all.iter_mut().filter(|it| it.peer == peer) {
+            (root.reported, root.report) = (shared.now(), Some(report));
+        }
+        if self.held_by(peer) == 0 {
+            let none = Message::Roots {
+                stream: shared.stream,
+                serial: self.serial,
+                roots: Vec::new(),
+            };
+            shared.context.signal([from], &none);
         }
     }
 
