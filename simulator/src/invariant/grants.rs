@@ -113,7 +113,8 @@ impl Invariant for GrantedOnly {
                     let grants = to.iter().map(|it| ((offer.stream, *it), offer.granted));
                     self.peers.entry(peer).or_default().granted.extend(grants);
                 }
-                Ok((Message::Roots { stream, roots, .. }, _)) => {
+                // An empty list only tells a former root that it is none.
+                Ok((Message::Roots { stream, roots, .. }, _)) if !roots.is_empty() => {
                     self.peers
                         .entry(peer)
                         .or_default()
