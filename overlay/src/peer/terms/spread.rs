@@ -3,7 +3,7 @@
 //! - **term announcement**: a link begins, or a term → tell the link the owner's signature under it.
 //! - **roster request**: links announce a greater term → ask one of them for its roster, and two more whenever none
 //!   answers in time. Links take turns, so false ones delay a roster but cannot keep it away. The owner and links that
-//!   failed before wait longer for theirs. A newcomer asks the owner at once, since its first partners follow from the roster.
+//!   failed before wait longer for theirs. A newcomer does not spare the owner, since its first partners follow from the roster.
 //! - **roster limits**: a peer asks for the same roster again → it waits four times as long each time. Members of the
 //!   roster have a budget that other keys cannot use up. The budgets apply once [`FAN_OUT`] peers have got the roster.
 use super::Peer;
