@@ -69,16 +69,6 @@ fn a_thin_source_serves_one_of_three_peers_that_nat_cuts_off_whole_through_terms
 }
 
 #[test]
-fn a_source_at_home_gives_up_parity_for_a_viewer_that_reaches_nobody_else() {
-    let lab = Lab::new();
-    lab.run("simulate --preset streamer --peers 7 --seconds 20 --seeds 12..14 --json runs.json");
-    let runs = lab.json("runs.json");
-    let share = |run: &Value| run["course"][1]["on_time_ratio"].as_f64().unwrap();
-    let shares = Vec::from_iter(runs["runs"].as_array().unwrap().iter().map(share));
-    assert!(shares.iter().sum::<f64>() / 3.0 > 0.6, "{shares:?}");
-}
-
-#[test]
 fn peers_that_nat_cuts_off_get_more_than_the_allowance() {
     let world = "peers = 24\nseconds = 20\nlinks.routers = { share = 0.9, own_ports = 0.3 }";
     assert_holds(world, |figure| figure("/course/1/on_time_ratio") >= 0.999);

@@ -52,8 +52,8 @@ pub(super) struct LinkState {
     useful: u16,
     /// Until when it counts as another root of the stream, or as the source of this root.
     pub root_until: Time,
-    /// How often the source's newest list names it, and whether outside the draw.
-    pub listed: u8,
+    /// Whether it is that by the source's newest list, and whether outside the draw.
+    pub is_listed: bool,
     pub is_substitute: bool,
 }
 

@@ -110,7 +110,7 @@ impl Shared<'_> {
         if !context.view.founding.is_closed() {
             return context.is_admitted(link);
         }
-        let is_vouched_for = !self.is_source() && self.links[link].listed > 0;
+        let is_vouched_for = !self.is_source() && self.links[link].is_listed;
         !context.partners.is_guest && (context.is_admitted(link) || is_vouched_for)
     }
 

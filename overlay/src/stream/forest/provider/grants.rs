@@ -8,7 +8,6 @@
 //!   partner that NAT cuts off may have up to a whole stream besides.
 //! * **capacity**: beyond it, slots are taken first from those that do not give, then from whoever has most beyond its entitlement,
 //!   then from guests, and then from whoever takes most beyond what it has earned. Partners that NAT cuts off and a root's own slots go last.
-//!   Of those partners the source cuts the one that has fewest, since they cannot make up for each other.
 
 use super::{Child, LEASE, Provider, Shared};
 use crate::context::links::LinkId;
@@ -129,17 +128,14 @@ impl Provider {
             .iter_mut()
             .filter(|(link, it)| !it.granted.slots.is_empty() && concerned(**link, it));
         let (&link, child) = served.max_by_key(|&(&link, ref it)| {
-            let (others, state) = (it.granted.slots.without(own).len(), &shared.links[link]);
+            let others = it.granted.slots.without(own).len();
             (
                 it.only_takes(shared, link),
                 it.excess(shared, link),
                 shared.leads_to_guest(link),
                 !is_cut_off(shared, link),
                 others > 0,
-                match shared.is_source() && is_cut_off(shared, link) {
-                    true => -i16::from(others + state.listed),
-                    false => i16::from(others) - i16::from(state.earned()),
-                },
+                i16::from(others) - i16::from(shared.links[link].earned()),
                 Some(link) == asker,
                 it.added.1,
             )

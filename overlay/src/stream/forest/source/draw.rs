@@ -3,8 +3,8 @@
 //! * **order**: candidates are the members of the source's cluster and of the neighbouring ones, in an order that the
 //!   cluster's beacon fixes. What a peer says of its uplink plays no part. Other peers follow, for lack of members that
 //!   deliver.
-//! * **number**: there are so many that the honest ones nearly always suffice for decoding, and fewer if the uplink is short, or
-//!   is needed for viewers that NAT cuts off. One or two viewers get `k` each, and need nobody else.
+//! * **number**: there are so many that the honest ones nearly always suffice for decoding, and fewer if the uplink is short. One or
+//!   two viewers get `k` each, and need nobody else.
 
 use super::{Root, Roots, Shared, TRIAL};
 use crate::{
@@ -19,8 +19,6 @@ const BYZANTINE: f64 = 0.3;
 const RISK: f64 = 0.01;
 /// It adds roots up to the first of these percentages of its uplink, and drops them beyond the second. The measured rate varies all the time.
 const PERCENTS: [u64; 2] = [70, 90];
-/// It adds none that would leave fewer slots than this to spare beside the viewers that NAT cuts off.
-const SLACK: usize = 3;
 /// A peer that is no member is a candidate for this long after it was heard. One that wants offers of the source is heard each second.
 const HEARD: Duration = Duration::from_millis(1_125);
 
@@ -73,15 +71,10 @@ impl Roots {
                 (it / 100 * percent / shared.slot_bits_per_s()) as usize
             })
         });
+        let count = self.all.len().clamp(least, most);
         // A source that has to drop segments spends nothing on parity.
         let is_short = upload.ceiling().is_some_and(|it| it < upload.streams);
         let fewest = k + if is_short { 0 } else { shared.share().into() };
-        let room = self.room.map_or(usize::MAX, |room| {
-            let stranded = (0..self.all.len()).filter(|it| self.is_stranded(shared, *it));
-            room.max(fewest + stranded.count())
-        });
-        let (least, most) = (least.min(room.saturating_sub(SLACK)), most.min(room));
-        let count = self.all.len().clamp(least, most);
         let useful = match eligible(shared).count() {
             peers @ ..=2 => (k * peers).min(shared.n.into()),
             _ => enough(k, shared.n.into()),
@@ -144,21 +137,11 @@ impl Roots {
                 |slot: usize| (self.all[slot].report).is_some_and(|it| !it.served.is_empty());
             // A root with a whole stream may have no other way to get it.
             let givers = holders.iter().filter(|it| it.0 != k || is_served(it.1));
-            let stranded = (givers.clone()).filter(|it| own < k && self.is_stranded(shared, it.1));
-            let richest = givers.max().filter(|it| own + 2 <= it.0);
-            stranded.min().or(richest)?.1
+            givers.max().filter(|it| own + 2 <= it.0)?.1
         };
         // One that is cut off is drawn first even if it has failed, so nobody would get a whole stream.
         let has_failed = self.replaced.contains_key(&peer) && !is_cut_off(shared, link);
         (!is_silent(shared, link) && !has_failed).then_some(slot)
-    }
-
-    /// Whether NAT keeps the root of a slot from all other roots, so that the slot is of use to nobody else.
-    fn is_stranded(&self, shared: &Shared, slot: usize) -> bool {
-        let root = &self.all[slot];
-        let link = shared.context.links.find(root.peer);
-        link.is_some_and(|it| is_cut_off(shared, it))
-            && root.report.is_some_and(|it| it.served.is_empty())
     }
 
     pub(super) fn held_by(&self, peer: PeerId) -> usize {

@@ -5,8 +5,7 @@
 //! * **failure**: a root does not return its first shard or stops reporting; or the other roots say that it fails them, or that it
 //!   serves none of them → the next candidate gets its slot.
 //! * **balance**: a root holds two slots more than a candidate that has not failed → that one gets one
-//!   of them. So the first viewers do not keep all slots when others arrive. A root that NAT keeps from all others gives up its
-//!   slots in the same way. If NAT cuts all off, slots gather until a root has `k`.
+//!   of them. So the first viewers do not keep all slots when others arrive. If NAT cuts all off, slots gather until a root has `k`.
 //! * **rotation**: each term replaces the oldest root.
 
 mod draw;
@@ -48,8 +47,6 @@ const AT_ONCE: usize = 2;
 pub(in crate::stream) struct Roots {
     /// By slot.
     all: Vec<Root>,
-    /// How many the uplink carries beside the children that NAT cuts off, if there are any.
-    pub room: Option<usize>,
     /// Counts the changes of these.
     serial: u32,
     /// When all may be told the list again, and whether they have been told the present one.
