@@ -80,12 +80,13 @@ async fn a_killed_peer_comes_back_into_the_stream() {
     for peer in &peers {
         linked(peer, 0).await;
     }
-    // It joins in mid-stream, and from then on it misses nothing.
+    // It joins in mid-stream, and from then on it misses nothing. What it may request in a second is made for segments of this length.
+    let segment = Duration::from_millis(network.parameters().segment_ms.into());
     let publishing = async {
         loop {
             peers[0].publish(cut(place)).await.unwrap();
             place += 1;
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            tokio::time::sleep(segment).await;
         }
     };
     let reading = async {
