@@ -144,6 +144,11 @@ impl PeerContext {
         (0..self.links.len()).filter(|it| self.links.connected(*it) && self.is_admitted(*it))
     }
 
+    /// Whether the network is closed and has several clusters. Nobody is referred to other peers there, or dials a distant source.
+    pub fn reaches_only_neighbours(&self) -> bool {
+        self.view.founding.is_closed() && !self.view.newest().neighbours.is_empty()
+    }
+
     /// Whether anything has come from a peer in the last moments. A peer that has crashed seems connected for longer.
     pub fn is_active(&self, peer: PeerId) -> bool {
         let heard = self.links.heard(peer);

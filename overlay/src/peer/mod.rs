@@ -458,8 +458,7 @@ impl Peer {
         // A source behind NAT has no other way to those whom it cannot reach.
         let publishes = |peer| context.view.stream(peer).is_some();
         // Nor can members of a closed network look for other providers, and most have no link with the source.
-        let is_bound =
-            context.view.founding.is_closed() && !context.view.newest().neighbours.is_empty();
+        let is_bound = context.reaches_only_neighbours();
         if is_relayed && !publishes(peer) && !publishes(context.me) && !is_bound {
             context.links.note_relayed(link);
         }

@@ -157,13 +157,12 @@ impl Stream {
         let (held, needed) = overdue.fold((0, 0), |(held, needed), it| {
             (held + usize::from(it), needed + usize::from(k))
         });
-        let decodes = self.state.watching || self.is_root();
         // The source asks only if it has overdue segments itself.
         let last = self.state.rate.last();
         let is_dark = last.is_none_or(|it| it + AGE.end <= context.now);
         // A queue in its own uplink looks like a slow downlink, which does not explain a lack of parents.
         let has_parents = self.forest.supply().len() >= k;
-        if decodes && (needed > 0 || is_dark) {
+        if self.receives(context) && (needed > 0 || is_dark) {
             let report = ReceiverReport {
                 percent: (usize::from(ALL) * held / needed.max(1)) as u8,
                 uplink_percent: uplink_percent(context),

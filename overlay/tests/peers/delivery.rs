@@ -4,7 +4,10 @@ use crate::stream::{World, id, number, whole};
 use hamlet_overlay::{
     base::{hash::Hash, identity::PeerId, time::Duration},
     io::{Class, Event, Input},
-    network::view::{Change, Cluster, Epoch, Next},
+    network::{
+        genesis::Parameters,
+        view::{Change, Cluster, Epoch, Next},
+    },
 };
 use std::sync::Arc;
 
@@ -38,6 +41,22 @@ fn everybody_gets_the_stream_whole_and_in_order_and_sends_little_more_than_it() 
         println!("{class:?} {:.4}", sum as f64 / 32.0 / stream);
     }
     assert!(mean < 1.5, "mean upload {mean}");
+}
+
+#[test]
+fn a_few_viewers_play_however_far_from_the_source_they_are() {
+    let mut world = World::with(160, Parameters::for_peers(32));
+    let (viewers, others): (Vec<usize>, Vec<usize>) = (1..160).partition(|it| it % 16 == 0);
+    for number in others {
+        world.input(id(number), Input::Unsubscribe(0));
+    }
+    world.run_for(Duration::from_secs(3));
+    let payloads = world.publish(24, 8_000);
+    world.run_for(Duration::from_secs(3));
+    for number in viewers {
+        let got = Vec::from_iter(world.course.delivered[number].iter().map(whole));
+        assert!(got == payloads, "peer {number} got {}", got.len());
+    }
 }
 
 #[test]

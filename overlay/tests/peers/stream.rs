@@ -92,8 +92,12 @@ impl DerefMut for World {
 
 impl World {
     pub fn new(peers: usize) -> World {
+        World::with(peers, Parameters::for_peers(peers))
+    }
+
+    pub fn with(peers: usize, parameters: Parameters) -> World {
         let authority = SimulatedAuthority::new([1; 32]);
-        let genesis = test_kit::genesis((0..peers).map(id), Parameters::for_peers(peers));
+        let genesis = test_kit::genesis((0..peers).map(id), parameters);
         let links = Links {
             delivered: vec![Vec::new(); peers],
             events: Vec::new(),

@@ -89,6 +89,26 @@ fn a_viewer_that_begins_to_watch_just_as_it_gets_a_place_plays_at_once() {
 }
 
 #[test]
+fn members_that_stop_watching_take_back_their_grants_and_the_last_viewers_play_on() {
+    let mut town = live(12, 12, Admission::Open);
+    let all = Vec::from_iter(town.peers.keys().copied().filter(|it| *it != town.source()));
+    let viewers = Vec::from_iter(all.iter().copied().step_by(12));
+    let is_idle = |it: &PeerId| !viewers.contains(it) && reception(&town, *it).root_shards == 0;
+    let idle = Vec::from_iter(all.iter().copied().filter(is_idle));
+    let granted = |town: &Town| -> usize {
+        (idle.iter().map(|it| reception(town, *it).granted_shards)).sum()
+    };
+    assert!(granted(&town) > 0);
+    for id in all.iter().filter(|it| !viewers.contains(it)) {
+        town.input(*id, Input::Unsubscribe(0));
+    }
+    town.run_for(Duration::from_millis(100));
+    assert_eq!(granted(&town), 0);
+    town.run_for(seconds(8));
+    assert!(fewest_played(&mut town, &viewers, 5) >= 19);
+}
+
+#[test]
 fn a_newcomer_looks_for_providers_as_soon_as_its_player_opens() {
     for opens_after_ms in [100, 200, 300, 400, 500] {
         let mut town = stalled();

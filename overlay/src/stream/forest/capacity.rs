@@ -1,7 +1,8 @@
 //! How many shards of each segment a peer gives.
 //!
 //! A peer gives at most [`MOST_STREAMS`]. A viewer gives 70 % of its upload limit or of the estimate of its uplink. The source gives what its
-//! roots leave of 85 %: it is the last resort, and the only parent of some peers behind symmetric NAT.
+//! roots leave of 85 %: it is the last resort, and the only parent of some peers behind symmetric NAT. A peer that stops
+//! receiving gives nothing, so that its children move at once.
 
 use super::Shared;
 use crate::base::{
@@ -48,7 +49,8 @@ impl Capacity {
             .max(1);
         let cut_off = shared.context.partners.cut_off.len() * usize::from(shared.is_source());
         let bound = k * (MOST_STREAMS + cut_off);
-        self.shards = match shared.is_downlink_short || shared.context.watches {
+        let has_none = !shared.receives && !shared.is_source();
+        self.shards = match has_none || shared.is_downlink_short || shared.context.watches {
             true => 0,
             false => ((most / slot) as usize).min(bound),
         };
