@@ -1,6 +1,6 @@
 //! Where a stream hands over to its [forest](super::forest): subscriptions, offers, requests and reviews.
 
-use super::{Appetite, Stream, state::NUMBER_MAX};
+use super::{Appetite, Stream, playout::TIMEOUT, state::NUMBER_MAX};
 use crate::{
     base::{
         set::ShardSet,
@@ -85,7 +85,7 @@ impl Stream {
 
     /// Requests the missing shards of a segment, if it is time.
     pub(super) fn chase(&mut self, context: &mut PeerContext, number: SegmentNumber) {
-        let now = context.now;
+        let (now, receives) = (context.now, self.receives(context));
         let Some(segment) = self.state.window.get_mut(&number) else {
             return;
         };
@@ -94,11 +94,14 @@ impl Stream {
             Some(at) => return self.state.wake_at(at),
             None => return,
         }
-        if segment.is_decoded()
-            || segment.played
-            || !self.state.watching
-            || segment.rounds >= ROUNDS_MAX
-        {
+        // Without a player it repairs for its children, as long as they wait.
+        let is_wanted = match self.state.watching {
+            true => !segment.played,
+            false => {
+                receives && now < segment.first_seen + context.view.parameters.stretched(TIMEOUT)
+            }
+        };
+        if !is_wanted || segment.is_decoded() || segment.rounds >= ROUNDS_MAX {
             return;
         }
         if let Some(at) = self.state.defers_requests(context, number) {

@@ -44,23 +44,25 @@ fn everybody_gets_the_stream_whole_and_in_order_and_sends_little_more_than_it() 
 }
 
 #[test]
-fn a_few_viewers_play_however_far_from_the_source_they_are_and_whichever_relays_die() {
-    for dying in [1, 3, 5, 7] {
+fn a_few_viewers_far_from_the_source_miss_nothing_when_three_in_ten_fall_silent() {
+    let is_viewer = |number: usize| number.is_multiple_of(16);
+    for shift in [1, 3, 7] {
         let mut world = World::with(160, Parameters::for_peers(32));
-        let (viewers, others): (Vec<usize>, Vec<usize>) = (1..160).partition(|it| it % 16 == 0);
-        for &number in &others {
+        for number in (0..160).filter(|it| !is_viewer(*it)) {
             world.input(id(number), Input::Unsubscribe(0));
         }
         world.run_for(Duration::from_secs(3));
         let mut payloads = world.publish(12, 8_000);
-        for number in others.into_iter().filter(|it| it % 8 == dying) {
-            world.kill(id(number));
-        }
-        payloads.extend(world.publish(12, 8_000));
+        world.course.filter = Box::new(move |from, _, class, _| {
+            is_viewer(from)
+                || (from + shift) % 10 >= 3
+                || matches!(class, Class::Control | Class::Notice)
+        });
+        payloads.extend(world.publish(40, 8_000));
         world.run_for(Duration::from_secs(3));
-        for number in viewers {
+        for number in (1..160).filter(|it| is_viewer(*it)) {
             let got = Vec::from_iter(world.course.delivered[number].iter().map(whole));
-            assert!(got == payloads, "{dying}: peer {number} got {}", got.len());
+            assert!(got == payloads, "{shift}: peer {number} got {}", got.len());
         }
     }
 }
