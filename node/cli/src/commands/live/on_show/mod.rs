@@ -93,6 +93,11 @@ pub(super) async fn follow(
     };
     loop {
         let (status, source) = (channel.status(), *source.borrow());
+        // The channel counts a pause from its last segment, which may have come after the last look. It says when a show is over.
+        if status.phase == Some(Phase::Interrupted) && hook.announced.live().is_none() {
+            sleep(LOOK_EVERY).await;
+            continue;
+        }
         let live = source.filter(|_| status.phase == Some(Phase::Live));
         let events = hook.announced.look(now_unix_ms(), live, &status.title);
         let archive = streaming.archive(channel.stream());
