@@ -5,7 +5,7 @@ import { byId, fill, make, write } from "../channel/dom.js";
 /**
  * @typedef {import("./admin.js").Overview} Overview
  * @typedef {"bits_per_s" | "lowered_bits_per_s" | "low_bits_per_s" | "keyframe_interval_ms" | "upload_bits_per_s" | "uplink_bits_per_s" | "for_nodes_bits_per_s" | "fitting_bits_per_s"} Measured
- * @typedef {Record<Measured, number | null> & Record<"tabs" | "low_tabs" | "rebuffering" | "sent_bytes" | "saved_bytes", number>} Health
+ * @typedef {Record<Measured, number | null> & Record<"tabs" | "low_tabs" | "low_players" | "rebuffering" | "sent_bytes" | "saved_bytes", number>} Health
  */
 
 const UNKNOWN = "–";
@@ -18,10 +18,14 @@ export const size = (bytes) => (bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` :
 
 /** @param {Health} health */
 function bitrate(health) {
-  const { bits_per_s: own, lowered_bits_per_s: lowered, for_nodes_bits_per_s: kept, low_tabs: low } = health;
-  const slow = low
-    ? `; ${rate(health.low_bits_per_s)} for ${low} of ${health.tabs} tabs, on slow lines or by choice`
-    : "";
+  const { bits_per_s: own, lowered_bits_per_s: lowered, for_nodes_bits_per_s: kept } = health;
+  const { low_tabs: tabs, low_players: players } = health;
+  const who = [
+    tabs && `${tabs} of ${health.tabs} tabs`,
+    players && `${players} HLS ${players === 1 ? "player" : "players"}`,
+  ].filter(Boolean);
+  const why = tabs ? "on slow lines or by choice" : "on slow lines";
+  const slow = who.length ? `; ${rate(health.low_bits_per_s)} for ${who.join(" and ")}, ${why}` : "";
   if (lowered === null) return [rate(own), `as published${slow}`];
   const nodes = kept ? ` and ${rate(kept)} are kept for viewers who run a node` : "";
   return [rate(lowered), `lowered from ${rate(own)}, since the upload is short${nodes}${slow}`];

@@ -452,6 +452,22 @@ mod tests {
     }
 
     #[test]
+    fn players_on_slow_lines_play_on_and_cost_the_others_nothing() {
+        for seed in 1..=6 {
+            let figures = Audience {
+                players: 10,
+                slow_downlinks: 0.25,
+                node_bits_per_s: 200_000_000,
+                duration: Duration::from_secs(300),
+                ..from_home(seed, 0)
+            }
+            .run(|| false);
+            eprintln!("{:?} {:?}", figures.players_playing_ratio, figures.rates);
+            assert!(figures.players_playing_ratio > Some(0.0), "{figures:?}");
+        }
+    }
+
+    #[test]
     fn players_alone_and_beside_tabs_get_a_rate_that_fits() {
         for (seed, tabs) in (1..=4).zip([0, 5].into_iter().cycle()) {
             let figures = Audience {

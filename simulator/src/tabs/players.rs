@@ -7,6 +7,7 @@ use super::{
 };
 use hamlet_overlay::base::time::{Duration, Time};
 use hamlet_tabs::control::{self, Plan, Progress};
+use std::collections::BTreeSet;
 
 /// Their numbers among the hosts begin here.
 const FIRST: u64 = 1 << 32;
@@ -15,7 +16,7 @@ const FIRST: u64 = 1 << 32;
 const SEGMENTS: usize = 8;
 const BEHIND: usize = 3;
 const LISTED: usize = 8;
-/// The node paces a player at this multiple of the rate.
+/// The node paces a player at this multiple of the top rate.
 const PACE: f64 = 1.35;
 
 #[derive(Default)]
@@ -28,6 +29,14 @@ struct Player {
     next: usize,
     download: Option<(f64, f64)>,
     buffer: Duration,
+    /// While it is in the low rendition: its first media segment there, and the rate.
+    low: Option<(usize, u64)>,
+}
+
+impl Player {
+    fn rate(&self, top: u64) -> u64 {
+        self.low.map_or(top, |it| it.1)
+    }
 }
 
 #[derive(Default)]
@@ -49,24 +58,41 @@ impl Players {
         }
     }
 
-    /// What the controller is told of them, if each gets this rate.
+    /// What the controller is told of them, if this is the top rate.
     pub fn paths(&mut self, now: Time, bits_per_s: u64) -> Vec<control::Player> {
         let refused = self.all.iter().position(|it| it.admitted.is_none());
         let told = (0..)
             .zip(&mut self.all)
             .filter(|(at, it)| it.admitted.is_some() || refused == Some(*at));
         let paths = told.map(|(at, it)| control::Player {
+            number: it.admitted.and(Some(at as u64)),
+            is_low: it.low.is_some(),
             address: Some(FIRST + at as u64),
-            bits_per_s,
-            reading: it.admitted.map(|_| it.progress.read(now, bits_per_s)),
+            bits_per_s: it.rate(bits_per_s),
+            reading: it
+                .admitted
+                .map(|_| it.progress.read(now, it.rate(bits_per_s))),
             waits: it.admitted.is_none(),
         });
         paths.collect()
     }
 
+    /// Those with these numbers get the low rendition, from the next media segment that begins.
+    pub fn place(&mut self, low: &BTreeSet<u64>, source: &Source) {
+        let (next, rate) = (
+            source.published.len().div_ceil(SEGMENTS),
+            source.encoder().and_then(|it| it.low_bits_per_s),
+        );
+        for (number, player) in (0..).zip(&mut self.all) {
+            let first = player.low.map_or(next, |it| it.0);
+            player.low = low.contains(&number).then_some(first).zip(rate);
+        }
+    }
+
     /// Admits one more or evicts one, as the plan says.
     pub fn admit(&mut self, now: Time, plan: &Plan, bits_per_s: u64) {
-        let load = bits_per_s * self.all.iter().filter(|it| it.admitted.is_some()).count() as u64;
+        let admitted = self.all.iter().filter(|it| it.admitted.is_some());
+        let load: u64 = admitted.map(|it| it.rate(bits_per_s)).sum();
         if plan
             .evicts_beyond_bits_per_s
             .is_some_and(|it| load > it.max(bits_per_s))
@@ -105,8 +131,12 @@ impl Players {
                     player.next = ready.saturating_sub(BEHIND);
                 }
                 let segments = &source.published[player.next * SEGMENTS..][..SEGMENTS];
-                let bytes =
-                    source.real_bytes(segments.iter().map(|it| it.payload.len()).sum()) as f64;
+                let bytes = match player.low.filter(|it| it.0 <= player.next) {
+                    Some((_, rate)) => rate as f64 / 8.0 * lasts.as_secs_f64(),
+                    None => {
+                        source.real_bytes(segments.iter().map(|it| it.payload.len()).sum()) as f64
+                    }
+                };
                 player.download = Some((bytes, bytes));
                 player.progress.begin(now);
             }
@@ -117,7 +147,7 @@ impl Players {
             else {
                 continue;
             };
-            let pace = (PACE * *all / lasts.as_secs_f64())
+            let pace = (PACE * (*all / lasts.as_secs_f64()).max(source.rate() as f64 / 8.0))
                 .min(player.downlink.map_or(f64::INFINITY, |it| it as f64 / 8.0));
             let bytes = lacks.min(pace * SERVE_EVERY.as_secs_f64());
             uplink.send(now, bytes as u64);

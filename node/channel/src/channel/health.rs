@@ -104,8 +104,9 @@ pub struct Health {
     pub bits_per_s: Option<u64>,
     /// The rate that tabs and players get instead, while the upload does not carry that one to all.
     pub lowered_bits_per_s: Option<u64>,
-    /// The tabs that get the low rendition, and its rate.
+    /// The tabs and HLS players that get the low rendition, and its rate.
     pub low_tabs: usize,
+    pub low_players: usize,
     pub low_bits_per_s: Option<u64>,
     pub keyframe_interval_ms: Option<u64>,
     pub upload_bits_per_s: Option<u64>,

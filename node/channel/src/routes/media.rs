@@ -32,12 +32,14 @@ use hamlet_http::{
 };
 use hamlet_overlay::{base::identity::PeerId, network::view::StreamNumber};
 use hamlet_peer::{config::uri::StreamUri, driver::Stopped, storage::data::Ticket};
+use hamlet_tabs::stream::Rendition;
 use hamlet_video::{
     playback::{
         self, Offered,
         browser::{self, About, NoPart, Place},
         hls::Hls,
         master_playlist,
+        playlist::media_named,
     },
     quality::Quality,
     show::Phase,
@@ -99,10 +101,27 @@ impl Chosen {
         streaming.playback().hls_of(self.stream, self.player).await
     }
 
+    fn session(&self) -> Option<Viewer> {
+        self.admitted.as_ref()?.session
+    }
+
+    async fn playlist(&self, streaming: &Streaming, query: &str) -> Result<String, Stopped> {
+        let hls = self.hls(streaming).await?;
+        let moved = self
+            .session()
+            .and_then(|it| streaming.tickets().last_move(it));
+        let low = match moved {
+            Some(_) => streaming.playback().low_hls(self.stream).await,
+            None => None,
+        };
+        Ok(hls
+            .playlist(self.player, moved.zip(low.as_deref()), query)
+            .await)
+    }
+
     /// Counts what is sent to a viewer by link.
     fn charge(&self, streaming: &Streaming, bytes: usize) -> Result<(), Failure> {
-        let session = self.admitted.as_ref().and_then(|admitted| admitted.session);
-        if let Some(viewer) = session {
+        if let Some(viewer) = self.session() {
             streaming
                 .tickets()
                 .charge(viewer, bytes)
@@ -401,13 +420,7 @@ async fn playlist(
         chosen.stream,
         async |qualities: Vec<Offered>| {
             let playlist = match qualities.is_empty() || chosen.quality.is_some() {
-                true => {
-                    chosen
-                        .hls(&streaming)
-                        .await?
-                        .playlist(chosen.player, &query)
-                        .await
-                }
+                true => chosen.playlist(&streaming, &query).await?,
                 false => master_playlist::of_qualities(&qualities, PLAYLIST_FILE, &query),
             };
             chosen.charge(&streaming, playlist.len()).map(|()| playlist)
@@ -469,18 +482,20 @@ async fn media(
     on_host: Option<Extension<OnHost>>,
     chosen: Chosen,
 ) -> Result<Response, Refused> {
-    let hls = chosen.hls(&streaming).await?;
-    let sequence = name.strip_suffix(".ts").and_then(|name| name.parse().ok());
-    let (parts, plays) = sequence
-        .and_then(|sequence| hls.media_in(sequence, chosen.quality))
+    let named = media_named(&name);
+    let hls = match named {
+        Some((Rendition::Low, _)) => streaming.playback().low_hls(chosen.stream).await,
+        _ => Some(streaming.playback().hls(chosen.stream).await?),
+    };
+    let (parts, plays) = named
+        .and_then(|(_, sequence)| hls?.media_in(sequence, chosen.quality))
         .ok_or_else(|| {
             let error =
                 "this part of the stream is no longer available; ask for /hls/live.m3u8 again";
             Failure::new(Kind::Refused, error)
         })?;
     let visit = (streaming.playback().visits(chosen.stream, chosen.player)).await?;
-    let session = chosen.admitted.as_ref().and_then(|it| it.session);
-    let pieces = match session {
+    let pieces = match chosen.session() {
         Some(viewer) => {
             let tickets = streaming.tickets().clone();
             let download = Download::begin(tickets, viewer, on_host.is_some(), parts, plays);

@@ -81,8 +81,10 @@ pub struct TabsStatus {
     pub waiting: usize,
     /// The rate of the top rendition, if that is lowered because the upload is short.
     pub lowered_bits_per_s: Option<u64>,
-    /// Those that get the low rendition, since they have chosen it or the top one does not reach them in time; and its rate.
+    /// Those that get the low rendition, since they have chosen it or the top one does not reach them in time; the HLS players that
+    /// get it; and its rate.
     pub low: usize,
+    pub low_players: usize,
     pub low_bits_per_s: Option<u64>,
     /// While the uplink is short, the rate of a stream that it would carry to all.
     pub fitting_bits_per_s: Option<u64>,
@@ -189,6 +191,11 @@ impl Tabs {
         self.with(|it, _| it.hub.decided())
     }
 
+    /// The numbers of the players that belong in the low rendition.
+    pub fn low_players(&self) -> BTreeSet<u64> {
+        self.shared().hub.low_players().clone()
+    }
+
     /// The number that stands for a public address.
     pub fn number_of(&self, address: IpAddr) -> u64 {
         self.addresses.hash_one(address)
@@ -236,6 +243,7 @@ impl Tabs {
 
     pub fn status(&self) -> TabsStatus {
         let (summary, plan) = (self.summary(), self.plan());
+        let low_players = self.low_players().len();
         let stun = self.stun.get().and_then(Option::as_ref);
         let unreached = stun.filter(|it| {
             let is_used = self.announced_stun.get().is_none() && !self.is_tunnelled.load(Relaxed);
@@ -252,7 +260,10 @@ impl Tabs {
             waiting: summary.waiting,
             lowered_bits_per_s: plan.top_bits_per_s,
             low: summary.low,
-            low_bits_per_s: plan.low_bits_per_s.filter(|_| summary.low > 0),
+            low_players,
+            low_bits_per_s: plan
+                .low_bits_per_s
+                .filter(|_| summary.low + low_players > 0),
             fitting_bits_per_s: summary.fitting_bits_per_s,
             unreached_stun_port: unreached.map(Stun::port),
         }

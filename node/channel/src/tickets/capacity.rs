@@ -10,8 +10,10 @@ use hamlet_tabs::{
     balance,
     control::{Plan, Player},
 };
+use hamlet_video::playback::playlist::Move;
 use serde::{Deserialize, Serialize};
 use std::{
+    collections::BTreeSet,
     net::IpAddr,
     time::{Duration, Instant},
 };
@@ -191,7 +193,11 @@ impl Tickets {
     }
 
     /// What the controller is told of the players. `number_of` stands for a public address.
-    pub(crate) fn paths_of_players(&self, number_of: impl Fn(IpAddr) -> u64) -> Vec<Player> {
+    pub(crate) fn paths_of_players(
+        &self,
+        adapted: Option<StreamNumber>,
+        number_of: impl Fn(IpAddr) -> u64,
+    ) -> Vec<Player> {
         let refused = self.players_wait().then_some(Player {
             address: Some(0),
             waits: true,
@@ -200,9 +206,18 @@ impl Tickets {
         let sessions = &mut self.state().sessions;
         sessions.count(Instant::now());
         sessions
-            .players(self.clock.now(), number_of)
+            .players(self.clock.now(), adapted, number_of)
             .chain(refused)
             .collect()
+    }
+
+    /// The players with these numbers get the low rendition, if that has a rate.
+    pub(crate) fn place_players(&self, low: &BTreeSet<u64>, bits_per_s: Option<u64>) {
+        self.state().sessions.place(low, bits_per_s, Instant::now());
+    }
+
+    pub(crate) fn last_move(&self, player: Viewer) -> Option<Move> {
+        self.state().sessions.last_move(player)
     }
 
     /// The recent peak of a stream's own rate.

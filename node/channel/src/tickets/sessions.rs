@@ -2,9 +2,13 @@
 
 use super::{Refusal, rates::Share};
 use hamlet_overlay::{base::time::Time, network::view::StreamNumber};
-use hamlet_tabs::control::{Player, Progress};
+use hamlet_tabs::{
+    control::{Player, Progress},
+    stream::Rendition,
+};
+use hamlet_video::playback::playlist::Move;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     time::{Duration, Instant},
 };
@@ -52,11 +56,12 @@ pub enum Limit {
     Node,
 }
 
-/// The sessions of viewers.
+/// The sessions of viewers, and how many have begun.
 #[derive(Default)]
-pub struct Sessions(BTreeMap<Viewer, Session>);
+pub struct Sessions(BTreeMap<Viewer, Session>, u64);
 
 struct Session {
+    number: u64,
     since: Instant,
     kept_until: Instant,
     share: Share,
@@ -68,10 +73,22 @@ struct Session {
     paced_until: Instant,
     /// `None` on the node's own host.
     progress: Option<Progress>,
+    /// The rate of the low rendition, while it is a player's in that one; and when it last got another rendition.
+    low_bits_per_s: Option<u64>,
+    moved_at: Option<Instant>,
     /// Where its viewer is, if the sessions of that address are limited.
     from: Option<IpAddr>,
     /// Dropping it ends the WebSocket of its viewer.
     socket: Option<oneshot::Sender<()>>,
+}
+
+impl Session {
+    /// What it is expected to take.
+    fn planned(&self) -> u64 {
+        self.share
+            .planned
+            .min(self.low_bits_per_s.unwrap_or(u64::MAX))
+    }
 }
 
 impl Sessions {
@@ -115,9 +132,11 @@ impl Sessions {
         {
             return Err(Refusal::Full);
         }
+        self.1 += 1;
         self.0.insert(
             viewer,
             Session {
+                number: self.1,
                 since: now,
                 kept_until: now + KEPT,
                 share,
@@ -125,6 +144,8 @@ impl Sessions {
                 busy_until: now,
                 paced_until: now,
                 progress: Some(Progress::default()),
+                low_bits_per_s: None,
+                moved_at: None,
                 from: None,
                 socket: None,
             },
@@ -138,6 +159,27 @@ impl Sessions {
         for (_, session) in sessions {
             session.share.planned = session.share.planned.min(bits_per_s);
         }
+    }
+
+    /// Gives the low rendition, if that has a rate, to the players with these numbers, and the top one to all others.
+    pub fn place(&mut self, low: &BTreeSet<u64>, bits_per_s: Option<u64>, now: Instant) {
+        for session in self.0.values_mut() {
+            let rate = bits_per_s.filter(|_| low.contains(&session.number));
+            if rate.is_some() != session.low_bits_per_s.is_some() {
+                session.moved_at = Some(now);
+            }
+            session.low_bits_per_s = rate;
+        }
+    }
+
+    pub fn last_move(&self, viewer: Viewer) -> Option<Move> {
+        let session = self.0.get(&viewer)?;
+        Some(Move {
+            to: session
+                .low_bits_per_s
+                .map_or(Rendition::Top, |_| Rendition::Low),
+            at: session.moved_at?,
+        })
     }
 
     /// How many sessions the ticket of a viewer has.
@@ -185,7 +227,7 @@ impl Sessions {
         while let Some((&newest, session)) = (self.0.iter())
             .filter(|(_, it)| it.share.planned > 0)
             .max_by_key(|(_, it)| (it.from.is_some(), it.since))
-            && self.upload() > bits_per_s.max(session.share.planned)
+            && self.upload() > bits_per_s.max(session.planned())
         {
             self.0.remove(&newest);
         }
@@ -198,21 +240,24 @@ impl Sessions {
         Some(&mut session.progress)
     }
 
-    /// Those that have upload planned for them, as tabs have not.
+    /// Those that have upload planned for them, as tabs have not. Only the stream that is `adapted` has renditions.
     pub fn players(
         &mut self,
         now: Time,
+        adapted: Option<StreamNumber>,
         number_of: impl Fn(IpAddr) -> u64,
     ) -> impl Iterator<Item = Player> {
-        let players = self.0.values_mut().filter(|it| it.share.planned > 0);
-        players.map(move |it| Player {
-            address: it.from.map(&number_of),
-            bits_per_s: it.share.planned,
-            reading: it
-                .progress
-                .as_mut()
-                .map(|progress| progress.read(now, it.share.planned)),
-            waits: false,
+        let players = self.0.iter_mut().filter(|(_, it)| it.share.planned > 0);
+        players.map(move |(&((stream, _), _), it)| {
+            let bits_per_s = it.planned();
+            Player {
+                number: (adapted == Some(stream)).then_some(it.number),
+                is_low: it.low_bits_per_s.is_some(),
+                address: it.from.map(&number_of),
+                bits_per_s,
+                reading: it.progress.as_mut().map(|it| it.read(now, bits_per_s)),
+                waits: false,
+            }
         })
     }
 
@@ -267,10 +312,7 @@ impl Sessions {
 
     /// Whether the others at a viewer's address take over a third of this upload. A household always gets two sessions.
     fn has_share(&self, from: IpAddr, viewer: Viewer, upload: u64) -> bool {
-        let others = || {
-            self.others_at(from, viewer)
-                .map(|session| session.share.planned)
-        };
+        let others = || self.others_at(from, viewer).map(Session::planned);
         others().count() >= 2 && others().sum::<u64>() > upload / 3
     }
 
@@ -301,7 +343,7 @@ impl Sessions {
         self.count(now);
         let others = || self.0.iter().filter(|(other, _)| **other != viewer);
         let less = |most: u16, taken: usize| most.saturating_sub(taken.min(most.into()) as u16);
-        let upload: u64 = others().map(|(_, session)| session.share.planned).sum();
+        let upload: u64 = others().map(|(_, session)| session.planned()).sum();
         let room = Room {
             viewers: room.viewers.map(|most| less(most, others().count())),
             bits_per_s: room.bits_per_s.map(|most| most.saturating_sub(upload)),
@@ -362,7 +404,7 @@ impl Sessions {
 
     /// The upload that all of them are expected to take.
     pub fn upload(&self) -> u64 {
-        let each = self.0.values().map(|session| session.share.planned);
+        let each = self.0.values().map(Session::planned);
         each.fold(0, u64::saturating_add)
     }
 

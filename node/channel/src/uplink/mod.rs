@@ -40,9 +40,15 @@ impl Uplink {
                 0
             },
             left_to_peers_bits_per_s: peer.uplink.measured_bits_per_s.filter(|_| has_peers),
-            players: tickets.paths_of_players(|it| tabs.number_of(it)),
+            players: tickets.paths_of_players(streaming.channel().map(|it| it.stream()), |it| {
+                tabs.number_of(it)
+            }),
             encoder,
         });
+        tickets.place_players(
+            &tabs.low_players(),
+            encoder.and_then(|it| it.low_bits_per_s),
+        );
         let for_tabs = tabs.summary().load_bits_per_s;
         tickets.follow(Shares {
             plan,

@@ -101,6 +101,12 @@ fn text(status: &Status) -> String {
     for (at, text) in tabs(&status.tabs).into_iter().enumerate() {
         line(if at == 0 { "tabs" } else { "" }, text);
     }
+    if let (players @ 1.., Some(low)) = (status.tabs.low_players, status.tabs.low_bits_per_s) {
+        line(
+            "players",
+            format!("{players} by HLS: {} kbit/s, on slow lines", low / 1000),
+        );
+    }
     for stream in &status.streams {
         line(
             "stream",

@@ -261,31 +261,68 @@ impl Player<'_> {
 
 #[test]
 #[ignore = "is run by `.ci/long slow`"]
-fn a_slow_player_lowers_the_rate_only_once_nobody_keeps_up_and_still_gets_whole_segments() {
-    let mut live = Live::on(Host::this());
-    live.start(&[&film(&live), "--loop", "--trusted-proxy", "127.0.0.1"]);
-    let link = live.ask(&["link"])["link"].take();
-    let ticket = link.as_str().unwrap().split_once('#').unwrap().1;
-    let [fast, slow] = [(1, 0), (2, 120)].map(|(host, ms)| Player {
-        live: &live,
-        host,
-        pause: Duration::from_millis(ms),
-    });
+fn a_slow_player_that_is_alone_lowers_the_rate_and_still_gets_whole_segments() {
+    let (live, ticket) = behind_a_proxy();
+    let [fast, slow] = fast_and_slow(&live);
     let is_lowered = || live.process.as_ref().unwrap().log().contains(LOWERED);
-    for _ in 0..3 {
-        let path = fast.newest(ticket);
-        assert_eq!(fast.fetch(&path), slow.fetch(&path));
-    }
-    assert!(!is_lowered());
     let mut was_counted = false;
-    let former = wait("a lower rate for the last player", || {
-        let path = slow.newest(ticket);
+    let former = wait("a lower rate", || {
+        let path = slow.newest(&ticket);
         slow.fetch(&path);
         was_counted |= live.ask(&["channel"])["audience"] == 1 && !is_lowered();
         is_lowered().then_some(path)
     });
     assert!(was_counted, "a long download counts as nobody watching");
     assert_eq!(fast.fetch(&former), slow.fetch(&former));
+}
+
+#[test]
+#[ignore = "needs ffmpeg"]
+fn a_slow_player_beside_a_fast_one_gets_the_low_rendition() {
+    let (live, ticket) = behind_a_proxy();
+    let [fast, slow] = fast_and_slow(&live);
+    let low = wait("the low rendition", || {
+        let paths = [&fast, &slow].map(|it| it.newest(&ticket));
+        assert!(!paths[0].starts_with("low-"));
+        fast.fetch(&paths[0]);
+        slow.fetch(&paths[1]);
+        paths.into_iter().find(|it| it.starts_with("low-"))
+    });
+    let status = live.ask(&["status"])["tabs"].take();
+    assert!(
+        status["low_players"] == 1 && status["lowered_bits_per_s"].is_null(),
+        "{status}"
+    );
+    let rate = status["low_bits_per_s"].as_u64().unwrap();
+    assert!((400_000..=1_000_000).contains(&rate), "{rate}");
+    let decode = format!(
+        "-i {}hls/{low}&player=2 -f framecrc -",
+        live.address("watch")
+    );
+    let (code, frames, error) = run(live.encoder(&decode));
+    assert!(code == 0 && error.is_empty(), "{error}");
+    assert!(
+        frames.contains("x360") && frames.contains("audio"),
+        "{frames}"
+    );
+}
+
+/// A channel with the film, whose players have public addresses; and its ticket.
+fn behind_a_proxy() -> (Live, String) {
+    let mut live = Live::on(Host::this());
+    live.start(&[&film(&live), "--loop", "--trusted-proxy", "127.0.0.1"]);
+    let link = live.ask(&["link"])["link"].take();
+    let ticket = link.as_str().unwrap().split_once('#').unwrap().1.to_owned();
+    (live, ticket)
+}
+
+/// The second reads at 1.1 Mbit/s.
+fn fast_and_slow(live: &Live) -> [Player<'_>; 2] {
+    [(1, 0), (2, 120)].map(|(host, ms)| Player {
+        live,
+        host,
+        pause: Duration::from_millis(ms),
+    })
 }
 
 #[test]
@@ -409,24 +446,40 @@ fn while_a_recording_runs_a_lower_rate_is_only_advised() {
     assert!(!source.log().contains("nodes get "));
 }
 
-/// The processor time of the ffmpeg that a node runs.
-fn encoder_cpu_s(node: &Process) -> f64 {
+/// The processor time of each ffmpeg that a node runs.
+fn encoders_cpu_s(node: &Process) -> Vec<f64> {
     let threads = fs::read_dir(format!("/proc/{}/task", node.id())).unwrap();
     let children =
         threads.filter_map(|it| fs::read_to_string(it.ok()?.path().join("children")).ok());
-    let stat = fs::read_to_string(format!(
-        "/proc/{}/stat",
-        children.collect::<String>().trim()
-    ))
-    .unwrap();
-    let ticks = stat
-        .rsplit_once(')')
-        .unwrap()
-        .1
+    let seconds = |child: &str| {
+        let stat = fs::read_to_string(format!("/proc/{child}/stat")).unwrap();
+        let ticks = stat
+            .rsplit_once(')')
+            .unwrap()
+            .1
+            .split_whitespace()
+            .skip(11)
+            .take(2);
+        ticks.map(|it| it.parse::<f64>().unwrap()).sum::<f64>() / 100.0
+    };
+    children
+        .collect::<String>()
         .split_whitespace()
-        .skip(11)
-        .take(2);
-    ticks.map(|it| it.parse::<f64>().unwrap()).sum::<f64>() / 100.0
+        .map(seconds)
+        .collect()
+}
+
+/// The cores that so many of them take, and when that measurement began.
+fn encoders_cores(node: &Process, count: usize) -> (f64, f64) {
+    let seconds = || {
+        let each = encoders_cpu_s(node);
+        assert_eq!(each.len(), count);
+        each.iter().sum::<f64>()
+    };
+    std::thread::sleep(Duration::from_secs(1));
+    let (begun, before) = (now(), seconds());
+    std::thread::sleep(Duration::from_secs(16));
+    ((seconds() - before) / (now() - begun), begun)
 }
 
 fn film_in_1080p(live: &Live) -> String {
@@ -445,12 +498,29 @@ fn noisy_1080p_is_encoded_anew_on_one_core() {
     let (live, _nodes) = with_thin_nodes(film_in_1080p, &["--min-rate", "1200kbit"]);
     let node = live.process.as_ref().unwrap();
     node.logs("nodes get 1200 kbit/s");
-    std::thread::sleep(Duration::from_secs(1));
-    let (begun, before) = (now(), encoder_cpu_s(node));
-    std::thread::sleep(Duration::from_secs(16));
-    let cores = (encoder_cpu_s(node) - before) / (now() - begun);
+    let (cores, begun) = encoders_cores(node, 1);
     let figure = format!("1080p30 to 1.2 Mbit/s takes {cores:.2} cores (at most 0.6)");
     target(&since(begun), cores <= 0.6, figure);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "a benchmark of .ci/long"]
+async fn both_renditions_of_noisy_1080p_take_about_one_core() {
+    let mut live = Live::on(Host::this());
+    live.start(&[&film_in_1080p(&live), "--loop", "--upload-limit", "15Mbit"]);
+    let mut viewer = Viewer::on(&Host::this(), live.address("watch"), PAUSES).await;
+    viewer.until(PLAYS).await;
+    viewer.choose("quality", "low").await;
+    let (_, _play, _) = three_players(&live);
+    let node = live.process.as_ref().unwrap();
+    node.logs(LOWERED);
+    node.logs("on slow lines get 1000 kbit/s");
+    sleep(Duration::from_secs(10)).await;
+    let (cores, begun) = encoders_cores(node, 2);
+    let top = &live.ask(&["status"])["tabs"]["lowered_bits_per_s"];
+    let top = top.as_f64().unwrap() / 1e6;
+    let figure = format!("1080p30 to {top} and 1 Mbit/s takes {cores:.2} cores (at most 1.1)");
+    target(&since(begun), cores <= 1.1, figure);
 }
 
 #[test]

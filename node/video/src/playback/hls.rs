@@ -15,8 +15,12 @@
 //! 5. All qualities share one playlist, and so its numbers (6.2.4). They are cut out of a media segment at the
 //!    first request.
 //! 6. The playlist ends when its show is over. The next show's playlist has nothing of this one.
+//! 7. A player that the node has moved to another rendition has a playlist of its own from then on.
 
-use super::player::{self, Channel, Played, Player};
+use super::{
+    player::{self, Channel, Played, Player},
+    playlist::{Entry, LISTED, Move, Playlist, TARGET},
+};
 use crate::{
     quality::{Quality, Rendition},
     show::OVER,
@@ -27,9 +31,9 @@ use hamlet_media::{
     ts::packet::{PTS_HZ, PTS_WRAP},
 };
 use hamlet_overlay::io::Segment;
+use hamlet_tabs::stream::Rendition::{Low, Top};
 use std::{
     collections::{BTreeMap, VecDeque},
-    fmt::Write as _,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -38,8 +42,6 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-/// The target duration, always the same: no media segment may last longer once rounded to seconds.
-const TARGET: Duration = Duration::from_secs(2);
 /// The longest media segment. Rounded it has to be [`TARGET`], whatever a last frame adds.
 const MEDIA_MAX: Duration = Duration::from_millis(2_400);
 /// Keyframes that keep coming sooner than this do not each begin one.
@@ -50,10 +52,9 @@ const FRAME: u64 = PTS_HZ / 25;
 const BEGINNING: Duration = Duration::from_secs(6);
 /// How long players wait for that: a source that has ended or pauses may never get there.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The length of a playlist: a little more than players need, for slow ones. It reaches back to a keyframe, up to the longest.
-const LISTED: Duration = Duration::from_secs(10);
+/// A playlist reaches back to a keyframe, up to this length.
 const LONGEST_LISTED: Duration = Duration::from_secs(24);
-/// How much is kept beyond twice that: players may ask for everything in a playlist that has just been replaced (6.2.2).
+/// How much is kept beyond twice its length: players may ask for everything in a playlist that has just been replaced (6.2.2).
 const KEPT: Duration = Duration::from_secs(4);
 
 /// Players begin this many media segments before the end, if they go by their number.
@@ -90,16 +91,38 @@ impl Hls {
     }
 
     /// The playlist, once it is long enough to begin with or has been waited for; `query` follows the name of
-    /// every media segment.
-    pub async fn playlist(&self, player: Option<u64>, query: &str) -> String {
+    /// every media segment. A player that has been moved comes with the low rendition.
+    pub async fn playlist(
+        &self,
+        player: Option<u64>,
+        moved: Option<(Move, &Hls)>,
+        query: &str,
+    ) -> String {
         let is_new = player.is_some_and(|it| self.window().is_new(it));
+        let common = self.common(is_new).await;
+        let low = moved.map_or_default(|(_, low)| {
+            let mut low = low.window();
+            low.expire(Instant::now().into_std());
+            low.media.iter().map(|it| it.entry(Low)).collect::<Vec<_>>()
+        });
+        let mut window = self.window();
+        match player.and_then(|it| window.players.get_mut(&it)) {
+            Some((_, own)) => {
+                own.go_on(common, &low, moved.map(|it| it.0));
+                own.text(query)
+            }
+            None => common.text(query),
+        }
+    }
+
+    async fn common(&self, is_new: bool) -> Playlist {
         let mut changes = self.changes.subscribe();
         let deadline = Instant::now() + TIMEOUT;
         loop {
             changes.mark_unchanged();
             let late = Instant::now() >= deadline;
             self.window().expire(Instant::now().into_std());
-            if let Some(playlist) = self.window().playlist(late, is_new, query) {
+            if let Some(playlist) = self.window().playlist(late, is_new) {
                 return playlist;
             }
             match late {
@@ -110,12 +133,7 @@ impl Hls {
         }
     }
 
-    /// The bytes of a media segment, if it is still kept.
-    pub fn media(&self, sequence: u64) -> Option<Vec<Bytes>> {
-        Some(self.media_in(sequence, None)?.0)
-    }
-
-    /// The same in one quality, if it has that, and how long it plays.
+    /// The bytes of a media segment that is still kept, in one quality if it has that, and how long it plays.
     pub fn media_in(
         &self,
         sequence: u64,
@@ -159,8 +177,8 @@ struct Window {
     has_ended: bool,
     /// When the last keyframe is decoded, and whether that is soon after the one before.
     keyframe: Option<(u64, bool)>,
-    /// When each player has last asked for the playlist.
-    players: BTreeMap<u64, Instant>,
+    /// When each player has last asked for the playlist, and what it got.
+    players: BTreeMap<u64, (Instant, Playlist)>,
 }
 
 #[derive(Debug)]
@@ -178,6 +196,17 @@ struct Media {
 }
 
 impl Media {
+    fn entry(&self, rendition: hamlet_tabs::stream::Rendition) -> Entry {
+        Entry {
+            rendition,
+            sequence: self.sequence,
+            came: self.came,
+            duration: self.duration,
+            begins_with_keyframe: self.begins_with_keyframe,
+            discontinuity: self.discontinuity,
+        }
+    }
+
     fn rendition(&mut self, quality: Quality) -> Option<Bytes> {
         let renditions = self.renditions.get_or_insert_with(|| {
             let whole = self.bytes.concat();
@@ -249,13 +278,17 @@ fn ticks(from: u64, to: u64) -> u64 {
 impl Window {
     /// A player asks for the playlist. Returns whether it does so for the first time.
     fn is_new(&mut self, player: u64) -> bool {
-        if !self.players.contains_key(&player) {
-            self.players.retain(|_, at| at.elapsed() < REMEMBERED);
-            if self.players.len() == PLAYERS {
-                return false;
-            }
+        let now = Instant::now();
+        if let Some((asked, _)) = self.players.get_mut(&player) {
+            *asked = now;
+            return false;
         }
-        self.players.insert(player, Instant::now()).is_none()
+        self.players.retain(|_, (at, _)| at.elapsed() < REMEMBERED);
+        self.players.len() < PLAYERS
+            && self
+                .players
+                .insert(player, (now, Playlist::default()))
+                .is_none()
     }
 
     /// A keyframe is decoded at this time. Returns whether it is the second in a row that comes soon.
@@ -390,7 +423,7 @@ impl Window {
     }
 
     /// The playlist, if it is long enough or the player has waited long (`late`).
-    fn playlist(&mut self, late: bool, is_new: bool, query: &str) -> Option<String> {
+    fn playlist(&mut self, late: bool, is_new: bool) -> Option<Playlist> {
         let listed = self.keyframe(LISTED);
         // One that has ended says so even if all of it was withdrawn.
         let first = self.media.get(listed).map(|it| it.sequence);
@@ -401,38 +434,25 @@ impl Window {
         }
         let unlisted = self.media.range(..listed);
         let discontinuities = unlisted.filter(|media| media.discontinuity).count();
-        let mut text = format!(
-            "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-TARGETDURATION:{}\n#EXT-X-MEDIA-SEQUENCE:{}\n#EXT-X-DISCONTINUITY-SEQUENCE:{}\n",
-            TARGET.as_secs(),
-            first,
-            self.discontinuities + discontinuities as u64,
-        );
         let start = self.keyframe(BEGINNING).max(listed);
-        let mut end = self.media.len();
-        if !self.has_ended && self.media.range(start..).any(|it| !it.begins_with_keyframe) {
-            if is_new {
-                end = end.min(start + BEGINNING_SEGMENTS);
-            }
-            // A little into it, since the durations before it are rounded.
-            let offset = (self.lasts(listed) - self.lasts(start)).as_secs_f64() + 0.05;
-            let _ = writeln!(text, "#EXT-X-START:TIME-OFFSET={offset:.3}");
-        }
-        for media in self.media.range(listed..end) {
-            if media.discontinuity {
-                text.push_str("#EXT-X-DISCONTINUITY\n");
-            }
-            // Writing to a string does not fail.
-            let _ = writeln!(
-                text,
-                "#EXTINF:{:.3},\n{}.ts{query}",
-                media.duration.as_secs_f64(),
-                media.sequence
-            );
-        }
-        if self.has_ended {
-            text.push_str("#EXT-X-ENDLIST\n");
-        }
-        Some(text)
+        let names_start =
+            !self.has_ended && self.media.range(start..).any(|it| !it.begins_with_keyframe);
+        let end = match names_start && is_new {
+            true => self.media.len().min(start + BEGINNING_SEGMENTS),
+            false => self.media.len(),
+        };
+        Some(Playlist {
+            first,
+            discontinuities: self.discontinuities + discontinuities as u64,
+            start: names_start.then(|| self.lasts(listed) - self.lasts(start)),
+            entries: self
+                .media
+                .range(listed..end)
+                .map(|it| it.entry(Top))
+                .collect(),
+            has_ended: self.has_ended,
+            is_own: false,
+        })
     }
 
     /// When the frames that begin in a segment are decoded, and whether the clock jumps between them.
@@ -467,6 +487,12 @@ mod tests {
         fixtures,
         packet::{Packet, Timestamps},
     };
+
+    impl Window {
+        fn text(&mut self, late: bool, is_new: bool, query: &str) -> Option<String> {
+            Some(self.playlist(late, is_new)?.text(query))
+        }
+    }
 
     /// A segment of a quarter second with two frames.
     fn played(number: u64, dts: u64, random_access: bool, gap: bool) -> Played {
@@ -525,31 +551,26 @@ mod tests {
 
     #[test]
     fn media_segments_go_from_key_frame_to_key_frame() {
-        let playlist = window(9).playlist(true, false, "?stream=7").unwrap();
+        let playlist = window(9).text(true, false, "?stream=7").unwrap();
         let expected = "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:0\n#EXT-X-DISCONTINUITY-SEQUENCE:0\n#EXTINF:1.000,\n0.ts?stream=7\n#EXTINF:1.000,\n1.ts?stream=7\n";
         assert_eq!(playlist, expected);
     }
 
     #[test]
     fn a_playlist_is_three_target_durations_long_before_it_is_shown() {
-        assert_eq!(window(4 * 6).playlist(false, false, ""), None);
+        assert_eq!(window(4 * 6).text(false, false, ""), None);
         let mut window = window(4 * 6 + 1);
-        assert_eq!(
-            durations(&window.playlist(false, false, "").unwrap()),
-            [1.0; 6]
-        );
+        assert_eq!(durations(&window.text(false, false, "").unwrap()), [1.0; 6]);
         // A player that has waited long gets what there is, and so do all after it.
         let mut short = self::window(5);
-        assert!(
-            short.playlist(true, false, "").is_some() && short.playlist(false, false, "").is_some()
-        );
-        assert_eq!(self::window(4).playlist(true, false, ""), None);
+        assert!(short.text(true, false, "").is_some() && short.text(false, false, "").is_some());
+        assert_eq!(self::window(4).text(true, false, ""), None);
     }
 
     #[test]
     fn old_media_segments_leave_the_list_before_they_are_gone() {
         let mut window = window(4 * 60 + 1);
-        let playlist = window.playlist(false, false, "").unwrap();
+        let playlist = window.text(false, false, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-MEDIA-SEQUENCE"), 50);
         assert_eq!(durations(&playlist), [1.0; 10]);
         assert_eq!(window.media[0].sequence, 36);
@@ -560,7 +581,7 @@ mod tests {
         for apart in 1..50 {
             let mut window = Window::default();
             fill(&mut window, 0..200, apart);
-            let playlist = window.playlist(false, false, "").unwrap();
+            let playlist = window.text(false, false, "").unwrap();
             assert_eq!(value(&playlist, "#EXT-X-TARGETDURATION"), 2);
             let durations = durations(&playlist);
             assert!(
@@ -577,7 +598,7 @@ mod tests {
         fill(&mut window, 0..40, 33);
         for number in 40..200 {
             fill(&mut window, number..number + 1, 33);
-            let playlist = window.playlist(false, false, "").unwrap();
+            let playlist = window.text(false, false, "").unwrap();
             let (durations, named) = (durations(&playlist), playlist.split_once("TIME-OFFSET="));
             let all: f64 = durations.iter().sum();
             let start = named.map_or(all - 6.0, |it| {
@@ -586,7 +607,7 @@ mod tests {
             let before =
                 (0..durations.len()).rfind(|it| durations[..*it].iter().sum::<f64>() <= start);
             let first = value(&playlist, "#EXT-X-MEDIA-SEQUENCE");
-            let shortened = super::tests::durations(&window.playlist(false, true, "").unwrap());
+            let shortened = super::tests::durations(&window.text(false, true, "").unwrap());
             let third_last = shortened.len().saturating_sub(3) as u64;
             for sequence in [first, first + before.unwrap() as u64, first + third_last] {
                 let media = window.media.iter().find(|it| it.sequence == sequence);
@@ -614,7 +635,7 @@ mod tests {
         for begins in [0, 41, 400, 1_700_000_000_000] {
             let mut window = Window::default();
             fill(&mut window, begins..begins + 41, 4);
-            let playlist = window.playlist(false, false, "").unwrap();
+            let playlist = window.text(false, false, "").unwrap();
             let first = value(&playlist, "#EXT-X-MEDIA-SEQUENCE");
             assert!(first >= last, "{playlist}");
             last = window.media.back().unwrap().sequence;
@@ -630,13 +651,13 @@ mod tests {
         // The source begins again, first without a key frame.
         window.push(&played(129, 100, false, false));
         window.push(&played(130, 22_600, true, false));
-        let playlist = window.playlist(true, false, "").unwrap();
+        let playlist = window.text(true, false, "").unwrap();
         assert_eq!(durations(&playlist), [1.0, 1.0, 0.25]);
         assert_eq!(playlist.matches("#EXT-X-DISCONTINUITY\n").count(), 1);
         for number in 1..40 {
             window.push(&played(130 + number, 22_600 + number * 90_000, true, false));
         }
-        let playlist = window.playlist(false, false, "").unwrap();
+        let playlist = window.text(false, false, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-DISCONTINUITY-SEQUENCE"), 2);
     }
 
@@ -644,21 +665,16 @@ mod tests {
     fn a_playlist_ends_with_its_show_and_the_next_show_has_its_own() {
         let (mut window, now) = (window(10), std::time::Instant::now());
         window.expire(now + OVER / 2);
-        assert!(
-            window
-                .playlist(true, false, "")
-                .unwrap()
-                .ends_with("\n1.ts\n")
-        );
+        assert!(window.text(true, false, "").unwrap().ends_with("\n1.ts\n"));
         window.expire(now + OVER * 2);
         assert!(
             window
-                .playlist(false, false, "")
+                .text(false, false, "")
                 .unwrap()
                 .ends_with("\n2.ts\n#EXT-X-ENDLIST\n")
         );
         fill(&mut window, 12..17, 4);
-        let playlist = window.playlist(true, false, "").unwrap();
+        let playlist = window.text(true, false, "").unwrap();
         assert_eq!(value(&playlist, "#EXT-X-MEDIA-SEQUENCE"), 3);
         assert!(playlist.ends_with("\n3.ts\n"));
     }
@@ -667,9 +683,9 @@ mod tests {
     fn what_is_withdrawn_is_neither_listed_nor_kept() {
         let (mut window, now) = (window(10), std::time::Instant::now());
         window.withdraw(now);
-        assert_eq!(window.playlist(true, false, ""), None);
+        assert_eq!(window.text(true, false, ""), None);
         window.expire(now + OVER * 2);
-        let playlist = window.playlist(true, false, "").unwrap();
+        let playlist = window.text(true, false, "").unwrap();
         assert!(
             playlist.ends_with("SEQUENCE:0\n#EXT-X-ENDLIST\n") && window.media.is_empty(),
             "{playlist}"
@@ -682,7 +698,7 @@ mod tests {
         let hevc = fixtures::pmt_of(0, 0x24, 0x0f);
         window.push(&played_as(hevc.clone(), 8, 8 * 22_500, true, false));
         window.push(&played_as(hevc, 12, 12 * 22_500, true, false));
-        let playlist = window.playlist(true, false, "").unwrap();
+        let playlist = window.text(true, false, "").unwrap();
         assert_eq!(
             playlist.matches("#EXT-X-DISCONTINUITY\n").count(),
             1,

@@ -8,7 +8,7 @@
 //! | [`browser`] | browsers: the same video and sound as fragmented MP4 |
 //! | `proven` | tabs that verify and relay: signed headers, and shards with their Merkle paths |
 //! | `qualities` | these and playlists: the qualities of a stream |
-//! | [`hls`], `master_playlist` | phones and television sets: a playlist of transport streams |
+//! | [`hls`], [`playlist`], `master_playlist` | phones and television sets: a playlist of transport streams |
 
 pub mod adaptive;
 mod arrivals;
@@ -18,6 +18,7 @@ pub mod hls;
 pub mod master_playlist;
 mod meter;
 mod player;
+pub mod playlist;
 mod proven;
 mod qualities;
 mod wanted;
@@ -81,7 +82,8 @@ struct Stream {
     meter: std::sync::Mutex<Meter>,
     adaptive: OnceLock<Arc<Adaptive>>,
     browser: OnceLock<Arc<Browser>>,
-    hls: OnceLock<Arc<Hls>>,
+    /// By rendition.
+    hls: [OnceLock<Arc<Hls>>; 2],
     show: std::sync::Mutex<Show>,
 }
 
@@ -105,7 +107,9 @@ impl Live {
             rendition.send_modify(|it| it.withdraw(until));
         }
         stream.browser.get().inspect(|it| it.withdraw(until));
-        stream.hls.get().inspect(|it| it.withdraw(until));
+        for hls in stream.hls.iter().filter_map(OnceLock::get) {
+            hls.withdraw(until);
+        }
         for proven in stream.show().proven.values() {
             proven.send_modify(|it| it.withdraw(until));
         }
@@ -356,7 +360,16 @@ impl Playback {
     pub async fn hls(&self, stream: StreamNumber) -> Result<Arc<Hls>, Stopped> {
         let stream = self.stream(stream).await?;
         let begin = || Hls::begin(stream.for_viewers());
-        Ok(stream.hls.get_or_init(begin).clone())
+        Ok(stream.hls[Rendition::Top as usize]
+            .get_or_init(begin)
+            .clone())
+    }
+
+    /// The media segments of a stream's low rendition, if it has one.
+    pub async fn low_hls(&self, stream: StreamNumber) -> Option<Arc<Hls>> {
+        let (stream, low) = (self.stream(stream).await.ok()?, Rendition::Low as usize);
+        let segments = &stream.adaptive.get()?.segments[low];
+        Some(stream.hls[low].get_or_init(|| Hls::begin(segments)).clone())
     }
 
     /// Receives this stream from now on, even if nobody plays it.
@@ -396,7 +409,7 @@ impl Playback {
             meter: Meter::start().into(),
             adaptive: OnceLock::new(),
             browser: OnceLock::new(),
-            hls: OnceLock::new(),
+            hls: Default::default(),
             show: Default::default(),
         });
         streams.insert(number, stream.clone());

@@ -15,7 +15,9 @@ const STRONG: f64 = 3.0;
 pub(super) fn choose(paths: &mut [Path]) {
     let slow = paths
         .iter()
-        .filter(|it| it.place.rendition == Some(Rendition::Low) && !it.is_helper)
+        .filter(|it| {
+            it.place.rendition == Some(Rendition::Low) && it.tab.is_some() && !it.is_helper
+        })
         .count();
     let helping = paths.iter().filter(|it| it.place.helps).count();
     let wanted = slow.div_ceil(VIEWERS_EACH) * usize::from(paths.len() > AUDIENCE || helping > 0);

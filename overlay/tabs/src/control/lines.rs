@@ -1,10 +1,11 @@
-//! The downlinks of tabs, which decide the rendition or quality of each. Rates are in bytes per second.
+//! The downlinks of viewers, which decide the rendition or quality of each. Rates are in bytes per second.
 //!
-//! * **report**: a tab says what its line carries, and the uplink is not in doubt for a moment → that is the line's capacity.
+//! * **report**: a tab says what its line carries or a player lags, and the uplink is not in doubt for a moment → that is the line's capacity.
 //! * **stranded**: a tab still starves after the time to find relays → its line counts as too slow.
 //! * **qualities**: no rate falls if all lag, so a report counts at once.
 //! * **probing**: one line after the other gets padding from what the uplink has to spare, until it has a queue or carries enough.
-//! * **expiry**: nothing has confirmed a line's limit for minutes → it is forgotten, and kept twice as long the next time.
+//! * **expiry**: no report, probe or slow download of a player has confirmed a line's limit for minutes → it is forgotten, and kept
+//!   twice as long the next time.
 
 use super::{backoff::Backoff, estimate::Estimate, path::Path, uplink::PROBE_QUEUE};
 use crate::{planner::TabId, stream::Rendition::Low};
@@ -66,9 +67,15 @@ impl Line {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Viewer {
+    Tab(TabId),
+    Player(u64),
+}
+
 #[derive(Default)]
 pub(super) struct Lines {
-    lines: BTreeMap<TabId, Line>,
+    lines: BTreeMap<Viewer, Line>,
     /// The tab that is being probed, and since when.
     probed: Option<(TabId, Time)>,
 }
@@ -80,7 +87,11 @@ impl Lines {
         let reporting = before.values().filter(|it| now < it.reported_at + TOGETHER);
         let is_common = 3 * reporting.count() > 2 * paths.len().max(2);
         for path in paths.iter_mut() {
-            let Some(id) = path.tab else { continue };
+            let id = path
+                .tab
+                .map(Viewer::Tab)
+                .or(path.player.map(Viewer::Player));
+            let Some(id) = id else { continue };
             let is_stranded = path.starves() && !path.is_pairing(now);
             let stranded = (is_stranded && path.rendition != Some(Low)).then_some(path.stream);
             let most = MOST_REPORTED * path.stream;
@@ -91,6 +102,9 @@ impl Lines {
                     Some(_) => (!is_uplink_in_doubt && !is_common).then_some(WAIT),
                     None => Some(Duration::ZERO),
                 };
+                if path.fetches_slowly {
+                    line.confirmed_at = now;
+                }
                 line.update(now, report, wait);
                 path.place.line = line.estimate.rate();
                 self.lines.insert(id, line);
@@ -103,7 +117,7 @@ impl Lines {
         let probed = self.probed.take();
         let is_due = |path: &&mut Path| {
             let id = path.tab.filter(|id| probed.is_none_or(|it| it.0 == *id));
-            let estimate = id.and_then(|it| self.lines.get(&it)).map(|it| it.estimate);
+            let estimate = id.and_then(|it| Some(self.lines.get(&Viewer::Tab(it))?.estimate));
             let rate = estimate.and_then(|mut it| it.probe(now, 1));
             let is_affordable = rate.is_some_and(|it| it - path.stream <= spare);
             is_affordable
@@ -112,7 +126,7 @@ impl Lines {
         };
         let path = paths.iter_mut().find(is_due)?;
         let (id, since) = (path.tab?, probed.map_or(now, |it| it.1));
-        let line = self.lines.get_mut(&id)?;
+        let line = self.lines.get_mut(&Viewer::Tab(id))?;
         let rate = line.estimate.probe(now, 1)?;
         if path.reading.is_some_and(|it| it.queue > PROBE_QUEUE) || since + TURN <= now {
             line.estimate.end_probe(now);

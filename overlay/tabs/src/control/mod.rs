@@ -4,7 +4,7 @@
 //! | module | what is in it |
 //! | --- | --- |
 //! | `path`, `progress` | what is known of one viewer, and how that is measured for a player |
-//! | `estimate`, `uplink`, `lines` | the capacity of a line: the node's, and those of tabs |
+//! | `estimate`, `uplink`, `lines` | the capacity of a line: the node's, and those of viewers |
 //! | `budget` | how the capacity is shared |
 //! | `demand`, `ladder`, `rates` | what a rendition needs, and its rate |
 //! | `qualities` | which of a stream's fixed qualities a tab gets |
@@ -77,6 +77,9 @@ pub struct Node {
 /// A viewer that fetches the whole stream, and is no tab.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Player {
+    /// Tells it from others, if it can be moved to the low rendition; and whether it has been.
+    pub number: Option<u64>,
+    pub is_low: bool,
     /// A number that stands for its public address.
     pub address: Option<u64>,
     /// The rate that is planned for it.
@@ -126,6 +129,8 @@ pub struct Plan {
 #[derive(Default)]
 pub(crate) struct Control {
     pub budget: Budget,
+    /// The numbers of the players that belong in the low rendition.
+    pub low_players: BTreeSet<u64>,
     lines: Lines,
     rates: Rates,
     /// The upload that newcomers may take until the next tick.
@@ -148,7 +153,7 @@ impl Control {
         let loading = arrivals.difference(&connected).count();
         let would_fit = node.fits_at_floor(paths.len() + loading + 1);
         let players = node.players.iter().filter(|it| would_fit || !it.waits);
-        paths.extend(players.map(|it| Path::of_player(it, node.encoder.map(|_| Rendition::Top))));
+        paths.extend(players.map(|it| Path::of_player(it, node.encoder)));
 
         self.budget.measure(now, took, paths, node);
         self.lines
@@ -162,6 +167,10 @@ impl Control {
         } else {
             self.rates = Rates::default();
         }
+        let low = paths
+            .iter()
+            .filter(|it| it.place.rendition == Some(Rendition::Low));
+        self.low_players = low.filter_map(|it| it.player).collect();
         helpers::choose(paths);
         let is_falling = self.is_falling(now);
         self.for_newcomers = Some(admission::admit(now, paths, &mut self.budget, is_falling));
@@ -250,7 +259,12 @@ impl Encoder {
         self.steps(rate).all().next().is_some()
     }
 
+    /// The present rate of the top rendition.
+    fn top(&self) -> u64 {
+        self.top_bits_per_s.unwrap_or(self.own_bits_per_s)
+    }
+
     fn can_fall(&self) -> bool {
-        !self.has_failed && self.has_step_below(self.top_bits_per_s.unwrap_or(self.own_bits_per_s))
+        !self.has_failed && self.has_step_below(self.top())
     }
 }

@@ -1,6 +1,6 @@
 //! The path to one viewer, which is a tab or a player, and what all paths show together. Rates are in bytes per second.
 
-use super::Player;
+use super::{Encoder, Player, progress};
 use crate::stream::Rendition;
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::BTreeMap;
@@ -22,6 +22,8 @@ pub struct Reading {
     pub(crate) is_fluent: bool,
     /// What it carries; never more than was sent, whatever the viewer claims.
     pub(crate) bytes_per_s: f64,
+    /// The rate of a player's downloads while they run.
+    pub(crate) fetches: Option<f64>,
 }
 
 /// What the controller decides for a viewer.
@@ -44,6 +46,8 @@ pub(crate) struct Place {
 pub(crate) struct Path {
     /// `None` for a player.
     pub tab: Option<u64>,
+    /// The number of a player that can be moved.
+    pub player: Option<u64>,
     /// Stands for its public address.
     pub address: Option<u64>,
     pub joined: Time,
@@ -52,8 +56,10 @@ pub(crate) struct Path {
     pub unread: f64,
     /// Whether it is a tab's that crosses the uplink, and whose viewer does not save data.
     pub takes_padding: bool,
-    /// What its line carries, if the tab has just said so.
+    /// What its line carries, if the tab has just said so or the player lags.
     pub report: Option<f64>,
+    /// Whether it is a player's whose downloads are too slow for the top rendition.
+    pub fetches_slowly: bool,
     /// The rendition that it gets, and the one that its viewer has chosen.
     pub rendition: Option<Rendition>,
     pub pinned: Option<Rendition>,
@@ -78,11 +84,22 @@ pub(crate) struct Path {
 }
 
 impl Path {
-    pub(super) fn of_player(player: &Player, rendition: Option<Rendition>) -> Path {
+    pub(super) fn of_player(player: &Player, encoder: Option<Encoder>) -> Path {
+        let rendition = if player.is_low {
+            Rendition::Low
+        } else {
+            Rendition::Top
+        };
+        let needed = encoder.map(|it| progress::HEADROOM * it.top() as f64 / 8.0);
+        let fetches = player.reading.and_then(|it| it.fetches);
         Path {
+            player: player.number,
             address: player.address,
             reading: player.reading,
-            rendition,
+            report: player.reading.filter(|it| it.lags).map(|it| it.bytes_per_s),
+            fetches_slowly: fetches.is_some() && fetches < needed,
+            rendition: encoder.and(Some(rendition)),
+            best: encoder.map(|it| it.own_bits_per_s as f64 / 8.0),
             stream: player.bits_per_s as f64 / 8.0,
             served_share: 1.0,
             needs_node: true,

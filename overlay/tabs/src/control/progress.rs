@@ -4,7 +4,7 @@ use super::path::Reading;
 use hamlet_overlay::base::time::{Duration, Time};
 
 /// A path is saturated if it carries less than this multiple of what is played. Pacing allows more than that.
-const HEADROOM: f64 = 1.1;
+pub(super) const HEADROOM: f64 = 1.1;
 /// A player is about to stall once it has fallen this far behind. One that only reads late loses less: a media segment at most.
 const BEHIND: Duration = Duration::from_millis(2500);
 /// No more is remembered, so that it soon counts as having caught up.
@@ -102,6 +102,7 @@ impl Progress {
             } else {
                 bits_per_s as f64
             } / 8.0,
+            fetches: (sums.took_s >= LEAST.as_secs_f64()).then(|| sums.bits / sums.took_s / 8.0),
         }
     }
 

@@ -102,14 +102,13 @@ impl Rates {
         }
     }
 
-    /// Places the tabs. Returns the slowest line of those that need the low rendition, if anybody does.
+    /// Places the viewers. Returns the slowest line of those that need the low rendition, if anybody does.
     fn place(&self, paths: &mut [Path], encoder: &Encoder) -> Option<f64> {
         let wanted = self.top.rate.unwrap_or(encoder.own_bits_per_s);
-        let sent = encoder.top_bits_per_s.unwrap_or(encoder.own_bits_per_s);
         let has_lower = encoder.has_step_below(wanted);
         let needs = |path: &mut Path| {
             let line = path.place.line.map_or(f64::INFINITY, |it| 8.0 * it);
-            let top = wanted.max(sent * u64::from(path.rendition? == Low));
+            let top = wanted.max(encoder.top() * u64::from(path.rendition? == Low));
             let needs = match path.pinned {
                 Some(pinned) => (pinned == Low).then_some(line.min(LOW_HEADROOM * PINNED_LOW)),
                 None => (line < HEADROOM * top as f64).then_some(line),

@@ -207,6 +207,47 @@ fn strong_relays_help_the_low_rendition_of_a_large_audience() {
 }
 
 #[test]
+fn a_player_that_lags_gets_the_low_rendition_until_it_has_long_fetched_fast() {
+    let mut show = Show::new(0, None);
+    let mut run = |line: u64, seconds: u64| {
+        for _ in 0..seconds {
+            let low = show
+                .plan
+                .low_bits_per_s
+                .filter(|_| show.control.low_players.contains(&0));
+            let player = |number, line: u64, low: Option<u64>| {
+                let rate = low.map_or(OWN, |it| it / 1000);
+                let reading = Reading {
+                    lags: line < rate,
+                    is_saturated: line < rate,
+                    is_fluent: line >= rate,
+                    bytes_per_s: bytes(line.min(rate)),
+                    fetches: Some(bytes(line)),
+                    ..Reading::default()
+                };
+                Player {
+                    number: Some(number),
+                    is_low: low.is_some(),
+                    address: Some(number),
+                    bits_per_s: 1000 * rate,
+                    reading: Some(reading),
+                    waits: false,
+                }
+            };
+            show.node.players = vec![player(0, line, low), player(1, 30_000, None)];
+            assert_eq!(show.run(1).0, OWN);
+        }
+        let low = show.control.low_players.iter().eq(&[0]);
+        show.plan.low_bits_per_s.filter(|_| low).map(|it| it / 1000)
+    };
+    assert_eq!(run(30_000, 5), None);
+    assert_eq!(run(2500, 3), Some(1700));
+    assert!((0..600).all(|_| run(2500, 1) == Some(1700)));
+    assert_eq!(run(800, 5), Some(550));
+    assert_eq!([85, 10].map(|it| run(30_000, it)), [Some(550), None]);
+}
+
+#[test]
 fn players_are_evicted_only_when_the_rate_cannot_fall() {
     let mut show = Show::new(0, Some(1000));
     show.node.players = vec![

@@ -142,6 +142,7 @@ impl Delays {
         // What is sent while a queue drains is less than the path carries.
         let stands = queue > standing && growth_ms >= -GROWTH_MS;
         Some(Reading {
+            fetches: None,
             queue,
             lags: stands || !has_fallen && (grows || queue_ms > LONG_QUEUE_MS),
             is_saturated: queue_ms.max(overdue_ms) > 2 * QUEUE_MS,

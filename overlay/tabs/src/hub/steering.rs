@@ -7,6 +7,7 @@ use crate::{
     stream::Rendition,
 };
 use hamlet_overlay::base::time::{Duration, Time};
+use std::collections::BTreeSet;
 
 /// Relays offer a number of streams, and take seconds to change it after the rate has. This much of that happens in each plan.
 const SETTLING: f64 = 0.07;
@@ -57,6 +58,11 @@ impl<K: Copy + Ord> Hub<K> {
     /// What the controller has last decided.
     pub fn decided(&self) -> Plan {
         self.plan
+    }
+
+    /// The [numbers](crate::control::Player::number) of the players that belong in the low rendition.
+    pub fn low_players(&self) -> &BTreeSet<u64> {
+        &self.control.low_players
     }
 
     /// A file of the page is requested from an [address](Hub::set_address).
@@ -211,6 +217,7 @@ impl<K> Session<K> {
         self.lacks_since = self.lacks_since.or(Some(now)).filter(|_| !is_carried);
         Path {
             tab: Some(id),
+            player: None,
             address: self.address,
             joined: self.joined,
             reading,
@@ -223,6 +230,7 @@ impl<K> Session<K> {
                 && pinned != Some(Rendition::Low)
                 && (self.address.is_some() || self.path.is_remote()),
             report: self.report.take().filter(|_| !is_busy),
+            fetches_slowly: false,
             rendition: stream.rendition(),
             pinned,
             best: stream.rendition().and(own).or(self.qualities.best_rate()),

@@ -38,6 +38,7 @@ pub async fn health(streaming: &Streaming, channel: &Channel) -> Result<Health, 
         bits_per_s: own.or(encoder.map(|it| it.bits_per_s)).filter(|it| *it > 0),
         lowered_bits_per_s,
         low_tabs: tabs.low,
+        low_players: tabs.low_players,
         low_bits_per_s: tabs.low_bits_per_s,
         // Those of a stream that is lowered for nodes are not the encoder's.
         keyframe_interval_ms: encoder

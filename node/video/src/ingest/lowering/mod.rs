@@ -130,7 +130,7 @@ impl Lowering {
         };
         match (sent.map(|it| it / 1000), self.viewers) {
             _ if before == sent => {}
-            (Some(kbits), Viewers::SlowLines) => info!("tabs on slow lines get {kbits} kbit/s"),
+            (Some(kbits), Viewers::SlowLines) => info!("viewers on slow lines get {kbits} kbit/s"),
             (None, Viewers::SlowLines) => info!("the rendition for slow lines has stopped"),
             (Some(kbits), _) => info!("{viewers} get {kbits} kbit/s now, since the upload {why}"),
             (None, _) => info!("{viewers} get the encoder's own stream again"),

@@ -103,10 +103,11 @@ impl Show {
                 ..Reading::default()
             };
             control::Player {
+                number: Some(address),
                 address: Some(address),
                 bits_per_s: 1000 * sent,
                 reading: Some(reading),
-                waits: false,
+                ..control::Player::default()
             }
         };
         (100..).zip(&mut self.players).map(measure).collect()
