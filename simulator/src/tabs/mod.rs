@@ -458,12 +458,14 @@ mod tests {
                 players: 10,
                 slow_downlinks: 0.25,
                 node_bits_per_s: 200_000_000,
-                duration: Duration::from_secs(300),
                 ..from_home(seed, 0)
             }
             .run(|| false);
-            eprintln!("{:?} {:?}", figures.players_playing_ratio, figures.rates);
-            assert!(figures.players_playing_ratio > Some(0.0), "{figures:?}");
+            assert!(figures.players_playing_ratio > Some(0.99), "{figures:?}");
+            assert!(
+                figures.rates.iter().all(|it| it.1 == 6_000_000),
+                "{figures:?}"
+            );
         }
     }
 

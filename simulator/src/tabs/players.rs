@@ -25,9 +25,9 @@ struct Player {
     admitted: Option<Time>,
     downlink: Option<u64>,
     progress: Progress,
-    /// The media segment that it fetches next or now, and the bytes that it lacks of it and that it has in all.
+    /// The media segment that it fetches next or now, the bytes that it lacks of it and that it has in all, and how long these play.
     next: usize,
-    download: Option<(f64, f64)>,
+    download: Option<(f64, f64, Duration)>,
     buffer: Duration,
     /// While it is in the low rendition: its first media segment there, and the rate.
     low: Option<(usize, u64)>,
@@ -130,30 +130,36 @@ impl Players {
                 if player.next == 0 || player.next + LISTED < ready {
                     player.next = ready.saturating_sub(BEHIND);
                 }
-                let segments = &source.published[player.next * SEGMENTS..][..SEGMENTS];
+                // What was listed before a move is cut short.
+                let sent = if player.low.is_some_and(|it| player.next < it.0) {
+                    1
+                } else {
+                    SEGMENTS
+                };
+                let segments = &source.published[player.next * SEGMENTS..][..sent];
                 let bytes = match player.low.filter(|it| it.0 <= player.next) {
                     Some((_, rate)) => rate as f64 / 8.0 * lasts.as_secs_f64(),
                     None => {
                         source.real_bytes(segments.iter().map(|it| it.payload.len()).sum()) as f64
                     }
                 };
-                player.download = Some((bytes, bytes));
+                player.download = Some((bytes, bytes, source.parameters.segment() * sent as u32));
                 player.progress.begin(now);
             }
-            let Some((lacks, all)) = player
+            let Some(&mut (ref mut lacks, all, lasts)) = player
                 .download
                 .as_mut()
                 .filter(|_| uplink.queue(now) < DOWNLOAD_QUEUE)
             else {
                 continue;
             };
-            let pace = (PACE * (*all / lasts.as_secs_f64()).max(source.rate() as f64 / 8.0))
+            let pace = (PACE * (all / lasts.as_secs_f64()).max(source.rate() as f64 / 8.0))
                 .min(player.downlink.map_or(f64::INFINITY, |it| it as f64 / 8.0));
             let bytes = lacks.min(pace * SERVE_EVERY.as_secs_f64());
             uplink.send(now, bytes as u64);
             player
                 .progress
-                .count(now, bytes as usize, lasts.mul_f64(bytes / *all));
+                .count(now, bytes as usize, lasts.mul_f64(bytes / all));
             *lacks -= bytes;
             if *lacks <= 0.0 {
                 (player.download, player.next, player.buffer) =

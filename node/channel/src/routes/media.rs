@@ -482,25 +482,23 @@ async fn media(
     on_host: Option<Extension<OnHost>>,
     chosen: Chosen,
 ) -> Result<Response, Refused> {
-    let named = media_named(&name);
-    let hls = match named {
-        Some((Rendition::Low, _)) => streaming.playback().low_hls(chosen.stream).await,
-        _ => Some(streaming.playback().hls(chosen.stream).await?),
+    let gone = || {
+        let error = "this part of the stream is no longer available; ask for /hls/live.m3u8 again";
+        Failure::new(Kind::Refused, error)
     };
-    let (parts, plays) = named
-        .and_then(|(_, sequence)| hls?.media_in(sequence, chosen.quality))
-        .ok_or_else(|| {
-            let error =
-                "this part of the stream is no longer available; ask for /hls/live.m3u8 again";
-            Failure::new(Kind::Refused, error)
-        })?;
+    let (rendition, sequence) = media_named(&name).ok_or_else(gone)?;
+    let hls = match rendition {
+        Rendition::Top => chosen.hls(&streaming).await?,
+        Rendition::Low => (streaming.playback().low_hls(chosen.stream).await).ok_or_else(gone)?,
+    };
+    let (parts, plays) = hls.media_in(sequence, chosen.quality).ok_or_else(gone)?;
     let visit = (streaming.playback().visits(chosen.stream, chosen.player)).await?;
     let pieces = match chosen.session() {
         Some(viewer) => {
             let tickets = streaming.tickets().clone();
             let download = Download::begin(tickets, viewer, on_host.is_some(), parts, plays);
             chosen.charge(&streaming, download.bytes())?;
-            download.send().left_stream()
+            download.send(rendition).left_stream()
         }
         None => stream::iter(parts).right_stream(),
     };

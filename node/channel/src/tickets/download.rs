@@ -1,12 +1,15 @@
 //! A media segment of HLS on its way to an admitted player.
 //!
 //! It goes out at the pace of the session: at the full rate of the uplink it would delay the shards of others.
+//!
+//! A player that is moved to the low rendition still has to fetch what its playlist has listed of the top one. On its line that could
+//! take a minute, so these media segments end after one of our segments.
 
 use super::{Tickets, Viewer};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
 use hamlet_overlay::base::time::Time;
-use hamlet_tabs::control::Progress;
+use hamlet_tabs::{control::Progress, stream::Rendition};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -54,9 +57,17 @@ impl Download {
         total(&self.parts)
     }
 
-    pub fn send(mut self) -> impl Stream<Item = Bytes> {
-        let parts = std::mem::take(&mut self.parts);
-        let pieces = parts.into_iter().flat_map(|part| {
+    /// `rendition` is that of the media segment.
+    pub fn send(mut self, rendition: Rendition) -> impl Stream<Item = Bytes> {
+        let (tickets, viewer) = (self.tickets.clone(), self.viewer);
+        let is_too_large = move || {
+            tickets
+                .last_move(viewer)
+                .is_some_and(|it| it.to > rendition)
+        };
+        let parts = std::mem::take(&mut self.parts).into_iter().enumerate();
+        let parts = parts.take_while(move |(at, _)| *at == 0 || !is_too_large());
+        let pieces = parts.flat_map(|(_, part)| {
             let starts = (0..part.len()).step_by(PIECE_BYTES);
             starts.map(move |at| part.slice(at..part.len().min(at + PIECE_BYTES)))
         });

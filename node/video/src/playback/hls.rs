@@ -1,7 +1,7 @@
 //! A stream as a playlist (HTTP Live Streaming, RFC 8216), for Safari, phones and television sets.
 //!
 //! 1. A media segment holds whole segments of ours, as they were published, from one with which a decoder can
-//!    start up to another such one. Where these are farther apart than `TARGET` it ends between them, so that
+//!    start up to another such one. Where these are farther apart than the target duration it ends between them, so that
 //!    none is longer (4.3.3.1).
 //! 2. It lasts as long as its own timestamps say. Where they jump, or the format changes, a discontinuity
 //!    begins; the time that the source was away belongs to no media segment.
@@ -19,7 +19,7 @@
 
 use super::{
     player::{self, Channel, Played, Player},
-    playlist::{Entry, LISTED, Move, Playlist, TARGET},
+    playlist::{Entry, LISTED, Move, Playlist},
 };
 use crate::{
     quality::{Quality, Rendition},
@@ -42,7 +42,7 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-/// The longest media segment. Rounded it has to be [`TARGET`], whatever a last frame adds.
+/// The longest media segment. Rounded it has to be the target duration, whatever a last frame adds.
 const MEDIA_MAX: Duration = Duration::from_millis(2_400);
 /// Keyframes that keep coming sooner than this do not each begin one.
 const MEDIA_MIN: Duration = Duration::from_millis(900);

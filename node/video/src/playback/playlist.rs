@@ -11,7 +11,7 @@ use std::{
 };
 
 /// The target duration, always the same: no media segment may last longer once rounded to seconds.
-pub(super) const TARGET: Duration = Duration::from_secs(2);
+const TARGET: Duration = Duration::from_secs(2);
 /// The length of a playlist: a little more than players need, for slow ones.
 pub(super) const LISTED: Duration = Duration::from_secs(10);
 /// The name of a media segment of the low rendition begins with this.

@@ -77,8 +77,9 @@ pub struct Node {
 /// A viewer that fetches the whole stream, and is no tab.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Player {
-    /// Tells it from others, if it can be moved to the low rendition; and whether it has been.
+    /// Tells it from others, if it can be moved to the low rendition.
     pub number: Option<u64>,
+    /// Whether it has been moved there.
     pub is_low: bool,
     /// A number that stands for its public address.
     pub address: Option<u64>,
