@@ -1,6 +1,8 @@
 //! The end of a stream. No later segment shows a receiver what it lacks of it.
 //!
 //! * **end**: a source's input has ended → it names its last segment to the connected peers, until each has returned a final receipt.
+//! * **last resort**: it has, and a repair has not brought a segment → the receiver asks the source as well. No later segment needs that
+//!   one's upload, and nobody else has what it published before its links came up.
 //! * **head**: a receiver's stream has been silent for 2 s → it asks the source, or another peer in turn, for a newer digest. It then requests
 //!   or skips the segments up to that one, like any others.
 //! * **restart**: a source begins again under higher numbers → a receiver that has played the end which it named has missed nothing.
@@ -29,7 +31,7 @@ pub(super) struct Ending {
 }
 
 impl Ending {
-    fn last(&self) -> Option<SegmentNumber> {
+    pub fn last(&self) -> Option<SegmentNumber> {
         self.last.map(|(number, _)| number)
     }
 
