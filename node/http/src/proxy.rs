@@ -15,6 +15,10 @@ pub const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for")
 #[derive(Clone, Copy)]
 pub struct OnHost;
 
+/// Marks a request whose answer goes by BBR all the way to a client on the Internet.
+#[derive(Clone, Copy)]
+pub struct ByBbr;
+
 /// Whether a request shows that it has passed a reverse proxy, trusted or not.
 pub fn is_forwarded(headers: &HeaderMap) -> bool {
     let mut names = headers.keys().map(HeaderName::as_str);

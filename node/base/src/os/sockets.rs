@@ -89,6 +89,14 @@ pub fn with_write_timeout(
     stream
 }
 
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
+pub fn has_bbr(socket: &TcpStream) -> bool {
+    cfg_select! {
+        target_os = "linux" => SockRef::from(socket).tcp_congestion().is_ok_and(|it| it.starts_with(b"bbr")),
+        _ => false,
+    }
+}
+
 /// Asks for BBR, which tolerates random loss, and keeps unsent data with the application, which can still drop or reorder it.
 /// Where the system has or allows neither, its defaults hold.
 #[cfg_attr(not(target_os = "linux"), expect(unused_variables))]

@@ -28,7 +28,7 @@ use axum::{
 use futures::FutureExt;
 use hamlet_http::{
     answer::{Refused, bad_request},
-    proxy::OnHost,
+    proxy::{ByBbr, OnHost},
     visitor::Visitor,
 };
 use hamlet_overlay::{base::time::Time, network::view::SegmentNumber};
@@ -66,7 +66,8 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 /// The rate limit on a tab's requests: their interval, and the burst.
 const REQUEST_EVERY: Duration = Duration::from_millis(250);
 const REQUESTS_AT_ONCE: u32 = 8;
-/// A tab gets extra sockets if it lags at two checks within this time.
+/// A tab gets extra sockets if it lags at two checks within this time. With BBR it needs none, and each would be paced at its small
+/// share of the rate, so that shards wait in it.
 const LAGS_WITHIN: Duration = Duration::from_secs(3);
 /// `node/web/tab/feed.js` says the same of a node that names another version.
 const RELOAD: &str = "This page and the node run different versions of Hamlet; reload the page.";
@@ -165,6 +166,7 @@ pub(super) async fn connect(
     request: Result<Query<Request>, QueryRejection>,
     from: Option<Extension<Visitor>>,
     on_host: Option<Extension<OnHost>>,
+    by_bbr: Option<Extension<ByBbr>>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, Refused> {
     let Query(request) = request.map_err(bad_request)?;
@@ -178,8 +180,15 @@ pub(super) async fn connect(
                 .tabs()
                 .switchboard
                 .connect(secret, (number, socket));
-        } else if let Err(End::Refused(status, why)) =
-            serve(streaming, &mut socket, request, from, is_on_host).await
+        } else if let Err(End::Refused(status, why)) = serve(
+            streaming,
+            &mut socket,
+            request,
+            from,
+            is_on_host,
+            by_bbr.is_some(),
+        )
+        .await
         {
             let text = json!({ "status": status.as_u16(), "error": why });
             let farewell = async {
@@ -216,6 +225,7 @@ struct Session<'a> {
     admission: Admission,
     from: Option<Visitor>,
     is_on_host: bool,
+    has_bbr: bool,
     is_helper: bool,
     /// Whether it was the streamer's own tab at the last check.
     is_own: bool,
@@ -247,6 +257,7 @@ async fn serve(
     request: Request,
     from: Option<Visitor>,
     is_on_host: bool,
+    has_bbr: bool,
 ) -> Result<(), End> {
     let tickets = streaming.tickets().clone();
     let ticket = tickets.accept(&request.ticket)?;
@@ -271,6 +282,7 @@ async fn serve(
         admission,
         from,
         is_on_host,
+        has_bbr,
         is_helper: request.helper,
         is_own: false,
         pings: 0,
@@ -462,7 +474,9 @@ impl Session<'_> {
         tickets.admit_tab(&self.ticket, viewer.1, self.from)?;
         let lags =
             std::mem::replace(&mut self.lagged_at, condition.lagged_at).zip(condition.lagged_at);
-        if lags.is_some_and(|(before, last)| before < last && last < before + LAGS_WITHIN) {
+        if !self.has_bbr
+            && lags.is_some_and(|(before, last)| before < last && last < before + LAGS_WITHIN)
+        {
             self.sockets
                 .widen(&self.tabs.switchboard, condition.bits_per_s);
         }

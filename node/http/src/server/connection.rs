@@ -5,7 +5,7 @@
 use super::{admission::Permit, limits::Limits};
 use crate::{
     plain::{Encrypted, Route, Upgradable},
-    proxy::{OnHost, is_forwarded},
+    proxy::{ByBbr, OnHost, is_forwarded},
     visitor::Visitor,
 };
 use axum::{
@@ -19,7 +19,7 @@ use hamlet_base::os::sockets;
 use hamlet_peer::tls::{self, Certificate, Stream};
 use hamlet_transport::swarm::is_local;
 use http_body_util::BodyExt;
-use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper::{body::Incoming, http::Extensions, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use std::{io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 use tokio::{net::TcpStream, sync::watch, time::timeout};
@@ -57,8 +57,15 @@ impl Connection {
         let peer = self.from.ip();
         let is_on_host = !self.is_passed
             && (peer.to_canonical().is_loopback() || peer == socket.local_addr()?.ip());
+        let mut way = Extensions::new();
+        if is_on_host {
+            way.insert(OnHost);
+        }
+        if !self.is_passed && !is_local(peer) && sockets::has_bbr(&socket) {
+            way.insert(ByBbr);
+        }
         let Some(certificate) = tls else {
-            return self.answer(Box::new(socket), is_on_host, false, None).await;
+            return self.answer(Box::new(socket), way, false, None).await;
         };
         let handshake = tls::handshake(socket, certificate.acceptor());
         let (stream, is_encrypted) = tokio::select! {
@@ -66,14 +73,14 @@ impl Connection {
             _ = self.stopped.changed() => return Ok(()),
         };
         let unused = (!is_encrypted && !peer.to_canonical().is_loopback()).then_some(certificate);
-        self.answer(stream, is_on_host, is_encrypted, unused).await
+        self.answer(stream, way, is_encrypted, unused).await
     }
 
-    /// `unused` is the certificate that a client on another host has not asked for.
+    /// `way` marks the requests that no proxy has forwarded. `unused` is the certificate that a client on another host has not asked for.
     async fn answer(
         mut self,
         stream: Box<dyn Stream>,
-        is_on_host: bool,
+        way: Extensions,
         is_encrypted: bool,
         unused: Option<Certificate>,
     ) -> io::Result<()> {
@@ -87,8 +94,8 @@ impl Connection {
             if unused.as_ref().is_some_and(Certificate::is_there) {
                 request.extensions_mut().insert(Upgradable);
             }
-            if is_on_host && !is_forwarded(request.headers()) {
-                request.extensions_mut().insert(OnHost);
+            if !is_forwarded(request.headers()) {
+                request.extensions_mut().extend(way.clone());
             }
             self.routes.clone().oneshot(request)
         });
