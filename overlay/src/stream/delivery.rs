@@ -108,11 +108,8 @@ impl Stream {
             return self.state.chase_at(number, at);
         }
         let timeout = self.state.answer.timeout();
-        let has_ended = self.ending.last() >= Some(number);
         let (forest, mut shared) = self.forest(context);
-        if has_ended {
-            forest.ask_source(&mut shared, number);
-        }
+        forest.ask_source(&mut shared, number);
         let next = forest.repair(&mut shared, number, timeout);
         self.state.chase_at(number, next.unwrap_or(Time::NEVER));
     }

@@ -31,7 +31,11 @@ pub(super) struct Ending {
 }
 
 impl Ending {
-    pub fn last(&self) -> Option<SegmentNumber> {
+    pub fn is_reached(&self, newest: Option<SegmentNumber>) -> bool {
+        self.last.is_some() && self.last() >= newest
+    }
+
+    fn last(&self) -> Option<SegmentNumber> {
         self.last.map(|(number, _)| number)
     }
 

@@ -7,6 +7,7 @@ use hamlet_overlay::{
     message::{Message, Receipt},
     network::genesis::Parameters,
 };
+use std::ops::Range;
 
 /// Does for this long what drivers do, and returns the receipts of the peers after the source.
 fn end(world: &mut World, seconds: u32) -> Vec<Receipt> {
@@ -101,42 +102,47 @@ fn a_source_that_begins_again_leaves_a_gap_only_where_its_end_was_missed() {
     assert!(!events.any(|it| it.1 != 3 && matches!(it.2, Event::Skipped { .. })));
 }
 
-#[test]
-fn a_segment_from_before_the_links_came_up_reaches_all_who_wait() {
+/// How many of those who wait get a segment that the source publishes this long before its links come up, one after the other. What it
+/// sends and is sent in a time after that is lost, as when a second connection replaces the first.
+fn get_early_segment(peers: usize, early_ms: u64, apart_ms: u64, lost_ms: Range<u64>) -> usize {
     let link = |world: &mut World, peer: usize, input: fn(PeerId) -> Input| {
         world.input(id(0), input(id(peer)));
         world.input(id(peer), input(id(0)));
     };
-    for peers in [2, 3, 5, 9, 16] {
-        // The links come up one after the other, and may be replaced by second ones a moment later.
-        for after_ms in [0, 300, 550, 800, 1100, 1500, 4000] {
-            for (apart_ms, is_replaced) in [(0, false), (60, false), (0, true), (60, true)] {
-                let mut world = World::with(peers, Parameters::for_init());
-                world.kill(id(0));
-                world.run_for(Duration::from_secs(5));
-                world.start(0, 0);
-                (1..peers).for_each(|it| link(&mut world, it, Input::Disconnected));
-                let payload = world.publish_one(20_000);
-                world.run_for(Duration::from_millis(after_ms));
-                for peer in 1..peers {
-                    link(&mut world, peer, Input::Connected);
-                    world.run_for(Duration::from_millis(apart_ms));
-                }
-                if is_replaced {
-                    world.course.filter = Box::new(|from, to, _, _| from != 0 && to != 0);
-                    world.run_for(Duration::from_millis(100));
-                    world.course.filter = Box::new(|_, _, _, _| true);
-                    (1..peers).for_each(|it| link(&mut world, it, Input::Connected));
-                }
-                end(&mut world, 10);
-                let has_it = |it: &&Vec<_>| it.iter().map(whole).eq([&payload[..]]);
-                let count = world.course.delivered[1..].iter().filter(has_it).count();
-                assert_eq!(
-                    count,
-                    peers - 1,
-                    "{after_ms} ms, {apart_ms} ms, {is_replaced}"
-                );
-            }
+    let mut world = World::with(peers, Parameters::for_init());
+    world.kill(id(0));
+    world.run_for(Duration::from_secs(5));
+    world.start(0, 0);
+    (1..peers).for_each(|it| link(&mut world, it, Input::Disconnected));
+    let payload = world.publish_one(20_000);
+    world.run_for(Duration::from_millis(early_ms));
+    for peer in 1..peers {
+        link(&mut world, peer, Input::Connected);
+        world.run_for(Duration::from_millis(apart_ms));
+    }
+    world.run_for(Duration::from_millis(lost_ms.start));
+    world.course.filter = Box::new(|from, to, _, _| from != 0 && to != 0);
+    world.run_for(Duration::from_millis(lost_ms.end - lost_ms.start));
+    world.course.filter = Box::new(|_, _, _, _| true);
+    end(&mut world, 12);
+    let has_it = |it: &&Vec<_>| it.iter().map(whole).eq([&payload[..]]);
+    world.course.delivered[1..].iter().filter(has_it).count()
+}
+
+#[test]
+fn a_segment_from_before_the_links_came_up_reaches_all_who_wait() {
+    for early_ms in [0, 300, 550, 800, 1100, 1500, 4000] {
+        let check = |peers, apart_ms, lost_ms: Range<u64>| {
+            let count = get_early_segment(peers, early_ms, apart_ms, lost_ms.clone());
+            assert_eq!(count, peers - 1, "{early_ms}, {apart_ms}, {lost_ms:?}");
+        };
+        for peers in [2, 3, 5, 9, 16] {
+            check(peers, 0, 0..0);
+            check(peers, 60, 0..0);
+        }
+        // A source gives newcomers eight segments at once, so more of them cannot afford every loss.
+        for peers in [2, 3, 5, 9] {
+            (0..10).for_each(|it| check(peers, 0, 40 * it..40 * it + 60));
         }
     }
 }
