@@ -103,8 +103,11 @@ fn text(status: &Status) -> String {
     }
     if let (players @ 1.., Some(low)) = (status.tabs.low_players, status.tabs.low_bits_per_s) {
         line(
-            "players",
-            format!("{players} by HLS: {} kbit/s, on slow lines", low / 1000),
+            "HLS",
+            format!(
+                "{players} of the players: {} kbit/s, on slow lines",
+                low / 1000
+            ),
         );
     }
     for stream in &status.streams {

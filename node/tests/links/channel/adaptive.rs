@@ -288,6 +288,9 @@ fn a_slow_player_beside_a_fast_one_gets_the_low_rendition() {
         slow.fetch(&paths[1]);
         paths.into_iter().find(|it| it.starts_with("low-"))
     });
+    let top = fast.newest(&ticket);
+    let [whole, cut_short] = [&fast, &slow].map(|it| it.fetch(&top));
+    assert!(cut_short < whole, "{cut_short} of {whole}");
     let status = live.ask(&["status"])["tabs"].take();
     assert!(
         status["low_players"] == 1 && status["lowered_bits_per_s"].is_null(),
