@@ -1,12 +1,15 @@
 //! The path to one viewer, which is a tab or a player, and what all paths show together. Rates are in bytes per second.
 
-use super::{Encoder, Player, progress};
+use super::{Encoder, Player};
 use crate::stream::Rendition;
 use hamlet_overlay::base::time::{Duration, Time};
 use std::collections::BTreeMap;
 
 /// A path with a shorter queue has none to speak of.
 pub(crate) const FLUENT: Duration = Duration::from_millis(40);
+
+/// A player's path is saturated if it carries less than this multiple of what is played. Pacing allows more than that.
+pub(super) const PLAYER_HEADROOM: f64 = 1.1;
 
 /// A tab has found its relays after this time, if there are any.
 pub(super) const PAIRS_WITHIN: Duration = Duration::from_secs(6);
@@ -90,7 +93,7 @@ impl Path {
         } else {
             Rendition::Top
         };
-        let needed = encoder.map(|it| progress::HEADROOM * it.top() as f64 / 8.0);
+        let needed = encoder.map(|it| PLAYER_HEADROOM * it.top() as f64 / 8.0);
         let fetches = player.reading.and_then(|it| it.fetches);
         Path {
             player: player.number,

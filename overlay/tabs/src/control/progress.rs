@@ -1,10 +1,8 @@
 //! Whether a player of HLS keeps up: the time that its downloads take, against the time that they play.
 
-use super::path::Reading;
+use super::path::{PLAYER_HEADROOM, Reading};
 use hamlet_overlay::base::time::{Duration, Time};
 
-/// A path is saturated if it carries less than this multiple of what is played. Pacing allows more than that.
-pub(super) const HEADROOM: f64 = 1.1;
 /// A player is about to stall once it has fallen this far behind. One that only reads late loses less: a media segment at most.
 const BEHIND: Duration = Duration::from_millis(2500);
 /// No more is remembered, so that it soon counts as having caught up.
@@ -91,7 +89,7 @@ impl Progress {
         };
         // After a step down, pacing holds back the segments of the former rate.
         let is_saturated = sums.took_s >= LEAST.as_secs_f64()
-            && sums.plays_s.max(sums.bits / bits_per_s as f64) < HEADROOM * sums.took_s;
+            && sums.plays_s.max(sums.bits / bits_per_s as f64) < PLAYER_HEADROOM * sums.took_s;
         Reading {
             queue: Duration::ZERO,
             lags: is_saturated && is_behind,
