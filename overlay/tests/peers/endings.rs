@@ -115,6 +115,16 @@ fn get_early_segment(peers: usize, early_ms: u64, apart_ms: u64, lost_ms: Range<
     world.start(0, 0);
     (1..peers).for_each(|it| link(&mut world, it, Input::Disconnected));
     let payload = world.publish_one(20_000);
+    // With nobody to wait for, a driver names the end only once.
+    let now = world.now;
+    assert!(
+        world
+            .peers
+            .get_mut(&id(0))
+            .unwrap()
+            .end_stream(now)
+            .is_empty()
+    );
     world.run_for(Duration::from_millis(early_ms));
     for peer in 1..peers {
         link(&mut world, peer, Input::Connected);
@@ -124,7 +134,7 @@ fn get_early_segment(peers: usize, early_ms: u64, apart_ms: u64, lost_ms: Range<
     world.course.filter = Box::new(|from, to, _, _| from != 0 && to != 0);
     world.run_for(Duration::from_millis(lost_ms.end - lost_ms.start));
     world.course.filter = Box::new(|_, _, _, _| true);
-    end(&mut world, 12);
+    world.run_for(Duration::from_secs(12));
     let has_it = |it: &&Vec<_>| it.iter().map(whole).eq([&payload[..]]);
     world.course.delivered[1..].iter().filter(has_it).count()
 }
