@@ -299,13 +299,6 @@ impl Symptoms {
             return Reason::NoKeyframe.because("waiting for a keyframe", remedy);
         }
         if self.skips || !reception.is_decoding() {
-            // Offers outlast a stream's last segment by a few seconds.
-            let since_last = reception
-                .last_decoded_ms
-                .filter(|it| Some(*it) <= reception.last_digest_ms);
-            if !self.skips && since_last.is_some_and(|ms| Duration::from_millis(ms) < LATELY) {
-                return self.off_air();
-            }
             return self.starved().filter(|_| played_for >= STALLED);
         }
         // The source drops what exceeds the certified rate by a tenth; a stream that is padded to that rate is no fault.
@@ -444,22 +437,6 @@ mod tests {
         let other = Reason::OtherVersion;
         it.other_version = other.because("", "");
         assert_eq!(reason(&it), Some(other));
-    }
-
-    #[test]
-    fn offers_that_outlast_a_stream_are_no_sign_of_a_slow_line() {
-        let reason = |digest_ms, decoded_ms| {
-            let mut it = healthy();
-            it.reception.offers = 1;
-            (it.reception.last_digest_ms, it.reception.last_decoded_ms) =
-                (Some(digest_ms), Some(decoded_ms));
-            it.at_viewer().map(|found| found.reason)
-        };
-        assert_eq!(reason(3_050, 3_000), Some(NotPublishing));
-        assert_eq!(
-            [reason(100, 3_000), reason(6_050, 6_000)],
-            [Some(TooFewShards); 2]
-        );
     }
 
     #[test]

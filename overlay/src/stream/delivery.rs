@@ -31,9 +31,7 @@ impl Stream {
             forest.provider.remove(from);
             return Ok(());
         }
-        forest.provider.on_subscribe(&mut shared, from, wanted)?;
-        self.repeat_end(context, from);
-        Ok(())
+        forest.provider.on_subscribe(&mut shared, from, wanted)
     }
 
     /// A peer tells what it has, and what it grants.

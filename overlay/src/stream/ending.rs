@@ -1,8 +1,7 @@
 //! The end of a stream. No later segment shows a receiver what it lacks of it.
 //!
 //! * **end**: a source's input has ended → it names its last segment to the connected peers, until each has returned a final receipt.
-//! * **last resort**: it has, and a repair has not brought a segment → the receiver asks the source as well. No later segment needs that
-//!   one's upload, and nobody else has what it published before its links came up.
+//! * **latecomer**: a peer begins to watch after that → it gets nothing of the stream that is over.
 //! * **head**: a receiver's stream has been silent for 2 s → it asks the source, or another peer in turn, for a newer digest. It then requests
 //!   or skips the segments up to that one, like any others.
 //! * **restart**: a source begins again under higher numbers → a receiver that has played the end which it named has missed nothing.
@@ -31,11 +30,7 @@ pub(super) struct Ending {
 }
 
 impl Ending {
-    pub fn is_reached(&self, newest: Option<SegmentNumber>) -> bool {
-        self.last.is_some() && self.last() >= newest
-    }
-
-    fn last(&self) -> Option<SegmentNumber> {
+    pub fn last(&self) -> Option<SegmentNumber> {
         self.last.map(|(number, _)| number)
     }
 
@@ -73,18 +68,6 @@ impl Stream {
         self.ending.receipts.clone()
     }
 
-    /// A source whose stream has ended tells a subscriber so, which may have connected only afterwards.
-    pub(super) fn repeat_end(&self, context: &mut PeerContext, to: LinkId) {
-        if self.state.is_source(context)
-            && self.ending.is_reached(self.state.newest)
-            && let Some(last) = self.ending.last()
-            && !self.state.has_expired(context.now, last)
-        {
-            let stream = self.state.number;
-            context.signal([to], &Message::End { stream, last });
-        }
-    }
-
     /// A link names the last segment.
     pub fn on_end(
         &mut self,
@@ -111,7 +94,7 @@ impl Stream {
 
     fn receipt(&self, now: Time, last: SegmentNumber) -> Receipt {
         let playout = &self.state.playout;
-        match self.state.watching {
+        match self.state.watching && !playout.came_after(last) {
             true if playout.cursor() <= Some(last) => Receipt::Pending,
             true if playout.has_just_skipped() => Receipt::Missed,
             true => Receipt::Played,
@@ -137,7 +120,7 @@ impl Stream {
     }
 
     /// Whether nothing is on its way here any more. Until then a digest would overtake shards, and their segments would be skipped too soon.
-    fn is_silent(&self, now: Time) -> bool {
+    pub(super) fn is_silent(&self, now: Time) -> bool {
         let last = self.state.rate.last().max(self.state.decoded_at);
         last.is_none_or(|at| at + TIMEOUT <= now)
     }

@@ -15,6 +15,7 @@ impl Stream {
         if std::mem::replace(&mut self.state.watching, true) || self.state.is_source(context) {
             return;
         }
+        self.state.playout.begin_after(self.ending.last());
         self.review_by(context.now);
         // A relay may already know where to begin.
         self.play(context);

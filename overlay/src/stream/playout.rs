@@ -29,6 +29,8 @@ pub(super) struct Playout {
     /// When playing began.
     since: Time,
     first_digest: Option<Time>,
+    /// The last segment of a stream that was over before anybody watched.
+    over: Option<SegmentNumber>,
     /// Whether any segment was handed out or skipped.
     has_played: bool,
     /// Whether a segment was skipped since the last one that was handed out.
@@ -36,6 +38,16 @@ pub(super) struct Playout {
 }
 
 impl Playout {
+    /// Watching begins after the source has named this segment as its last, if any.
+    pub fn begin_after(&mut self, end: Option<SegmentNumber>) {
+        self.over = end;
+    }
+
+    /// Whether the stream of a segment was over by then.
+    pub fn came_after(&self, number: SegmentNumber) -> bool {
+        Some(number) <= self.over
+    }
+
     pub fn begun(&self) -> bool {
         self.cursor.is_some()
     }
@@ -107,7 +119,9 @@ impl Stream {
         let now = context.now;
         let header = |stream: &Stream, number: SegmentNumber| {
             let digest = stream.state.window.get(&number)?.digest.as_ref()?;
-            (!stream.state.has_expired(now, number)).then(|| *digest.header())
+            let is_past =
+                stream.state.has_expired(now, number) || stream.state.playout.came_after(number);
+            (!is_past).then(|| *digest.header())
         };
         let begins_now = header(self, newest).is_some_and(|header| header.previous.is_none());
         if !begins_now && context.now < first + GATHER && !self.state.is_source(context) {

@@ -13,6 +13,8 @@ const FIRST_SEGMENTS: u64 = 4;
 const FALLEN_PERCENT: u64 = 60;
 /// A stream without a segment for this long has no rate.
 const PAUSE: Duration = Duration::from_secs(10);
+/// For this long after a show has begun, queues have yet to show which uplinks it fills.
+const ONSET: Duration = Duration::from_secs(2);
 /// A segment lasts at most this many times longer or shorter than the network's parameters say; else the source has
 /// paused, or its clock has jumped.
 const SPREAD: u32 = 8;
@@ -24,6 +26,8 @@ pub(super) struct Rate {
     segments: u64,
     /// When the last one began here, and its header.
     last: Option<(Time, Header)>,
+    /// When the first one after a pause did.
+    began: Time,
     bytes: u64,
     interval: Duration,
     /// The segments since the last keyframe, and their bytes.
@@ -37,6 +41,7 @@ impl Rate {
             nominal,
             segments: 0,
             last: None,
+            began: Time::ZERO,
             bytes: 0,
             interval: nominal,
             group: None,
@@ -45,6 +50,9 @@ impl Rate {
 
     /// A newer segment has begun.
     pub fn note_segment(&mut self, header: &Header, now: Time) {
+        if !self.is_live(now) {
+            self.began = now;
+        }
         let before = self.last.replace((now, *header));
         // The segments in between may have been missed.
         let lasted = before.and_then(|(_, before)| {
@@ -86,6 +94,16 @@ impl Rate {
     /// Whether segments come.
     pub fn is_live(&self, now: Time) -> bool {
         self.last().is_some_and(|last| now < last + PAUSE)
+    }
+
+    /// Whether they have come for a while.
+    pub fn is_under_way(&self, now: Time) -> bool {
+        self.is_live(now) && self.began + ONSET <= now
+    }
+
+    /// Whether the next one is overdue, as at the end of a stream.
+    pub fn has_stopped(&self, now: Time) -> bool {
+        (self.last()).is_some_and(|last| last + self.interval() * 2 <= now)
     }
 
     /// The stream's rate; 0 during a pause.

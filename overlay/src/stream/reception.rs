@@ -55,7 +55,8 @@ impl Stream {
             lacks_end: self.lacks_end(now),
             ..Reception::default()
         };
-        self.forest.describe(now, &mut reception);
+        self.forest
+            .describe(now, self.is_silent(now), &mut reception);
         let playing = self.forest.roots.playing_percent(now);
         let reported = self.carried_percent(context);
         // What roots say of waiting counts for seconds after it has ended.

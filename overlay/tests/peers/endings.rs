@@ -52,6 +52,37 @@ fn a_source_learns_who_has_its_end() {
 }
 
 #[test]
+fn who_begins_to_watch_after_an_end_gets_only_the_next_stream() {
+    let mut world = World::settled(4);
+    world.input(id(2), Input::Unsubscribe(0));
+    world.publish(12, 20_000);
+    end(&mut world, 1);
+    world.input(id(3), Input::Unsubscribe(0));
+    for peer in [2, 3] {
+        world.input(id(peer), Input::Subscribe(0));
+    }
+    assert!(!end(&mut world, 4).contains(&Receipt::Pending));
+    let counts = |world: &World| [1, 2, 3].map(|it| world.course.delivered[it].len());
+    assert_eq!(counts(&world), [12, 0, 12]);
+    world.publish(4, 20_000);
+    world.run_for(Duration::from_secs(2));
+    assert_eq!(counts(&world), [16, 4, 16]);
+}
+
+#[test]
+fn a_silent_stream_is_on_offer_only_if_it_goes_on_elsewhere() {
+    let mut world = World::settled(4);
+    let offers = |world: &World| world.peers[&id(3)].reception(0).unwrap().offers;
+    world.publish(10, 20_000);
+    assert!(offers(&world) > 0);
+    world.run_for(Duration::from_millis(2_250));
+    assert_eq!(offers(&world), 0);
+    world.course.filter = Box::new(|_, to, _, frame| to != 3 || frame.body.is_empty());
+    world.publish(8, 20_000);
+    assert!(offers(&world) > 0 && world.course.delivered[3].len() == 10);
+}
+
+#[test]
 fn a_viewer_that_was_cut_off_over_the_last_segments_gets_them() {
     let mut world = World::settled(4);
     world.publish(10, 20_000);
@@ -115,16 +146,6 @@ fn get_early_segment(peers: usize, early_ms: u64, apart_ms: u64, lost_ms: Range<
     world.start(0, 0);
     (1..peers).for_each(|it| link(&mut world, it, Input::Disconnected));
     let payload = world.publish_one(20_000);
-    // With nobody to wait for, a driver names the end only once.
-    let now = world.now;
-    assert!(
-        world
-            .peers
-            .get_mut(&id(0))
-            .unwrap()
-            .end_stream(now)
-            .is_empty()
-    );
     world.run_for(Duration::from_millis(early_ms));
     for peer in 1..peers {
         link(&mut world, peer, Input::Connected);

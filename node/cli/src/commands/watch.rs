@@ -56,7 +56,7 @@ Examples:
 
 /// Play a stream, record it, or write it to standard output
 ///
-/// Uses the node that runs in the data folder; if it is not running, this command runs it. The output is exactly what the source published,
+/// Uses the node that runs in the data folder; if it is not running, this command runs it. The output is what the source published,
 /// from a point where a decoder can start; the log says which segments are missing, if any.
 ///
 /// With a stream's address it joins that network first, as `hamlet node --join` does, and waits if the source is away.

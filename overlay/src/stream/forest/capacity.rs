@@ -3,6 +3,9 @@
 //! A peer gives at most [`MOST_STREAMS`]. A viewer gives 70 % of its upload limit or of the estimate of its uplink. The source gives what its
 //! roots leave of 85 %: it is the last resort, and the only parent of some peers behind symmetric NAT. A peer that stops
 //! receiving gives nothing, so that its children move at once.
+//!
+//! A speed test can overstate an uplink, and a source that overloads its own delays the shards of all roots. So the source keeps to
+//! 70 % too until it knows its limit, and no estimate grows in the first seconds of a show.
 
 use super::Shared;
 use crate::base::{
@@ -39,7 +42,8 @@ impl Capacity {
     pub fn update(&mut self, shared: &mut Shared, granted: usize, roots: usize) {
         let (now, k, upload) = (shared.now(), usize::from(shared.k), &shared.context.upload);
         let (slot, roots) = (shared.slot_bits_per_s(), roots as u64);
-        let percent = GRANTED_PERCENT[usize::from(shared.is_source())];
+        let percent =
+            GRANTED_PERCENT[usize::from(shared.is_source() && upload.ceiling().is_some())];
         let most = (upload.usable() / 100 * percent).saturating_sub(roots * slot);
         let line = upload.ceiling().map_or(u64::MAX, |it| {
             (it / 8 * PAYLOAD_EIGHTHS).saturating_sub(roots * slot)
@@ -54,7 +58,7 @@ impl Capacity {
             true => 0,
             false => ((most / slot) as usize).min(bound),
         };
-        if shared.is_live() && slot * (granted as u64 + HEADROOM) > most {
+        if shared.rate.is_under_way(now) && slot * (granted as u64 + HEADROOM) > most {
             shared.context.upload.raise_estimate(now);
         }
     }
@@ -79,5 +83,36 @@ impl Capacity {
         let now = shared.now();
         let takes = Duration::from_micros(bytes as u64 * 8_000_000 / self.line.max(1));
         self.busy_until = (self.busy_until.max(now) + takes).min(now + shared.stretched(QUEUE));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{base::digest::Header, stream::test_kit::member_of_32};
+
+    #[test]
+    fn the_estimate_of_a_full_uplink_grows_only_once_a_show_is_under_way() {
+        let (mut stream, mut context) = member_of_32();
+        for show in [0, 60] {
+            context.upload.estimate = Some(8_000_000);
+            let estimates = [0, 1, 2].map(|second| {
+                context.now = Time::ZERO + Duration::from_secs(show + second);
+                let header = Header {
+                    stream: 0,
+                    segment: show + second,
+                    length: 100_000,
+                    parity: 0,
+                    random_access: false,
+                    cut_unix_ms: 0,
+                    payload: Default::default(),
+                    previous: None,
+                };
+                stream.state.rate.note_segment(&header, context.now);
+                Capacity::default().update(&mut stream.forest(&mut context).1, 100, 0);
+                context.upload.usable()
+            });
+            assert_eq!(estimates, [8_000_000, 8_000_000, 8_500_000]);
+        }
     }
 }

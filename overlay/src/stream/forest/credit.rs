@@ -3,7 +3,7 @@
 //! * **probe**: a child is new, has failed as a parent, adds many slots at once, or has got [`CREDIT`] shards since it last sent one →
 //!   it is asked to return a shard. A new child gets only its [loan](Shared::loan) of shards before it answers.
 //! * **refusal**: a new child leaves one probe unanswered, or another one two → it gets only one shard every [`RETRY`], and a probe.
-//! * **end**: the stream has ended → its source waits for no answer, since a second probe would come too late.
+//! * **stop**: the stream has paused or ended → its source waits for no answer, since a second probe would come too late.
 
 use super::Shared;
 use crate::{
@@ -50,7 +50,7 @@ impl Credit {
     /// Whether it may get a shard now.
     pub fn allows(&self, shared: &Shared, link: LinkId) -> bool {
         match shared.links[link].has_failed_probes() {
-            _ if shared.has_ended && shared.is_source() => true,
+            _ if shared.is_source() && shared.rate.has_stopped(shared.now()) => true,
             true => self.probed.is_none() && !self.is_refused(shared.now()),
             false => self.owed < u16::from(shared.loan()) || shared.links[link].delivered.is_some(),
         }

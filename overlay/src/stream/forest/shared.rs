@@ -37,8 +37,6 @@ pub(in crate::stream) struct Shared<'a> {
     pub receives: bool,
     pub is_downlink_short: bool,
     pub lacks_keyframe: bool,
-    /// Whether the source has named its end, and nothing later is known.
-    pub has_ended: bool,
     pub rate: &'a Rate,
     /// The certified rate.
     pub max_bits_per_s: u64,
