@@ -6,9 +6,9 @@
 //!   Roots that the source has chosen outside the draw count among them.
 //! * **allowance**: all other slots together, those of peers that are no partners included, are at most three quarters of a stream. A
 //!   partner that NAT cuts off may have up to a whole stream besides.
-//! * **capacity**: beyond it, slots are taken first from those that do not give, then from whoever has most of the allowance, then what
-//!   partners that NAT cuts off have beyond their entitlement, then from guests, and then from whoever takes most beyond what it has
-//!   earned. The entitlement of those partners and a root's own slots go last.
+//! * **capacity**: beyond it, slots are taken first from those that do not give, then from whoever has most beyond its entitlement,
+//!   then from guests, and then from whoever takes most beyond what it has earned. Last go the entitlements of partners that NAT cuts off,
+//!   and a root's own slots.
 
 use super::{Child, LEASE, Provider, Shared};
 use crate::context::links::LinkId;
@@ -132,7 +132,6 @@ impl Provider {
             let others = it.granted.slots.without(own).len();
             (
                 it.only_takes(shared, link),
-                it.allowed(shared, link),
                 it.excess(shared, link),
                 shared.leads_to_guest(link),
                 !is_cut_off(shared, link),
@@ -152,38 +151,5 @@ impl Provider {
             self.denied_at = Some(now);
         }
         Some(link)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::{
-        base::{set::SlotSet, time::Time},
-        message::Subscription,
-        network::genesis::Parameters,
-        stream::test_kit::viewer,
-        test_kit::{genesis, id},
-    };
-
-    #[test]
-    fn a_partner_that_is_cut_off_displaces_the_allowance_and_no_entitlement() {
-        let genesis = genesis((0..16).map(id), Parameters::for_init());
-        let (mut stream, mut context) = viewer(&genesis.found().unwrap(), id(1));
-        context.set_mesh(vec![id(2), id(3)]);
-        let [usual, cut_off] = [2, 3].map(|it| context.links.find(id(it)).unwrap());
-        context.partners.cut_off.insert(cut_off, Time::NEVER);
-        let (forest, mut shared) = stream.forest(&mut context);
-        forest.provider.capacity.shards = 16;
-        for link in [usual, cut_off] {
-            shared.links[link].delivered = Some(Time::ZERO);
-            let wanted = Subscription {
-                slots: SlotSet::below(16),
-                ..Subscription::default()
-            };
-            let subscribed = forest.provider.on_subscribe(&mut shared, link, wanted);
-            assert_eq!(subscribed, Ok(()));
-        }
-        let granted = [usual, cut_off].map(|it| forest.provider.granted_to(it));
-        assert_eq!(granted, [4, 12]);
     }
 }

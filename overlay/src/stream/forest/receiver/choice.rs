@@ -99,13 +99,12 @@ impl Receiver {
             let has_few = self.has_few_offers(now);
             let has_choice = self.offers(now).count() > 1;
             let (share, loan) = (shared.share(), shared.loan());
-            let needed = if has_few { shared.k } else { share };
             // What parents have to spare, and last what they may take from children that have more.
             for (most, is_spare) in [
                 (shared.half_share(), true),
                 (share, true),
                 (if is_short || has_few { shared.k } else { 0 }, true),
-                (if is_short { needed } else { 0 }, false),
+                (if is_short { share } else { 0 }, false),
             ] {
                 for &(delay, link, slot) in &choices {
                     let Some(parent) = self.parents.get_mut(&link) else {
