@@ -45,7 +45,8 @@ impl Survey {
     }
 
     /// The share of the stream that the receivers' uplinks could carry, behind the source's own.
-    /// The median bounds it, since a few receivers that overstate their uplinks can raise the mean far.
+    /// A third of them may overstate their uplinks, and a line that is hardly used seems faster than it is. So the lower
+    /// tercile bounds it.
     fn supply_percent(&self, now: Time, uplink_percent: u8) -> u8 {
         let mut uplinks: Vec<usize> = self.valid(now).map(|it| it.uplink_percent.into()).collect();
         if uplinks.is_empty() {
@@ -53,8 +54,8 @@ impl Survey {
         }
         uplinks.sort_unstable();
         let mean = uplinks.iter().sum::<usize>() / uplinks.len();
-        let median = uplinks[(uplinks.len() - 1) / 2];
-        (mean.min(median).min(uplink_percent.into()) * VIDEO_PERCENT / 100) as u8
+        let tercile = uplinks[(uplinks.len() - 1) / 3];
+        (mean.min(tercile).min(uplink_percent.into()) * VIDEO_PERCENT / 100) as u8
     }
 
     /// The share that new trees will carry: the supply, or a higher guess while a receiver has had no speed test.
@@ -233,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn the_supply_is_the_least_of_the_mean_uplink_the_median_and_that_of_the_source() {
+    fn the_supply_is_the_least_of_the_mean_uplink_the_lower_tercile_and_that_of_the_source() {
         let supply = |uplinks: &[u8], of_source, age| {
             let mut survey = survey(&vec![0; uplinks.len()], 0);
             for ((_, report), uplink) in survey.reports.values_mut().flatten().zip(uplinks) {
@@ -241,10 +242,15 @@ mod tests {
             }
             survey.supply_percent(Time::ZERO + age, of_source)
         };
-        assert_eq!(supply(&[75, 0, 75], u8::MAX, Duration::ZERO), 40);
-        assert_eq!(supply(&[75, 0, 75], 25, Duration::ZERO), 20);
+        assert_eq!(supply(&[75, 0, 75, 50], u8::MAX, Duration::ZERO), 40);
+        assert_eq!(supply(&[75, 0, 75, 75], u8::MAX, Duration::ZERO), 44);
+        assert_eq!(supply(&[75, 0, 75, 75], 25, Duration::ZERO), 20);
         assert_eq!(supply(&[255, 25, 255, 20], u8::MAX, Duration::ZERO), 20);
-        assert_eq!(supply(&[75, 0, 75], u8::MAX, VALID), 0);
+        assert_eq!(
+            supply(&[255, 25, 255, 20, 170], u8::MAX, Duration::ZERO),
+            20
+        );
+        assert_eq!(supply(&[75, 75, 75], u8::MAX, VALID), 0);
     }
 
     #[test]
