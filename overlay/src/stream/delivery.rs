@@ -31,7 +31,9 @@ impl Stream {
             forest.provider.remove(from);
             return Ok(());
         }
-        forest.provider.on_subscribe(&mut shared, from, wanted)
+        forest.provider.on_subscribe(&mut shared, from, wanted)?;
+        self.repeat_end(context, from);
+        Ok(())
     }
 
     /// A peer tells what it has, and what it grants.

@@ -68,6 +68,18 @@ impl Stream {
         self.ending.receipts.clone()
     }
 
+    /// A source whose stream has ended tells a subscriber so, which may have connected only afterwards.
+    pub(super) fn repeat_end(&self, context: &mut PeerContext, to: LinkId) {
+        if self.state.is_source(context)
+            && let Some(last) = self.ending.last()
+            && Some(last) >= self.state.newest
+            && !self.state.has_expired(context.now, last)
+        {
+            let stream = self.state.number;
+            context.signal([to], &Message::End { stream, last });
+        }
+    }
+
     /// A link names the last segment.
     pub fn on_end(
         &mut self,
