@@ -142,7 +142,8 @@ impl Peer {
         self.context.wants_receiver_reports = true;
     }
 
-    /// Tells the connected peers that its own stream has ended for now, and returns their receipts so far. Repeat it while one is pending.
+    /// Tells the connected peers that its own stream has ended, and returns their receipts so far. Repeat it while one is pending.
+    /// It may publish again.
     pub fn end_stream(&mut self, now: Time) -> BTreeMap<PeerId, Receipt> {
         self.context.now = self.context.now.max(now);
         let own = self.context.view.stream(self.context.me);

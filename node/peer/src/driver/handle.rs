@@ -110,7 +110,7 @@ impl PeerHandle {
         Ok(self.ask(|answer| Request::Publish(cut, answer)).await??)
     }
 
-    /// Tells the connected peers that this peer's stream has ended for now, and returns what each has of its end so far.
+    /// Tells the connected peers that this peer's stream has ended, and returns what each has of its end so far. It may publish again.
     pub async fn end_stream(&self) -> Result<BTreeMap<PeerId, Receipt>, Stopped> {
         self.ask(Request::EndStream).await
     }
