@@ -68,7 +68,7 @@ impl Stream {
         self.ending.receipts.clone()
     }
 
-    /// A source whose stream has ended tells a subscriber so, which may have connected only afterwards.
+    /// A source whose stream has ended tells a subscriber so. One that has connected only afterwards is then a latecomer too.
     pub(super) fn repeat_end(&self, context: &mut PeerContext, to: LinkId) {
         if self.state.is_source(context)
             && let Some(last) = self.ending.last()

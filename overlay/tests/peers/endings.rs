@@ -70,6 +70,19 @@ fn who_begins_to_watch_after_an_end_gets_only_the_next_stream() {
 }
 
 #[test]
+fn who_connects_after_an_end_is_told_of_it() {
+    let mut world = World::settled(4);
+    world.kill(id(3));
+    world.publish(12, 20_000);
+    end(&mut world, 1);
+    world.start_with(3, 0, Input::Unsubscribe(0), |_| {});
+    world.run_for(Duration::from_secs(4));
+    world.input(id(3), Input::Subscribe(0));
+    world.run_for(Duration::from_secs(4));
+    assert_eq!(world.course.delivered[3].len(), 0);
+}
+
+#[test]
 fn a_silent_stream_is_on_offer_only_if_it_goes_on_elsewhere() {
     let mut world = World::settled(4);
     let offers = |world: &World| world.peers[&id(3)].reception(0).unwrap().offers;
@@ -135,7 +148,13 @@ fn a_source_that_begins_again_leaves_a_gap_only_where_its_end_was_missed() {
 
 /// How many of those who wait get a segment that the source publishes this long before its links come up, one after the other. What it
 /// sends and is sent in a time after that is lost, as when a second connection replaces the first.
-fn get_early_segment(peers: usize, early_ms: u64, apart_ms: u64, lost_ms: Range<u64>) -> usize {
+fn get_early_segment(
+    peers: usize,
+    upload: Option<u64>,
+    early_ms: u64,
+    apart_ms: u64,
+    lost_ms: Range<u64>,
+) -> usize {
     let link = |world: &mut World, peer: usize, input: fn(PeerId) -> Input| {
         world.input(id(0), input(id(peer)));
         world.input(id(peer), input(id(0)));
@@ -144,6 +163,7 @@ fn get_early_segment(peers: usize, early_ms: u64, apart_ms: u64, lost_ms: Range<
     world.kill(id(0));
     world.run_for(Duration::from_secs(5));
     world.start(0, 0);
+    world.peers.get_mut(&id(0)).unwrap().limit_upload(upload);
     (1..peers).for_each(|it| link(&mut world, it, Input::Disconnected));
     let payload = world.publish_one(20_000);
     world.run_for(Duration::from_millis(early_ms));
@@ -164,7 +184,7 @@ fn get_early_segment(peers: usize, early_ms: u64, apart_ms: u64, lost_ms: Range<
 fn a_segment_from_before_the_links_came_up_reaches_all_who_wait() {
     for early_ms in [0, 300, 550, 800, 1100, 1500, 4000] {
         let check = |peers, apart_ms, lost_ms: Range<u64>| {
-            let count = get_early_segment(peers, early_ms, apart_ms, lost_ms.clone());
+            let count = get_early_segment(peers, None, early_ms, apart_ms, lost_ms.clone());
             assert_eq!(count, peers - 1, "{early_ms}, {apart_ms}, {lost_ms:?}");
         };
         for peers in [2, 3, 5, 9, 16] {
@@ -174,6 +194,18 @@ fn a_segment_from_before_the_links_came_up_reaches_all_who_wait() {
         // A source gives newcomers eight segments at once, so more of them cannot afford every loss.
         for peers in [2, 3, 5, 9] {
             (0..10).for_each(|it| check(peers, 0, 40 * it..40 * it + 60));
+        }
+    }
+}
+
+#[test]
+fn an_early_segment_reaches_all_though_the_source_cannot_send_it_to_all_at_once() {
+    for (peers, upload) in [(5, 1_000_000), (9, 1_000_000), (16, 1_500_000)] {
+        for early_ms in [0, 550, 1100, 1500, 4000] {
+            for apart_ms in [0, 3, 10, 25, 60] {
+                let count = get_early_segment(peers, Some(upload), early_ms, apart_ms, 0..0);
+                assert_eq!(count, peers - 1, "{early_ms}, {apart_ms}");
+            }
         }
     }
 }

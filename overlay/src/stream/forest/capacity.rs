@@ -89,7 +89,28 @@ impl Capacity {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{base::digest::Header, stream::test_kit::member_of_32};
+    use crate::{
+        base::digest::Header,
+        network::genesis::Parameters,
+        stream::test_kit::{member_of_32, viewer},
+        test_kit::{genesis, id},
+    };
+
+    #[test]
+    fn a_source_grants_more_than_a_viewer_only_once_it_knows_its_rate() {
+        let network = genesis((0..32).map(id), Parameters::for_peers(32));
+        let network = network.found().unwrap();
+        let shards = |peer, limit| {
+            let (mut stream, mut context) = viewer(&network, id(peer));
+            stream.subscribe(&mut context);
+            (context.upload.estimate, context.upload.limit) = (Some(8_000_000), limit);
+            let mut capacity = Capacity::default();
+            capacity.update(&mut stream.forest(&mut context).1, 0, 0);
+            capacity.shards
+        };
+        assert_eq!(shards(0, None), shards(1, None));
+        assert!(shards(0, Some(8_000_000)) > shards(1, Some(8_000_000)));
+    }
 
     #[test]
     fn the_estimate_of_a_full_uplink_grows_only_once_a_show_is_under_way() {

@@ -50,7 +50,7 @@ impl Credit {
     /// Whether it may get a shard now.
     pub fn allows(&self, shared: &Shared, link: LinkId) -> bool {
         match shared.links[link].has_failed_probes() {
-            _ if shared.is_source() && shared.rate.has_stopped(shared.now()) => true,
+            _ if shared.is_idle_source() => true,
             true => self.probed.is_none() && !self.is_refused(shared.now()),
             false => self.owed < u16::from(shared.loan()) || shared.links[link].delivered.is_some(),
         }

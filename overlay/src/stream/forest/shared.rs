@@ -60,6 +60,11 @@ impl Shared<'_> {
         self.rate.is_live(self.now())
     }
 
+    /// Whether this is the source, and its stream has paused or ended.
+    pub fn is_idle_source(&self) -> bool {
+        self.is_source() && self.rate.has_stopped(self.now())
+    }
+
     /// The rate of one slot with its proofs. All streams get the same number of slots, so it includes that of the other live ones.
     pub fn slot_bits_per_s(&self) -> u64 {
         let others = (self.context.upload.streams).saturating_sub(self.rate.bits_per_s(self.now()));
