@@ -13,8 +13,11 @@ use crate::base::{
     time::{Duration, Time},
 };
 
-/// However fast its uplink is, no peer becomes a server on which many depend. A source gives its roots' shards besides, and one more for each peer that NAT cuts off.
+/// However fast its uplink is, no peer becomes a server on which many depend.
 const MOST_STREAMS: usize = 8;
+/// Anybody may ask the source for a whole stream, so among several clusters, where viewers find other parents, it gives only
+/// this many besides its roots' shards.
+const STREAMS_OF_SOURCE: usize = 2;
 /// The percentage of the uplink that shards with their proofs may take, at a viewer and at the source. The transport's headers add a tenth.
 const GRANTED_PERCENT: [u64; 2] = [64, 78];
 /// What is left for shards in an uplink that is full, in eighths.
@@ -51,8 +54,7 @@ impl Capacity {
         self.line = line
             .min(most.max(slot * HEADROOM) * SENT_PERCENT / 100)
             .max(1);
-        let cut_off = shared.context.partners.cut_off.len() * usize::from(shared.is_source());
-        let bound = k * (MOST_STREAMS + cut_off);
+        let bound = k * most_streams(shared);
         let has_none = !shared.receives && !shared.is_source();
         self.shards = match has_none || shared.is_downlink_short || shared.context.watches {
             true => 0,
@@ -86,6 +88,17 @@ impl Capacity {
     }
 }
 
+/// The source gives one more for each peer that NAT cuts off.
+fn most_streams(shared: &Shared) -> usize {
+    let cut_off = shared.context.partners.cut_off.len();
+    let has_neighbours = shared.context.view.newest().clusters().nth(1).is_some();
+    match (shared.is_source(), has_neighbours) {
+        (false, _) => MOST_STREAMS,
+        (true, false) => MOST_STREAMS + cut_off,
+        (true, true) => STREAMS_OF_SOURCE + cut_off,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -96,20 +109,28 @@ mod tests {
         test_kit::{genesis, id},
     };
 
+    /// How many streams the source (peer 0) or a viewer grants with this uplink.
+    fn streams(peer: usize, peers: usize, estimate: u64, limit: Option<u64>) -> f64 {
+        let network = genesis((0..peers).map(id), Parameters::for_init());
+        let (mut stream, mut context) = viewer(&network.found().unwrap(), id(peer));
+        stream.subscribe(&mut context);
+        (context.upload.estimate, context.upload.limit) = (Some(estimate), limit);
+        let mut capacity = Capacity::default();
+        capacity.update(&mut stream.forest(&mut context).1, 0, 0);
+        capacity.shards as f64 / f64::from(stream.state.k)
+    }
+
     #[test]
     fn a_source_grants_more_than_a_viewer_only_once_it_knows_its_rate() {
-        let network = genesis((0..32).map(id), Parameters::for_peers(32));
-        let network = network.found().unwrap();
-        let shards = |peer, limit| {
-            let (mut stream, mut context) = viewer(&network, id(peer));
-            stream.subscribe(&mut context);
-            (context.upload.estimate, context.upload.limit) = (Some(8_000_000), limit);
-            let mut capacity = Capacity::default();
-            capacity.update(&mut stream.forest(&mut context).1, 0, 0);
-            capacity.shards
-        };
-        assert_eq!(shards(0, None), shards(1, None));
-        assert!(shards(0, Some(8_000_000)) > shards(1, Some(8_000_000)));
+        let uplink = 8_000_000;
+        assert_eq!(streams(0, 4, uplink, None), streams(1, 4, uplink, None));
+        assert!(streams(0, 4, uplink, Some(uplink)) > streams(1, 4, uplink, Some(uplink)));
+    }
+
+    #[test]
+    fn a_fast_source_gives_as_much_as_a_viewer_only_in_a_network_of_one_cluster() {
+        let fast = |peers| [0, 1].map(|it| streams(it, peers, 1_000_000_000, None));
+        assert_eq!([fast(4), fast(200)], [[8.0, 8.0], [2.0, 8.0]]);
     }
 
     #[test]
